@@ -128,11 +128,11 @@ def _join(node: Node, cluster: Cluster, info: JoinInfo) -> list[Step]:
 
 
 def _nudge(node: Node) -> str:
-    # The kubelet of a control-plane node asks its own API server for its certificate, long before that one runs, and then
-    # waits ever longer between tries. Restarted when the API server is ready, it asks at once: this saves some five seconds.
+    # The kubelet of a control-plane node tries to register with its own API server long before that one runs, and then
+    # waits up to seven seconds between tries. Restarted when the API server is ready, it tries at once.
     if not node.is_control_plane:
         return "nudge=''; "
-    ask_again = "[ -e /etc/kubernetes/kubelet.conf ] || systemctl restart kubelet"
+    ask_again = f"kubectl get node {node.name} {AS_KUBELET} >/dev/null 2>&1 || systemctl restart kubelet"
     return f"(until {OWN_API_ANSWERS}; do sleep 0.5; done; {ask_again}) & nudge=$!; "
 
 

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import json
 from shlex import quote
 
 from sloth.api import HOSTING, Cluster, Do, Node, Put, Step, Unit, balancer_steps, deliver, pod_network_steps, registries_steps
 
-from . import host, runtime, settings
+from . import host, runtime, settings, startup
 from .config import init_text, names, names_note
 from .kubelet import drop_in
-from .layout import API_FILES, CONFIG, FRONT, MEMBER, NAMES, PATCHES
+from .layout import API_FILES, CONFIG, FRONT, MEMBER, NAMES
 from .text import TEXTS, text
 
 _DROP_IN = "/etc/sloth/kubelet.d/10-sloth.conf"
@@ -41,11 +40,9 @@ def _deliver(node: Node, cluster: Cluster, kind: str) -> list[Step]:
 
 
 def _control_plane_files(node: Node, cluster: Cluster) -> list[Step]:
-    # One CoreDNS pod at first: two would both land on the first node. Settling adds the others once there are other nodes.
-    patch = json.dumps({"spec": {"replicas": 1}})
     return [
         Put(path=f"{API_FILES}/authentication.yaml", content=HOSTING.text("authentication.yaml"), mode=0o600),
-        Put(path=f"{PATCHES}/corednsdeployment.json", content=patch),
+        *startup.patches(),
         *settings.patches(cluster),
         Put(path=CONFIG, content=init_text(node, cluster), mode=0o600),
         Do(

@@ -15,6 +15,12 @@ systemctl mask --quiet getty.target console-getty.service getty@.service serial-
 systemctl disable --quiet haproxy.service e2scrub_reap.service apt-daily.timer apt-daily-upgrade.timer \
     dpkg-db-backup.timer e2scrub_all.timer fstrim.timer cloud-init-hotplugd.socket
 systemctl enable --quiet ssh.service sloth-dns-udp.service sloth-dns-tcp.service
+# Generators look for disks and clouds at every `daemon-reload`. cloud-init's would only enable this target.
+mkdir -p /etc/systemd/system-generators
+for generator in /lib/systemd/system-generators/*; do
+    ln -s /dev/null "/etc/systemd/system-generators/${generator##*/}"
+done
+systemctl add-wants --quiet multi-user.target cloud-init.target
 systemctl set-default --quiet multi-user.target
 
 mkdir -p /var/lib/cloud/seed/nocloud /usr/share/sloth/snapshots

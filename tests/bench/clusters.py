@@ -1,4 +1,4 @@
-"""Whole `up` of three nodes beside a shell script that does it by hand; no-op `up` of five; a second cluster beside the first."""
+"""`up` of new clusters beside a shell script with the same steps; no-op `up`; a second cluster beside the first."""
 
 from __future__ import annotations
 
@@ -6,22 +6,22 @@ import os
 import secrets
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 from dataclasses import replace
 from pathlib import Path
 
-from tests.bench.measure import Figure, once
+from sloth.catalogue.choice import defaults, with_defaults
+from tests.bench.measure import once
 from tests.e2e.cluster import Bed, docker
 
 HERE = Path(__file__).parent
+NO_ADDONS = "  addons:\n" + "".join(f"    - {{name: {name}, enabled: false}}\n" for name in defaults("kubeadm"))
 
 
 def node_image() -> str:
     """The baked node image that a cluster of the first spec uses."""
     from sloth import registry
-    from sloth.catalogue.choice import with_defaults
     from sloth.runtime.artifacts import supply
     from sloth.runtime.spec import mirror_spec
 
@@ -31,25 +31,27 @@ def node_image() -> str:
     return str(registry.provider("local").machines(loaded.spec, lambda event: None, delivery).image.ref)  # type: ignore[attr-defined]
 
 
-def up_beside_by_hand(runs: int = 3) -> dict[str, object]:
-    """sloth and the script in turn; medians."""
-    ours, floor = [], []
+def up_beside_by_hand(control: int, runs: int = 3) -> dict[str, object]:
+    """sloth without addons, the script, which installs none, and sloth with the default addons, in turn; medians."""
+    bare, floor, whole = [], [], []
     image = node_image()
     for _ in range(runs):
-        ours.append(_one_up())
-        name = f"floor{secrets.token_hex(2)}"
+        bare.append(_one_up(control, extra=NO_ADDONS))
+        name, network = f"floor{secrets.token_hex(2)}", f"10.{secrets.randbelow(50) + 150}.7"
         try:
-            floor.append(once(["sh", str(HERE / "floor_up.sh"), image, name, f"10.{secrets.randbelow(50) + 150}.7"]).wall)
+            floor.append(once(["sh", str(HERE / "floor_up.sh"), image, name, network, str(control)]).wall)
         finally:
             once(["sh", str(HERE / "floor_down.sh"), name])
-    wall, base = statistics.median(ours), statistics.median(floor)
-    return {"up-3": {"wall": wall, "floor": base, "ratio": wall / base, "asked": 1.25, "all": [ours, floor]}}
+        whole.append(_one_up(control))
+    wall, base, addons = map(statistics.median, (bare, floor, whole))
+    result = {"wall": wall, "floor": base, "ratio": wall / base, "with addons": addons, "all": [bare, floor, whole]}
+    return {f"up-{control + 2}": result}
 
 
-def _one_up(control: int = 1, workers: int = 2) -> float:
+def _one_up(control: int = 1, workers: int = 2, extra: str = "") -> float:
     with tempfile.TemporaryDirectory() as folder:
         bed = Bed(Path(folder), f"b{secrets.token_hex(3)}")
-        bed.write(control=control, workers=workers)
+        bed.write(control=control, workers=workers, extra=extra)
         try:
             start = time.monotonic()
             bed.up()
@@ -125,7 +127,6 @@ def second_beside_first() -> dict[str, object]:
 def run() -> dict[str, object]:
     """All three."""
     os.environ.setdefault("PYTHONWARNINGS", "ignore")
-    return {**second_beside_first(), **up_beside_by_hand(), **no_op_of_five()}
-
-
-__all__ = ["Figure", "run", "sys"]
+    first = second_beside_first()
+    _one_up(workers=0, extra=NO_ADDONS)  # builds the node image without addons
+    return {**first, **up_beside_by_hand(1), **up_beside_by_hand(3), **no_op_of_five()}

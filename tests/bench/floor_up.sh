@@ -1,9 +1,11 @@
 #!/bin/sh
 # The floor of `sloth up`: the same nodes, mesh and kubeadm steps by hand, without checks, keys' verification, records or views.
-# usage: floor_up.sh IMAGE NAME NETWORK-PREFIX; prints nothing, leaves the cluster up. floor_down.sh removes it.
+# usage: floor_up.sh IMAGE NAME NETWORK-PREFIX [SERVERS]; prints nothing, leaves the cluster up. floor_down.sh removes it.
 set -eu
-image=$1 name=$2 prefix=$3
-nodes="1 2 3"
+image=$1 name=$2 prefix=$3 servers=${4:-1}
+total=$((servers + 2))
+nodes=$(seq "$total")
+key=$(printf %064d 1)
 flags="--cgroupns=private --cap-add ALL --cap-drop SYS_RESOURCE --security-opt seccomp=unconfined --security-opt apparmor=unconfined
 --security-opt systempaths=unconfined --device /dev/net/tun --stop-signal SIGRTMIN+3 --tmpfs /run --tmpfs /run/lock --tmpfs /tmp:exec
 --volume /var/lib/containerd --label sloth.floor=$name"
@@ -63,24 +65,29 @@ registration() {
 }
 {
     printf 'apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\nlocalAPIEndpoint: {advertiseAddress: 10.90.0.1}\nbootstrapTokens: [{token: abcdef.0123456789abcdef}]\n'
+    printf 'certificateKey: "%s"\n' "$key"
     registration 1
     printf -- '---\napiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.36.3\ncontrolPlaneEndpoint: 10.90.0.1:6443\nnetworking: {podSubnet: 10.42.0.0/16}\ncontrollerManager: {extraArgs: [{name: allocate-node-cidrs, value: "false"}]}\netcd: {local: {imageTag: %s}}\ndns: {imageTag: %s}\n' "$etcd" "$dns"
     printf -- '---\napiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\ncgroupDriver: cgroupfs\nfailCgroupV1: false\nfailSwapOn: false\nenforceNodeAllocatable: []\nlocalStorageCapacityIsolation: false\noomScoreAdj: 0\nresolvConf: /etc/sloth-node/resolv.conf\n'
     printf -- '---\napiVersion: kubeproxy.config.k8s.io/v1alpha1\nkind: KubeProxyConfiguration\nmode: nftables\noomScoreAdj: 0\nconntrack: {maxPerCore: 0}\n'
 } | on 1 'cat > /etc/kubernetes/init.yaml'
-on 1 'kubeadm init --config /etc/kubernetes/init.yaml' > "/tmp/$name-init.log" 2>&1
+on 1 "kubeadm init --config /etc/kubernetes/init.yaml $([ "$servers" = 1 ] || echo --upload-certs)" > "/tmp/$name-init.log" 2>&1
 hash=$(on 1 "openssl x509 -pubkey -in /etc/kubernetes/pki/ca.crt | openssl pkey -pubin -outform der | sha256sum | cut -d' ' -f1")
-for n in 2 3; do
+join() {
+    n=$1
     {
         printf 'apiVersion: kubeadm.k8s.io/v1beta4\nkind: JoinConfiguration\ndiscovery: {bootstrapToken: {apiServerEndpoint: "10.90.0.1:6443", token: abcdef.0123456789abcdef, caCertHashes: ["sha256:%s"]}}\n' "$hash"
+        [ "$n" -gt "$servers" ] || printf 'controlPlane: {certificateKey: "%s", localAPIEndpoint: {advertiseAddress: 10.90.0.%s}}\n' "$key" "$n"
         registration "$n"
-    } | on "$n" 'cat > /etc/kubernetes/join.yaml; kubeadm join --config /etc/kubernetes/join.yaml' > "/tmp/$name-join-$n.log" 2>&1 &
-done
+    } | on "$n" 'cat > /etc/kubernetes/join.yaml; kubeadm join --config /etc/kubernetes/join.yaml' > "/tmp/$name-join-$n.log" 2>&1
+}
+for n in $(seq 2 "$servers"); do join "$n"; done
+for n in $(seq $((servers + 1)) "$total"); do join "$n" & done
 wait
-on 1 'export KUBECONFIG=/etc/kubernetes/admin.conf
-until [ "$(kubectl get nodes --no-headers | grep -c " Ready ")" = 3 ]; do sleep 0.5; done
+on 1 "nodes=$total pods=$((4 * servers));" 'export KUBECONFIG=/etc/kubernetes/admin.conf
+until [ "$(kubectl get nodes --no-headers | grep -c " Ready ")" = $nodes ]; do sleep 0.5; done
 kubectl -n kube-system rollout status deployment/coredns --timeout=120s
 kubectl -n kube-system rollout status daemonset/kube-proxy --timeout=120s
 # As sloth does: what runs the control plane is there and Ready, too.
-until [ "$(kubectl -n kube-system get pods -l tier=control-plane --no-headers | grep -c Running)" = 4 ]; do sleep 0.5; done
+until [ "$(kubectl -n kube-system get pods -l tier=control-plane --no-headers | grep -c Running)" = $pods ]; do sleep 0.5; done
 kubectl -n kube-system wait pod -l tier=control-plane --for=condition=Ready --timeout=60s' > /dev/null

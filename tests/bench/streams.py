@@ -11,7 +11,7 @@ from pathlib import Path
 
 from tests.bench.measure import Figure, median, once
 from tests.e2e.cluster import Bed, kubectl_path
-from tests.e2e.test_kube_streams import start_pod
+from tests.e2e.two_nodes.test_kube_streams import start_pod
 
 SIZE = 100_000_000  # bytes
 RUNS = 9  # three in each of the places of a turn

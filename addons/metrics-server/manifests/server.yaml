@@ -39,8 +39,8 @@ spec:
             - {name: https, containerPort: 10250}
           readinessProbe:
             httpGet: {path: /readyz, port: https, scheme: HTTPS}
-            periodSeconds: 2
-            failureThreshold: 3
+            periodSeconds: 1
+            failureThreshold: 6
           livenessProbe:
             httpGet: {path: /livez, port: https, scheme: HTTPS}
             periodSeconds: 10

@@ -154,8 +154,8 @@ spec:
             path: /readyz
             port: https
             scheme: HTTPS
-          periodSeconds: 2
-          failureThreshold: 3
+          periodSeconds: 1
+          failureThreshold: 6
         livenessProbe:
           httpGet:
             path: /livez

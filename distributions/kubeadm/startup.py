@@ -1,0 +1,30 @@
+"""Settings that let a control plane start sooner than with kubeadm's defaults.
+
+They are not part of `settings.digest`: no running component restarts for them. It gets them with its next manifest.
+"""
+
+from __future__ import annotations
+
+import json
+
+from sloth.api import Put, Step
+
+from .layout import PATCHES
+
+# The controller manager creates an account and a token for each of its 40 controllers: five seconds at the default rate of 20.
+CONTROLLER_FLAGS = {"kube-api-qps": "100", "kube-api-burst": "200"}
+# kubeadm probes after 10 s and then every 10 s, for 250 s in all (cmd/kubeadm/app/util/staticpod, StartupProbe).
+_PROBE = {"initialDelaySeconds": 0, "periodSeconds": 1, "failureThreshold": 250}
+_PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+
+
+def patches() -> list[Step]:
+    """Patches for kubeadm's manifests."""
+    # CoreDNS becomes unready after 30 s of failures, as with the default period of 10 s.
+    dns = {"name": "coredns", "readinessProbe": {"periodSeconds": 1, "failureThreshold": 30}}
+    specs = {
+        # One pod at first: two would both land on the first node. Settling adds the others once there are other nodes.
+        "corednsdeployment": {"replicas": 1, "template": {"spec": {"containers": [dns]}}},
+        **{f"{pod}3+strategic": {"containers": [{"name": pod, "startupProbe": _PROBE}]} for pod in _PODS},
+    }
+    return [Put(path=f"{PATCHES}/{name}.json", content=json.dumps({"spec": spec})) for name, spec in specs.items()]
