@@ -7,7 +7,7 @@ DEMO := templates/specs/demo.yaml
 CODE := sloth providers distributions addons templates tests
 export SLOTH_CHECKOUT := $(CURDIR)
 
-.PHONY: help install setup up down test check lint types imports unit coverage explore clouds deep lab e2e long distributions bench docs picture sync descriptors kubelet lock release fmt clean
+.PHONY: help install setup up down test check lint types imports unit coverage explore clouds deep lab e2e long integrations distributions bench docs picture sync descriptors kubelet lock release fmt clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -78,6 +78,9 @@ e2e: setup ## tests with real clusters
 
 long: setup ## kills at every moment; upgrades, restores, rotations on real clusters (half an hour)
 	$(BIN)/python -m tests.run long
+
+integrations: setup ## packages, the container image, Terraform, VS Code, the documentation site
+	$(BIN)/python -m tests.run integrations
 
 distributions: setup ## one scenario on kubeadm, K3s and RKE2 stand-ins (half an hour)
 	$(BIN)/python -m tests.run distributions

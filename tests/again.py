@@ -25,8 +25,13 @@ def pytest(command: Sequence[str], alone: Sequence[str], env: Mapping[str, str],
         if code != 1 or not 0 < len(failed) <= MANY:
             return code, []
         print(f"\nagain, alone: {' '.join(failed)}\n", flush=True)
-        code = subprocess.run([*alone, *keep, *failed], cwd=cwd, env=env, check=False).returncode
+        code = subprocess.run([*alone, *keep, *dict.fromkeys(map(_repeatable, failed))], cwd=cwd, env=env, check=False).returncode
         return code, [] if code else failed
+
+
+def _repeatable(test: str) -> str:
+    """Tests on real nodes build on the earlier ones in their module."""
+    return test.partition("::")[0] if test.startswith(("tests/e2e/", "tests/lab/")) else test
 
 
 def _failed(cache: Path) -> list[str]:

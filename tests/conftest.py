@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import shutil
 import signal
@@ -13,6 +14,7 @@ from pathlib import Path
 import hypothesis
 import pytest
 import typer.testing
+from xdist.scheduler import LoadFileScheduling
 
 from sloth.model import secret
 from tests.goyaml import GoYaml
@@ -26,6 +28,25 @@ os.environ["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PAT
 
 # The command tree is the same for every call; building it takes 35 ms.
 typer.testing._get_command = cache(typer.testing._get_command)
+
+
+# With Python's default of 700, the collector spends much of a run on the clouds' SDKs and the collected tests.
+gc.set_threshold(20_000)
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()
+
+
+class ByCluster(LoadFileScheduling):
+    """Modules that share a cluster go to one worker."""
+
+    def _split_scope(self, nodeid: str) -> str:
+        return "two_nodes" if nodeid.startswith("tests/e2e/two_nodes/") else super()._split_scope(nodeid)
+
+
+def pytest_xdist_make_scheduler(config, log):
+    return ByCluster(config, log) if config.getoption("dist") == "loadfile" else None
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

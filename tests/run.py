@@ -36,7 +36,8 @@ ENGINE = [
 ]
 # Kills all along a run of the verbs that change much.
 MATRIX = [f"tests/unit/app/test_{name}.py" for name in ("upgrade_kill", "restore_kill", "recover_kill", "kill_nodes")]
-DEEP = [f"tests/e2e/test_{name}.py" for name in ("nodes", "secrets", "health", "kube_streams")]  # real clusters
+EVENING = "tests/e2e/test_first_evening.py"  # the cluster of `make test`; the others are in `make deep`
+SLOWEST = [f"tests/e2e/{name}" for name in ("test_ha.py", "test_faults.py", "two_nodes", "test_clouds.py")]  # started first
 LONG = "tests/e2e/long"
 STORY = "tests/e2e/long/test_distributions.py"
 STANDINS = ["tests/standins/test_refusals.py", "tests/standins/test_agree.py"]  # those that run no Kubernetes
@@ -103,7 +104,7 @@ def deep() -> None:
     _engine()
     timed("engine", lambda: _parallel("loadfile", *ENGINE, RUNS, *_without(KILLS), place=memory()))
     timed("engine kills", lambda: _parallel("load", KILLS, place=memory()))
-    timed("nodes", lambda: with_engine(lambda: _parallel("loadfile", *DEEP)))
+    timed("nodes", lambda: with_engine(lambda: _real(*(path for path in _clusters() if path != EVENING))))
 
 
 def _without(*paths: str) -> list[str]:
@@ -147,9 +148,14 @@ def with_engine(work: Callable[[], None]) -> None:
                 stop_engine(Path(env["XDG_DATA_HOME"]) / "sloth")
 
 
-def _real(*paths: str) -> None:
-    # Nodes wait for one another most of the time, so two modules share two cores well; each has hosts or a cluster of its own.
-    _parallel("loadfile", *paths, *_without(LONG, *DEEP))
+def _real(*paths: str, workers: int = 2) -> None:
+    # Nodes wait for one another much of the time, so modules share two cores well; each has hosts or a cluster of its own.
+    _parallel("loadfile", "--no-loadscope-reorder", *paths, workers=workers)
+
+
+def _clusters() -> list[str]:
+    found = sorted(str(path.relative_to(ROOT)) for path in (ROOT / "tests/e2e").glob("test_*.py"))
+    return list(dict.fromkeys([*SLOWEST, *found]))
 
 
 def lab() -> None:
@@ -159,7 +165,7 @@ def lab() -> None:
 
 def e2e() -> None:
     """Real clusters."""
-    _real("tests/e2e")
+    _real(*_clusters())
 
 
 def kube() -> None:
@@ -168,9 +174,9 @@ def kube() -> None:
 
 
 def real() -> None:
-    """Everything that needs containers, the longest modules first."""
+    """The real API server, real containers, and one cluster."""
     kube()
-    _real("tests/e2e/test_ha.py", "tests/lab/test_mesh.py", "tests/e2e", "tests/lab")
+    _real(EVENING, "tests/lab", workers=3)
 
 
 def long() -> None:
@@ -185,6 +191,11 @@ def long() -> None:
 def distributions() -> None:
     """One story over kubeadm, K3s and RKE2 (stand-ins, or what SLOTH_E2E_K3S and SLOTH_E2E_RKE2 name), and stand-ins alone."""
     run(str(BIN / "pytest"), "-q", "--durations=15", "tests/standins", STORY)
+
+
+def integrations() -> None:
+    """sloth in other tools: packages, the container image, Terraform, VS Code, the documentation site."""
+    _parallel("loadfile", "tests/integrations", workers=1)
 
 
 def timed(name: str, work: Callable[[], None]) -> None:
@@ -213,6 +224,7 @@ def main(stage: str) -> None:
         "lab": lambda: with_engine(lab),
         "e2e": lambda: with_engine(e2e),
         "long": long,
+        "integrations": lambda: with_engine(integrations),
         "distributions": lambda: with_engine(distributions),
     }
     if stage == "all":

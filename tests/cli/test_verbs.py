@@ -53,7 +53,7 @@ NODE_WORDS = {
 }  # fmt: skip
 
 
-NOT_OF_A_TOY = {("certs", "check"), ("certs", "rotate")}  # tests/unit/app/test_operating.py, tests/e2e/test_health.py
+NOT_OF_A_TOY = {("certs", "check"), ("certs", "rotate")}  # tests/unit/app/test_operating.py, tests/e2e/two_nodes
 # tests/unit/phases/test_backup.py, tests/unit/app/test_backups.py, tests/e2e/long/test_backup.py
 NOT_OF_A_TOY |= {("backup", verb) for verb in ("create", "verify", "restore", "schedule")}
 # tests/unit/app/test_upgrade.py, tests/e2e/long/test_upgrade.py

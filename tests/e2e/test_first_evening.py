@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from tests.e2e import traefik
+from tests.e2e import policies, traefik
 from tests.e2e.cluster import eventually
 
 PAGE = """
@@ -90,3 +90,22 @@ def test_top_shows_what_the_page_uses(evening):
         assert "shop-" in evening.sloth("kube", "top", "pods").stdout
 
     eventually(shown, timeout=120, every=2)
+
+
+def test_a_network_policy_cuts_the_page_off_and_a_rule_lets_one_caller_through(evening):
+    policies.apply(evening, *(policies.pod(name, "default", "work-1") for name in ("customer", "stranger")))
+    evening.kubectl("wait", "pod/customer", "pod/stranger", "--for=condition=Ready", "--timeout=120s")
+    at = {"shop": evening.kubectl("get", "service", "shop", "-o", "jsonpath={.spec.clusterIP}")}
+    customer, stranger = ("default/customer", "shop"), ("default/stranger", "shop")
+    policies.settles(evening, {customer: True, stranger: True}, at)
+    policies.apply(evening, policies.policy("shop", "default", {"app": "shop"}, ingress=[]))
+    policies.settles(evening, {customer: False, stranger: False}, at)
+    caller = {"podSelector": {"matchLabels": {"app": "customer"}}}
+    policies.apply(evening, policies.policy("shop", "default", {"app": "shop"}, ingress=[{"from": [caller]}]))
+    policies.settles(evening, {customer: True, stranger: False}, at)
+
+
+def test_the_image_is_removed_from_the_nodes(evening):
+    evening.kubectl("delete", "deployments,pods", "--all", "--cascade=foreground")
+    evening.sloth("images", "remove", policies.IMAGE)
+    assert policies.IMAGE not in evening.inside("work-1", "ctr -n k8s.io images ls -q")

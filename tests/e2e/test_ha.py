@@ -11,6 +11,7 @@ import pytest
 
 from tests.e2e.cluster import docker, eventually
 from tests.e2e.conftest import pods
+from tests.e2e.questions import error_of, etcd_members, etcdctl
 
 WORKLOAD = """
 apiVersion: apps/v1
@@ -104,6 +105,7 @@ def test_service_dns_and_exec(ha):
     served = {ha.kubectl("exec", name, "--", "/probe", "get", "http://probe/") for _ in range(12)}
     assert len(served) > 1, "a Service must spread over its pods"
     assert ha.kubectl("exec", name, "--", "/probe", "echo", "through the API") == "through the API"
+    ha.kubectl("delete", "-f", "-", "--wait=false", stdin=WORKLOAD)
 
 
 def test_certificate_names_every_way_to_reach_the_api(ha):
@@ -173,6 +175,33 @@ def _kubelets_reach_the_api(ha):
 
 def _all_ready(ha):
     assert ha.json("status", code=None)["data"]["healthy"]
+
+
+def test_the_first_control_plane_node_is_replaced_with_the_sum_told_and_a_snapshot_kept(ha):
+    before = ha.container("control-1")
+    # As a join leaves it that is broken off at the wrong moment: etcd takes no second learner while this one is there.
+    etcdctl(ha, "control-2", "member", "add", "ghost", "--learner", "--peer-urls=https://10.90.0.77:2380")
+    done = ha.sloth("nodes", "replace", "control-1", "--yes")
+    assert "3 voting members, 3 healthy, 2 needed; without control-1: 2 voting, 2 healthy, 2 needed: quorum stays" in done.stderr
+    assert ha.container("control-1") not in ("", before)
+    assert etcd_members(ha, "control-2") == dict.fromkeys(NODES[:3], "false")
+    saved = ha.inside("control-2", "stat -c '%a %U' /var/lib/sloth/snapshots/*-before-removal.db").splitlines()
+    assert saved == ["600 root"]
+    ready = "-o=jsonpath={.items[*].status.conditions[?(@.type=='Ready')].status}"
+    assert ha.kubectl("get", "nodes", ready).split() == ["True"] * len(NODES)
+
+
+def test_the_guard_refuses_when_two_of_three_are_down_and_nothing_is_begun(ha):
+    for node in ("control-2", "control-3"):
+        docker("kill", ha.container(node))
+    error = error_of(ha, "nodes", "replace", "control-1", "--yes", code=15)
+    assert error["code"] == "etcd/quorum"
+    assert "3 voting members, 0 healthy, 2 needed, so there is no quorum: refused" in error["detail"]
+    assert "control-1: answers, but has no quorum" in error["detail"]
+    assert "control-3: does not answer" in error["detail"]
+    state = json.loads(docker("inspect", ha.container("control-2")))[0]["State"]
+    assert not state["Running"], "what is refused has started nothing"
+    assert ha.container("control-1") != ""
 
 
 def test_down_leaves_nothing(ha):

@@ -6,6 +6,7 @@ line that it reads (JSON: words, env, cwd, stdout, stderr); it answers `{"pid"}`
 
 from __future__ import annotations
 
+import gc
 import json
 import os
 import signal
@@ -129,6 +130,7 @@ def main() -> None:
     cut()
     if sys.argv[1:2] == ["--serve"]:
         load()
+        gc.freeze()  # else each fork copies all pages when it collects
         tasks = len(list(Path("/proc/self/task").iterdir()))
         assert tasks == 1, f"{tasks} threads run after loading: what is forked would lack them"
         Server().serve()

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from tests.e2e.cluster import docker, eventually
-from tests.e2e.test_nodes import error_of, etcd_members, etcdctl, unschedulable
+from tests.e2e.questions import error_of, etcd_members, etcdctl, unschedulable
 
 OLD, NEW = "v1.35.4", "v1.36.3"
 NODES = ["control-1", "control-2", "control-3"]

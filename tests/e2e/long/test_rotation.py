@@ -9,8 +9,8 @@ import time
 import pytest
 
 from tests.e2e.cluster import eventually
-from tests.e2e.test_health import stored
-from tests.e2e.test_nodes import etcd_members
+from tests.e2e.questions import etcd_members
+from tests.e2e.two_nodes.test_health import stored
 
 OFF = "  kubernetes: {encryption: {enabled: false}}\n"
 

@@ -10,7 +10,6 @@ from urllib.parse import urlsplit
 import pytest
 import yaml
 
-from tests.e2e import policies
 from tests.e2e.cluster import eventually
 from tests.e2e.pages import DOCS
 
@@ -18,12 +17,6 @@ ETCD = (
     "--endpoints=https://127.0.0.1:2379 --cacert /etc/kubernetes/pki/etcd/ca.crt"
     " --cert /etc/kubernetes/pki/etcd/healthcheck-client.crt --key /etc/kubernetes/pki/etcd/healthcheck-client.key"
 )
-
-
-@pytest.fixture(scope="module", autouse=True)
-def running(bed):
-    bed.write(control=1, workers=1)
-    bed.up()
 
 
 def stored(bed, name):
@@ -92,22 +85,6 @@ def test_without_credentials_the_api_answers_what_the_docs_say_and_no_more(bed):
         "/api/v1/namespaces/kube-public/configmaps",
     ]
     assert {path for path in closed if status(path) not in (401, 403)} == set()
-
-
-def test_a_network_policy_cuts_a_pod_off_and_a_rule_lets_a_caller_through(bed, probe_image):
-    bed.sloth("images", "load", str(probe_image))
-    policies.apply(bed, *(policies.pod(name, "default", "work-1") for name in ("web", "shop", "other")))
-    bed.kubectl("wait", "pod/web", "pod/shop", "pod/other", "--for=condition=Ready", "--timeout=120s")
-    at = {"web": f"{bed.kubectl('get', 'pod', 'web', '-o', 'jsonpath={.status.podIP}')}:{policies.PORT}"}
-    shop, other = ("default/shop", "web"), ("default/other", "web")
-    policies.settles(bed, {shop: True, other: True}, at)
-    policies.apply(bed, policies.policy("web", "default", {"app": "web"}, ingress=[]))
-    policies.settles(bed, {shop: False, other: False}, at)
-    caller = {"podSelector": {"matchLabels": {"app": "shop"}}}
-    policies.apply(bed, policies.policy("web", "default", {"app": "web"}, ingress=[{"from": [caller]}]))
-    policies.settles(bed, {shop: True, other: False}, at)
-    bed.kubectl("delete", "networkpolicy/web", "pod/web", "pod/shop", "pod/other")
-    bed.sloth("images", "remove", "sloth.test/probe:1")
 
 
 @pytest.mark.parametrize("unit", ["kubelet", "containerd"])

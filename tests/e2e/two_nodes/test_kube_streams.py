@@ -25,11 +25,10 @@ POD = Path(__file__).with_name("streams_pod.yaml")
 
 @pytest.fixture(scope="module")
 def config(bed):
-    """A kubeconfig of a cluster of one node; the pod `web` runs."""
-    bed.write(control=1, workers=0)
-    bed.up()
+    """A kubeconfig of the cluster; the pod `web` runs."""
     start_pod(bed)
-    return bed.folder / "kubeconfig"
+    yield bed.folder / "kubeconfig"
+    bed.kubectl("delete", "pod/web", "--grace-period=1")
 
 
 def start_pod(bed):
