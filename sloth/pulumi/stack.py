@@ -36,6 +36,7 @@ SCRATCH = "scratch"
 SCRATCH_KEY = Secret("scratch", known=False)  # nothing is kept there
 # How the engine writes a secret (pulumi/pulumi, sdk/go/common/resource/sig); this one is of nothing.
 _NOTHING = {"4dabf18193072939515e22adb298388d": "1b47061264138c4ac30d75fd1eb44270", "plaintext": "null"}
+_FEW = 20  # nodes up to which the engine needs little memory
 PARALLEL = 64  # resource operations at once in one stack: most of them only wait for a server to boot
 
 
@@ -53,6 +54,7 @@ class Engine:
     environment: Mapping[str, Secret | str] = field(default_factory=dict)  # of the cloud's plugin: credentials, region
     faults: Sequence[tuple[str, str, str]] = ()
     parallel: int = PARALLEL
+    nodes: int = 0  # of the cluster
     emit: Emit = lambda event: None
     pulse: Pulse = field(default_factory=Pulse)
     sweep: Callable[[str], Sequence[str]] = lambda stack: ()  # takes dead engines' locks on a stack away, answers whose
@@ -73,9 +75,9 @@ class Engine:
             "PULUMI_SKIP_UPDATE_CHECK": "true",
             "PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION": "true",  # plugins come with a checksum, or not at all
             "PULUMI_DIY_BACKEND_DISABLE_CHECKPOINT_BACKUPS": "true",  # the history keeps one after every update already
-            # The engine is a Go program that writes its whole state at every step: with 100 servers it would take half as much
-            # memory again as it does with this (go.dev/doc/gc-guide, GOGC).
-            "GOGC": os.environ.get("GOGC", "25"),
+            # The engine writes its whole state at every step. Frequent garbage collection saves a third of its memory with 100
+            # servers, but nearly doubles the CPU time of each start (go.dev/doc/gc-guide, GOGC).
+            "GOGC": os.environ.get("GOGC", "25" if self.nodes > _FEW else "300"),
             **given,
         }
 

@@ -77,6 +77,7 @@ def engine_of(cloud: Cloud, spec: ClusterSpec, root: Path, emit: Emit, *, state:
         passphrase=key or SCRATCH_KEY,
         environment={**variables, **cloud.environment(spec)},
         faults=cloud.faults,
+        nodes=sum(pool.count for pool in spec.pools),
         emit=emit,
         sweep=partial(_sweep, spec.name, root, state),
     )

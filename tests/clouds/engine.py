@@ -33,6 +33,7 @@ class Engine:
         for name in ("home", "state", "work"):
             (folder / name).mkdir()
         self._env = {
+            "GOGC": "300",  # as sloth has it for small clusters
             "PULUMI_DEBUG_PROVIDERS": provider,
             "PULUMI_BACKEND_URL": f"file://{folder / 'state'}",
             "PULUMI_CONFIG_PASSPHRASE": "a passphrase for tests",
