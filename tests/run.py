@@ -116,6 +116,7 @@ def _parallel(how: str, *words: str, workers: int = 2, place: str | None = None)
     command = [str(BIN / "pytest"), "-q", "-n", str(workers), "--dist", how, "--durations=10", *words]
     print("+ " + " ".join(command), flush=True)
     with new_home() as env, tempfile.TemporaryDirectory(prefix="sloth-", dir=place, ignore_cleanup_errors=True) as files:
+        env.pop("PYTHONDONTWRITEBYTECODE", None)  # else every worker of every stage compiles the tests and pytest's plugins again
         if place:
             env["TMPDIR"] = files
         code, tests = again.pytest(command, [str(BIN / "pytest"), "-q", "--timeout=900"], env, ROOT)

@@ -24,8 +24,9 @@ def test_upset():
 @pytest.fixture
 def run(tmp_path):
     (tmp_path / "pytest.ini").write_text("[pytest]\n")
-    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:xdist"]
+    command = [sys.executable, "-m", "pytest", "-q"]
     env = {key: value for key, value in os.environ.items() if not key.startswith("PYTEST")}
+    env["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
 
     def run(text):
         (tmp_path / "test_it.py").write_text(text)
@@ -65,3 +66,10 @@ def test_the_names_last_over_several_calls_of_make(tmp_path, monkeypatch, capsys
     assert capsys.readouterr().out == ""
     again.tell(["a::b"])
     assert "a::b" in capsys.readouterr().out
+
+
+def test_a_test_on_real_nodes_is_repeated_with_those_that_it_builds_on(run, tmp_path):
+    (tmp_path / "tests/e2e").mkdir(parents=True)
+    story = ONCE.replace("    pass", "    global built; built = True").replace("not first", "built and not first")
+    (tmp_path / "tests/e2e/test_story.py").write_text(story)
+    assert run("") == (0, ["tests/e2e/test_story.py::test_upset"])

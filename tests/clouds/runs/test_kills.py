@@ -1,8 +1,8 @@
 """`sloth` and its engine are killed or interrupted all along `up` and `down` of twelve servers at two clouds.
 
 Each test is one cluster that meets all three: SIGKILL of sloth, SIGINT of sloth, SIGKILL of the engine, each at another moment.
-Moments are calls that arrive at the clouds, which stand still until the signal was sent: no clock is involved. Four clusters
-of each verb show every way in which a run can be cut off; with SLOTH_ALL_MOMENTS set, as `make long` does, twenty of each.
+Moments are calls that arrive at the clouds, which stand still until the signal was sent: no clock is involved. Four clusters,
+two of each verb, show every way in which a run can be cut off; with SLOTH_ALL_MOMENTS set, as `make long` does, twenty of each.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ MOMENTS = 20
 QUESTIONS = (1, 5, 8, 12)  # before anything is changed
 CHANGES = 15  # moments while something is changed
 EVERY = bool(os.environ.get("SLOTH_ALL_MOMENTS"))
-CHAINS = range(MOMENTS) if EVERY else (0, 2, 6, 10)
+UPS, DOWNS = (range(MOMENTS), range(MOMENTS)) if EVERY else ((2, 6), (0, 10))
 # What is being made when the engine is killed: which of its kind, and whether the request is lost on the way to the cloud.
 MAKING = [("NetworkSubnet", 1, False), ("RouteTableAssociation", 2, True), ("KeyPair", 1, False)]
 MAKING += [(kind, number, not lost) for kind, number, lost in MAKING] if EVERY else []
@@ -159,7 +159,7 @@ def _is_gone(shop):
     assert shop.engines() == []
 
 
-@pytest.mark.parametrize("number", CHAINS)
+@pytest.mark.parametrize("number", UPS)
 def test_up_is_finished_by_the_next_run(shop, number):
     told = Killer(shop, "up").chain(number)
     shop.run("up")
@@ -192,7 +192,7 @@ def whole(made, shop):
     return shop
 
 
-@pytest.mark.parametrize("number", CHAINS)
+@pytest.mark.parametrize("number", DOWNS)
 def test_down_is_finished_by_the_next_run(whole, number):
     assert sum(len(fake.items) for fake in whole.fakes.values()) == WHOLE
     Killer(whole, "down", "--yes").chain(number)

@@ -20,7 +20,7 @@ def command(*words, **more):
 
 
 def keygen(path, *words, kind="rsa", phrase=""):
-    command("ssh-keygen", "-q", "-t", kind, "-N", "", "-f", path)
+    command("ssh-keygen", "-q", "-t", kind, *(("-b", "2048") if kind == "rsa" else ()), "-N", "", "-f", path)
     if words or phrase:
         command("ssh-keygen", "-q", "-p", *words, "-N", phrase, "-f", path)
     return path

@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib
 import json
 import os
+import py_compile
 import stat
 import sys
 from collections.abc import Iterator
@@ -66,7 +67,8 @@ class Engine:
 def engine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Engine]:
     folder = tmp_path / "bin"
     folder.mkdir()
-    put_command(folder / "docker", f'exec {sys.executable} -I {Path(__file__).parent / "fake_docker.py"} "$@"')
+    program = py_compile.compile(str(Path(__file__).with_name("fake_docker.py")), str(tmp_path / "docker.pyc"), doraise=True)
+    put_command(folder / "docker", f'exec {sys.executable} -I -S {program} "$@"')
     engine = Engine(tmp_path / "engine.json")
     monkeypatch.setenv("PATH", f"{folder}{os.pathsep}{os.environ['PATH']}")
     monkeypatch.setenv("FAKE_DOCKER", str(engine.path))

@@ -9,8 +9,6 @@ import json
 import os
 import re
 import sys
-import tarfile
-import uuid
 
 STATE = os.environ["FAKE_DOCKER"]
 FLAGS = {"--privileged", "--interactive", "--rm", "--quiet", "--force", "--volumes", "--all", "--no-trunc", "-W", "-db", "-i"}
@@ -90,18 +88,20 @@ def create(state, options, rest):
     if any(item["name"] == name for item in state["containers"]):
         fail(f"the container name {name} is in use")
     item = {
-        "id": uuid.uuid4().hex * 2, "name": name, "state": "created", "image": image, "files": {}, "options": options,
+        "id": os.urandom(32).hex(), "name": name, "state": "created", "image": image, "files": {}, "options": options,
         "labels": {**state["images"][image], **labels_of(options)}, "command": rest[1:],
     }  # fmt: skip
     state["containers"].append(item)
     for mount in options.get("--mount", []):
         fields = dict(part.split("=", 1) for part in mount.split(","))
         label = fields["volume-label"].split("=", 1)
-        state["volumes"].append({"name": uuid.uuid4().hex * 2, "labels": {label[0]: label[1]}, "owner": item["id"]})
+        state["volumes"].append({"name": os.urandom(32).hex(), "labels": {label[0]: label[1]}, "owner": item["id"]})
     return item["id"]
 
 
 def cp(state, options, rest):
+    import tarfile  # here, because this program starts thousands of times
+
     source, target = rest
     if source == "-":
         item = find(state, target.removesuffix(":/"))
@@ -280,7 +280,7 @@ def change(act):
             return act(state)
         finally:
             with open(STATE, "w") as handle:
-                json.dump(state, handle)
+                handle.write(json.dumps(state))
 
 
 def oven(options, rest):
@@ -291,7 +291,7 @@ def oven(options, rest):
         if state["oven_fault"]:
             fail(state["oven_fault"], 125)
         item = {
-            "id": uuid.uuid4().hex, "name": options["--name"][0], "state": "running", "image": rest[0], "files": {},
+            "id": os.urandom(32).hex(), "name": options["--name"][0], "state": "running", "image": rest[0], "files": {},
             "labels": labels_of(options), "options": options,
         }  # fmt: skip
         state["containers"].append(item)
