@@ -1,7 +1,7 @@
 """Files of a Go module, such as custom resource definitions: from a module proxy, verified by the `go.sum` of a source folder.
 
 The protocol and the names in a module's zip are those of go.dev/ref/mod ("GOPROXY protocol", "Module zip files"); the hash `h1:`
-is that of golang.org/x/mod/sumdb/dirhash.
+is that of golang.org/x/mod/sumdb/dirhash. A file that no module has comes from its own URL, verified by its SHA-256.
 """
 
 from __future__ import annotations
@@ -29,6 +29,8 @@ _MOST = 1 << 28  # bytes of a module's zip
 def address(variant: Variant) -> str:
     """URL of the module's zip at the first proxy in GOPROXY. Raises MachinesError if there is none: `off`, `direct`."""
     need = variant.need
+    if need.url:
+        return variant.fill(need.url)
     first = re.split(r"[,|]", os.environ.get("GOPROXY") or _PROXY)[0].strip()
     if not first.startswith(("https://", "http://")):
         raise MachinesError(
@@ -43,6 +45,8 @@ def address(variant: Variant) -> str:
 def pinned_sum(variant: Variant) -> str:
     """The module's hash in `go.sum`. Raises MachinesError."""
     need = variant.need
+    if need.url:
+        return need.sha256
     path = Path(need.source) / "go.sum"
     wanted = f"{need.module} {variant.version} "
     for line in path.read_text(encoding="utf-8").splitlines() if path.is_file() else ():
@@ -65,12 +69,7 @@ def fetch_files(variant: Variant, store: Store, http: Http = _HTTP) -> Stored:
     with store.alone(f"file-{key[:16]}"):
         if known := store.recall(key):
             return known
-        with store.scratch() as folder:
-            path, url = folder / "module.zip", address(variant)
-            with path.open("wb") as stream:
-                for chunk in http.chunks(url, limit=_MOST):
-                    stream.write(chunk)
-            texts = _texts(path, variant, url, expect)
+        texts = _download(variant, store, http, expect)
         if "Chart.yaml" in texts:
             found: object = _complete({name: text.decode() for name, text in texts.items()})
         else:
@@ -78,6 +77,22 @@ def fetch_files(variant: Variant, store: Store, http: Http = _HTTP) -> Stored:
         blob = store.put([json.dumps(found, separators=(",", ":")).encode()])
         store.remember(key, blob)
         return blob
+
+
+def _download(variant: Variant, store: Store, http: Http, expect: str) -> dict[str, bytes]:
+    """The store keeps a module's zip: several files come from one."""
+    url, key = address(variant), hashlib.sha256(expect.encode()).hexdigest()
+    if variant.need.url:
+        return {url: (store.get(expect) or store.put(http.chunks(url, limit=_MOST), expect=expect, what=url)).path.read_bytes()}
+    with store.alone(f"module-{key[:16]}"), store.scratch() as folder:
+        if known := store.recall(key):
+            return _texts(known.path, variant, url, expect)
+        path = folder / "module.zip"
+        with path.open("wb") as stream:
+            stream.writelines(http.chunks(url, limit=_MOST))
+        texts = _texts(path, variant, url, expect)
+        store.remember(key, store.adopt(path))
+        return texts
 
 
 def _texts(path: Path, variant: Variant, url: str, expect: str) -> dict[str, bytes]:
@@ -92,7 +107,7 @@ def _texts(path: Path, variant: Variant, url: str, expect: str) -> dict[str, byt
                     hint="run the command again; if the error persists, do not trust the source",
                 )
             root = PurePosixPath(f"{need.module}@{variant.version}", need.member)
-            names = [PurePosixPath(name) for name in sorted(archive.namelist())]
+            names = [PurePosixPath(name) for name in sorted(archive.namelist()) if name.startswith(str(root))]
             chart = root / "Chart.yaml" in names
             wanted = [name for name in names if (name.is_relative_to(root) if chart else _has_objects(name, root))]
             if wanted:
@@ -115,6 +130,8 @@ def _texts(path: Path, variant: Variant, url: str, expect: str) -> dict[str, byt
 def _complete(chart: dict[str, str]) -> dict[str, str]:
     """The chart without optional parts that are elsewhere: Helm refuses it without them, even where they are switched off."""
     (about, _), *_ = documents(chart["Chart.yaml"])
+    if "values.tmpl.yaml" in chart:  # Envoy Gateway's release only fills in its image
+        chart = {"values.yaml": chart["values.tmpl.yaml"], **chart}
     parts = {PurePosixPath(name).parts[1] for name in chart if name.startswith("charts/")}
     about["dependencies"] = [each for each in about.get("dependencies") or () if each["name"] in parts or "condition" not in each]
     return {name: text for name, text in chart.items() if name != "Chart.lock"} | {"Chart.yaml": json.dumps(about)}

@@ -10,10 +10,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from sloth.catalogue.folder import STAGES, Addon, Release, addon, addon_of, catalogue
-from sloth.catalogue.live import Installation
+from sloth.catalogue.live import SPACE, Installation
 from sloth.catalogue.patches import merged, patched
 from sloth.catalogue.render import Scope, filled, in_namespace, labelled, render, restarting, scope_of, with_images
 from sloth.contracts.secret_ref import resolve
+from sloth.mesh.wireguard import DEFAULT_MTU
 from sloth.model.artifact import Delivery, Need
 from sloth.model.record import Record
 from sloth.model.secret import MASK
@@ -35,7 +36,7 @@ class Chosen:
     addon: Addon
     release: Release
     wish: AddonSpec
-    cluster: Mapping[str, str] = field(default_factory=dict)  # `${cluster.NAME}` in manifests
+    cluster: Mapping[str, Any] = field(default_factory=dict)  # `${cluster.NAME}` in manifests
 
     @property
     def name(self) -> str:
@@ -63,7 +64,9 @@ class Chosen:
         upstream = [item for file in self._files(delivery) for item in self._upstream(file, scope, chart)]
         theirs = [value for value in self.wish.values.values() if isinstance(value, str)]
         found = with_images([*upstream, *render(self.addon, scope)], images, self.name, theirs)
-        return restarting(patched(found, self.wish), key)
+        patches = (*filled(list(self.addon.patches), scope), *self.wish.patches)
+        whole = bool(upstream and chart) or not self.addon.files
+        return restarting(patched(found, replace(self.wish, patches=patches), whole=whole), key)
 
     def installation(self, delivery: Delivery, key: str, render_external: RenderExternal) -> Installation:
         """For a cluster. Secrets, charts and repositories are read when it is installed or compared."""
@@ -97,7 +100,8 @@ class Chosen:
             values = merged(filled(self.addon.chart, scope), self.wish.values.get("chart", {}))
             wish = AddonSpec(name=self.name, files=file, values=values, namespace=self.addon.namespace)
             file = chart(wish) if chart else []
-        return [labelled(in_namespace(item, self.addon.namespace), self.name) for item in file]
+        own = [item for item in file if (item["kind"], item["metadata"]["name"]) != ("Namespace", SPACE)]
+        return [labelled(in_namespace(item, self.addon.namespace), self.name) for item in own]
 
 
 def chosen(spec: ClusterSpec, version: str) -> list[Chosen]:
@@ -115,11 +119,12 @@ def chosen(spec: ClusterSpec, version: str) -> list[Chosen]:
     return in_order(found)
 
 
-def facts(spec: ClusterSpec) -> Mapping[str, str]:
+def facts(spec: ClusterSpec) -> Mapping[str, Any]:
     """`${cluster.NAME}` in manifests."""
     network = spec.network
     return {
         "name": spec.name,
+        "mtu": spec.mesh.mtu or DEFAULT_MTU,
         "pods": network.pods,
         "services": network.services,
         "domain": network.dns_domain,

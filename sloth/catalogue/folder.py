@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -14,7 +13,6 @@ from sloth.model.artifact import Need
 from sloth.model.spec import AddonSpec
 
 STAGES = ("network", "cloud", "storage", "platform", "apps")  # installed in this order, removed in the other one
-_WORKLOAD = re.compile(r"^kind: (Deployment|DaemonSet|StatefulSet)$", re.MULTILINE)
 SOURCE = "source"  # folder next to the addons: Go modules that build their images
 
 
@@ -50,6 +48,8 @@ class Addon:
     images: tuple[Mapping[str, Any], ...] = ()  # as in addon.yaml
     files: tuple[Mapping[str, Any], ...] = ()  # upstream files with objects, such as custom resource definitions
     chart: Mapping[str, Any] = field(default_factory=dict)  # values for upstream's chart, if `files` has one
+    patches: tuple[Mapping[str, Any], ...] = ()  # for upstream's objects
+    host: Mapping[str, Any] = field(default_factory=dict)  # packages and services on every node
     ready: tuple[Mapping[str, str], ...] = ()  # what must work besides its workloads
     values: Mapping[str, Any] = field(default_factory=dict)  # JSON Schema
 
@@ -72,18 +72,8 @@ class Addon:
 
     def needs(self, release: Release) -> list[Need]:
         """Its images and files, with every way to get them."""
-        return [self._image(image, release.version) for image in self.images] + [
-            Need(
-                name=file["name"],
-                version=file.get("version", release.version),
-                kind="file",
-                source=_source(file["source"], release.version),
-                module=file["module"],
-                member=file["member"],
-                roles=(),
-            )
-            for file in self.files
-        ]
+        images = [self._image(image, release.version) for image in self.images]
+        return images + [_file(file, release.version) for file in self.files]
 
     def _image(self, image: Mapping[str, Any], version: str) -> Need:
         return Need(
@@ -112,6 +102,13 @@ class Addon:
         """Name and text of each file with objects, in order."""
         for path in sorted((self.folder / "manifests").glob("*.yaml")):
             yield f"{self.folder.name}/manifests/{path.name}", path.read_text(encoding="utf-8")
+
+
+def _file(file: Mapping[str, Any], version: str) -> Need:
+    need = Need(name=file["name"], version=file.get("version", version), kind="file", roles=())
+    if "url" in file:
+        return replace(need, url=file["url"], sha256=file["sha256"][need.version])
+    return replace(need, source=_source(file["source"], version), module=file["module"], member=file["member"])
 
 
 def _source(name: str, version: str) -> str:
@@ -143,7 +140,7 @@ def in_catalogue(name: str) -> bool:
 
 def has_pods(name: str) -> bool:
     """Whether it always has pods. An external addon may be a few settings only."""
-    return in_catalogue(name) and any(_WORKLOAD.search(text) for _, text in addon(name).manifests())
+    return in_catalogue(name) and bool(addon(name).images)
 
 
 def catalogue() -> list[Addon]:

@@ -21,11 +21,13 @@ _KEYS = {
 _PORTS = ("port", "containerPort")  # of a Service, of a container
 
 
-def patched(objects: Sequence[dict[str, Any]], wish: AddonSpec) -> list[dict[str, Any]]:
-    """The objects with the patches of the spec. Raises ConfigError for a patch without its object."""
+def patched(objects: Sequence[dict[str, Any]], wish: AddonSpec, *, whole: bool = True) -> list[dict[str, Any]]:
+    """The objects with the patches of the spec. Raises ConfigError for a patch without its object, if they are `whole`."""
     found = list(objects)
     for patch in wish.patches:
         at = next((i for i, each in enumerate(found) if _is(each, patch)), None)
+        if at is None and not whole:
+            continue
         if at is None:
             known = sorted({f"{each['kind']} {each['metadata']['name']}" for each in objects})
             raise ConfigError(

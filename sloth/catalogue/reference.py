@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from sloth.catalogue.folder import Addon, catalogue
+from sloth.model.artifact import Need
 
 _INTRODUCTION = """# Addons
 
@@ -40,3 +41,8 @@ def _section(addon: Addon) -> Iterator[str]:
 
 def _default(value: Mapping[str, Any]) -> str:
     return "a reference to a secret" if value.get("secret") else f"`{json.dumps(value['default'])}`"
+
+
+def origin(file: Need) -> str:
+    """Where one of upstream's files comes from."""
+    return file.url.replace("{version}", file.version) or f"{file.module} {file.version}: {file.member}"

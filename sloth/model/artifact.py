@@ -28,6 +28,7 @@ class Need:
     url: str = ""  # binary: upstream address
     checksum_url: str = ""  # the digests that upstream publishes of what `url` gives: SHA-256
     sha1: bool = False  # whether SHA-1 will do where upstream has nothing better; then a pin has to say the rest
+    sha256: str = ""  # file: digest of what `url` gives, in place of a module
     member: str = ""
     source: str = ""
     package: str = ""

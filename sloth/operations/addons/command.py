@@ -98,6 +98,7 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
     from sloth.artifacts.layout import Variant
     from sloth.catalogue.choice import Chosen, facts
     from sloth.catalogue.folder import addon_of
+    from sloth.catalogue.reference import origin
     from sloth.files.yaml_text import yaml_text
     from sloth.model.artifact import Delivery
     from sloth.model.spec import AddonSpec, ClusterSpec
@@ -110,7 +111,7 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
     release = each.release(spec.kubernetes.version, wish.version) or each.releases[0]
     needs = [need for need in each.needs(release) if need.kind == "image"]
     images = tuple(Variant(need=need, origin="upstream").artifact(sha256="", size=0) for need in needs)
-    files = [f"{need.module} {need.version}: {need.member}" for need in each.needs(release) if need.kind == "file"]
+    files = [origin(need) for need in each.needs(release) if need.kind == "file"]
     if manifests:
         chosen = Chosen(addon=each, release=release, wish=wish, cluster=facts(spec))
         objects = [] if wish.external else chosen.objects(Delivery(artifacts=images))

@@ -1,0 +1,31 @@
+name: cilium
+summary: Pod network and NetworkPolicies with eBPF, routed over the mesh
+stage: network
+tested: rendered
+provides: [cni, network-policy]
+versions:
+  - {version: v1.20.5, kubernetes: ["1.33", "1.36"]}
+images:
+  - {name: cilium, ref: "quay.io/cilium/cilium:{version}"}
+  - {name: cilium-operator, ref: "quay.io/cilium/operator-generic:{version}"}
+  - {name: cilium-envoy, ref: "quay.io/cilium/cilium-envoy:{version}", version: v1.39.6-1794557904-dee711ff0e84b106edd0abcdd71961af1b870359}
+files:
+  - {name: cilium-chart, source: upstream, module: github.com/cilium/cilium, member: install/kubernetes/cilium}
+chart:
+  # WireGuard carries only addresses of a node's own pod CIDR, and the mesh has the routes to them.
+  ipam: {mode: kubernetes}
+  k8s: {requireIPv4PodCIDR: true}
+  routingMode: native
+  ipv4NativeRoutingCIDR: ${cluster.pods}
+  MTU: ${cluster.mtu}
+  enableIPv4Masquerade: false  # the unit sloth-pod-network does that
+  cni: {chainingMode: portmap}  # hostPort beside kube-proxy
+  hubble: {enabled: false}  # the chart would generate new certificates in every run
+  operator:
+    replicas: ${values.replicas}
+values:
+  type: object
+  additionalProperties: false
+  properties:
+    replicas: {type: integer, description: "Pods of the operator, at most one for each node.", minimum: 1, maximum: 9, default: 1}
+    chart: {type: object, description: Further values of Cilium's chart., default: {}}

@@ -1,0 +1,17 @@
+name: openebs
+summary: OpenEBS Local PV, volumes in a folder of the pod's node
+stage: storage
+namespace: openebs
+tested: rendered
+provides: [storage]
+versions:
+  - {version: 4.4.0, kubernetes: ["1.33", "1.36"]}
+images:
+  - {name: openebs-provisioner, ref: "docker.io/openebs/provisioner-localpv:{version}"}
+  - {name: openebs-helper, ref: "docker.io/openebs/linux-utils:{version}", version: 4.3.0}
+values:
+  type: object
+  additionalProperties: false
+  properties:
+    default: {type: boolean, description: Whether claims without a class get these volumes., default: true}
+    path: {type: string, description: Folder for new volumes on every node., pattern: "^(/[A-Za-z0-9._-]+)+$", default: /var/openebs/local}
