@@ -7,7 +7,6 @@ versions:
   - {version: v2.11.1, kubernetes: ["1.35", "1.36"]}
 included:  # what these distributions install themselves
   k3s: kube-router
-  rke2: rke2-canal
 images:
   - name: kube-router
     ref: docker.io/cloudnativelabs/kube-router:{version}

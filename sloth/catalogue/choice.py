@@ -114,7 +114,7 @@ def chosen(spec: ClusterSpec, version: str) -> list[Chosen]:
     for wish in spec.addons:
         each = addon_of(wish)
         release = each.release(version, wish.version)
-        if wish.enabled and release and spec.kubernetes.distribution not in each.included:
+        if wish.enabled and release and not each.included_in(spec):
             found.append(Chosen(addon=each, release=release, wish=wish, cluster=facts(spec)))
     return in_order(found)
 
@@ -132,17 +132,21 @@ def facts(spec: ClusterSpec) -> Mapping[str, Any]:
     }
 
 
-def with_defaults(spec: ClusterSpec, record: Record | None) -> ClusterSpec:
+def with_defaults(spec: ClusterSpec, record: Record | None, pinned: Mapping[str, str] | None = None) -> ClusterSpec:
     """The spec with the addons that are on by default and that it neither names nor replaces, and with installed versions.
 
     A cluster keeps the defaults that it was created with, and the versions that it has: a newer sloth installs and upgrades
-    nothing in it by itself.
+    nothing in it by itself. `pinned`: versions of sloth.lock, for addons that are not installed yet.
     """
     named = {wish.name for wish in spec.addons}
     served = {capability for wish in spec.addons if wish.enabled for capability in addon_of(wish).provides}
     names = record.default_addons if record and record.founded else defaults(spec.kubernetes.distribution)
+    if spec.network.cni != "mesh":
+        served.add("network-policy")  # the task of that network
     more = [AddonSpec(name=name) for name in names if name not in named and served.isdisjoint(addon(name).provides)]
-    have = record.addons if record else {}
+    if spec.network.cni not in ("mesh", "none", *named):
+        more.append(AddonSpec(name=spec.network.cni))
+    have = {**(pinned or {}), **(record.addons if record else {})}
     return replace(spec, addons=tuple(_kept(wish, have.get(wish.name, "")) for wish in (*spec.addons, *more)))
 
 

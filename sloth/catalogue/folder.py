@@ -10,9 +10,10 @@ from typing import Any
 
 from sloth import registry
 from sloth.model.artifact import Need
-from sloth.model.spec import AddonSpec
+from sloth.model.spec import AddonSpec, ClusterSpec
 
 STAGES = ("network", "cloud", "storage", "platform", "apps")  # installed in this order, removed in the other one
+CNI = "cni"  # the capability of a pod network, and the name of an external one
 SOURCE = "source"  # folder next to the addons: Go modules that build their images
 
 
@@ -62,6 +63,12 @@ class Addon:
     def exactly(self, version: str) -> Release | None:
         """The release of that version, with or without `v`."""
         return next((each for each in self.releases if each.version.lstrip("v") == version.lstrip("v")), None)
+
+    def included_in(self, spec: ClusterSpec) -> bool:
+        """Whether the cluster's distribution installs it itself."""
+        theirs = self.included.get(spec.kubernetes.distribution)
+        off = "network-policy" in self.provides and spec.network.cni != "mesh"
+        return bool(theirs) and not off and theirs not in spec.kubernetes.options.get("disable", ())
 
     def secrets(self) -> frozenset[str]:
         """Names of values that are references to secrets."""
@@ -131,7 +138,8 @@ def addon_of(wish: AddonSpec) -> Addon:
     if not wish.external:
         return addon(wish.name)
     release = Release(version=wish.version or wish.ref or "folder", kubernetes=("1.0", "1.999"))
-    return Addon(name=wish.name, summary="From the spec", folder=Path(), stage="apps", releases=(release,))
+    found = Addon(name=wish.name, summary="From the spec", folder=Path(), stage="apps", releases=(release,))
+    return replace(found, stage="network", provides=(CNI,)) if wish.name == CNI else found
 
 
 def in_catalogue(name: str) -> bool:

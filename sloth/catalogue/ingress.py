@@ -13,7 +13,7 @@ def has_ingress(spec: ClusterSpec) -> bool:
     """Whether the spec names an addon for it, or the distribution includes one that is not disabled."""
     distribution = spec.kubernetes.distribution
     named = [addon_of(wish) for wish in spec.addons if wish.enabled]
-    if any(INGRESS in each.provides and distribution not in each.included for each in named):
+    if any(INGRESS in each.provides and not each.included_in(spec) for each in named):
         return True
     if any(name.endswith(_CONTROLLERS) for name in spec.kubernetes.options.get("disable", ())):
         return False

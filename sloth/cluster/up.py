@@ -20,6 +20,7 @@ from sloth.phases.leases import Leases
 from sloth.phases.machines import Machines
 from sloth.phases.mesh import Mesh
 from sloth.phases.nothing_under_way import NothingUnderWay
+from sloth.phases.pod_network import PodNetwork
 from sloth.phases.preflight import Preflight
 from sloth.phases.prepare import Prepare
 from sloth.phases.remove_nodes import Depart
@@ -49,7 +50,7 @@ def phases(tools: Tools) -> list[Phase]:
         Settings(tools.distribution),
         Workers(tools.distribution),
         EncryptSecrets(tools.distribution),
-        Settle(tools.distribution),
+        Settle(tools.distribution, network=PodNetwork(tools)),
         Kubeconfig(tools.distribution),
         Addons(tools.seal, tools.render_external),
     ]

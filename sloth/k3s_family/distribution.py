@@ -221,7 +221,7 @@ class K3sFamily(Distribution):
         return restore.force_alone(node, cluster, self.flavour)
 
     def revive(self, node: Node, cluster: Cluster) -> Script[None]:
-        return restore.revive(node, self.flavour)
+        return restore.revive(node, self.flavour, cluster.spec.network.cni)
 
     def belongs(self, node: Node, cluster: Cluster, info: JoinInfo) -> Script[bool]:
         return restore.belongs(info, self.flavour)

@@ -32,13 +32,14 @@ _TOKEN = re.compile(r"^K10([0-9a-f]{64})::server:(\S+)$", re.M)
 
 def found(node: Node, cluster: Cluster, flavour: K3sVariant, word: Mapping[str, Any]) -> Script[None]:
     """Create the cluster here. Skips a finished node, completes one that answers, and repeats other interrupted attempts."""
+    cni = cluster.spec.network.cni
     seen = cast(Result, (yield look(node, flavour))).out.splitlines()
     if "member" in seen:
-        yield [revive(node, flavour)]
+        yield [revive(node, flavour, cni)]
         return
     last: list[Step] = [Put(path=flavour.membership, content=joining_text(flavour), mode=0o600), note_member("first", flavour)]
     if "answers" in seen:
-        yield [wait_working(node, flavour), *last]
+        yield [wait_working(node, flavour, cni), *last]
         return
     error = None if "left" in seen else taken_port(node, seen, PORTS)
     if error:
@@ -46,7 +47,7 @@ def found(node: Node, cluster: Cluster, flavour: K3sVariant, word: Mapping[str, 
     # Nothing of value can be lost: no node but this one was ever a member, and its API never answered.
     before: list[Step] = [reset(node, cluster, flavour)] if "left" in seen else []
     membership = Put(path=flavour.membership, content=founding_text(word), mode=0o600)
-    yield [*before, *_make_tokens(flavour), membership, start(node, flavour), wait_working(node, flavour), *last]
+    yield [*before, *_make_tokens(flavour), membership, start(node, flavour), wait_working(node, flavour, cni), *last]
 
 
 def _make_tokens(flavour: K3sVariant) -> list[Step]:
@@ -88,24 +89,27 @@ def join_info(node: Node, cluster: Cluster, flavour: K3sVariant) -> Script[JoinI
 
 def join(node: Node, cluster: Cluster, info: JoinInfo, flavour: K3sVariant) -> Script[None]:
     """Join this node. Completes an interrupted attempt if it works, else undoes and repeats it."""
+    cni = cluster.spec.network.cni
     seen = cast(Result, (yield look(node, flavour))).out.splitlines()
     if "member" in seen:
-        yield revive(node, flavour)
+        yield revive(node, flavour, cni)
         return
     if "left" not in seen:
         error = taken_port(node, seen, PORTS)
         if error:
             raise error
-        yield _join(node, info, flavour)
+        yield _join(node, info, flavour, cni)
         return
     ask = Ask(
-        title="check whether the membership works", run=f"test -e {flavour.membership} && {works(node, flavour)}", check=False
+        title="check whether the membership works",
+        run=f"test -e {flavour.membership} && {works(node, flavour, cni)}",
+        check=False,
     )
     done = cast(Result, (yield ask)).ok
-    yield [note_member("joined", flavour)] if done else [reset(node, cluster, flavour), *_join(node, info, flavour)]
+    yield [note_member("joined", flavour)] if done else [reset(node, cluster, flavour), *_join(node, info, flavour, cni)]
 
 
-def _join(node: Node, info: JoinInfo, flavour: K3sVariant) -> list[Step]:
+def _join(node: Node, info: JoinInfo, flavour: K3sVariant, cni: str) -> list[Step]:
     return [
         Wait(
             title="wait for the Kubernetes API",
@@ -116,7 +120,7 @@ def _join(node: Node, info: JoinInfo, flavour: K3sVariant) -> list[Step]:
         *_tokens(node, info, flavour),
         Put(path=flavour.membership, content=joining_text(flavour), mode=0o600),
         start(node, flavour),
-        wait_working(node, flavour),
+        wait_working(node, flavour, cni),
         note_member("joined", flavour),
     ]
 

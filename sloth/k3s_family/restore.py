@@ -106,7 +106,7 @@ def _end_etcd(flavour: K3sVariant) -> str:
     return f"pkill {etcd}; for _ in $(seq 100); do pgrep {etcd} >/dev/null || break; sleep 0.2; done"
 
 
-def revive(node: Node, flavour: K3sVariant) -> Script[None]:
+def revive(node: Node, flavour: K3sVariant, cni: str) -> Script[None]:
     """Restart the kubelet, which registers its node with the password that the restored data no longer has."""
     unit = flavour.unit(server=node.is_control_plane)
     yield [
@@ -115,7 +115,7 @@ def revive(node: Node, flavour: K3sVariant) -> Script[None]:
             run=f"systemctl restart --no-block {unit}",
             hint=f"sloth ssh {node.name} -- journalctl -u {unit} -n 50",
         ),
-        wait_working(node, flavour, title=f"wait until {node.name} is a member of the restored cluster"),
+        wait_working(node, flavour, cni, title=f"wait until {node.name} is a member of the restored cluster"),
     ]
 
 
@@ -149,7 +149,7 @@ def _again(node: Node, cluster: Cluster, flavour: K3sVariant) -> list[Step]:
     return [
         start(node, flavour),
         _forget_passwords(cluster, flavour),
-        wait_working(node, flavour),
+        wait_working(node, flavour, cluster.spec.network.cni),
         Put(path=flavour.membership, content=joining_text(flavour), mode=0o600),
     ]
 

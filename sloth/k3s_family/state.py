@@ -67,34 +67,41 @@ def start(node: Node, flavour: K3sVariant) -> Do:
     )
 
 
-def works(node: Node, flavour: K3sVariant) -> str:
-    """Shell condition: a server's API answers, or a worker is Ready in Kubernetes."""
+def works(node: Node, flavour: K3sVariant, cni: str = "mesh") -> str:
+    """Shell condition: the node is Ready and a server's API answers. Another `cni` comes later, so the node may lack it."""
     unit = flavour.unit(server=node.is_control_plane)
     path = "'{.status.conditions[?(@.type==\"Ready\")].status}'"
     own = f"--kubeconfig {flavour.kubelet_kubeconfig} --cache-dir /run/sloth/kubectl --request-timeout=3s"
     ready = f'[ "$(kubectl get node {node.name} -o jsonpath={path} {own} 2>/dev/null)" = True ]'
+    if cni != "mesh":  # the reason is containerd's, in the kubelet's message
+        path = path.replace(".status}", "}")
+        ready = (
+            f"kubectl get node {node.name} -o jsonpath={path} {own} 2>/dev/null | grep -qE 'KubeletReady|NetworkPluginNotReady'"
+        )
     api = f" && {flavour.admin.own_api_answers}" if node.is_control_plane else ""
     return f"systemctl is-active -q {unit} && {ready}{api}"
 
 
-def wait_working(node: Node, flavour: K3sVariant, *, title: str = "wait until the node is a working member") -> Wait:
+def wait_working(
+    node: Node, flavour: K3sVariant, cni: str = "mesh", *, title: str = "wait until the node is a working member"
+) -> Wait:
     """Wait until the node is a working member."""
     flavour.unit(server=node.is_control_plane)
     return Wait(
         title=title,
-        until=works(node, flavour),
+        until=works(node, flavour, cni),
         timeout=420.0,
         diagnose=WHY,
         hint="sloth up",
     )
 
 
-def revive(node: Node, flavour: K3sVariant) -> Wait:
+def revive(node: Node, flavour: K3sVariant, cni: str) -> Wait:
     """Start the service of a member that does not work. Never touches its data."""
     unit = flavour.unit(server=node.is_control_plane)
     return Wait(
         title="wait for the node to be a working member again",
-        until=f"systemctl is-active -q {unit} || systemctl start --no-block {unit}; {works(node, flavour)}",
+        until=f"systemctl is-active -q {unit} || systemctl start --no-block {unit}; {works(node, flavour, cni)}",
         timeout=180.0,
         diagnose=WHY,
         hint=f"journalctl -u {unit} -n 100",

@@ -33,7 +33,10 @@ def upgrade(node: Node, cluster: Cluster, flavour: K3sVariant) -> Script[None]:
 def restart(node: Node, cluster: Cluster, flavour: K3sVariant) -> Script[None]:
     """Restart with the current files; refused if etcd would lose quorum."""
     unit = flavour.unit(server=node.is_control_plane)
-    yield [_restart(node, cluster, flavour, f"restart {unit} with its new settings"), wait_working(node, flavour)]
+    yield [
+        _restart(node, cluster, flavour, f"restart {unit} with its new settings"),
+        wait_working(node, flavour, cluster.spec.network.cni),
+    ]
 
 
 def _restart(node: Node, cluster: Cluster, flavour: K3sVariant, title: str) -> Do:

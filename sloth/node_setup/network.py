@@ -7,7 +7,7 @@ from typing import Any
 
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Put, Step
+from sloth.model.step import Put, Step, Wait
 from sloth.node_setup.text import HOSTING
 from sloth.node_setup.unit import Unit
 
@@ -61,10 +61,24 @@ def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR) ->
     )
     unit = Unit(name=POD_NETWORK_UNITS[0], reads=[_SCRIPT], binary="/usr/sbin/nft")
     dns = Unit(name=POD_NETWORK_UNITS[1], reads=[_DNS_SCRIPT], binary="/usr/bin/socat")
+    config = Put(path=cni_path(conf_dir), content=json.dumps(cni_config(node, cluster), indent=2) + "\n")
     return [
-        Put(path=cni_path(conf_dir), content=json.dumps(cni_config(node, cluster), indent=2) + "\n"),
+        *([config] if network.cni == "mesh" else []),  # others write their own
         Put(path=_SCRIPT, content=script, mode=0o755),
         *unit.steps(),
         Put(path=_DNS_SCRIPT, content=HOSTING.text("pod-dns.sh", ADDRESS=node.mesh_address), mode=0o755),
         *dns.steps(),
     ]
+
+
+def pod_cidr_steps(cluster: Cluster, kubectl: str) -> list[Step]:
+    """Publish the pod CIDR that the mesh routes to each node: other CNI plugins read it from the Node."""
+    wanted = " ".join(f"{node.name}={node.lease.pod_cidr}" for node in cluster.nodes)
+    columns = "'{range .items[*]}{.metadata.name}={.spec.podCIDR} {end}'"
+    patch = r'''"{\"spec\":{\"podCIDR\":\"${each#*=}\"}}"'''
+    script = (
+        f"(have=$({kubectl} get nodes -o jsonpath={columns}) && for each in {wanted}; do "
+        f'case " $have " in *" $each "*) ;; *) {kubectl} patch node "${{each%=*}}" --type merge -p {patch} || exit ;; esac; done)'
+    )
+    # Repeated, because a node registers some time after its join.
+    return [Wait(title="publish the nodes' pod CIDRs", until=script, diagnose=f"{script} 2>&1", hint="sloth nodes list")]

@@ -16,6 +16,7 @@ ENCRYPTION = "spec.kubernetes.encryption.enabled"
 _FIXED = {
     DISTRIBUTION: "its members, data and certificates belong to that distribution",
     "spec.network.services": "Services, certificates and pods keep their addresses",
+    "spec.network.cni": "running pods and the nodes' rules belong to that pod network",
     "spec.network.dnsDomain": "certificates, pods and applications use it in names",
 }
 # Where the distribution keeps the keys itself. Switched off, its API servers cannot read what is encrypted; switched on, each of

@@ -8,9 +8,10 @@ from dataclasses import dataclass
 from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRun
+from sloth.model.phase import Each, Phase, PhaseRun
 from sloth.model.step import Do, Script
-from sloth.phases.server import working_server
+from sloth.node_setup.network import pod_cidr_steps
+from sloth.phases.server import kubectl_of, working_server
 from sloth.phases.stamp import digest, stamped
 
 STAMP = "settle"
@@ -22,13 +23,20 @@ class Settle:
 
     distribution: Distribution
     title: str = "Cluster services"
+    network: Phase | None = None  # installs a pod network other than `mesh`: no node is Ready without it
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Run the distribution's settling on one control-plane node, then stamp it there."""
         server = working_server(cluster)
         if server and (cluster.changed or not settled(cluster, server)):
+            if cluster.spec.network.cni != "mesh":
+                yield Each(title="pod CIDRs", scripts={server.name: self._publish(cluster)})
+                cluster = (yield from self.network.run(cluster)) if self.network else cluster
             yield Each(title=self.title, scripts={server.name: self._settle(server, cluster)})
         return cluster
+
+    def _publish(self, cluster: Cluster) -> Script[None]:
+        yield pod_cidr_steps(cluster, kubectl_of(self.distribution))
 
     def _settle(self, server: Node, cluster: Cluster) -> Script[None]:
         yield from self.distribution.settle(server, cluster)

@@ -16,14 +16,14 @@ def tell_unenforced(target: KubeTarget, plan: Plan) -> None:
     new = any(each.action == "create" and each.entry.kind == "NetworkPolicy" for each in plan.changes)
     if not new or not target.made_by_sloth():
         return
-    from sloth.catalogue.folder import catalogue
+    from sloth.catalogue.folder import CNI, catalogue
     from sloth.config.load import from_document
     from sloth.runtime.api_access import administrator
 
     record, _ = administrator(target.options)
-    distribution = from_document(record.document).spec.kubernetes.distribution
-    able = [each for each in catalogue() if _CAPABILITY in each.provides]
-    if not any(each.name in record.addons or distribution in each.included for each in able):
+    spec = from_document(record.document).spec
+    able = [each for each in catalogue() if _CAPABILITY in each.provides and CNI not in each.provides]
+    if spec.network.cni == "mesh" and not any(each.name in record.addons or each.included_in(spec) for each in able):
         name = able[0].name
         target.say(
             f"sloth has installed nothing in {record.cluster} that enforces NetworkPolicies.\n"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from sloth.catalogue.choice import missing
-from sloth.catalogue.folder import addon_of, in_catalogue
+from sloth.catalogue.folder import CNI, addon, addon_of, in_catalogue
 from sloth.config.problem import Finding, one_of
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.tree import Path
@@ -18,7 +18,7 @@ def versions(context: RuleContext) -> Iterator[Finding]:
     kubernetes = context.spec.kubernetes.version
     for index, wish in enumerate(context.spec.addons):
         each = addon_of(wish)
-        included = context.spec.kubernetes.distribution in each.included
+        included = each.included_in(context.spec)
         exact = each.exactly(wish.version)
         if wish.version and (exact is None or not exact.supports(kubernetes)):
             known = [release.version for release in each.releases if release.supports(kubernetes)]
@@ -88,4 +88,23 @@ def sources(context: RuleContext) -> Iterator[Finding]:
         yield context.find("config/addon-source", (*_PATH, index), why, advice, rule="one source, and its version")
 
 
-RULES: tuple[Rule, ...] = (versions, capabilities, sources)
+def pod_network(context: RuleContext) -> Iterator[Finding]:
+    """`spec.network.cni` alone selects the pod network; an entry in `spec.addons` only has its settings."""
+    cni = context.spec.network.cni
+    served = set(addon(cni).provides if in_catalogue(cni) else ())
+    for index, wish in enumerate(context.spec.addons):
+        provides = addon_of(wish).provides if wish.enabled else ()
+        needed = "none" if wish.external else wish.name
+        if CNI in provides and cni != needed:
+            why, advice = f"{wish.name} is a pod network, but spec.network.cni is {cni}", f"set spec.network.cni to {needed}"
+        elif wish.name == cni and not wish.enabled:
+            why, advice = f"{cni} is the pod network and cannot be switched off", "delete `enabled`"
+        elif wish.name != cni and served.intersection(provides):
+            why, advice = f"the pod network {cni} does what {wish.name} does", f"remove `{wish.name}`"
+        else:
+            continue
+        field = ("spec", "network", "cni")
+        yield context.find("config/addon-requires", (*_PATH, index), why, advice, rule="one pod network", depends=(field,))
+
+
+RULES: tuple[Rule, ...] = (pod_network, versions, capabilities, sources)

@@ -78,7 +78,7 @@ def _row(each: Addon, loaded: Loaded | None, record: Record | None) -> dict[str,
     installed = record.addons.get(each.name, "") if record else ""
     wanted = loaded is not None and any(wish.name == each.name and wish.enabled for wish in loaded.spec.addons)
     distribution = loaded.spec.kubernetes.distribution if loaded else ""
-    if distribution in each.included:
+    if loaded and each.included_in(loaded.spec):
         state = f"included in {distribution}"
     elif installed:
         state = f"installed {installed}" if wanted else f"installed {installed}, not in the spec"

@@ -1,0 +1,47 @@
+"""Phase: install a pod network other than `mesh`, before anything waits for Ready nodes."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from sloth.catalogue.choice import chosen
+from sloth.catalogue.folder import CNI
+from sloth.model.cluster import Cluster
+from sloth.model.phase import Each, PhaseRun
+from sloth.model.step import Script, Wait
+from sloth.phases.addons import Addons
+from sloth.phases.kubeconfig import Kubeconfig
+from sloth.phases.server import kubectl_of, server_of
+from sloth.phases.tools import Tools
+
+_MISSING = (
+    "spec.network.cni is none and no node is Ready. The API works: install a CNI plugin with `sloth kube apply`, "
+    f"or add it to spec.addons with the name `{CNI}`."
+)
+
+
+@dataclass(frozen=True)
+class PodNetwork:
+    """Saves the kubeconfig first, so that users can install or examine the network themselves."""
+
+    tools: Tools
+    title: str = "Pod network"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        cluster = yield from Kubeconfig(self.tools.distribution).run(cluster)
+        names = [each.name for each in chosen(cluster.spec, cluster.version) if CNI in each.addon.provides]
+        if names:
+            return (yield from Addons(self.tools.seal, self.tools.render_external, names).run(cluster))
+        yield Each(title=self.title, scripts={server_of(cluster).name: self._installed()})
+        return cluster
+
+    def _installed(self) -> Script[None]:
+        """Fail early, with the reason."""
+        ready = "'{.items[*].status.conditions[?(@.type==\"Ready\")].status}'"
+        yield Wait(
+            title="wait for a pod network",
+            until=f"{kubectl_of(self.tools.distribution)} get nodes -o jsonpath={ready} | grep -q True",
+            timeout=30.0,
+            diagnose=f"echo '{_MISSING}'",
+            hint="sloth up",
+        )
