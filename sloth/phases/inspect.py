@@ -17,6 +17,7 @@ from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, Say
 from sloth.model.step import Ask, Result, Script
 from sloth.phases.host_requirements import PORTS, problems
+from sloth.phases.mesh import with_mtu
 from sloth.phases.stamp import VERIFY
 
 
@@ -40,7 +41,7 @@ class Inspect:
             raise_all("nodes do not meet the requirements", [*silent, *found])
         for error in (*silent, *found):
             yield Say(text=error.summary if isinstance(error, SlothError) else str(error), warning=True)
-        return replace(cluster, facts=facts)
+        return with_mtu(replace(cluster, facts=facts))
 
     def _ask(self, node: Node, cluster: Cluster) -> Script[Facts]:
         result = yield Ask(title="inspect the node", run=question(node, cluster.spec.mesh.port, self.distribution.probe()))
