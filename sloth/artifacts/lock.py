@@ -14,6 +14,7 @@ from sloth.artifacts.oci import replacing
 from sloth.errors import StateError
 from sloth.model.artifact import Artifact
 
+_ADDONS = "addons"  # among the fields that an older sloth keeps as they are
 _PLUGIN = "pulumi-resource-"  # how the engine's plugins are called: they are for this machine, not for nodes
 
 
@@ -70,8 +71,18 @@ class Lock:
         if found:
             self._write(self.entries, {**self.images, cloud: pins})
 
-    def _write(self, entries: Sequence[Entry], images: Images) -> None:
-        text = dump(entries, images, self.more)
+    def addons(self) -> dict[str, str]:
+        """Pinned versions of addons, by name."""
+        return {name: each["version"] for name, each in self.more.get(_ADDONS, {}).items()}
+
+    def pin_addons(self, found: Mapping[str, Mapping[str, Any]]) -> None:
+        """Pin exactly these addons: the `version` of each, and the files of its `artifacts`."""
+        more = {key: value for key, value in {**self.more, _ADDONS: found}.items() if found or key != _ADDONS}
+        if more != self.more:
+            self._write(self.entries, self.images, more)
+
+    def _write(self, entries: Sequence[Entry], images: Images, more: Mapping[str, Any] | None = None) -> None:
+        text = dump(entries, images, self.more if more is None else more)
         old = dump(self.entries, self.images, self.more) if self.entries or self.images else ""
         if self.path is None or text == old:
             return
@@ -106,7 +117,7 @@ def read_lock(path: Path | None) -> Lock:
         return Lock(path)
     try:
         text = path.read_text(encoding="utf-8")
-        return Lock(path, tuple(load(text)), load_images(text), load_more(text))
+        return Lock(path, tuple(load(text)), load_images(text), _checked(load_more(text)))
     except (ValueError, OSError) as error:
         raise StateError(
             "artifacts/lock-unreadable",
@@ -114,6 +125,14 @@ def read_lock(path: Path | None) -> Lock:
             where=str(path),
             hint=f"git checkout {path.name}, or delete it to pin the artifacts again",
         ) from None
+
+
+def _checked(more: Mapping[str, Any]) -> Mapping[str, Any]:
+    found = more.get(_ADDONS, {})
+    pins = found.values() if isinstance(found, dict) else (None,)
+    if not all(isinstance(pin, dict) and isinstance(pin.get("version"), str) for pin in pins):
+        raise ValueError("each of `addons` must have a version")
+    return more
 
 
 def pinned_origin(lock: Lock, variants: Iterable[Variant]) -> str:
@@ -141,6 +160,6 @@ def lock_digest(path: Path | None) -> str:
     except StateError:  # whoever wants a pin of it will say so
         return whole
     pins = [each for each in lock.entries if not _is_plugin(each)]
-    if len(pins) == len(lock.entries):
+    if len(pins) == len(lock.entries) and not lock.addons():
         return whole
     return hashlib.sha256(dump(pins, lock.images).encode()).hexdigest() if pins or lock.images else ""

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth import registry
+from sloth.errors import UsageError
 from sloth.model.artifact import Need
 from sloth.model.spec import AddonSpec, ClusterSpec
 
@@ -63,6 +64,16 @@ class Addon:
     def exactly(self, version: str) -> Release | None:
         """The release of that version, with or without `v`."""
         return next((each for each in self.releases if each.version.lstrip("v") == version.lstrip("v")), None)
+
+    def refuse_leap(self, release: Release, installed: str) -> None:
+        """Some releases can only be reached from their predecessor. Raises UsageError."""
+        if release.oldest and installed and _numbers(installed) < _numbers(release.oldest):
+            raise UsageError(
+                "addons/too-far",
+                f"{self.name} {installed} cannot be upgraded to {release.version} in one step",
+                detail=f"{release.version} needs at least {release.oldest}",
+                hint=f"sloth addons upgrade {self.name} --to {release.oldest}",
+            )
 
     def included_in(self, spec: ClusterSpec) -> bool:
         """Whether the cluster's distribution installs it itself."""
@@ -174,6 +185,10 @@ def read(folder: Path) -> Addon:
 
 def _frozen(value: Any) -> Any:
     return tuple(value) if isinstance(value, Sequence) and not isinstance(value, str) else value
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(part) for part in version.removeprefix("v").split(".") if part.isdigit()]
 
 
 def _minor(kubernetes: str) -> tuple[int, ...]:

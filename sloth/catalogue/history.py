@@ -17,8 +17,9 @@ def previous(name: str, installed: str, client: Client, _say: Say) -> dict[str, 
 
     Raises UsageError if there is none, ApiError.
     """
-    kept = [each for each in client.manifests.history(set_name(name), SPACE)[1:] if each.note.done]
-    found = next((each for each in kept if each.note.why not in ("", installed)), next(iter(kept), None))
+    kept = client.manifests.history(set_name(name), SPACE)
+    others = [each for each in kept if each.note.why not in ("", installed)]  # the latest too, if nothing was applied
+    found = next((each for each in (*others, *kept[1:]) if each.note.done), None)
     if found is None:
         raise UsageError("addons/no-previous", f"{name} has no earlier state", hint=f"sloth addons show {name}")
     return {"number": found.number, "version": found.note.why or installed, "when": found.note.when}

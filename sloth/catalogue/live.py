@@ -63,6 +63,7 @@ def _compared(wanted: Installation, client: Client, say: Say) -> Proposal:
         found = plan()
     except (SlothError, ManyErrors) as error:
         problems = flat([error])
+        _refuse_lost_versions(wanted, problems)
         if any(each.code != "kube/owned" for each in problems):
             raise
         found = plan(force=True)
@@ -71,6 +72,18 @@ def _compared(wanted: Installation, client: Client, say: Say) -> Proposal:
             say(f"{wanted.name}: others changed these fields, which go back:\n{each.detail}")
     _refuse_foreign(wanted.name, found, client)
     return replace(found, why=wanted.version)
+
+
+def _refuse_lost_versions(wanted: Installation, problems: Sequence[SlothError]) -> None:
+    """Explain the API server's refusal. The usual way out, to recreate the definition, would delete its objects."""
+    if said := [text for each in problems if "status.storedVersions" in (text := f"{each.summary}\n{each.detail}".strip())]:
+        raise KubernetesError(
+            "addons/stored-version",
+            f"{wanted.name} {wanted.version} drops an API version in which objects may still be stored: migrate them first",
+            detail="\n".join(said),
+            hint=f"sloth kube get customresourcedefinitions -l {LABEL}={wanted.name} "
+            "-o custom-columns=NAME:.metadata.name,STORED:.status.storedVersions",
+        )
 
 
 def _refuse_foreign(name: str, plan: Proposal, client: Client) -> None:

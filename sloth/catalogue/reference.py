@@ -1,31 +1,52 @@
-"""docs/reference/addons.md, from the folders of all addons."""
+"""docs/reference/addons.md and a page for each addon, from the folders of all addons."""
 
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from sloth.catalogue.folder import Addon, catalogue
 from sloth.model.artifact import Need
 
-_INTRODUCTION = """# Addons
-
-<!-- Generated from addons/*/addon.yaml by `make docs`: change those files, not this page. -->
-
-How to use them: [guide](../guide/addons.md)."""
+_NOTE = "<!-- Generated from addons/{} by `make docs`: change those files, not this page. -->\n"
+_TESTED = {"run": "run", "rendered": "rendered, not run"}
+_RELATIVE = re.compile(r"\]\((?!\w+:|#)")  # the start of a link to a file
 
 
 def markdown() -> str:
-    """The whole page."""
-    return "\n".join([_INTRODUCTION, *(line for each in catalogue() for line in _section(each))]) + "\n"
+    """The list of all addons."""
+    lines = ["# Addons\n", _NOTE.format("*"), "How to use them: [guide](../guide/addons.md).\n"]
+    lines += ["| addon | what it does | version | in sloth's tests |", "|---|---|---|---|"]
+    for each in sorted(catalogue(), key=lambda each: each.name):
+        lines.append(f"| [{each.name}](addons/{each.name}.md) | {each.summary} | {each.releases[0].version} | {_tested(each)} |")
+    return "\n".join(lines) + "\n"
 
 
-def _section(addon: Addon) -> Iterator[str]:
-    yield f"\n## `{addon.name}`\n"
-    yield f"{addon.summary}. [Details](../../addons/{addon.name}/README.md)\n"
-    if addon.tested == "rendered":
-        yield "The API server accepts its objects. sloth's tests do not run it.\n"
+def page(addon: Addon) -> str:
+    """Its README, and what it declares."""
+    about = (addon.folder / "README.md").read_text(encoding="utf-8").partition("\n")[2].strip()
+    about = _RELATIVE.sub(f"](../../../addons/{addon.name}/", about).replace(f"addons/{addon.name}/../../", "")
+    head = [f"# {addon.name}\n", _NOTE.format(addon.name), f"{addon.summary}. In sloth's tests: {_tested(addon)}.\n", about]
+    return "\n".join([*head, "\n## Reference\n", *_tables(addon), *_artifacts(addon)]) + "\n"
+
+
+def _tested(addon: Addon) -> str:
+    return _TESTED.get(addon.tested, addon.tested)
+
+
+def _artifacts(addon: Addon) -> Iterator[str]:
+    yield f"\n- Namespace: `{addon.namespace}`"
+    for title, names in (("Provides", addon.provides), ("Requires", addon.requires), ("On by default with", addon.default)):
+        if names:
+            yield f"- {title}: {', '.join(names)}"
+    for need in addon.needs(addon.releases[0]):
+        ref = need.ref.replace("{version}", need.version).replace("{number}", need.version.removeprefix("v"))
+        yield f"- {need.kind.capitalize()}: `{ref or origin(need)}`"
+
+
+def _tables(addon: Addon) -> Iterator[str]:
     yield "| version | Kubernetes |"
     yield "|---|---|"
     for release in addon.releases:

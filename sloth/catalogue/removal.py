@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from sloth.kube import Client
 
 _CALLED = ("APIService", "ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
+_WEBHOOKS = ("validatingwebhookconfigurations", "mutatingwebhookconfigurations")
 _KINDS = "customresourcedefinitions"
 _GONE = 300.0  # seconds that custom resources may take to be deleted: their controller may clean up elsewhere
 
@@ -30,10 +31,22 @@ def remove(name: str, kinds: Collection[str], client: Client, say: Say) -> bool:
     kept = [part["metadata"]["name"] for apply in client.manifests.history(set_name(name), SPACE) for part in apply.parts]
     for entry in called:
         _delete(client, entry.resource, entry.name, None)
+    services = {(each.namespace, each.name) for each in going if each.kind == "Service"}
+    _delete_webhooks(services, client)
     client.manifests.apply(plan)
+    _delete_webhooks(services, client)  # its pods may have registered them again
     for each in (*kept, set_name(name)):
         _delete(client, "configmaps", each, SPACE)
     return True
+
+
+def _delete_webhooks(services: Collection[tuple[str, str]], client: Client) -> None:
+    """Delete configurations that call only these Services: Kyverno and Longhorn register theirs when they start."""
+    for kind in _WEBHOOKS if services else ():
+        for item in client.list(kind):
+            called = [hook["clientConfig"].get("service", {}) for hook in item.get("webhooks") or ()]
+            if called and all((each.get("namespace"), each.get("name")) in services for each in called):
+                _delete(client, kind, item["metadata"]["name"], None)
 
 
 def _delete_kinds(name: str, kinds: Collection[str], client: Client, say: Say) -> None:

@@ -11,12 +11,17 @@ from sloth.catalogue.choice import Chosen, RenderExternal, chosen, waves
 from sloth.catalogue.live import compare, install, settled
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Api, Keep, PhaseRun, Say
+from sloth.model.phase import Api, Each, Keep, PhaseRun, Say
 from sloth.model.record import Record
+from sloth.model.step import Do, Script, Step
+from sloth.node_setup.host import host_packages
 from sloth.phases.server import working_server
+from sloth.phases.stamp import digest, stamped
 
 if TYPE_CHECKING:
     from sloth.kube.applying.redact_secrets import Seal
+
+_STAMP = "addons"
 
 
 @dataclass(frozen=True)
@@ -37,6 +42,8 @@ class Addons:
             yield from _name_leftovers(cluster, wanted)
         if server is None or not wanted:
             return cluster
+        for each in wanted:
+            each.addon.refuse_leap(each.release, cluster.record.addons.get(each.name, ""))
         key = digest_key(cluster.record)
         made = {each.name: each.installation(cluster.delivery, key, self.render_external) for each in wanted}
         plans = {}
@@ -44,13 +51,36 @@ class Addons:
             plans = yield _order(
                 "compare addons with the cluster", server, cluster, partial(compare, list(made.values())), changes=False
             )
+        yield from _prepare_hosts(cluster)
         for group in waves(wanted):
             changing = [each for each in group if self.insist or not settled(plans.get(each.name))]
             if changing:
+                # Saved first: the next run completes an interrupted upgrade, and a failed installation can be removed.
+                yield Keep(change=partial(_installed, changing))
                 title = f"install {', '.join(each.title for each in changing)}"
                 work = partial(install, [made[each.name] for each in changing], self.seal, self.insist)
                 yield _order(title, server, cluster, work, awaits=True)
         return replace(cluster, record=(yield Keep(change=partial(_installed, wanted))))
+
+
+def _prepare_hosts(cluster: Cluster) -> PhaseRun:
+    """Install the packages that addons need, on nodes without the stamp for them."""
+    hosts = [each.addon.host for each in chosen(cluster.spec, cluster.version) if each.addon.host]
+    packages = {command: package for host in hosts for command, package in host["packages"].items()}
+    units = [unit for host in hosts for unit in host.get("services", ())]
+    starts = [Do(title=f"start {unit}", run=f"systemctl enable -q --now {unit}", hint=f"journalctl -u {unit}") for unit in units]
+    scripts = {}
+    for node in cluster.nodes if hosts else ():
+        steps = [*host_packages(node, packages), *starts]
+        if not cluster.fact(node.name).stamped(_STAMP, digest(steps)):
+            scripts[node.name] = _once(stamped(_STAMP, steps, []))
+    if scripts:
+        yield Each(title="install packages for addons", scripts=scripts)
+    return cluster
+
+
+def _once(steps: list[Step]) -> Script[None]:
+    yield steps
 
 
 def digest_key(record: Record) -> str:

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth import registry
-from sloth.catalogue.choice import chosen
+from sloth.catalogue.choice import chosen, with_defaults
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.provider import Emit, Provider, WorksAhead
-from sloth.errors import ConfigError, MachinesError
+from sloth.errors import ConfigError, MachinesError, StateError
 from sloth.model.artifact import Artifact, Delivery, Need
 from sloth.model.event import Event
 from sloth.model.record import Record
@@ -132,6 +132,8 @@ def fetch(
             beside=[need for other in beside if other != version for need in _own_needs(spec, other)],
             meanwhile=[ahead.work_ahead for ahead in providers if isinstance(ahead, WorksAhead)],
         )
+        if exactly == next(iter(beside), exactly):  # not for the target of an upgrade
+            _pin_addons(loaded, exactly, artifacts)
         ok = True
     except MachinesError as error:
         if error.code == "artifacts/not-upstream" and exactly not in distribution.versions():
@@ -140,6 +142,29 @@ def fetch(
     finally:
         emit(Event(kind="phase-finished", phase="Artifacts", title="Artifacts", ok=ok))
     return artifacts
+
+
+def with_addons(loaded: Loaded, record: Record | None) -> Loaded:
+    """The spec with default addons, and with the versions that are installed or else pinned in sloth.lock."""
+    from sloth.artifacts.lock import read_lock
+
+    try:
+        pinned = read_lock(lock_path(loaded)).addons()
+    except StateError:  # reported by the commands that install something
+        pinned = {}
+    return replace(loaded, spec=with_defaults(loaded.spec, record, pinned))
+
+
+def _pin_addons(loaded: Loaded, version: str, artifacts: Sequence[Artifact]) -> None:
+    from sloth.artifacts.lock import read_lock
+
+    files = {(each.name, each.kind): each.file for each in artifacts}
+    pins = {
+        each.name: {"version": each.release.version, "artifacts": [files[need.name, need.kind] for need in each.needs()]}
+        for each in chosen(loaded.spec, version)
+        if not each.wish.external
+    }
+    read_lock(lock_path(loaded)).pin_addons(pins)
 
 
 def _unreleased(distribution: Distribution, version: str, error: MachinesError) -> ConfigError:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from sloth import registry
 from sloth.backup_store.record import remains
-from sloth.catalogue.choice import defaults, with_defaults
+from sloth.catalogue.choice import defaults
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.event_listener import EventListener
 from sloth.contracts.provider import Ends, Machines, MakesMachines, Provider
@@ -220,7 +220,7 @@ def run_context(
     from sloth.engine.bus import Bus
     from sloth.engine.journal import Journal
     from sloth.runtime.api_transport import KubeTransport
-    from sloth.runtime.artifacts import supplies
+    from sloth.runtime.artifacts import supplies, with_addons
     from sloth.ssh.session import SshTransport
     from sloth.ui.streams import LogFile
 
@@ -258,7 +258,7 @@ def run_context(
             adapters = replace(adapters, journal=journal)
         for text in told(record, loaded.raw, distribution) if verb in ("up", "plan") else ():
             bus.emit(Event(kind="warning", title=text))
-        context = RunContext(options, replace(loaded, spec=with_defaults(spec, record)), adapters, record, Delivery(), transport)
+        context = RunContext(options, with_addons(loaded, record), adapters, record, Delivery(), transport)
         stack.callback(context.end)
         try:
             context.supplied(supplies(context.loaded, verb, bus.emit, record))

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from sloth.config.load import Loaded
     from sloth.kube.applying.proposal import Proposal
     from sloth.model.record import Record
+    from sloth.model.spec import AddonSpec
 
 Name = Annotated[str, typer.Argument(metavar="NAME", help="An addon from `sloth addons list`.")]
 Names = Annotated[list[str] | None, typer.Argument(metavar="[NAME]...", help="Addons of the spec. Default: all.")]
@@ -126,9 +127,18 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
         "versions": [f"{x.version} (Kubernetes {' to '.join(x.kubernetes)})" for x in each.releases],
         "images": [image.ref for image in images],
         "files": files,
+        "patches": _patches([wish]),
         "values": [_value(key, value) for key, value in each.values.get("properties", {}).items()],
     }
     return Outcome("Addon", data=data, show=lambda chosen: table.addon(data, chosen))
+
+
+def _patches(wishes: Sequence[AddonSpec]) -> list[dict[str, Any]]:
+    """The user's patches, without the content of Secrets."""
+    from sloth.model.secret import MASK
+
+    found = [{"addon": wish.name, **patch} for wish in wishes for patch in wish.patches]
+    return [{**each, "patch": MASK} if each["kind"] == "Secret" else each for each in found]
 
 
 def _value(name: str, schema: Mapping[str, Any]) -> dict[str, str]:
@@ -148,7 +158,8 @@ def plan_addons(options: Options, names: Sequence[str]) -> Outcome:
     loaded = founded(options, names)
     with run_context(options, loaded, "plan", lock=False) as context:
         context.run(compare(context.tools, names, lambda name, plan: rows.extend(_changes(name, plan))), context.cluster())
-    data = {"cluster": loaded.spec.name, "changes": rows}
+    wishes = [wish for wish in loaded.spec.addons if wish.enabled and (not names or wish.name in names)]
+    data = {"cluster": loaded.spec.name, "changes": rows, "patches": _patches(wishes)}
     return Outcome("AddonsPlan", data=data, show=lambda chosen: table.changes(data, chosen))
 
 

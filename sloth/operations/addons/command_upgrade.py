@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -60,7 +61,7 @@ def list_outdated(options: Options) -> Outcome:
 def upgrade_addon(options: Options, name: str, *, to: str, back: bool) -> Outcome:
     """Run the command. Raises SlothError."""
     from sloth.catalogue.folder import addon
-    from sloth.operations.addons.flow import upgrade
+    from sloth.operations.addons.flow import apply
     from sloth.runtime.context import run_context
 
     loaded = founded(options, [name])
@@ -76,16 +77,25 @@ def upgrade_addon(options: Options, name: str, *, to: str, back: bool) -> Outcom
     wanted = _at(loaded, name, release.version)
     try:
         with run_context(options, wanted, "addons") as context:
-            context.run(upgrade(context.tools, name, release.version), context.cluster())
+            context.run(apply(context.tools, [name]), context.cluster())
     except (SlothError, ManyErrors) as error:
-        if back:
-            roll_back(options, name, yes=True)
-        else:
-            flat([error])[0].hint = f"sloth addons rollback {name}"
+        if _installed(options, name) != installed:  # else it failed before it changed anything
+            _after_failure(options, name, installed, flat([error])[0], back=back)
         raise
     seconds = round(context.elapsed, 1)
     data = {"cluster": loaded.spec.name, "addon": name, "from": installed, "to": release.version, "seconds": seconds}
     return Outcome("AddonUpgraded", data=data, text=f"{loaded.spec.name}: {name} {release.version}")
+
+
+def _after_failure(options: Options, name: str, installed: str, error: SlothError, *, back: bool) -> None:
+    """Go back if the user has asked for it, or does now."""
+    from sloth.runtime.prompts import ask
+
+    if back or (sys.stdin.isatty() and ask(f"{error.summary}\nGo back to {name} {installed}?")):
+        roll_back(options, name, yes=True)
+        error.detail = f"{error.detail}\n{name} is back at {installed}".strip()
+    else:
+        error.hint = f"sloth addons rollback {name}"
 
 
 def _installed(options: Options, name: str) -> str:
@@ -108,21 +118,8 @@ def _target(each: Addon, to: str, installed: str, loaded: Loaded) -> Release:
             detail=f"versions for Kubernetes {kubernetes}: {known}",
             hint=f"sloth addons show {each.name}",
         )
-    _refuse_leap(each, release, installed)
+    each.refuse_leap(release, installed)
     return release
-
-
-def _refuse_leap(each: Addon, release: Release, installed: str) -> None:
-    """Some versions can only be reached from their predecessor. Raises UsageError."""
-    order = [x.version for x in each.releases]  # newest first
-    if not release.oldest or installed not in order or order.index(installed) <= order.index(release.oldest):
-        return
-    raise UsageError(
-        "addons/too-far",
-        f"{each.name} {installed} cannot be upgraded to {release.version} in one step",
-        detail=f"{release.version} needs at least {release.oldest}",
-        hint=f"sloth addons upgrade {each.name} --to {release.oldest}",
-    )
 
 
 def _at(loaded: Loaded, name: str, version: str) -> Loaded:

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any
 from sloth.model.phase import Phase
 from sloth.operations.addons.phase_compare import CompareAddons
 from sloth.operations.addons.phase_remove import RemoveAddon
-from sloth.operations.addons.phase_versions import FindPrevious, NoteVersion, RollBack
+from sloth.operations.addons.phase_versions import FindPrevious, RollBack
 from sloth.phases.addons import Addons
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
-from sloth.phases.looks import look
+from sloth.phases.looks import look, reach
 from sloth.phases.prepare import Prepare
 from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
@@ -23,7 +23,8 @@ if TYPE_CHECKING:
 
 def compare(tools: Tools, names: Collection[str], tell: Callable[[str, Proposal], None]) -> list[Phase]:
     """Compare addons with the cluster; each plan goes to `tell`. Changes nothing."""
-    return [*look(tools), CompareAddons(names, tell, tools.render_external)]
+    # The pod network's MTU depends on the links of all nodes.
+    return [*reach(tools), Inspect(tools.distribution, lenient=True), CompareAddons(names, tell, tools.render_external)]
 
 
 def apply(tools: Tools, names: Collection[str]) -> list[Phase]:
@@ -34,11 +35,6 @@ def apply(tools: Tools, names: Collection[str]) -> list[Phase]:
 def _prepared(tools: Tools) -> list[Phase]:
     """Nodes with all images."""
     return [Survey(), Connect(tools.login_for, rotate=False), Inspect(tools.distribution), Prepare(tools.distribution)]
-
-
-def upgrade(tools: Tools, name: str, version: str) -> list[Phase]:
-    """Install another version of an addon."""
-    return [NoteVersion(name, version), *apply(tools, [name])]
 
 
 def find_previous(tools: Tools, name: str, tell: Callable[[Mapping[str, Any]], None]) -> list[Phase]:

@@ -1,4 +1,4 @@
-"""Phases: note the version to upgrade to, find the previous one, and go back to it."""
+"""Phases: find an addon's previous state, and go back to it."""
 
 from __future__ import annotations
 
@@ -15,18 +15,6 @@ from sloth.phases.server import doors_to
 
 if TYPE_CHECKING:
     from sloth.kube.applying.redact_secrets import Seal
-
-
-@dataclass(frozen=True)
-class NoteVersion:
-    """Save the version before it is installed: `sloth up` completes an interrupted upgrade."""
-
-    name: str
-    version: str
-    title: str = "Note the version"
-
-    def run(self, cluster: Cluster) -> PhaseRun:
-        return replace(cluster, record=(yield Keep(change=partial(_noted, self.name, self.version))))
 
 
 @dataclass(frozen=True)

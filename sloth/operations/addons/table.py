@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any
 
 from rich.table import Table
@@ -49,6 +50,13 @@ def addon(data: dict[str, Any], options: Options) -> None:
             table.add_row(row["name"], row["default"], row["description"])
         console.print()
         print_table(console, table)
+    _patches(data, options)
+
+
+def _patches(data: dict[str, Any], options: Options) -> None:
+    for each in data["patches"]:
+        text = f"{each['addon']}: the spec patches {each['kind']} {each['name']}: {json.dumps(each['patch'])}"
+        stdout(options).print(Text(text), soft_wrap=True)
 
 
 def changes(data: dict[str, Any], options: Options) -> None:
@@ -60,4 +68,5 @@ def changes(data: dict[str, Any], options: Options) -> None:
         console.print(Text.assemble(f"{row['addon']}: ", head, f" {row['kind']} {row['name']}"), soft_wrap=True)
         for field in row["fields"]:
             console.print(Text(f"    {field['path']}: {field['before'] or '-'} -> {field['after'] or '-'}"), soft_wrap=True)
+    _patches(data, options)
     console.print(f"{counted(len(rows), 'object')} to change" if rows else "nothing to change")

@@ -23,12 +23,12 @@ def known(options: Options) -> tuple[Loaded | None, Record | None]:
 
 def cluster_of(options: Options) -> tuple[Loaded, Record | None]:
     """The cluster's spec with default addons, and its record. Raises SlothError."""
-    from sloth.catalogue.choice import with_defaults
+    from sloth.runtime.artifacts import with_addons
     from sloth.runtime.spec import known_spec, state_of
 
     loaded = known_spec(options)
     record = state_of(options, loaded.spec.name).load()
-    return replace(loaded, spec=with_defaults(loaded.spec, record)), record
+    return with_addons(loaded, record), record
 
 
 def founded(options: Options, names: Sequence[str]) -> Loaded:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
 
@@ -45,14 +44,13 @@ def register(group: typer.Typer) -> None:
 
 def make_mirror(options: Options, *, from_source: bool, directory: Path | None, version: str = "") -> Outcome:
     """Create the mirror. Without a spec, it is for the output of `sloth init` and nothing is pinned. Raises SlothError."""
-    from sloth.catalogue.choice import with_defaults
     from sloth.engine.bus import Bus
-    from sloth.runtime.artifacts import exact, fetch, mirror_dir, version_of
+    from sloth.runtime.artifacts import exact, fetch, mirror_dir, version_of, with_addons
     from sloth.runtime.context import views
     from sloth.runtime.spec import DEFAULT_SPEC, load, mirror_spec
 
     loaded = load(options) if options.files or DEFAULT_SPEC.is_file() else mirror_spec()
-    loaded = replace(loaded, spec=with_defaults(loaded.spec, None))
+    loaded = with_addons(loaded, None)
     wanted = exact(loaded.spec, version) if version else ""
     with Bus(views(options, quiet=False)) as bus:
         artifacts = fetch(

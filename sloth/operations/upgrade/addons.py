@@ -135,6 +135,18 @@ def unsupported(installed: Iterable[str], target: str) -> list[Finding]:
     ]
 
 
+def outdated(installed: Mapping[str, str], running: str, target: str) -> list[Finding]:
+    """Addons whose installed version does not support the target, and that can be upgraded first."""
+    found = []
+    for name in sorted(filter(in_catalogue, installed)):
+        own = addon(name).exactly(installed[name])
+        both = next((each for each in addon(name).releases if each.supports(running) and each.supports(target)), None)
+        if own and both and not own.supports(target):
+            text = f"{name} {own.version} does not support Kubernetes {minor_text(target)}"
+            found.append(blocks("addons", text, f"sloth addons upgrade {name} --to {both.version}"))
+    return found
+
+
 def findings(running: Sequence[Running] | None, target: str) -> list[Finding]:
     """Addons that do not list the target version as supported. `running` None: not read."""
     if running is None:

@@ -12,7 +12,7 @@ from sloth.contracts.lifecycle import Advises, BringsComponents, HasEtcd
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Keep, PhaseRun, Say
-from sloth.operations.upgrade.addons import unsupported
+from sloth.operations.upgrade.addons import outdated, unsupported
 from sloth.operations.upgrade.checks import findings
 from sloth.operations.upgrade.finding import Finding, warns
 from sloth.operations.upgrade.phase_look import crowded, names, seen, server_of, silent
@@ -69,6 +69,7 @@ def check(distribution: Distribution, cluster: Cluster, now: float) -> list[Find
     )
     advice = distribution.advice(cluster) if isinstance(distribution, Advises) else ()
     found += unsupported(cluster.record.addons, cluster.version)
+    found += outdated(cluster.record.addons, cluster.record.kubernetes_version, cluster.version)
     return [*found, *crowded(cluster), *(warns("distribution", text, hint) for text, hint in advice)]
 
 

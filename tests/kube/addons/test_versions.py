@@ -1,9 +1,13 @@
 """Versions of installed addons: kept, outdated, upgraded, rolled back."""
 
+from types import SimpleNamespace
+
 import pytest
 
+from sloth.artifacts.lock import read_lock
 from sloth.catalogue import choice, folder
-from sloth.errors import KubernetesError, UsageError
+from sloth.cluster.down_command import take_down
+from sloth.errors import KubernetesError, StateError, UsageError
 from sloth.kube import Client
 from sloth.operations.addons import command_upgrade as verbs
 from sloth.operations.addons.command import apply_addons, list_addons
@@ -124,3 +128,46 @@ def test_what_cannot_be_upgraded_is_told(newer, hello):
     with pytest.raises(UsageError) as caught:
         verbs.roll_back(newer.options, "hello", yes=True)
     assert caught.value.code == "addons/no-previous"
+
+
+def test_a_version_in_the_spec_cannot_skip_a_step_either(newer, hello, fake_client):
+    release(hello, ("v1.4.0", ", from: v1.3.0"), ("v1.3.0", ""))
+    newer.addons("[{name: hello, version: v1.4.0}]")
+    with pytest.raises(UsageError, match="in one step"):
+        up(newer)
+    assert version(fake_client) == "from v1.2.0"
+
+
+def refused(*_words):
+    raise KubernetesError("kube/not-healthy", "it failed", hint="sloth health")
+
+
+@pytest.mark.parametrize(("answer", "after"), [("y", "v1.2.0"), ("", "v1.3.0")])
+def test_a_failed_upgrade_asks_on_a_terminal(newer, monkeypatch, capsys, answer, after):
+    monkeypatch.setattr("sloth.phases.addons.install", refused)
+    monkeypatch.setattr("sys.stdin", SimpleNamespace(isatty=lambda: True, readline=lambda: answer))
+    with pytest.raises(KubernetesError):
+        verbs.upgrade_addon(newer.options, "hello", to="", back=False)
+    assert "Go back to hello v1.2.0?" in capsys.readouterr().err
+    assert newer.state.load().addons == {"hello": after}
+
+
+def test_an_upgrade_that_is_refused_beforehand_rolls_nothing_back(newer, fake_client, monkeypatch):
+    newer.addons("[{name: hello, values: {text: two}}]")
+    up(newer)
+    monkeypatch.setattr("sloth.phases.addons.compare", refused)
+    with pytest.raises(KubernetesError):
+        verbs.upgrade_addon(newer.options, "hello", to="", back=True)
+    assert (newer.state.load().addons, text(fake_client)) == ({"hello": "v1.2.0"}, "two")
+
+
+def test_the_lock_gives_the_next_cluster_the_same_version(newer):
+    lock = newer.directory / "sloth.lock"
+    take_down(newer.options, yes=True)
+    up(newer)
+    assert newer.state.load().addons == read_lock(lock).addons() == {"hello": "v1.2.0"}
+    verbs.upgrade_addon(newer.options, "hello", to="", back=False)
+    assert read_lock(lock).addons() == {"hello": "v1.3.0"}
+    lock.write_text(lock.read_text().replace('"v1.3.0"', "1"))
+    with pytest.raises(StateError, match="must have a version"):
+        up(newer)

@@ -1,5 +1,6 @@
 """Files of Go modules: verified by go.sum, with the hash that Go itself gives a module."""
 
+import hashlib
 import io
 import json
 import zipfile
@@ -51,6 +52,7 @@ def test_all_files_of_a_folder_in_their_order_fetched_once(tmp_path):
     found = fetch_files(variant(tmp_path, SUM), store, server)
     assert [item["kind"] for item in json.loads(found.path.read_text())] == ["A", "A2", "B"]
     assert fetch_files(variant(tmp_path, SUM), store, server) == found
+    assert fetch_files(variant(tmp_path, SUM, "crds/b.yaml"), store, server) != found
     assert server.asked == ["https://proxy.golang.org/example.com/!kinds/@v/v1.2.0.zip"]
 
 
@@ -70,3 +72,16 @@ def test_go_would_ask_the_same_proxy(tmp_path, monkeypatch):
     monkeypatch.setenv("GOPROXY", "off")
     with pytest.raises(MachinesError):
         address(variant(tmp_path, SUM))
+
+
+def test_a_release_file_is_verified_by_its_digest(tmp_path):
+    server, store, good = Server({}), Store(tmp_path), b"kind: A\n"
+    need = Need(
+        name="a", version="v1", kind="file", url="https://example.com/{version}.yaml", sha256=hashlib.sha256(good).hexdigest()
+    )
+    with pytest.raises(MachinesError) as caught:
+        fetch_files(Variant(need=need, origin="upstream"), store, server)
+    assert caught.value.code == "artifacts/wrong-content"
+    server.data = good
+    assert json.loads(fetch_files(Variant(need=need, origin="upstream"), store, server).path.read_text()) == [{"kind": "A"}]
+    assert set(server.asked) == {"https://example.com/v1.yaml"}

@@ -1,0 +1,76 @@
+"""Patches, packages on nodes, stored versions of custom kinds, and webhooks that an addon's pods have registered."""
+
+from dataclasses import replace
+
+import pytest
+
+from sloth.catalogue.live import Installation, compare, install
+from sloth.catalogue.removal import remove
+from sloth.errors import KubernetesError
+from sloth.kube import Client
+from sloth.model.facts import Facts
+from sloth.model.spec import AddonSpec
+from sloth.operations.addons.command import plan_addons, show_addon
+from sloth.phases.addons import Addons
+from sloth.phases.stamp import digest
+from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_verbs import text, up
+from tests.unit.distributions.kubeadm.clusters import cluster
+
+
+def test_the_users_patches_come_last_and_are_shown_apart(world, hello, fake_client, capsys):
+    with (hello / "addon.yaml").open("a") as stream:
+        stream.write('patches: [{kind: ConfigMap, name: hello, patch: {data: {text: theirs, mtu: "${cluster.mtu} bytes"}}}]\n')
+    world.addons("[{name: hello, patches: [{kind: ConfigMap, name: hello, patch: {data: {text: '[mine]'}}}]}]")
+    up(world)
+    assert text(fake_client) == "[mine]"
+    assert fake_client.get("configmaps", "hello", "kube-system")["data"]["mtu"] == "1420 bytes"
+    for outcome in (plan_addons(world.options, []), show_addon(world.options, "hello", manifests=False)):
+        outcome.show(world.options)
+        assert 'hello: the spec patches ConfigMap hello: {"data": {"text": "[mine]"}}' in capsys.readouterr().out
+
+
+def test_nodes_get_an_addons_packages_once():
+    def scripts(**seen):
+        made = cluster(1, 1, spec={"addons": (AddonSpec(name="longhorn"),)})
+        facts = {made.nodes[0].name: Facts(values={"kube.state": "joined", **seen})}
+        return list(next(Addons(None, None).run(replace(made, facts=facts))).scripts.values())
+
+    first, _ = scripts()
+    steps = [step for step in next(first) if "iscsi" in step.run]
+    assert [step.title for step in steps] == ["install packages", "start iscsid"]
+    assert len(scripts(**{"stamp.addons": f"{digest(steps)} ok"})) == 1
+
+
+@pytest.mark.kube
+def test_a_version_that_is_still_stored_is_not_dropped(real_server):
+    def at(version):
+        return [Installation(name="stored", objects=lambda _: [definition("stored.test", version, "Thing", True)])]
+
+    with Client(real_server.connection) as client:
+        install(at("v1"), None, True, client, print)
+        with pytest.raises(KubernetesError) as caught:
+            compare(at("v2"), client, print)
+    assert caught.value.code == "addons/stored-version"
+    assert "v1" in caught.value.detail
+
+
+def test_a_removal_deletes_webhooks_that_would_call_its_service_in_vain(client, space):
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "own", "namespace": space}}
+    install(
+        [Installation(name=space, objects=lambda _: [{**service, "spec": {"ports": [{"port": 443}]}}])], None, True, client, print
+    )
+    for name in ("own", "other"):
+        hook = {"name": "a.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"]}
+        client.create(
+            {
+                "apiVersion": "admissionregistration.k8s.io/v1",
+                "kind": "ValidatingWebhookConfiguration",
+                "metadata": {"name": f"{space}-{name}", "labels": {"test": space}},
+                "webhooks": [{**hook, "clientConfig": {"service": {"namespace": space, "name": name}}}],
+            }
+        )
+    remove(space, [], client, print)
+    left = client.list("validatingwebhookconfigurations", labels=f"test={space}")
+    assert [each["metadata"]["name"] for each in left] == [f"{space}-other"]
+    client.delete("validatingwebhookconfigurations", f"{space}-other")
