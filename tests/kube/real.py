@@ -6,6 +6,7 @@ How it is started follows controller-runtime: pkg/internal/testing/controlplane.
 from __future__ import annotations
 
 import json
+import re
 import secrets
 import shutil
 import subprocess
@@ -13,6 +14,7 @@ import tarfile
 import time
 from pathlib import Path
 
+from sloth import registry
 from sloth.errors import ConnectError
 from sloth.kube import ApiError, Client, Connection
 from sloth.kube.calls import ask
@@ -21,6 +23,7 @@ from sloth.kube.wire import Request
 from sloth.model.secret import Secret
 from tests.ports import free_port
 
+MINORS = list(dict.fromkeys(each[1:].rpartition(".")[0] for each in registry.distribution("kubeadm").versions()))  # newest first
 READY = 90.0  # seconds; 5 on an idle machine
 # What anybody who is somebody may do, once the default roles are there and the authorizer has seen them.
 ANYBODY = {
@@ -43,13 +46,26 @@ def mirror() -> Path:
 
 def archive(name: str) -> Path | None:
     """The newest image archive of this name in the mirror."""
-    found = sorted(mirror().glob(f"{name}/*/linux-*/{name}.tar"), key=lambda path: path.stat().st_mtime)
-    return found[-1] if found else None
+    found = mirror().glob(f"{name}/*/linux-*/{name}.tar")
+    return max(found, key=lambda path: [int(number) for number in re.findall(r"\d+", path.parts[-3])], default=None)
 
 
-def binary(name: str, folder: Path, program: str = "") -> Path:
+def built_server(minor: str) -> Path:
+    """The image archive of that minor's API server, built once on each machine."""
+    from sloth.artifacts.build_from_source.source import GoBuilder
+    from sloth.artifacts.store import Store
+    from sloth.runtime.artifacts import source_dirs
+
+    kubeadm = registry.distribution("kubeadm")
+    version = next(each for each in kubeadm.versions() if each.startswith(f"v{minor}."))
+    needs = [need for need in kubeadm.needs(version) if need.name == "kube-apiserver"]
+    ((_, image),) = GoBuilder(Store(mirror().parent), source_dirs(kubeadm), lambda _event: None).build(needs)
+    return image.path
+
+
+def binary(name: str, folder: Path, program: str = "", outer: Path | None = None) -> Path:
     """The one program in an image, taken out of it. `program`: its file, if that is not called like the image."""
-    outer = archive(name)
+    outer = outer or archive(name)
     assert outer, f"the mirror has no {name}: sloth mirror create"
     target = folder / name
     with tarfile.open(outer) as image:
@@ -97,8 +113,9 @@ def client_pair(authority: Path) -> tuple[bytes, str]:
 class RealKube:
     """The two processes. `connection` is an administrator's; `stop` ends them and leaves nothing."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, *, image: Path | None = None) -> None:
         self.folder = folder
+        self.image = image  # of the server, if not the mirror's newest
         self.token = secrets.token_hex(16)
         self.etcd_port, self.peer_port, self.port = free_port(), free_port(), free_port()
         self.processes: list[subprocess.Popen[bytes]] = []
@@ -134,7 +151,7 @@ class RealKube:
             f"--initial-cluster=default={peer}", "--unsafe-no-fsync",
         )  # fmt: skip
         self._spawn(
-            binary("kube-apiserver", self.folder), f"--etcd-servers={url}", f"--secure-port={self.port}",
+            binary("kube-apiserver", self.folder, outer=self.image), f"--etcd-servers={url}", f"--secure-port={self.port}",
             "--bind-address=127.0.0.1",
             f"--cert-dir={self.folder / 'certs'}", "--service-cluster-ip-range=10.0.0.0/24", "--service-account-issuer=https://sloth.test",
             f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}", "--authorization-mode=RBAC",
@@ -169,9 +186,5 @@ class RealKube:
     def stop(self) -> None:
         """End both, the server first."""
         for process in reversed(self.processes):
-            process.terminate()
-            try:
-                process.wait(20)
-            except subprocess.TimeoutExpired:
-                process.kill()
-                process.wait()
+            process.kill()  # its data is not needed again, and a graceful end takes seconds
+            process.wait()

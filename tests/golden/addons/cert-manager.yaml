@@ -818,3 +818,8 @@ webhooks:
     resources:
     - '*/*'
     scope: '*'
+---
+files:
+  'github.com/cert-manager/cert-manager v1.21.3: deploy/crds': h1:s5xNJPfWSiBWLAxMmXw8runfcXMVVWM4kcMpZ1OODbY=
+chart: {}
+patches: []

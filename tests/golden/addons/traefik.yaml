@@ -190,3 +190,9 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+---
+files:
+  'github.com/traefik/traefik/v3 v3.7.9: docs/content/reference/dynamic-configuration/kubernetes-crd-definition-v1.yml': h1:RxOqG3Wtvl1F5yCDr2ZxAg21YU3QCh/m0tae3Su4BZ8=
+  'sigs.k8s.io/gateway-api v1.5.1: config/crd/standard': h1:RqVRIlkhLhUO8wOHKTLnTJA6o/1un4po4/6M1nRzdd0=
+chart: {}
+patches: []

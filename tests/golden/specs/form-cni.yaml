@@ -4,4 +4,4 @@ spec:
   pools:
     - name: control
       role: control-plane
-  network: {cni: cilium}
+  network: {cni: flannel}

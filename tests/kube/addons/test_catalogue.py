@@ -15,8 +15,9 @@ from sloth.artifacts.module_file import pinned_sum
 from sloth.catalogue.choice import Chosen, facts
 from sloth.catalogue.folder import addon, catalogue, sources
 from sloth.catalogue.live import Installation, compare, set_name, settled
-from sloth.catalogue.reference import markdown
+from sloth.catalogue.reference import markdown, origin, page
 from sloth.catalogue.removal import remove
+from sloth.catalogue.render import filled, scope_of
 from sloth.files.yaml_text import yaml_text
 from sloth.model.artifact import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec
@@ -90,9 +91,16 @@ def test_it_supports_every_kubernetes_that_sloth_makes(name):
         assert addon(name).release(".".join(version.removeprefix("v").split(".")[:2])), version
 
 
-@pytest.mark.parametrize("name", OURS)
+@pytest.mark.parametrize("name", ADDONS)
 def test_it_is_rendered_as_reviewed(name, golden):
-    golden(GOLDEN / f"{name}.yaml", yaml_text(*newest(name)[1]))
+    """Of upstream's files, which their checksums pin, it shows what sloth changes."""
+    chosen, objects = newest(name)
+    made, variants = chosen.addon, [Variant(need=need, origin="upstream") for need in chosen.needs()]
+    images = {each.need.name: each.ref for each in variants}
+    scope = scope_of(made, chosen.release, dict.fromkeys(made.secrets(), ""), images, chosen.cluster)
+    pins = {origin(each.need): pinned_sum(each) for each in variants if each.need.kind == "file"}
+    upstream = {"files": pins, "chart": filled(made.chart, scope), "patches": filled(list(made.patches), scope)}
+    golden(GOLDEN / f"{name}.yaml", yaml_text(*objects, *([upstream] if pins else [])))
 
 
 @pytest.mark.parametrize("name", ADDONS)
@@ -131,7 +139,8 @@ def test_its_pods_ask_for_what_they_need_and_may_do_little(name):
 
 
 @pytest.mark.parametrize("name", OURS)
-def test_a_second_apply_changes_nothing_and_removal_leaves_nothing(name, client):
+def test_a_second_apply_changes_nothing_and_removal_leaves_nothing(name, fake_client):
+    client = fake_client  # the real server: test_upstream.py
     _, objects = newest(name)
     objects = [*definitions(objects), *objects]
     said = []
@@ -156,6 +165,11 @@ def test_the_catalogue_is_in_the_order_of_installation():
 
 def test_the_reference_is_current(golden):
     golden(ROOT / "docs" / "reference" / "addons.md", markdown())
+
+
+@pytest.mark.parametrize("name", ADDONS)
+def test_its_page_is_current(name, golden):
+    golden(ROOT / "docs" / "reference" / "addons" / f"{name}.md", page(addon(name)))
 
 
 def versions(path):

@@ -1,59 +1,55 @@
-"""Addons that are upstream's own manifests or charts: the real API server accepts them, and a second apply changes nothing."""
+"""Every addon on the real API server of the mirror. Older minors: tests/e2e/long/test_addons_on_older_minors.py."""
 
 import os
 
 import pytest
 
 from sloth import registry
-from sloth.artifacts.fetch import Http
-from sloth.artifacts.layout import Variant
-from sloth.artifacts.module_file import fetch_files
-from sloth.artifacts.store import Store
-from sloth.catalogue.choice import Chosen, facts
-from sloth.catalogue.folder import addon
-from sloth.catalogue.live import compare, settled
-from sloth.catalogue.removal import remove
 from sloth.kube import Client
-from sloth.manifests.external_addon import ExternalAddons
-from sloth.model.artifact import Delivery
-from sloth.model.spec import AddonSpec, ClusterSpec
+from sloth.model.spec import ClusterSpec, MeshSpec, NetworkSpec
+from tests.kube.addons.contract import holds, installation
 from tests.kube.addons.helm import helm
+from tests.kube.real import MINORS, RealKube, archive
 
 pytestmark = pytest.mark.kube
 # With these, more objects are made.
 VALUES = {"flux": {"url": "https://git.example.com/cluster.git"}, "argocd": {"url": "https://git.example.com/cluster.git"}}
-RENDERED = [name for name in registry.names("addons") if addon(name).tested == "rendered"]
+VALUES["opentelemetry"] = {"endpoint": "https://otlp.example.com"}
 
 
 @pytest.fixture(scope="module")
-def store(tmp_path_factory):
-    return Store(tmp_path_factory.mktemp("store"))
+def own_server(tmp_path_factory):
+    """Hundreds of custom kinds would slow down the server that other tests share."""
+    if not archive("kube-apiserver"):
+        pytest.skip("the mirror has no kube-apiserver: sloth mirror create")
+    server = RealKube(tmp_path_factory.mktemp("kube"))
+    yield server
+    server.stop()
 
 
-@pytest.mark.parametrize("name", RENDERED)
-def test_the_api_server_accepts_it(name, store, real_server, tmp_path, monkeypatch):
-    made = addon(name)
-    wish, cluster = AddonSpec(name=name, values=VALUES.get(name, {})), facts(ClusterSpec(name="demo"))
-    chosen = Chosen(addon=made, release=made.releases[0], wish=wish, cluster=cluster)
-    images, files = [], []
-    for need in chosen.needs():
-        variant = Variant(need=need, origin="upstream")
-        if need.kind == "image":
-            images.append(variant.artifact(sha256="", size=0))
-            continue
-        blob = fetch_files(variant, store, Http())
-        files.append(variant.artifact(sha256=blob.sha256, size=blob.size))
-        (tmp_path / variant.file).parent.mkdir(parents=True)
-        (tmp_path / variant.file).symlink_to(blob.path)
-    if any(file["name"].endswith("-chart") for file in made.files):
-        monkeypatch.setenv("PATH", f"{helm()}:{os.environ['PATH']}")
-    delivery = Delivery(artifacts=tuple(images), files=tuple(files), store=str(tmp_path))
-    with Client(real_server.connection) as client:
-        wanted = chosen.installation(delivery, "key", ExternalAddons(None))
-        plan = compare([wanted], client, print)[name]
-        assert len(plan.changes) > 3
-        try:
-            client.manifests.apply(plan)
-            assert settled(compare([wanted], client, print)[name])
-        finally:
-            remove(name, [], client, print)  # its webhooks would refuse the next one
+@pytest.fixture
+def client(own_server, monkeypatch):
+    monkeypatch.setenv("PATH", f"{helm()}:{os.environ['PATH']}")
+    with Client(own_server.connection) as made:
+        yield made
+
+
+@pytest.mark.parametrize("name", registry.names("addons"))
+def test_the_api_server_accepts_it(name, client, tmp_path):
+    holds(name, MINORS[0], client, tmp_path, VALUES.get(name, {}))
+
+
+def test_cilium_takes_addresses_and_mtu_from_the_mesh(client, tmp_path):
+    spec = ClusterSpec(name="demo", mesh=MeshSpec(mtu=1380), network=NetworkSpec(pods="10.52.0.0/16", cni="cilium"))
+    wanted, _ = installation("cilium", MINORS[0], tmp_path, {}, spec)
+    (config,) = (each["data"] for each in wanted.objects(client) if each["metadata"]["name"] == "cilium-config")
+    expected = {
+        "mtu": "1380",
+        "ipam": "kubernetes",
+        "routing-mode": "native",
+        "ipv4-native-routing-cidr": "10.52.0.0/16",
+        "auto-direct-node-routes": "false",
+        "enable-ipv4-masquerade": "false",
+        "cni-chaining-mode": "portmap",
+    }
+    assert {key: config.get(key) for key in expected} == expected

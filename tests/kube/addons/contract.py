@@ -1,0 +1,79 @@
+"""What every addon must do on a real API server, with upstream's files and charts."""
+
+import json
+import os
+import re
+from pathlib import Path
+
+import pytest
+
+from sloth.artifacts.layout import Variant
+from sloth.artifacts.module_file import fetch_files
+from sloth.artifacts.store import Store
+from sloth.catalogue.choice import Chosen, facts
+from sloth.catalogue.folder import addon
+from sloth.catalogue.live import compare
+from sloth.catalogue.removal import remove
+from sloth.catalogue.render import KEEP
+from sloth.manifests.external_addon import ExternalAddons
+from sloth.model.artifact import Delivery
+from sloth.model.spec import AddonSpec, ClusterSpec
+from tests.tools import cache
+
+RELEASE_FILES = os.environ.get("SLOTH_TEST_RELEASE_FILES", "")  # folder with the files that addons name by `url`
+IMAGE = re.compile(r"(?<![\w./-])[a-z0-9.-]+\.(?:io|com|aws)/[\w./-]+:[\w.-]*\d[\w.-]*(?:@sha256:\w+)?")
+KIND = "CustomResourceDefinition"
+
+
+def delivery(chosen, folder):
+    """Its images by upstream's names, and upstream's files, which are downloaded once on each machine."""
+    store, images, files = Store(cache("addon-files", Path.mkdir)), [], []
+    for need in chosen.needs():
+        variant = Variant(need=need, origin="upstream")
+        if need.kind == "image":
+            images.append(variant.artifact(sha256="", size=0))
+            continue
+        if need.url:
+            if not RELEASE_FILES:
+                pytest.skip(f"download {variant.fill(need.url)}, and name its folder in SLOTH_TEST_RELEASE_FILES")
+            store.put([Path(RELEASE_FILES, Path(need.url).name).read_bytes()], expect=need.sha256)
+        blob = fetch_files(variant, store)
+        files.append(variant.artifact(sha256=blob.sha256, size=blob.size))
+        (folder / variant.file).parent.mkdir(parents=True)
+        (folder / variant.file).symlink_to(blob.path)
+    return Delivery(artifacts=tuple(images), files=tuple(files), store=str(folder))
+
+
+def installation(name, minor, folder, values, spec=None):
+    """The addon for that Kubernetes minor, else its newest release; and the images that it lists."""
+    made, cluster = addon(name), facts(spec or ClusterSpec(name="demo"))
+    release = made.release(minor) or made.releases[0]
+    chosen = Chosen(addon=made, release=release, wish=AddonSpec(name=name, values=values), cluster=cluster)
+    given = delivery(chosen, folder)
+    return chosen.installation(given, "key", ExternalAddons(None)), {each.ref for each in given.artifacts}
+
+
+def holds(name, minor, client, folder, values):
+    """Every image is listed; the dry run and the apply pass; a second run changes nothing; a removal leaves only data."""
+    wanted, listed = installation(name, minor, folder / "first", values)
+    objects = wanted.objects(client)
+    others = [each for each in objects if each["kind"] != KIND]
+    assert set(IMAGE.findall(json.dumps(others))) - listed == set()  # also in arguments and configuration files
+    # Addons have different versions of the Gateway API.
+    shared = [
+        each["metadata"]["name"] for each in objects if each["kind"] == KIND and "gateway.networking" in each["spec"]["group"]
+    ]
+    plan = compare([wanted], client, pytest.fail)[name]
+    assert plan.changes
+    try:
+        client.manifests.apply(plan)
+        again, _ = installation(name, minor, folder / "second", values)  # a chart may have random values
+        changes = compare([again], client, pytest.fail)[name].changes
+        assert [(each.entry, each.fields) for each in changes if not each.settled] == []
+    finally:
+        remove(name, shared, client, print)  # its webhooks would refuse the next one
+    kept = {each["kind"] for each in others if KEEP in (each["metadata"].get("annotations") or {})}
+    going = [each.entry for each in plan.changes if each.entry.kind not in {KIND, "Namespace", *kept}]
+    going = [each for each in going if each.resource not in shared]
+    left = client.look_up([(client.resource(each.resource), each.namespace, each.name) for each in going])
+    assert [each for each, item in zip(going, left, strict=True) if item and "deletionTimestamp" not in item["metadata"]] == []
