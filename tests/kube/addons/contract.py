@@ -3,6 +3,7 @@
 import json
 import os
 import re
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -53,9 +54,18 @@ def installation(name, minor, folder, values, spec=None):
     return chosen.installation(given, "key", ExternalAddons(None)), {each.ref for each in given.artifacts}
 
 
-def holds(name, minor, client, folder, values):
+def without_unused_kinds(wanted, client):
+    """The server takes up to 20 CPU seconds for the definitions of one addon, most of which only users' objects need."""
+    objects = wanted.objects(client)
+    used = {each["kind"] for each in objects}
+    fewer = [each for each in objects if each["kind"] != KIND or each["spec"]["names"]["kind"] in used]
+    return replace(wanted, objects=lambda _: fewer)
+
+
+def holds(name, minor, client, folder, values, *, all_kinds):
     """Every image is listed; the dry run and the apply pass; a second run changes nothing; a removal leaves only data."""
     wanted, listed = installation(name, minor, folder / "first", values)
+    wanted = wanted if all_kinds else without_unused_kinds(wanted, client)
     objects = wanted.objects(client)
     others = [each for each in objects if each["kind"] != KIND]
     assert set(IMAGE.findall(json.dumps(others))) - listed == set()  # also in arguments and configuration files
@@ -68,6 +78,7 @@ def holds(name, minor, client, folder, values):
     try:
         client.manifests.apply(plan)
         again, _ = installation(name, minor, folder / "second", values)  # a chart may have random values
+        again = again if all_kinds else without_unused_kinds(again, client)
         changes = compare([again], client, pytest.fail)[name].changes
         assert [(each.entry, each.fields) for each in changes if not each.settled] == []
     finally:

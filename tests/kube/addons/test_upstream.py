@@ -1,4 +1,4 @@
-"""Every addon on the real API server of the mirror. Older minors: tests/e2e/long/test_addons_on_older_minors.py."""
+"""Every addon on the real API server of the mirror. With all custom kinds: tests/e2e/long/test_addons_on_every_minor.py."""
 
 import os
 
@@ -19,7 +19,7 @@ VALUES["opentelemetry"] = {"endpoint": "https://otlp.example.com"}
 
 @pytest.fixture(scope="module")
 def own_server(tmp_path_factory):
-    """Hundreds of custom kinds would slow down the server that other tests share."""
+    """Namespaces and custom kinds stay after a removal, and other tests must not see them."""
     if not archive("kube-apiserver"):
         pytest.skip("the mirror has no kube-apiserver: sloth mirror create")
     server = RealKube(tmp_path_factory.mktemp("kube"))
@@ -36,7 +36,7 @@ def client(own_server, monkeypatch):
 
 @pytest.mark.parametrize("name", registry.names("addons"))
 def test_the_api_server_accepts_it(name, client, tmp_path):
-    holds(name, MINORS[0], client, tmp_path, VALUES.get(name, {}))
+    holds(name, MINORS[0], client, tmp_path, VALUES.get(name, {}), all_kinds=False)
 
 
 def test_cilium_takes_addresses_and_mtu_from_the_mesh(client, tmp_path):
