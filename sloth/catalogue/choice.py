@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
@@ -14,6 +15,7 @@ from sloth.catalogue.live import SPACE, Installation
 from sloth.catalogue.patches import merged, patched
 from sloth.catalogue.render import Scope, filled, in_namespace, labelled, render, restarting, scope_of, with_images
 from sloth.contracts.secret_ref import resolve
+from sloth.errors import KubernetesError
 from sloth.mesh.wireguard import DEFAULT_MTU
 from sloth.model.artifact import Delivery, Need
 from sloth.model.record import Record
@@ -186,3 +188,14 @@ def missing(each: Addon, others: Collection[Addon]) -> list[str]:
     """Capabilities that it requires and nothing provides."""
     there = BUILT_IN.union(*(other.provides for other in others))
     return [capability for capability in each.requires if capability not in there]
+
+
+def require_helm(wanted: Iterable[Chosen]) -> None:
+    """For a new cluster, before machines are paid for. Raises KubernetesError."""
+    names = [each.name for each in wanted if each.addon.chart or each.wish.chart]
+    if names and not shutil.which("helm"):
+        raise KubernetesError(
+            "kube/no-tool",
+            f"helm is not installed, but it renders {', '.join(names)}",
+            hint="install it from https://helm.sh, then run `sloth up`",
+        )

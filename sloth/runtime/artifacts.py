@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth import registry
-from sloth.catalogue.choice import chosen, with_defaults
+from sloth.catalogue.choice import chosen, require_helm, with_defaults
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.provider import Emit, Provider, WorksAhead
 from sloth.errors import ConfigError, MachinesError, StateError
@@ -62,6 +62,8 @@ def supplies(loaded: Loaded, verb: str, emit: Emit, record: Record | None = None
     if verb not in ("up", "plan", "addons", "down", "certs", "recover", "restore"):
         return {}
     wanted = [version_of(loaded.spec, record), *([str(record.upgrade["to"])] if record and record.upgrade else [])]
+    if verb == "up" and not (record and record.founded):
+        require_helm(chosen(loaded.spec, wanted[0]))
     return {version: deliver(loaded, version, emit, fetching=verb in NEEDING, beside=wanted) for version in wanted}
 
 

@@ -1,10 +1,12 @@
 """The cost of eight addons in an `up` that has nothing to do: real addons and API server, simulated nodes."""
 
+import os
 import time
 
 from sloth.catalogue.choice import chosen
 from sloth.model.artifact import Delivery
 from tests.kube.addons.contract import delivery
+from tests.kube.addons.helm import helm
 from tests.kube.addons.test_verbs import up
 from tests.kube.addons.toy import AddonWorld
 from tests.kube.real import RealKube
@@ -27,6 +29,7 @@ def test_each_node_is_asked_once_and_it_takes_less_than_a_second_more(tmp_path, 
     from sloth.kube.threads import WIDE
     from sloth.runtime.spec import load
 
+    monkeypatch.setenv("PATH", f"{helm()}:{os.environ['PATH']}")
     server = RealKube(tmp_path)
     request.addfinalizer(server.stop)
     world = AddonWorld(tmp_path).install(monkeypatch).served(server, monkeypatch)

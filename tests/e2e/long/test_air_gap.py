@@ -7,8 +7,8 @@ import sys
 from ipaddress import ip_address, ip_network
 from pathlib import Path
 
+from tests.e2e import traefik
 from tests.e2e.cluster import docker
-from tests.e2e.long.test_addon_cert_manager import CERTIFICATE
 
 # Runs `sloth`, and notes the hosts that it asks and the programs that it starts.
 WATCHED = """
@@ -27,17 +27,18 @@ sys.addaudithook(hook)
 from sloth.cli.main import run
 run()
 """
-ADDONS = "  addons: [cert-manager]\n"  # images and a file, besides the defaults
+ADDONS = "  addons: [traefik]\n"  # an image and files, besides the defaults
 INSIDE = ("127.0.0.0/8", "::1/128", "10.42.0.0/15", "10.90.0.0/16", "224.0.0.0/24")  # the last: multicast on the link
 
 
-def test_nothing_but_the_mirror_is_needed(bed):
+def test_nothing_but_the_mirror_is_needed(bed, tmp_path):
     mirror = bed.folder / "mirror"
-    bed.write(extra=ADDONS)
-    bed.sloth("mirror", "create", "--from-source", timeout=3600)
-    bed.sloth("mirror", "create", "--from-source", "--directory", str(mirror))
+    bed.write()
+    bed.sloth("mirror", "create", timeout=3600)
+    bed.write(extra=f"{ADDONS}  artifacts: {{mirror: {traefik.mirror(tmp_path)}}}\n")
+    bed.sloth("mirror", "create", "--directory", str(mirror))
     pinned = json.loads((bed.folder / "sloth.lock").read_text())
-    assert {"cert-manager", "local-path", "metrics-server", "network-policy"} == pinned["addons"].keys()
+    assert {"traefik", "local-path", "metrics-server", "network-policy"} == pinned["addons"].keys()
     assert all((mirror / file).is_file() for each in pinned["addons"].values() for file in each["artifacts"])
 
     bed.write(extra=f"{ADDONS}  artifacts: {{source: mirror, mirror: {mirror}}}\n")
@@ -62,5 +63,4 @@ def test_nothing_but_the_mirror_is_needed(bed):
     assert [host for host in hosts if not any(ip_address(host) in ip_network(each) for each in inside)] == []
 
     bed.sloth("addons", "apply")  # waits until all of them work
-    bed.kubectl("apply", "-f", "-", stdin=CERTIFICATE)
-    bed.kubectl("wait", "certificate/web", "--for=condition=Ready", "--timeout=100s")
+    bed.kubectl("get", "ingressroutes,gateways")

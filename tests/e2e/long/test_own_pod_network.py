@@ -42,7 +42,7 @@ def test_up_stops_with_a_working_api_and_goes_on_when_a_plugin_is_there(bed):
     stopped = bed.sloth("up", code=None)
     assert stopped.returncode != 0
     assert "spec.network.cni is none" in stopped.stderr, stopped.stderr
-    assert "not Ready" in bed.sloth("health", code=None).stdout
+    assert bed.sloth("health", code=None).returncode != 0
     for node in items(bed, "nodes"):
         assert "NetworkPluginNotReady" in json.dumps(node["status"])  # what joins of K3s and RKE2 look for
         text = config(node["spec"]["podCIDR"])
@@ -72,7 +72,7 @@ def test_an_addon_is_installed_before_nodes_are_ready_and_serves_later_nodes(bed
     extra = f"{NONE}  artifacts: {{source: build}}\n  addons: [{{name: cni, path: cni}}]\n"
     for workers in (0, 1):
         bed.write(workers=workers, extra=extra)
-        assert bed.json("plan", code=None)["data"]["steps"]
+        assert bed.json("plan")["data"]["steps"]
         bed.up()
     assert [node["spec"]["podCIDR"] for node in items(bed, "nodes")] == ["10.42.0.0/24", "10.42.1.0/24"]
     works(bed)

@@ -9,7 +9,7 @@ import pytest
 from sloth import registry
 from sloth.catalogue.choice import chosen, with_defaults
 from sloth.catalogue.render import filled
-from sloth.errors import ConfigError
+from sloth.errors import ConfigError, KubernetesError
 from sloth.k3s_family.state import works
 from sloth.model.facts import Facts
 from sloth.model.spec import NetworkSpec
@@ -18,6 +18,7 @@ from sloth.phases.inspect import Inspect
 from sloth.runtime.spec import load
 from sloth.testing import rehearse
 from tests.kube.addons.test_verbs import up
+from tests.kube.addons.toy import AddonWorld
 from tests.unit.app.world import World
 from tests.unit.k3s_family.clusters import BOTH, INFO, K3S, NAMES, cluster, files
 
@@ -115,3 +116,12 @@ def test_the_smallest_link_of_a_node_decides_calicos_mtu(monkeypatch):
     patch = filled(calico.addon.patches[0], {"cluster.mtu": calico.cluster["mtu"]})["patch"]
     plugin = json.loads(patch["data"]["cni_network_config"])["plugins"][0]
     assert (plugin["mtu"], plugin["ipam"]["subnet"]) == (1380, "usePodCidr")
+
+
+def test_a_missing_helm_is_reported_before_machines_exist(tmp_path, monkeypatch):
+    world = AddonWorld(tmp_path).install(monkeypatch)
+    world.addons("[]\n  network: {cni: cilium}")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(KubernetesError, match="it renders cilium"):
+        up(world)
+    assert not world.machines.survey()
