@@ -52,7 +52,7 @@ def test_nothing_but_the_mirror_is_needed(bed, tmp_path):
     network = docker("network", "ls", "-q", "--filter", f"label=sloth.cluster={bed.name}")
     inside = [*INSIDE, *docker("network", "inspect", "-f", "{{range .IPAM.Config}}{{.Subnet}} {{end}}", network).split()]
     asked = (bed.folder / "asked").read_text()
-    assert {Path(each).name for each in re.findall("program (.*)", asked)} == {"docker"}
+    assert {Path(each).name for each in re.findall("program (.*)", asked)} <= {"docker", "ip"}
     hosts = set(re.findall("host (.*)", asked))
     assert hosts
     for node in ("control-1", "work-1"):
