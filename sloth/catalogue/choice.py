@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
@@ -10,10 +11,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from sloth.catalogue.folder import STAGES, Addon, Release, addon, addon_of, catalogue
-from sloth.catalogue.live import Installation
+from sloth.catalogue.live import SPACE, Installation
 from sloth.catalogue.patches import merged, patched
 from sloth.catalogue.render import Scope, filled, in_namespace, labelled, render, restarting, scope_of, with_images
 from sloth.contracts.secret_ref import resolve
+from sloth.errors import KubernetesError
+from sloth.mesh.wireguard import DEFAULT_MTU
 from sloth.model.artifact import Delivery, Need
 from sloth.model.record import Record
 from sloth.model.secret import MASK
@@ -35,7 +38,7 @@ class Chosen:
     addon: Addon
     release: Release
     wish: AddonSpec
-    cluster: Mapping[str, str] = field(default_factory=dict)  # `${cluster.NAME}` in manifests
+    cluster: Mapping[str, Any] = field(default_factory=dict)  # `${cluster.NAME}` in manifests
 
     @property
     def name(self) -> str:
@@ -63,7 +66,9 @@ class Chosen:
         upstream = [item for file in self._files(delivery) for item in self._upstream(file, scope, chart)]
         theirs = [value for value in self.wish.values.values() if isinstance(value, str)]
         found = with_images([*upstream, *render(self.addon, scope)], images, self.name, theirs)
-        return restarting(patched(found, self.wish), key)
+        patches = (*filled(list(self.addon.patches), scope), *self.wish.patches)
+        whole = bool(upstream and chart) or not self.addon.files
+        return restarting(patched(found, replace(self.wish, patches=patches), whole=whole), key)
 
     def installation(self, delivery: Delivery, key: str, render_external: RenderExternal) -> Installation:
         """For a cluster. Secrets, charts and repositories are read when it is installed or compared."""
@@ -97,7 +102,8 @@ class Chosen:
             values = merged(filled(self.addon.chart, scope), self.wish.values.get("chart", {}))
             wish = AddonSpec(name=self.name, files=file, values=values, namespace=self.addon.namespace)
             file = chart(wish) if chart else []
-        return [labelled(in_namespace(item, self.addon.namespace), self.name) for item in file]
+        own = [item for item in file if (item["kind"], item["metadata"]["name"]) != ("Namespace", SPACE)]
+        return [labelled(in_namespace(item, self.addon.namespace), self.name) for item in own]
 
 
 def chosen(spec: ClusterSpec, version: str) -> list[Chosen]:
@@ -110,16 +116,17 @@ def chosen(spec: ClusterSpec, version: str) -> list[Chosen]:
     for wish in spec.addons:
         each = addon_of(wish)
         release = each.release(version, wish.version)
-        if wish.enabled and release and spec.kubernetes.distribution not in each.included:
+        if wish.enabled and release and not each.included_in(spec):
             found.append(Chosen(addon=each, release=release, wish=wish, cluster=facts(spec)))
     return in_order(found)
 
 
-def facts(spec: ClusterSpec) -> Mapping[str, str]:
+def facts(spec: ClusterSpec) -> Mapping[str, Any]:
     """`${cluster.NAME}` in manifests."""
     network = spec.network
     return {
         "name": spec.name,
+        "mtu": spec.mesh.mtu or DEFAULT_MTU,
         "pods": network.pods,
         "services": network.services,
         "domain": network.dns_domain,
@@ -127,17 +134,21 @@ def facts(spec: ClusterSpec) -> Mapping[str, str]:
     }
 
 
-def with_defaults(spec: ClusterSpec, record: Record | None) -> ClusterSpec:
+def with_defaults(spec: ClusterSpec, record: Record | None, pinned: Mapping[str, str] | None = None) -> ClusterSpec:
     """The spec with the addons that are on by default and that it neither names nor replaces, and with installed versions.
 
     A cluster keeps the defaults that it was created with, and the versions that it has: a newer sloth installs and upgrades
-    nothing in it by itself.
+    nothing in it by itself. `pinned`: versions of sloth.lock, for addons that are not installed yet.
     """
     named = {wish.name for wish in spec.addons}
     served = {capability for wish in spec.addons if wish.enabled for capability in addon_of(wish).provides}
     names = record.default_addons if record and record.founded else defaults(spec.kubernetes.distribution)
+    if spec.network.cni != "mesh":
+        served.add("network-policy")  # the task of that network
     more = [AddonSpec(name=name) for name in names if name not in named and served.isdisjoint(addon(name).provides)]
-    have = record.addons if record else {}
+    if spec.network.cni not in ("mesh", "none", *named):
+        more.append(AddonSpec(name=spec.network.cni))
+    have = {**(pinned or {}), **(record.addons if record else {})}
     return replace(spec, addons=tuple(_kept(wish, have.get(wish.name, "")) for wish in (*spec.addons, *more)))
 
 
@@ -177,3 +188,14 @@ def missing(each: Addon, others: Collection[Addon]) -> list[str]:
     """Capabilities that it requires and nothing provides."""
     there = BUILT_IN.union(*(other.provides for other in others))
     return [capability for capability in each.requires if capability not in there]
+
+
+def require_helm(wanted: Iterable[Chosen]) -> None:
+    """For a new cluster, before machines are paid for. Raises KubernetesError."""
+    names = [each.name for each in wanted if each.addon.chart or each.wish.chart]
+    if names and not shutil.which("helm"):
+        raise KubernetesError(
+            "kube/no-tool",
+            f"helm is not installed, but it renders {', '.join(names)}",
+            hint="install it from https://helm.sh, then run `sloth up`",
+        )

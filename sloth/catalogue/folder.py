@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 from typing import Any
 
 from sloth import registry
+from sloth.errors import UsageError
 from sloth.model.artifact import Need
-from sloth.model.spec import AddonSpec
+from sloth.model.spec import AddonSpec, ClusterSpec
 
 STAGES = ("network", "cloud", "storage", "platform", "apps")  # installed in this order, removed in the other one
-_WORKLOAD = re.compile(r"^kind: (Deployment|DaemonSet|StatefulSet)$", re.MULTILINE)
+CNI = "cni"  # the capability of a pod network, and the name of an external one
 SOURCE = "source"  # folder next to the addons: Go modules that build their images
 
 
@@ -50,6 +50,8 @@ class Addon:
     images: tuple[Mapping[str, Any], ...] = ()  # as in addon.yaml
     files: tuple[Mapping[str, Any], ...] = ()  # upstream files with objects, such as custom resource definitions
     chart: Mapping[str, Any] = field(default_factory=dict)  # values for upstream's chart, if `files` has one
+    patches: tuple[Mapping[str, Any], ...] = ()  # for upstream's objects
+    host: Mapping[str, Any] = field(default_factory=dict)  # packages and services on every node
     ready: tuple[Mapping[str, str], ...] = ()  # what must work besides its workloads
     values: Mapping[str, Any] = field(default_factory=dict)  # JSON Schema
 
@@ -63,6 +65,22 @@ class Addon:
         """The release of that version, with or without `v`."""
         return next((each for each in self.releases if each.version.lstrip("v") == version.lstrip("v")), None)
 
+    def refuse_leap(self, release: Release, installed: str) -> None:
+        """Some releases can only be reached from their predecessor. Raises UsageError."""
+        if release.oldest and installed and _numbers(installed) < _numbers(release.oldest):
+            raise UsageError(
+                "addons/too-far",
+                f"{self.name} {installed} cannot be upgraded to {release.version} in one step",
+                detail=f"{release.version} needs at least {release.oldest}",
+                hint=f"sloth addons upgrade {self.name} --to {release.oldest}",
+            )
+
+    def included_in(self, spec: ClusterSpec) -> bool:
+        """Whether the cluster's distribution installs it itself."""
+        theirs = self.included.get(spec.kubernetes.distribution)
+        off = "network-policy" in self.provides and spec.network.cni != "mesh"
+        return bool(theirs) and not off and theirs not in spec.kubernetes.options.get("disable", ())
+
     def secrets(self) -> frozenset[str]:
         """Names of values that are references to secrets."""
         return frozenset(name for name, value in self.values.get("properties", {}).items() if value.get("secret"))
@@ -72,18 +90,8 @@ class Addon:
 
     def needs(self, release: Release) -> list[Need]:
         """Its images and files, with every way to get them."""
-        return [self._image(image, release.version) for image in self.images] + [
-            Need(
-                name=file["name"],
-                version=file.get("version", release.version),
-                kind="file",
-                source=_source(file["source"], release.version),
-                module=file["module"],
-                member=file["member"],
-                roles=(),
-            )
-            for file in self.files
-        ]
+        images = [self._image(image, release.version) for image in self.images]
+        return images + [_file(file, release.version) for file in self.files]
 
     def _image(self, image: Mapping[str, Any], version: str) -> Need:
         return Need(
@@ -114,6 +122,13 @@ class Addon:
             yield f"{self.folder.name}/manifests/{path.name}", path.read_text(encoding="utf-8")
 
 
+def _file(file: Mapping[str, Any], version: str) -> Need:
+    need = Need(name=file["name"], version=file.get("version", version), kind="file", roles=())
+    if "url" in file:
+        return replace(need, url=file["url"], sha256=file["sha256"][need.version])
+    return replace(need, source=_source(file["source"], version), module=file["module"], member=file["member"])
+
+
 def _source(name: str, version: str) -> str:
     return str(sources() / name.replace("{version}", version))
 
@@ -134,7 +149,8 @@ def addon_of(wish: AddonSpec) -> Addon:
     if not wish.external:
         return addon(wish.name)
     release = Release(version=wish.version or wish.ref or "folder", kubernetes=("1.0", "1.999"))
-    return Addon(name=wish.name, summary="From the spec", folder=Path(), stage="apps", releases=(release,))
+    found = Addon(name=wish.name, summary="From the spec", folder=Path(), stage="apps", releases=(release,))
+    return replace(found, stage="network", provides=(CNI,)) if wish.name == CNI else found
 
 
 def in_catalogue(name: str) -> bool:
@@ -143,7 +159,7 @@ def in_catalogue(name: str) -> bool:
 
 def has_pods(name: str) -> bool:
     """Whether it always has pods. An external addon may be a few settings only."""
-    return in_catalogue(name) and any(_WORKLOAD.search(text) for _, text in addon(name).manifests())
+    return in_catalogue(name) and bool(addon(name).images)
 
 
 def catalogue() -> list[Addon]:
@@ -169,6 +185,10 @@ def read(folder: Path) -> Addon:
 
 def _frozen(value: Any) -> Any:
     return tuple(value) if isinstance(value, Sequence) and not isinstance(value, str) else value
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(part) for part in version.removeprefix("v").split(".") if part.isdigit()]
 
 
 def _minor(kubernetes: str) -> tuple[int, ...]:

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from sloth.config.load import Loaded
     from sloth.kube.applying.proposal import Proposal
     from sloth.model.record import Record
+    from sloth.model.spec import AddonSpec
 
 Name = Annotated[str, typer.Argument(metavar="NAME", help="An addon from `sloth addons list`.")]
 Names = Annotated[list[str] | None, typer.Argument(metavar="[NAME]...", help="Addons of the spec. Default: all.")]
@@ -78,7 +79,7 @@ def _row(each: Addon, loaded: Loaded | None, record: Record | None) -> dict[str,
     installed = record.addons.get(each.name, "") if record else ""
     wanted = loaded is not None and any(wish.name == each.name and wish.enabled for wish in loaded.spec.addons)
     distribution = loaded.spec.kubernetes.distribution if loaded else ""
-    if distribution in each.included:
+    if loaded and each.included_in(loaded.spec):
         state = f"included in {distribution}"
     elif installed:
         state = f"installed {installed}" if wanted else f"installed {installed}, not in the spec"
@@ -98,6 +99,7 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
     from sloth.artifacts.layout import Variant
     from sloth.catalogue.choice import Chosen, facts
     from sloth.catalogue.folder import addon_of
+    from sloth.catalogue.reference import origin
     from sloth.files.yaml_text import yaml_text
     from sloth.model.artifact import Delivery
     from sloth.model.spec import AddonSpec, ClusterSpec
@@ -110,7 +112,7 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
     release = each.release(spec.kubernetes.version, wish.version) or each.releases[0]
     needs = [need for need in each.needs(release) if need.kind == "image"]
     images = tuple(Variant(need=need, origin="upstream").artifact(sha256="", size=0) for need in needs)
-    files = [f"{need.module} {need.version}: {need.member}" for need in each.needs(release) if need.kind == "file"]
+    files = [origin(need) for need in each.needs(release) if need.kind == "file"]
     if manifests:
         chosen = Chosen(addon=each, release=release, wish=wish, cluster=facts(spec))
         objects = [] if wish.external else chosen.objects(Delivery(artifacts=images))
@@ -125,9 +127,18 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
         "versions": [f"{x.version} (Kubernetes {' to '.join(x.kubernetes)})" for x in each.releases],
         "images": [image.ref for image in images],
         "files": files,
+        "patches": _patches([wish]),
         "values": [_value(key, value) for key, value in each.values.get("properties", {}).items()],
     }
     return Outcome("Addon", data=data, show=lambda chosen: table.addon(data, chosen))
+
+
+def _patches(wishes: Sequence[AddonSpec]) -> list[dict[str, Any]]:
+    """The user's patches, without the content of Secrets."""
+    from sloth.model.secret import MASK
+
+    found = [{"addon": wish.name, **patch} for wish in wishes for patch in wish.patches]
+    return [{**each, "patch": MASK} if each["kind"] == "Secret" else each for each in found]
 
 
 def _value(name: str, schema: Mapping[str, Any]) -> dict[str, str]:
@@ -147,7 +158,8 @@ def plan_addons(options: Options, names: Sequence[str]) -> Outcome:
     loaded = founded(options, names)
     with run_context(options, loaded, "plan", lock=False) as context:
         context.run(compare(context.tools, names, lambda name, plan: rows.extend(_changes(name, plan))), context.cluster())
-    data = {"cluster": loaded.spec.name, "changes": rows}
+    wishes = [wish for wish in loaded.spec.addons if wish.enabled and (not names or wish.name in names)]
+    data = {"cluster": loaded.spec.name, "changes": rows, "patches": _patches(wishes)}
     return Outcome("AddonsPlan", data=data, show=lambda chosen: table.changes(data, chosen))
 
 
