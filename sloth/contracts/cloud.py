@@ -6,6 +6,7 @@ data and checks; what needs the SDK (`pulumi_NAME`) is in two modules beside it,
     program.py      network(plan) · server(plan, server, shared) · balancer(plan, shared, servers)
     questions.py    survey(cloud, spec) · catalogue(cloud, spec, wanted) · quotas(cloud, spec, wanted) where limits are told
     dns.py          records(plan), and listed(plan) where a function lists records; with the ability only
+    prices.py       price_list(get), for `sloth init`: optional, and without the SDK
     options.json    JSON Schema properties of the cloud's own fields, besides its secrets
     tagless.json    how the engine imports parts that carry no tag
     kubernetes.json what Kubernetes' controllers of this cloud go by
@@ -17,11 +18,12 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from importlib import import_module, resources
+from importlib.util import find_spec
 from types import ModuleType
 from typing import Any, ClassVar
 
@@ -117,6 +119,10 @@ class Cloud(CloudSpec):
     def records(self, plan: NamePlan) -> None:
         """Declare the API's DNS name. Program; called only for clouds with that ability."""
         self._part("dns").records(plan)
+
+    def price_list(self, get: Callable[[str, str], Any]) -> Catalogue | None:
+        """Sizes with prices, from the optional module `prices`. `get(URL, VARIABLE)` reads JSON, with that token or none."""
+        return self._part("prices").price_list(get) if find_spec(".prices", self._package()) else None
 
     def lists_names(self) -> bool:
         """Whether a function of the SDK lists records of a DNS zone."""

@@ -1,0 +1,19 @@
+"""Prices for `sloth init`. Fields as in digitalocean/godo, sizes.go."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from sloth.api import Catalogue, Size
+
+API = "https://api.digitalocean.com/v2"
+
+
+def price_list(get: Callable[[str, str], Any]) -> Catalogue:
+    """Monthly prices without tax."""
+    sizes = {}
+    for item in get(f"{API}/sizes?per_page=200", "DIGITALOCEAN_TOKEN")["sizes"]:
+        prices = dict.fromkeys(item["regions"] if item["available"] else (), float(item["price_monthly"]))
+        sizes[item["slug"]] = Size(name=item["slug"], cpus=int(item["vcpus"]), memory=int(item["memory"]), prices=prices)
+    return Catalogue(locations=frozenset(), sizes=sizes, images={}, currency="USD")
