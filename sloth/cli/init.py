@@ -1,7 +1,10 @@
-"""`sloth init`: print a first cluster spec."""
+"""`sloth init`: a first cluster spec, from a few questions or a template."""
 
 from __future__ import annotations
 
+import os
+import stat
+import sys
 from typing import Annotated
 
 import typer
@@ -11,7 +14,10 @@ from sloth.runtime.command import verb
 
 Name = Annotated[str, typer.Argument(help="The cluster's name.", metavar="NAME")]
 Template = Annotated[
-    str, typer.Option("--template", help="Which example: first, ha, ci, multi-cloud, edge or ssh.", metavar="NAME")
+    str | None,
+    typer.Option(
+        "--template", help="Ask nothing; print an example: first, ha, ci, multi-cloud, edge, gpu or ssh.", metavar="NAME"
+    ),
 ]
 
 
@@ -19,9 +25,39 @@ def register(app: typer.Typer) -> None:
     """Add the verb."""
 
     @verb(app, "init")
-    def init(options: Options, name: Name = "demo", template: Template = "first") -> Outcome:
-        """Print a first cluster spec: sloth init > sloth.yaml"""
+    def init(options: Options, name: Name = "demo", template: Template = None) -> Outcome:
+        """Print a first cluster spec, in a terminal after a few questions: sloth init > sloth.yaml"""
         from sloth.config.templates import first_spec
 
-        text = first_spec(name, template)
+        text = first_spec(name, "first" if template is None else template)  # refuses a wrong name before any question
+        if template is None and options.output == "text" and interactive():
+            return _ask(name)
         return Outcome("Spec", data={"spec": text}, text=text)
+
+
+def interactive() -> bool:
+    """Whether a person is there. CI runners may have a terminal, and the reader of a pipe may need it for itself."""
+    if os.environ.get("CI") or not (sys.stdin and sys.stdin.isatty() and sys.stderr.isatty()):
+        return False
+    return not stat.S_ISFIFO(os.fstat(sys.stdout.fileno()).st_mode)
+
+
+def _ask(name: str) -> Outcome:
+    from sloth import registry
+    from sloth.cli.init_questions import agree, interview
+    from sloth.cli.providers import summary
+    from sloth.config.load import load
+    from sloth.config.templates import answered_spec
+    from sloth.runtime.prompts import say
+    from sloth.runtime.spec import DEFAULT_SPEC
+
+    answers = interview()
+    text = answered_spec(name, answers)
+    load(["the new spec"], texts={"the new spec": text.encode()})  # clouds have rules of their own for names and locations
+    if not (provider := summary(registry.provider(answers.provider)))["installed"]:
+        say(f"{answers.provider} needs its SDK: {provider['install']}")
+    if sys.stdout.isatty() and not os.path.lexists(DEFAULT_SPEC) and agree(f"Save as {DEFAULT_SPEC}", default=True):
+        with DEFAULT_SPEC.open("x", encoding="utf-8") as file:
+            file.write(text)
+        return Outcome("Spec", text=f"{DEFAULT_SPEC}: created\nnext: sloth plan")
+    return Outcome("Spec", text=text)

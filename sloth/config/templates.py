@@ -3,12 +3,38 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
+from dataclasses import dataclass
 from importlib.resources import files
 from pathlib import Path
 
 from sloth.config.problem import nearest, shown
 from sloth.config.reader import read
 from sloth.errors import ConfigError, UsageError
+from sloth.files.yaml_text import yaml_line
+
+
+@dataclass(frozen=True, kw_only=True)
+class Answers:
+    """What the user chose in `sloth init`."""
+
+    provider: str
+    fields: Mapping[str, str]  # of each pool at a cloud: size, location
+    control: int
+    workers: int
+
+
+def answered_spec(name: str, answers: Answers) -> str:
+    """The template `first` with these answers. Raises ConfigError for an invalid name."""
+    control, start, work = first_spec(name).partition("    - name: work\n")
+    text = control.replace("count: 1", f"count: {answers.control}")
+    if answers.workers:
+        text += start + work.replace("count: 2", f"count: {answers.workers}")
+    if not answers.fields:
+        return text
+    fields = {"provider": answers.provider, **answers.fields}
+    lines = "".join(f"      {key}: {yaml_line(value)}\n" for key, value in fields.items())
+    return re.sub(r" +provider: .*\n", lambda _: lines, text).replace("on this machine", f"at {answers.provider}", 1)
 
 
 def templates() -> dict[str, str]:

@@ -1,0 +1,102 @@
+"""The questions of `sloth init`. They go to stderr, so that `sloth init > sloth.yaml` works."""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Sequence
+
+from sloth import registry
+from sloth.config.assemble import DEFAULT_PROVIDER
+from sloth.config.problem import advice
+from sloth.config.templates import Answers
+from sloth.contracts.cloud import Cloud
+from sloth.errors import SlothError, UsageError
+from sloth.model.cloud import Catalogue, Size
+from sloth.phases.host_requirements import LEAST_CPUS, LEAST_MEMORY
+from sloth.runtime.price_list import price_list
+from sloth.runtime.prompts import say
+
+_SHOWN = 8  # sizes
+
+
+def interview() -> Answers:
+    """Ask for provider, location, size and numbers of nodes, and show the price. Raises UsageError at the end of input."""
+    clouds = {name: plugin for name in registry.names("providers") if isinstance(plugin := registry.provider(name), Cloud)}
+    say("Enter accepts the value in brackets. Nothing is created yet. For existing hosts: sloth init --template ssh\n")
+    names = [DEFAULT_PROVIDER, *clouds]
+    for number, name in enumerate(names, 1):
+        say(f"  {number:>2}  {name:<14}{re.split('[.:,]', type(registry.provider(name)).__doc__ or '')[0]}")
+    provider = _choose("Provider", DEFAULT_PROVIDER, names, numbered=names)
+    fields, price, currency = _machine(clouds[provider]) if provider in clouds else ({}, None, "")
+    extra = "" if price is None else f", {2 * price:.2f} {currency} a month more"
+    control = 3 if agree(f"High availability (3 control-plane nodes instead of 1{extra})", default=provider in clouds) else 1
+    workers = int(_match("Workers", "2", r"[0-9]{1,2}", "a number from 0 to 99"))
+    count = control + workers
+    if price is not None:
+        say(f"\nPrice: {count} x {price:.2f} = {count * price:.2f} {currency} a month, without tax, addresses and traffic")
+    else:
+        say(f"\nPrice: see {provider}'s price list for {count} x {fields['size']}" if fields else "\nPrice: free")
+    return Answers(provider=provider, fields=fields, control=control, workers=workers)
+
+
+def agree(question: str, *, default: bool) -> bool:
+    return _match(question, "yes" if default else "no", r"(?i)y|yes|n|no", "yes or no")[0] in "yY"
+
+
+def _machine(cloud: Cloud) -> tuple[dict[str, str], float | None, str]:
+    """Fields of a pool, and the monthly price of one machine with its currency."""
+    fields = dict(cloud.example)
+    listed = _prices(cloud)
+    sizes = [size for size in (listed.sizes or {}).values() if _fits(size)] if listed else []
+    if not listed or not sizes:
+        for key in ("location", "size"):
+            fields[key] = _match(key.title(), fields[key], r"[A-Za-z0-9][-\w.]{0,62}", f"a name such as {fields[key]}")
+        return fields, None, ""
+    places = sorted({place for size in sizes for place in size.prices})
+    say(f"  {', '.join(places)}")
+    place = fields["location"] = _choose("Location", fields["location"], places)
+    there = {size.name: size for size in sizes if place in size.prices}
+    names = sorted(there, key=lambda name: there[name].prices[place])
+    shown = [name for at, name in enumerate(names) if at < _SHOWN or name == fields["size"]]
+    for number, size in enumerate((there[name] for name in shown), 1):
+        cost = f"{size.prices[place]:>9.2f} {listed.currency} a month"
+        say(f"  {number:>2}  {size.name:<24}{size.cpus:>3} CPUs {size.memory / 1024:>4g} GiB{cost}")
+    fields["size"] = _choose("Size", fields["size"], names, numbered=shown)
+    return fields, there[fields["size"]].prices[place], listed.currency
+
+
+def _prices(cloud: Cloud) -> Catalogue | None:
+    try:
+        return price_list(cloud)
+    except SlothError as error:
+        say(f"  no prices: {error.summary} ({error.hint})")
+        return None
+
+
+def _fits(size: Size) -> bool:
+    """Whether it can be a control-plane node with the default image."""
+    return bool(size.prices) and size.architecture == "amd64" and size.cpus >= LEAST_CPUS and size.memory >= LEAST_MEMORY
+
+
+def _choose(question: str, default: str, known: Sequence[str], *, numbered: Sequence[str] = ()) -> str:
+    choices = {str(number): name for number, name in enumerate(numbered, 1)} | {name.lower(): name for name in known}
+    while (answer := _read(question, default if default in known else known[0]).lower()) not in choices:
+        say(f"  {advice(answer, known)}")
+    return choices[answer]
+
+
+def _match(question: str, default: str, pattern: str, rule: str) -> str:
+    while not re.fullmatch(pattern, answer := _read(question, default), re.ASCII):
+        say(f"  enter {rule}")
+    return answer
+
+
+def _read(question: str, default: str) -> str:
+    sys.stderr.write(f"{question} [{default}]: ")
+    sys.stderr.flush()
+    line = sys.stdin.readline()
+    if not line:
+        say("")
+        raise UsageError("usage/not-confirmed", "the input ended: no spec was written", hint="sloth init --template first")
+    return line.strip() or default

@@ -1,0 +1,163 @@
+"""`sloth init` in a terminal. Price lists come from loopback, shaped as providers/*/prices.py says; amounts are made up."""
+
+import json
+import os
+import pty
+import signal
+import subprocess
+import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+
+import pytest
+import yaml
+from typer.testing import CliRunner
+
+from sloth import registry
+from sloth.cli.main import app
+from sloth.config.templates import first_spec
+
+TOKEN = "token-k2Jx81qPz"
+PRICED = sorted(path.parent.name for path in Path(__file__).parents[2].glob("providers/*/prices.py"))
+
+
+def server_type(name, cores, net, architecture="x86", available=True):
+    prices = [{"location": "fsn1", "price_monthly": {"net": net, "gross": "99.0000"}}]
+    places = [{"name": "fsn1", "available": available, "deprecation": None}]
+    return {"name": name, "cores": cores, "memory": 4.0, "architecture": architecture, "prices": prices, "locations": places}
+
+
+LISTS = {
+    "/hcloud/pricing": {"pricing": {"currency": "EUR"}},
+    "/hcloud/server_types": {"server_types": [
+        server_type("cx33", 4, "6.5000"), server_type("cx23", 2, "4.0000"), server_type("tiny", 1, "1.0000"),
+        server_type("cax11", 2, "2.0000", "arm"), server_type("sold-out", 2, "3.0000", available=False),
+    ]},
+    "/digitalocean/sizes": {"sizes": [
+        {"slug": "s-2vcpu-4gb", "vcpus": 2, "memory": 4096, "price_monthly": 24, "regions": ["fra1"], "available": True},
+    ]},
+    "/linode/regions": {"data": [{"id": "br-gru", "capabilities": ["Linodes", "VPCs", "Metadata", "Cloud Firewall"]}]},
+    "/linode/linode/types": {"data": [
+        {"id": "g6-standard-2", "vcpus": 2, "memory": 4096, "price": {"monthly": 24},
+         "region_prices": [{"id": "br-gru", "monthly": 33}]},
+        {"id": "hourly-only", "vcpus": 2, "memory": 4096, "price": {"monthly": None}, "region_prices": []},
+    ]},
+    "/vultr/plans": {"plans": [
+        {"id": "vc2-2c-4gb", "vcpu_count": 2, "ram": 4096, "monthly_cost": 20, "locations": ["fra", "sao"],
+         "location_cost": {"sao": {"monthly_cost": 30}}},
+    ]},
+}  # fmt: skip
+
+
+class Prices(BaseHTTPRequestHandler):
+    def do_GET(self):
+        wanted = f"Bearer {TOKEN}" if self.path.startswith(("/hcloud", "/digitalocean")) else None
+        self.send_response(200 if self.headers["Authorization"] == wanted else 401)
+        self.end_headers()
+        self.wfile.write(json.dumps(LISTS[self.path.partition("?")[0]]).encode())
+
+    def log_message(self, *words):
+        pass
+
+
+@pytest.fixture
+def init(monkeypatch):
+    monkeypatch.setattr("sloth.cli.init.interactive", lambda: True)
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    for name in ("HCLOUD_TOKEN", "DIGITALOCEAN_TOKEN"):
+        monkeypatch.setenv(name, TOKEN)
+    with HTTPServer(("127.0.0.1", 0), Prices) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        for name in PRICED:
+            monkeypatch.setattr(registry.provider(name)._part("prices"), "API", f"http://127.0.0.1:{server.server_port}/{name}")
+        yield lambda *answers: CliRunner().invoke(app, ["init"], input="\n".join(answers) + "\n" * 6)
+        server.shutdown()
+
+
+def pools(text):
+    return [(pool["provider"], pool.get("size"), pool["count"]) for pool in yaml.safe_load(text)["spec"]["pools"]]
+
+
+def test_enter_alone_gives_the_first_template(init):
+    assert init().stdout == first_spec("demo")
+
+
+@pytest.mark.parametrize("name", sorted(set(registry.names("providers")) - {"local", "ssh"}))
+def test_every_cloud_gets_a_highly_available_spec(init, name):
+    size = registry.provider(name).example["size"]
+    assert pools(init(name).stdout) == [(name, size, 3), (name, size, 2)]
+
+
+@pytest.mark.parametrize(
+    ("answers", "price"),
+    [
+        (["hcloud"], "5 x 6.50 = 32.50 EUR"),
+        (["hcloud", "", "1", "n", "0"], "1 x 4.00 = 4.00 EUR"),  # the cheapest that is big enough, amd64 and available
+        (["digitalocean"], "5 x 24.00 = 120.00 USD"),
+        (["linode"], "5 x 33.00 = 165.00 USD"),
+        (["vultr", "sao"], "5 x 30.00 = 150.00 USD"),
+        (["aws"], "see aws's price list for 5 x m7i.large"),
+    ],
+)
+def test_the_price_is_shown(init, answers, price):
+    assert f"Price: {price}" in init(*answers).stderr
+
+
+@pytest.mark.parametrize(
+    ("token", "reason"), [("", "HCLOUD_TOKEN"), ("wrong-token-1", "HTTP 401"), ("wrong-token\n1", "no prices")]
+)
+def test_without_prices_it_says_why_and_continues(init, monkeypatch, token, reason):
+    monkeypatch.setenv("HCLOUD_TOKEN", token)
+    done = init("hcloud")
+    assert reason in done.stderr and "wrong-token" not in done.output
+    assert pools(done.stdout)[0] == ("hcloud", "cx33", 3)
+
+
+def test_a_changed_price_list_is_no_crash(init, monkeypatch):
+    monkeypatch.setitem(LISTS, "/vultr/plans", {"plans": ["text"]})
+    done = init("vultr")
+    assert done.exit_code == 0 and "unexpected answer" in done.stderr
+
+
+def test_wrong_answers_are_asked_again(init):
+    done = init("awss", "0", " AWS ", "", "a: {b", "t3.large", "perhaps", "No", "-1", "²", "4")
+    assert "did you mean `aws`?" in done.stderr
+    assert pools(done.stdout) == [("aws", "t3.large", 1), ("aws", "t3.large", 4)]
+
+
+def in_terminal(command, typed, folder):
+    """Run a shell command on a pseudo-terminal; `typed` is text, or a signal to send at the first question."""
+    ours, theirs = pty.openpty()
+    streams = dict.fromkeys(("stdin", "stdout", "stderr"), theirs)
+    process = subprocess.Popen(f"exec {command}", shell=True, cwd=folder, env={**os.environ, "CI": ""}, **streams)
+    os.close(theirs)
+    try:
+        screen = b""
+        while typed and b"]: " not in screen:
+            screen += os.read(ours, 4096)
+        os.write(ours, typed.encode()) if isinstance(typed, str) else process.send_signal(typed)
+        return process.wait(60)
+    finally:
+        process.kill()
+        os.close(ours)
+
+
+def test_in_a_terminal_it_saves_the_spec_but_overwrites_none(tmp_path):
+    assert in_terminal("sloth init", "\ny\n0\n\n", tmp_path) == 0
+    assert in_terminal("sloth init", "\n\n\n\n", tmp_path) == 0
+    assert pools((tmp_path / "sloth.yaml").read_text()) == [("local", None, 3)]
+
+
+@pytest.mark.parametrize(
+    ("command", "typed"),
+    [("sloth init", "\n\n\n"), ("sloth init | cat", ""), ("env CI=true sloth init", ""), ("sloth init --template first", "")],
+)
+def test_a_redirected_file_gets_only_the_spec_and_scripts_are_not_asked(tmp_path, command, typed):
+    assert in_terminal(f"{command} > sloth.yaml", typed, tmp_path) == 0
+    assert (tmp_path / "sloth.yaml").read_text() == first_spec("demo")
+
+
+@pytest.mark.parametrize(("typed", "code"), [(signal.SIGINT, 130), ("\x04", 2)])
+def test_ctrl_c_and_ctrl_d_write_nothing(tmp_path, typed, code):
+    assert in_terminal("sloth init", typed, tmp_path) == code
+    assert list(tmp_path.iterdir()) == []
