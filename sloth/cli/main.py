@@ -37,7 +37,7 @@ GROUPS = {
     "images": ("sloth.operations.images.command", "Copy images of your own to the nodes, without a registry."),
     "support": ("sloth.operations.support.command", "Collect logs and state for somebody who helps, encrypted."),
     "mirror": ("sloth.operations.mirror.command", "Create and serve a mirror of the binaries and images that nodes need."),
-    "config": ("sloth.cli.config", "Show the cluster spec with its defaults, or its schema."),
+    "config": ("sloth.cli.config", "Show the cluster spec or its schema, or migrate the spec."),
     "audit": ("sloth.operations.audit.command", "Show and verify the log of changes made with `sloth kube`."),
 }
 

@@ -69,7 +69,7 @@ def test_all_verbs_are_there():
         "init", "validate", "plan", "up", "status", "health", "certs check", "certs rotate", "recover", "nodes list", "ssh",
         "upgrade plan", "upgrade apply",
         "audit show", "audit verify", "kubeconfig", "down", "doctor", "unlock",
-        "config show", "config schema", "mirror create", "mirror serve", "providers list", "providers show",
+        "config show", "config migrate", "config schema", "mirror create", "mirror serve", "providers list", "providers show",
         "state list", "state show", "state diff", "export", "state export", "state import", "state rollback",
         "nodes add", "nodes remove", "nodes replace", "nodes cordon", "nodes uncordon", "nodes drain", "nodes reboot",
         "nodes exec", "explain", "addons list", "addons show", "addons plan", "addons apply", "addons remove",
