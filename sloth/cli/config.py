@@ -1,13 +1,17 @@
-"""`sloth config`: the effective spec, and the schema."""
+"""`sloth config`: the effective spec, its schema, and migration to the current format."""
 
 from __future__ import annotations
 
 import json
+from typing import Annotated
 
 import typer
 
+from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
+
+Check = Annotated[bool, typer.Option("--check", help="Write nothing; exit 3 if a file would change.")]
 
 
 def register(group: typer.Typer) -> None:
@@ -15,7 +19,7 @@ def register(group: typer.Typer) -> None:
 
     @verb(group, "show")
     def show(options: Options) -> Outcome:
-        """Print the effective spec with defaults marked."""
+        """Print the effective spec with defaults marked, and with overlays the origin of each value."""
         from sloth.config.show import effective
         from sloth.runtime.spec import load
 
@@ -29,3 +33,32 @@ def register(group: typer.Typer) -> None:
 
         document = published()
         return Outcome("Schema", data=document, text=json.dumps(document, indent=2))
+
+    @verb(group, "migrate")
+    def migrate(options: Options, check: Check = False) -> Outcome:
+        """Rewrite the spec in the current format. Comments and order stay."""
+        return migrate_files(options, check=check)
+
+
+def migrate_files(options: Options, *, check: bool) -> Outcome:
+    """Run the command. Raises UsageError, ConfigError."""
+    from sloth.cluster.plan_command import CHANGES
+    from sloth.cluster.spec_file import write_back
+    from sloth.config.load import STDIN, file_names
+    from sloth.config.migrate import migrate
+    from sloth.runtime.spec import spec_files
+
+    names = file_names(spec_files(options), options.env or None)
+    if STDIN in names and not check:
+        summary = "cannot edit a spec that is read from standard input"
+        raise UsageError("usage/spec-from-stdin", summary, hint="pass the spec file with `-f`")
+    change = migrate(names)
+    if not check:
+        write_back(change.texts, change.before)
+    result = "already in the current format" if not change.texts else "needs migration" if check else "migrated"
+    return Outcome(
+        "Migration",
+        data={"files": list(change.texts), "changes": list(change.notes), "written": bool(change.texts) and not check},
+        text="\n".join([*change.notes, f"{', '.join(change.texts or names)}: {result}"]),
+        exit=CHANGES if check and change.texts else 0,
+    )

@@ -20,4 +20,5 @@ def register(app: typer.Typer) -> None:
         spec = loaded.spec
         count = sum(pool.count for pool in spec.pools)
         data = {"cluster": spec.name, "nodes": count, "pools": [pool.name for pool in spec.pools]}
-        return Outcome("Validation", data=data, text=f"{spec.name}: valid, {count} nodes in {len(spec.pools)} pools")
+        text = f"{spec.name}: valid, {count} nodes in {len(spec.pools)} pools"
+        return Outcome("Validation", data=data, text=text, warnings=loaded.warnings)

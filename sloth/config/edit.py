@@ -13,11 +13,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from sloth.config.load import STDIN, Loaded, file_bytes, load
-from sloth.config.tree import Mark, Path
+from sloth.config.text import line_ending, line_start, offset
+from sloth.config.tree import Path
 from sloth.errors import ConfigError, UsageError
 
 _BOM = b"\xef\xbb\xbf"
-_BREAK = re.compile(r"\r\n|[\n\r\x85\u2028\u2029]")  # as PyYAML counts lines (yaml/reader.py)
 _NUMBER = re.compile(r"[0-9]+")
 _KEY = re.compile(r"""(?:name|"name"|'name')[ ]*:[ ]+\Z""")
 _ITEM = re.compile(r"[ ]*-[ ]+\Z")
@@ -80,20 +80,20 @@ def _count(loaded: Loaded, documents: Mapping[str, str], index: int, count: int)
     mark = loaded.origins.get((*path, "count"))
     note = f"count of pool {pool.name}: {pool.count} → {count}"
     if mark is not None:
-        start = _offset(documents[mark.file], mark)
+        start = offset(documents[mark.file], mark)
         number = _NUMBER.match(documents[mark.file], start)
         if number is None:
             raise _by_hand(loaded, {pool.name: count})
         return _Splice(file=mark.file, start=start, end=number.end(), text=str(count), note=f"{mark.file}:{mark.line}: {note}")
     mark = loaded.origins[(*path, "name")]
     document = documents[mark.file]
-    end = _offset(document, mark)
-    line = _line_start(document, mark.line)
+    end = offset(document, mark)
+    line = line_start(document, mark.line)
     key = _KEY.search(document, line, end)
     if key is None:
         raise _by_hand(loaded, {pool.name: count})
     inline = document[line : key.start()].rstrip().endswith(("{", ","))
-    ending = ", " if inline else f"{_ending(document)}{' ' * (key.start() - line)}"
+    ending = ", " if inline else f"{line_ending(document)}{' ' * (key.start() - line)}"
     place = f"{mark.file}:{mark.line}"
     return _Splice(file=mark.file, start=key.start(), end=key.start(), text=f"count: {count}{ending}", note=f"{place}: {note}")
 
@@ -103,14 +103,14 @@ def _host(loaded: Loaded, documents: Mapping[str, str], index: int, host: str) -
     number = next(at for at, each in enumerate(pool.hosts) if each.name == host)
     mark = loaded.origins[("spec", "pools", index, "hosts", number)]
     document = documents[mark.file]
-    start = _line_start(document, mark.line)
-    dash = _ITEM.match(document, start, _offset(document, mark))
+    start = line_start(document, mark.line)
+    dash = _ITEM.match(document, start, offset(document, mark))
     if dash is None:
         raise _by_hand(loaded, {}, [(pool.name, host)])
     depth = len(dash[0]) - len(dash[0].lstrip(" "))
-    end = _line_start(document, mark.line + 1)
+    end = line_start(document, mark.line + 1)
     while end < len(document):
-        following = _line_start(document[end:], 2) + end
+        following = line_start(document[end:], 2) + end
         line = document[end:following]
         if not line.strip() or len(line) - len(line.lstrip(" ")) <= depth:
             break
@@ -148,23 +148,3 @@ def _by_hand(loaded: Loaded, counts: Mapping[str, int], hosts: Collection[tuple[
         where=loaded.files[-1],
         hint=f"write {' and '.join(what)} by hand, then `sloth up`",
     )
-
-
-def _offset(document: str, mark: Mark) -> int:
-    return _line_start(document, mark.line) + mark.column - 1
-
-
-def _line_start(document: str, line: int) -> int:
-    """Start of a line (from 1); the end of the text after the last."""
-    start = 0
-    for _ in range(line - 1):
-        found = _BREAK.search(document, start)
-        if found is None:
-            return len(document)
-        start = found.end()
-    return start
-
-
-def _ending(document: str) -> str:
-    found = _BREAK.search(document)
-    return found[0] if found else "\n"

@@ -9,11 +9,12 @@ import re
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path as FilePath
 from typing import TYPE_CHECKING, Any
 
-from sloth.config.problem import advice
+from sloth.config.problem import advice, combine
+from sloth.config.renamed import current
 from sloth.config.tree import Mark, Path, Tree, plant
 from sloth.errors import ConfigError
 from sloth.model.spec import ClusterSpec
@@ -33,6 +34,7 @@ class Loaded:
     origins: Mapping[Path, Mark]  # place of each value that was written
     defaulted: frozenset[Path]  # paths that were filled in
     files: tuple[str, ...]
+    warnings: tuple[str, ...] = ()  # about deprecated fields, each as `FILE:LINE:COLUMN: TEXT`
 
 
 def load(paths: Sequence[FilePath | str], *, env: str | None = None, texts: Mapping[str, bytes] | None = None) -> Loaded:
@@ -43,13 +45,21 @@ def load(paths: Sequence[FilePath | str], *, env: str | None = None, texts: Mapp
     from sloth.config.merge import merge
     from sloth.config.reader import read
 
-    names = [str(path) for path in paths] + ([_overlay(paths, env)] if env is not None else [])
+    names = file_names(paths, env)
     given = texts or {}
-    trees = [read(given[name] if name in given else file_bytes(name), name) for name in names]
-    merged = trees[0]
-    for over in trees[1:]:
+    trees = [current(read(given[name] if name in given else file_bytes(name), name)) for name in names]
+    uses = [use for _, found in trees for use in found]
+    if refusals := [use.refusal(names) for use in uses if use.expired]:
+        raise combine(refusals, names)
+    merged = trees[0][0]
+    for over, _ in trees[1:]:
         merged = merge(merged, over)
-    return _loaded(merged, names)
+    return replace(_loaded(merged, names), warnings=tuple(use.warning for use in uses))
+
+
+def file_names(paths: Sequence[FilePath | str], env: str | None) -> list[str]:
+    """The files of a spec in the order in which they are merged. Raises ConfigError for an unknown `env`."""
+    return [str(path) for path in paths] + ([_overlay(paths, env)] if env is not None else [])
 
 
 def from_document(document: Mapping[str, Any]) -> Loaded:
@@ -60,7 +70,7 @@ def from_document(document: Mapping[str, Any]) -> Loaded:
     from sloth.config.check import trust
 
     name = "the cluster's record"
-    tree = plant(document, Mark(name, 1, 1))
+    tree, _ = current(plant(document, Mark(name, 1, 1)))
     try:
         return _loaded(tree, [name])
     except ConfigError:

@@ -93,12 +93,12 @@ def _decode(text: bytes, file: str) -> str:
             hint="pass a cluster spec; `sloth init` prints one",
         )
     try:
-        return text.decode(_encoding(text))
+        return text.decode(encoding_of(text))
     except UnicodeDecodeError as error:
         raise _undecodable(text, file, error.start) from None
 
 
-def _encoding(text: bytes) -> str:
+def encoding_of(text: bytes) -> str:
     """Detect the encoding (YAML 1.2.2, section 5.2). PowerShell's `>` writes UTF-16."""
     if text.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
         return "utf-32"

@@ -5,6 +5,8 @@ Commands get everything from this module. Heavy modules are imported inside func
 
 from __future__ import annotations
 
+import sys
+from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -29,10 +31,30 @@ def load(options: Options) -> Loaded:
     """Load the spec from `-f` or ./sloth.yaml. Raises UsageError or ConfigError."""
     from sloth.config.load import load as load_files
 
+    loaded = load_files(spec_files(options), env=options.env or None)
+    for text in loaded.warnings:
+        _warn_once(options, text)
+    return loaded
+
+
+@cache
+def _warn_once(options: Options, text: str) -> None:
+    """Some commands load the spec several times."""
+    from sloth.model.event import Event
+    from sloth.ui.streams import JsonLines
+
+    if options.log_format == "json":
+        JsonLines(sys.stderr).take(Event(kind="warning", title=text))
+    else:
+        sys.stderr.write(f"warning: {text}\n")
+
+
+def spec_files(options: Options) -> tuple[Path, ...]:
+    """The files of `-f`, or ./sloth.yaml. Raises UsageError."""
     files = options.files or ((DEFAULT_SPEC,) if DEFAULT_SPEC.is_file() else ())
     if not files:
         raise UsageError("usage/no-spec", "no sloth.yaml in this folder, and --file is not set", hint="sloth init > sloth.yaml")
-    return load_files(files, env=options.env or None)
+    return files
 
 
 def mirror_spec() -> Loaded:

@@ -1,0 +1,71 @@
+"""Former names of spec fields. One entry gives the warning, the later refusal and the rewrite by `sloth config migrate`."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import dataclass, replace
+
+from sloth import __version__
+from sloth.config.tree import Mark, Tree
+from sloth.errors import ConfigError
+from sloth.model.deprecation import minor, notice, removal
+
+
+@dataclass(frozen=True, kw_only=True)
+class Rename:
+    """A field that has a new name in the same map."""
+
+    parent: str  # path without list indexes, as for `sloth explain`: `spec.pools`
+    old: str
+    new: str
+    since: str  # the first minor release that warns
+
+
+# Oldest first. Never delete an entry: records and backups keep the names that they were written with.
+# Code that reads `Record.document` directly sees the old name until the next `sloth up`.
+RENAMES: tuple[Rename, ...] = ()
+
+
+@dataclass(frozen=True)
+class Use:
+    """A former name in a file."""
+
+    rename: Rename
+    mark: Mark
+
+    @property
+    def expired(self) -> bool:
+        return minor(__version__) >= minor(removal(self.rename.since))
+
+    @property
+    def warning(self) -> str:
+        return f"{self.mark}: {notice(self.rename.old, self.rename.new, since=self.rename.since)}"
+
+    def refusal(self, files: list[str]) -> ConfigError:
+        summary = f"`{self.rename.old}` was removed in sloth {removal(self.rename.since)}: use `{self.rename.new}`"
+        hint = "sloth config migrate" + "".join(f" -f {shlex.quote(name)}" for name in files)
+        return ConfigError("config/renamed", summary, where=str(self.mark), hint=hint)
+
+
+def current(tree: Tree) -> tuple[Tree, list[Use]]:
+    """The tree with today's names, and the former names that it had. Raises ConfigError if a map has both."""
+    uses: list[Use] = []
+    for rename in RENAMES:
+        tree = _renamed(tree, rename.parent.split("."), rename, uses)
+    return tree, list(dict.fromkeys(uses))  # aliases repeat a place
+
+
+def _renamed(tree: Tree, path: list[str], rename: Rename, uses: list[Use]) -> Tree:
+    value = tree.value
+    if isinstance(value, list):
+        return replace(tree, value=[_renamed(item, path, rename, uses) for item in value])
+    if not isinstance(value, dict) or (path[0] if path else rename.old) not in value:
+        return tree
+    if path:
+        return replace(tree, value={**value, path[0]: _renamed(value[path[0]], path[1:], rename, uses)})
+    mark = value[rename.old].key
+    if rename.new in value:
+        summary = f"`{rename.old}` is the former name of `{rename.new}`, and both are set"
+        raise ConfigError("config/renamed", summary, where=str(mark), hint=f"remove `{rename.old}`")
+    uses.append(Use(rename, mark))
+    return replace(tree, value={rename.new if name == rename.old else name: child for name, child in value.items()})

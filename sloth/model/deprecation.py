@@ -1,0 +1,27 @@
+"""A deprecated name keeps working for two minor releases, with a warning that says what to write instead."""
+
+from __future__ import annotations
+
+import warnings
+
+GRACE = 2  # minor releases
+
+
+def minor(version: str) -> tuple[int, int]:
+    first, second = version.split(".")[:2]
+    return int(first), int(second)
+
+
+def removal(since: str) -> str:
+    """The first release without a name that was deprecated in release `since`."""
+    major, number = minor(since)
+    return f"{major}.{number + GRACE}"
+
+
+def notice(old: str, new: str, *, since: str) -> str:
+    return f"`{old}` is deprecated since sloth {since} and will be removed in {removal(since)}: use `{new}`"
+
+
+def moved_module(old: str, new: str, *, since: str) -> None:
+    """Call at the top level of the old module: the warning points at the line that imports it."""
+    warnings.warn(notice(old, new, since=since), DeprecationWarning, stacklevel=3)
