@@ -14,6 +14,7 @@ from pathlib import Path
 from sloth.contracts.cloud import Cloud
 
 CLOUD_LINES = 250  # of code, in a cloud's folder
+PRICE_LINES = 30  # in addition, for its optional prices.py
 CLOUD_PARTS: Mapping[str, Mapping[str, list[str]]] = {  # module -> function -> its arguments
     "program": {
         "network": ["plan"],
@@ -49,8 +50,10 @@ def check_cloud(plugin: Cloud) -> list[str]:
 
 
 def check_size(name: str, folder: Path) -> list[str]:
-    """The folder may have at most CLOUD_LINES lines of Python code."""
+    """The folder may have at most CLOUD_LINES lines of Python code, besides a short prices.py."""
     lines = {path.name: code_lines(path.read_text(encoding="utf-8")) for path in sorted(folder.rglob("*.py"))}
+    if lines.get("prices.py", 0) <= PRICE_LINES:
+        lines.pop("prices.py", None)
     total, each = sum(lines.values()), ", ".join(f"{file} {count}" for file, count in lines.items())
     return [f"{name}: {total} lines of code are more than {CLOUD_LINES}: {each}"] if total > CLOUD_LINES else []
 
