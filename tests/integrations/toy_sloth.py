@@ -1,0 +1,29 @@
+"""The real `sloth` program on the toy machines of the folder $TOY_WORLD. Files in that folder cause trouble:
+
+`pause`: wait after the first machine was created, until the file is gone. `refused`: names of nodes that do not answer.
+"""
+
+import os
+import time
+from pathlib import Path
+
+import pytest
+
+from sloth.cli.entry import run
+from tests.unit.app.world import World
+
+
+def tick(what):
+    if what.startswith("made ") and (folder / "pause").exists():
+        (folder / "paused").touch()
+        deadline = time.monotonic() + 120
+        while (folder / "pause").exists() and time.monotonic() < deadline:
+            time.sleep(0.05)
+
+
+if __name__ == "__main__":
+    folder = Path(os.environ["TOY_WORLD"])
+    world = World(folder, tick).install(pytest.MonkeyPatch())
+    if (folder / "refused").exists():
+        world.refused.update((folder / "refused").read_text().split())
+    run()
