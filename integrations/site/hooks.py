@@ -1,0 +1,83 @@
+"""MkDocs hooks that publish the repository's pages as they are, with no list of pages to maintain.
+
+The site has the layout of the repository, so relative links work in both. A linked folder or source file gets a generated page.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from pathlib import Path
+
+from mkdocs.config.defaults import MkDocsConfig
+from mkdocs.structure.files import File, Files, InclusionLevel
+
+ROOT = Path(__file__).resolve().parents[2]
+PAGES = ("README.md", "*.md", "docs/**/*.md", "addons/*/README.md", "distributions/*/README.md", "providers/*/README.md")
+IMAGES = {".svg", ".png", ".jpg", ".gif"}
+CODE_OR_LINK = re.compile(r"^ *```.*?^ *```|`[^`\n]+`|\]\((?![a-z]+:)(?P<target>[^)#\s]+)", re.M | re.S)
+
+
+def on_files(files: Files, config: MkDocsConfig) -> Files:
+    """Replace the content of docs/ with all pages and everything that they link to."""
+    pages = list(dict.fromkeys(path for pattern in PAGES for path in sorted(ROOT.glob(pattern))))
+    config.nav = _navigation(pages)
+    site = [file for file in files if file.src_dir != config.docs_dir]  # the theme
+    queue = list(pages)
+    for path in queue:  # grows meanwhile
+        content = path.read_bytes() if path.suffix in IMAGES else _markdown(path, queue)
+        level = InclusionLevel.INCLUDED if path in pages else InclusionLevel.NOT_IN_NAV
+        site.append(File.generated(config, _address(path), content=content, inclusion=level))
+    return Files(site)
+
+
+def on_page_content(html: str, **_: object) -> str:
+    """In a table, GitHub drops the backslash before a pipe in code; Python-Markdown keeps it."""
+    return re.sub(r"<td.*?</td>", lambda cell: cell[0].replace("\\|", "|"), html)
+
+
+def _address(path: Path) -> str:
+    name = path.relative_to(ROOT).as_posix()
+    return f"{name}/index.md" if path.is_dir() else name if path.suffix in {".md", *IMAGES} else f"{name}.md"
+
+
+def _markdown(path: Path, queue: list[Path]) -> str:
+    name = path.relative_to(ROOT)
+    if path.is_dir():
+        children = [child for child in sorted(path.iterdir()) if not child.name.startswith((".", "_"))]
+        return _follow_links(f"# {name}\n\n" + "".join(f"- [{each.name}]({each.name})\n" for each in children), path, queue)
+    text = path.read_text("utf-8")
+    if path.suffix == ".md":
+        return _follow_links(text, path.parent, queue)
+    return f"---\nsearch: {{exclude: true}}\n---\n# `{name}`\n\n`````{path.suffix[1:]}\n{text}\n`````\n"
+
+
+def _follow_links(text: str, folder: Path, queue: list[Path]) -> str:
+    def follow(found: re.Match[str]) -> str:
+        target = (folder / (found["target"] or "")).resolve()
+        if not found["target"] or not target.exists() or not target.is_relative_to(ROOT):
+            return found[0]  # code, or a broken link that MkDocs reports
+        if (target / "README.md").is_file():
+            target /= "README.md"
+        if target not in queue:
+            queue.append(target)
+        return f"]({os.path.relpath(ROOT / _address(target), folder)}"
+
+    return CODE_OR_LINK.sub(follow, text)
+
+
+def _navigation(pages: list[Path]) -> list[dict[str, object]]:
+    """The topics of the README's table, then all other pages by folder."""
+    rest = [_address(path) for path in pages[1:]]
+    sections: dict[str, list[str]] = {}
+    table = pages[0].read_text("utf-8").partition("## Documentation")[2]
+    for topic, links in re.findall(r"^\| (.+?) \|(.+)", table, re.M):
+        for link in re.findall(r"\]\(([^)#]+)", links):
+            if link in rest:
+                rest.remove(link)
+                sections.setdefault(topic.capitalize().strip("`"), []).append(link)
+    for name in rest:
+        folder, slash, _ = name.removeprefix("docs/").partition("/")
+        title = "More guides" if folder == "guide" else folder.capitalize() if slash else "Reference"
+        sections.setdefault(title, []).append(name)
+    return [{"Home": "README.md"}, *({title: names} for title, names in sections.items())]
