@@ -4,7 +4,7 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 DEMO := templates/specs/demo.yaml
-CODE := sloth providers distributions addons templates tests
+CODE := sloth providers distributions addons templates tests integrations
 export SLOTH_CHECKOUT := $(CURDIR)
 
 .PHONY: help install setup up down test check lint types imports unit coverage explore clouds deep lab e2e long distributions bench docs picture sync descriptors kubelet lock release fmt clean
@@ -88,6 +88,12 @@ bench: setup ## run the benchmarks; results in docs/benchmarks/
 docs: setup ## regenerate the spec reference and the golden files
 	$(BIN)/pytest -q tests/contract tests/unit tests/kube/addons -m "not kube" --update-golden
 
+.PHONY: site
+site: ## build the documentation site in build/site
+	$(PYTHON) -m venv build/mkdocs
+	build/mkdocs/bin/pip install --quiet --require-hashes -r integrations/site/requirements.txt
+	build/mkdocs/bin/mkdocs build
+
 sync: setup ## write the sync half of the Kubernetes client from the async one
 	$(BIN)/python -m tests.sync_client
 
@@ -110,6 +116,7 @@ lock: ## update the pinned dependencies (needs uv)
 	$(UV) --group dev-sdist --no-deps --constraint requirements/dev.txt -o requirements/dev-sdist.txt
 	$(UV) --group install --constraint requirements/dev.txt pyproject.toml -o requirements/runtime.txt
 	$(UV) --constraint requirements/dev.txt pyproject.toml -o requirements/package.txt
+	$(UV) integrations/site/requirements.in -o integrations/site/requirements.txt
 
 release: setup ## make a release in dist/, with its commit and tag: make release VERSION=0.2.0 [KEY=~/.ssh/id_ed25519]
 	$(BIN)/python -m tests.release $(VERSION) $(if $(KEY),--key $(KEY))
