@@ -74,7 +74,7 @@ func (c cli) withSpec(ctx context.Context, spec string, data any, args ...string
 func (c cli) report(answer envelope) {
 	names := strings.NewReplacer()
 	if c.specFile != "" {
-		names = strings.NewReplacer(c.specFile, "SPEC")
+		names = strings.NewReplacer("sloth up -f "+c.specFile, "terraform apply", c.specFile, "SPEC")
 	}
 	for _, warning := range answer.Warnings {
 		c.diags.AddWarning(names.Replace(warning), "")
