@@ -16,7 +16,7 @@ _TRUSTED = 0.2  # share of the work after which the pace so far says more than a
 
 def cores() -> int:
     """Number of processors that this process may use."""
-    return len(os.sched_getaffinity(0))
+    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1  # not on macOS
 
 
 class Bar:

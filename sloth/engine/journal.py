@@ -157,7 +157,7 @@ def _line(entry: Mapping[str, Any]) -> bytes:
 def _write(file: int, data: bytes) -> None:
     while data:
         data = data[os.write(file, data) :]
-    os.fdatasync(file)
+    getattr(os, "fdatasync", os.fsync)(file)  # macOS has only fsync
 
 
 def read(path: Path) -> list[dict[str, Any]]:
