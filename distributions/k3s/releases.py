@@ -6,7 +6,7 @@ from sloth.api import Downloads, Release
 
 DOWNLOADS = Downloads(
     base="https://github.com/k3s-io/k3s/releases/download/{version}/",
-    binary="k3s",
+    binary="k3s{-arch}",
     images="k3s-airgap-images-{arch}.tar.zst",
 )
 

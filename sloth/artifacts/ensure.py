@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 
 from sloth.artifacts.build_from_source.source import GoBuilder
 from sloth.artifacts.build_from_source.toolchain import find_toolchain
@@ -20,6 +20,7 @@ from sloth.artifacts.store import Store, Stored
 from sloth.artifacts.upstream import Upstream
 from sloth.contracts.provider import Emit
 from sloth.errors import ConfigError, MachinesError
+from sloth.model.architecture import ARCHITECTURES
 from sloth.model.artifact import Artifact, Need
 from sloth.model.event import Event
 
@@ -44,7 +45,9 @@ def ensure(
 ) -> tuple[Artifact, ...]:
     """Make the mirror in `directory` (default: `mirror` in `cache`) hold all needs, and pin them in the lock.
 
-    What the lock pins of the needs `beside` (another version of Kubernetes, that some nodes run meanwhile) stays pinned.
+    What the lock pins of the needs `beside` (another version of Kubernetes, that some nodes run meanwhile) stays pinned, and so
+    does what it pins for other architectures: people with different machines share one lock.
+
     `mirror` is a URL or folder to take them from; `source_dirs` holds the distribution's Go module folders. With source
     `auto`: the given mirror, else what is here already, else upstream where it can be reached, else a build, beside which the
     jobs `meanwhile` are done. Raises ConfigError, MachinesError or StateError.
@@ -63,9 +66,23 @@ def ensure(
         found = work.get(source, mirror)
         artifacts = tuple(artifact for artifact, _ in found)
         work.mirror.publish(found)
-    origins: tuple[Origin, ...] = ("upstream", "source")
-    work.lock.write(artifacts, [Variant(need=need, origin=origin, arch=arch) for need in beside for origin in origins])
+    others = [each for each in ARCHITECTURES if each != arch]
+    work.lock.write(artifacts, [*_every(beside, ARCHITECTURES), *_every(needs, others)])
     return artifacts
+
+
+def ensure_each(architectures: Sequence[str], needs: Sequence[Need], *, source: Source, **more: Any) -> tuple[Artifact, ...]:
+    """`ensure` for several architectures. All get the origin of the first, because versions and tags depend on it."""
+    found: list[Artifact] = []
+    for arch in architectures:
+        found += ensure(needs, source=source, arch=arch, **more)
+        if found and source == "auto" and not more.get("mirror"):
+            source = "build" if found[0].origin == "source" else "upstream"
+    return tuple(found)
+
+
+def _every(needs: Sequence[Need], architectures: Sequence[str]) -> list[Variant]:
+    return [Variant(need=need, origin=each, arch=arch) for need in needs for each in _ORIGIN.values() for arch in architectures]
 
 
 def present(
@@ -106,7 +123,7 @@ class _Work:
             kept = self._kept(origin)
             if kept is not None:
                 return kept
-        if len(origins) == 1 or pinned_origin(self.lock, self._all()):
+        if len(origins) == 1 or self._pinned_origin():
             return self._build("") if origins[0] == "source" else self._download()
         if Upstream(self.store, self.emit, arch=self.arch).reachable(self.needs):
             return self._download()
@@ -125,12 +142,14 @@ class _Work:
     def _variants(self, origin: Origin) -> list[Variant]:
         return [Variant(need=need, origin=origin, arch=self.arch) for need in self.needs]
 
-    def _all(self) -> list[Variant]:
-        return self._variants("upstream") + self._variants("source")
+    def _pinned_origin(self) -> str:
+        """Origin of the pins for this architecture, else for another one; "" if there are none."""
+        own = pinned_origin(self.lock, _every(self.needs, [self.arch]))
+        return own or pinned_origin(self.lock, _every(self.needs, ARCHITECTURES))
 
     def _preferred(self) -> tuple[Origin, ...]:
         """Origins in the order to try them: first the one that the lock was made from."""
-        return ("source", "upstream") if pinned_origin(self.lock, self._all()) == "source" else ("upstream", "source")
+        return ("source", "upstream") if self._pinned_origin() == "source" else ("upstream", "source")
 
     def _pinned(self) -> Found | None:
         """All artifacts as pinned, if the store has them."""

@@ -58,11 +58,12 @@ class ForeignMirror:
             each = listed.get((need.name, need.kind, variant.file, variant.origin))
             if each:
                 return variant.artifact(sha256=each.sha256, size=each.size, recipe=each.recipe)
+        option = "" if self._arch == ARCH else f" --arch {self._arch}"
         raise MachinesError(
             "artifacts/not-in-mirror",
             f"{need.name} {need.version} not found in the mirror {self._address}",
             detail=f"searched its {INDEX} for {' and '.join(sorted({variant.file for variant in variants}))}",
-            hint="complete the mirror where it is maintained, with `sloth mirror create`",
+            hint=f"complete the mirror where it is maintained, with `sloth mirror create{option}`",
         )
 
     def _one(self, artifact: Artifact) -> Stored:

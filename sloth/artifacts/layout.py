@@ -6,9 +6,10 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Literal
 
+from sloth.model.architecture import AMD64
 from sloth.model.artifact import Artifact, Need
 
-ARCH = "amd64"
+ARCH = AMD64
 Origin = Literal["upstream", "source"]
 
 
@@ -30,8 +31,8 @@ class Variant:
         """Path below a mirror's root."""
         need = self.need
         named = {"image": f"{need.name}.tar", "file": f"{need.name}.json"}
-        name = named.get(need.kind) or PurePosixPath(need.path or need.name).name
-        return f"{need.name}/{self.version}/linux-{self.arch}/{name}"
+        name = named.get(need.kind) or PurePosixPath(self.fill(need.path) or need.name).name
+        return f"{need.name}/{self.version}/{need.system}-{self.arch}/{name}"
 
     @property
     def ref(self) -> str:
@@ -40,6 +41,7 @@ class Variant:
     def fill(self, text: str) -> str:
         """`text` with its placeholders replaced."""
         values = {"version": self.version, "number": self.version.removeprefix("v"), "arch": self.arch}
+        values["-arch"] = "" if self.arch == AMD64 else f"-{self.arch}"
         for key, value in values.items():
             text = text.replace(f"{{{key}}}", value)
         return text
@@ -54,9 +56,10 @@ class Variant:
             sha256=sha256,
             size=size,
             file=self.file,
-            path=need.path if need.kind == "binary" else "",
+            path=self.fill(need.path) if need.kind == "binary" else "",
             ref=self.ref,
             origin=self.origin,
             recipe=recipe,
             roles=need.roles,
+            architecture=self.arch,
         )

@@ -12,6 +12,7 @@ from sloth.artifacts.entries import NO_IMAGES, Entry, Images, dump, entry, kept,
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.oci import replacing
 from sloth.errors import StateError
+from sloth.model.architecture import ARCHITECTURES
 from sloth.model.artifact import Artifact
 
 _PLUGIN = "pulumi-resource-"  # how the engine's plugins are called: they are for this machine, not for nodes
@@ -32,6 +33,11 @@ class Lock:
             if (each.name, each.kind, each.file) == (variant.need.name, variant.need.kind, variant.file):
                 return each
         return None
+
+    def architectures(self) -> list[str]:
+        """Those for which artifacts of nodes are pinned."""
+        files = [each.file for each in self.entries if not _is_plugin(each)]
+        return [arch for arch in ARCHITECTURES if any(f"/linux-{arch}/" in file for file in files)]
 
     def check(self, artifact: Artifact) -> Artifact:
         """Return the artifact if its digest matches the pin or nothing is pinned. Raises StateError."""

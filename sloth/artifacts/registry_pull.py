@@ -67,11 +67,13 @@ class _Pull:
 
     def write(self, target: Path, arch: str) -> None:
         manifest = self._manifest(parse(self.ref).tag)
-        if manifest["mediaType"] in _INDEXES:
+        if indexed := manifest["mediaType"] in _INDEXES:
             manifest = self._manifest(_choose(self.ref, manifest, arch))
         raw = oci.bytes_blob(manifest["mediaType"], manifest["raw"])
         with tempfile.TemporaryDirectory(dir=target.parent, prefix=".pull-") as folder:
             config = self._blob(manifest["config"], Path(folder) / "config")
+            if not indexed and _architecture(Path(folder) / "config") not in ("", arch):
+                raise _no_platform(self.ref, arch)
             layers = [self._blob(layer, Path(folder) / str(number)) for number, layer in enumerate(manifest["layers"])]
             oci.write_archive(target, self.ref, config=config, layers=layers, manifest=raw)
 
@@ -160,6 +162,17 @@ def _choose(ref: str, index: Mapping[str, Any], arch: str) -> str:
         platform = each.get("platform", {})
         if platform.get("os") == "linux" and platform.get("architecture") == arch and _DIGEST.match(str(each.get("digest"))):
             return str(each["digest"])
-    raise MachinesError(
+    raise _no_platform(ref, arch)
+
+
+def _architecture(config: Path) -> str:
+    try:
+        return str(json.loads(config.read_bytes()).get("architecture", ""))
+    except (ValueError, AttributeError):
+        return ""
+
+
+def _no_platform(ref: str, arch: str) -> MachinesError:
+    return MachinesError(
         "artifacts/no-platform", f"{ref} has no image for linux/{arch}", hint="set spec.artifacts.source to build"
     )

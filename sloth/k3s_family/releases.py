@@ -43,7 +43,7 @@ class Release:
 
 @dataclass(frozen=True, kw_only=True)
 class Downloads:
-    """URLs of a flavour's files. `{version}` and `{arch}` are replaced."""
+    """URLs of a flavour's files. Placeholders are those of `Need`."""
 
     base: str  # of one release
     binary: str  # file name
@@ -115,7 +115,7 @@ def _images(name: str, file: str, release: Release, flavour: K3sVariant, downloa
         name=name,
         version=release.version,
         kind="binary",  # one file for the supervisor's import folder, not one image with a name
-        path=f"{flavour.data}/agent/images/{file.replace('{arch}', 'amd64')}",
+        path=f"{flavour.data}/agent/images/{file}",
         url=downloads.base + file,
         checksum_url=downloads.base + downloads.sums,
     )

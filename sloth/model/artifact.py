@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
 from typing import Literal
+
+from sloth.model.architecture import AMD64
 
 Kind = Literal["binary", "image", "file"]
 
@@ -12,10 +15,12 @@ Kind = Literal["binary", "image", "file"]
 class Need:
     """One file or image that is needed on nodes, with every way to get it.
 
-    Placeholders in `url`, `checksum_url`, `member` and `ref`: `{version}`, `{number}` (the version without `v`), `{arch}`. In an
-    archive (`member` set) the file is extracted from that path in the tar.gz. `source` names a folder of Go module files, below
-    the distribution's `source/` unless it is absolute, `package` the main package in it. A build from source can have another
-    version than the release (`source_version`), which is part of its name.
+    Placeholders in `url`, `checksum_url`, `member`, `path` and `ref`: `{version}`, `{number}` (the version without `v`),
+    `{arch}`, and `{-arch}`, which is `-arm64`, or nothing for amd64.
+
+    With `member` set, the file is extracted from that path in the tar.gz. `source` names a folder of Go module files,
+    below the distribution's `source/` unless it is absolute, `package` the main package in it. A build from source can have
+    another version than the release (`source_version`), which is part of its name.
 
     Files are for this machine, not for nodes: objects of an addon from a Go module, whose checksum is in `source`.
     """
@@ -37,6 +42,7 @@ class Need:
     ldflags: str = "-s -w"  # Go linker flags
     packages: tuple[str, ...] = ()  # image from source: Debian packages whose programs it needs beside its own
     roles: tuple[str, ...] = ("control-plane", "worker")  # which nodes want it
+    system: str = "linux"  # `darwin` only for programs that run on this machine
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -54,13 +60,21 @@ class Artifact:
     origin: str = ""  # `upstream` or `source`: how it first came to be, whichever mirrors it went through
     recipe: str = ""  # of what was built from source: digest of its module files and flags
     roles: tuple[str, ...] = ("control-plane", "worker")
+    architecture: str = AMD64
 
 
 @dataclass(frozen=True, kw_only=True)
 class Delivery:
     """How nodes get artifacts: `baked` into the image, by `curl` from `base`, or uploaded from the local `store` directory."""
 
-    artifacts: tuple[Artifact, ...] = ()
+    artifacts: tuple[Artifact, ...] = ()  # of one architecture: that of the node at hand (`Cluster.at`)
     files: tuple[Artifact, ...] = ()  # for this machine: objects of addons, in `store`
     base: str = ""  # URL of a mirror that nodes can reach; "" = upload from store
     store: str = ""  # directory with the mirror layout on this machine
+    # None = `artifacts` is all there is to get. Images have the same names and tags for every architecture.
+    by_architecture: Mapping[str, tuple[Artifact, ...]] | None = field(default=None, hash=False)
+
+    def on(self, architecture: str) -> Delivery:
+        """The delivery for nodes of that architecture; itself if it has no artifacts for it."""
+        artifacts = (self.by_architecture or {}).get(architecture, self.artifacts)
+        return self if artifacts is self.artifacts else replace(self, artifacts=artifacts)

@@ -36,6 +36,7 @@ class Build:
     tags: str
     ldflags: str
     arch: str
+    system: str = "linux"
 
     def command(self, go: str, verb: str, *words: str) -> list[str]:
         """Return `go VERB` for the packages, with the flags that affect compilation."""
@@ -115,7 +116,7 @@ def _running(
 ) -> Iterator[subprocess.Popen[str]]:
     """Start a process in its own group, which ends with the block."""
     log.debug("run %s in %s", command, build.source)
-    env = {**toolchain.environment(build.arch), **(settings or {})}
+    env = {**toolchain.environment(build.arch), "GOOS": build.system, **(settings or {})}
     process = subprocess.Popen(
         command, cwd=build.source, env=env, text=True, errors="replace", start_new_session=True,
         stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.PIPE,

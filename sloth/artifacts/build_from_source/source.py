@@ -61,7 +61,8 @@ class GoBuilder:
             return _key(_REVISION, pinned_sum(self._variant(need)), need.member)
         found = () if _without_program(need) else self._folder(need).rglob("*")
         files = sorted(path for path in found if path.suffix in {".go", ".mod", ".sum"})
-        parts = [need.package, need.tags, need.ldflags, *need.packages, self._arch, need.kind, need.path]
+        platform = self._arch if need.system == "linux" else f"{need.system}-{self._arch}"
+        parts = [need.package, need.tags, need.ldflags, *need.packages, platform, need.kind, need.path]
         texts = [[path.name, hashlib.sha256(path.read_bytes()).hexdigest()] for path in files]
         return _key(_REVISION, parts, texts)
 
@@ -109,6 +110,7 @@ class GoBuilder:
             tags=first.tags,
             ldflags=first.ldflags,
             arch=self._arch,
+            system=first.system,
         )
 
     def _finish(self, need: Need, binary: Stored | None) -> tuple[Artifact, Stored]:
@@ -181,7 +183,7 @@ def _bare(need: Need) -> Need:
     """The program of a need: an image and a binary of the same package are built once."""
     return Need(
         name=need.name, version=need.version, kind="binary", source=need.source, package=need.package,
-        tags=need.tags, ldflags=need.ldflags,
+        tags=need.tags, ldflags=need.ldflags, system=need.system,
     )  # fmt: skip
 
 

@@ -28,6 +28,7 @@ _FIXED = (
     "GOWORK=off",
     "GOOS=linux",
     "GOAMD64=v1",
+    "GOARM64=v8.0",
 )
 _ENOUGH = 2 << 30  # bytes for each compiler: the largest package of Kubernetes takes 1.5 GiB without collecting
 _MOST = 4 << 30
