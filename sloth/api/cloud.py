@@ -21,6 +21,7 @@ from sloth.model.cloud import (
     Volume,
     Wanted,
     hardware,
+    image_for,
 )
 from sloth.model.names import Listed, NamePlan
 
@@ -54,6 +55,7 @@ __all__ = [
     "fitting",
     "hardware",
     "host_key",
+    "image_for",
     "number",
     "user_data",
 ]

@@ -9,6 +9,7 @@ from typing import Any, ClassVar
 
 from sloth.contracts.provider import Provider
 from sloth.errors import ConfigError, SlothError
+from sloth.model.architecture import AMD64, ARM64
 from sloth.model.spec import ClusterSpec, PoolSpec
 
 
@@ -31,6 +32,7 @@ class CloudSpec(Provider):
     example: ClassVar[Mapping[str, str]]  # `size` and `location` for documentation and error hints
     default_image: ClassVar[str] = "debian-12"
     bare_images: ClassVar[str] = ""  # how names of images begin that have no cloud-init there: user-data would be ignored
+    arm_sizes: ClassVar[str] = ""  # regular expression: how names of arm64 machine types begin
     # A /16 of its own for each cloud, so that clusters over several clouds do not overlap.
     default_network: ClassVar[str] = "10.200.0.0/16"
     prefixes: ClassVar[tuple[int, int]] = (1, 32)  # shortest and longest prefix of a network that is usable there
@@ -57,6 +59,11 @@ class CloudSpec(Provider):
     def choices(self, spec: ClusterSpec, pool: PoolSpec, field: str) -> tuple[str, ...]:
         """Sizes or locations of a pool in order of preference: its own, else the provider's."""
         return words(pool.options.get(field) or self.options(spec).get(field))
+
+    def architecture(self, spec: ClusterSpec, pool: PoolSpec) -> str:
+        """That of the pool's first size, by its name."""
+        first = next(iter(self.choices(spec, pool, "size")), "")
+        return ARM64 if self.arm_sizes and re.match(self.arm_sizes, first) else AMD64
 
     def image(self, spec: ClusterSpec, pool: PoolSpec) -> str:
         """Image name of a pool."""

@@ -7,12 +7,13 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, Protocol, runtime_checkable
 
 from sloth.errors import SlothError
+from sloth.model.architecture import AMD64
 from sloth.model.artifact import Delivery
 from sloth.model.event import Event
 from sloth.model.names import NamePlan
 from sloth.model.node import Machine
 from sloth.model.plan import MachineChange, MachineRequest
-from sloth.model.spec import ClusterSpec
+from sloth.model.spec import ClusterSpec, PoolSpec
 
 Emit = Callable[[Event], None]
 
@@ -109,6 +110,10 @@ class Provider(ABC):
     def networks(self, spec: ClusterSpec) -> Mapping[str, str]:
         """CIDRs of this provider by their paths in the spec, for the overlap check."""
         return {}
+
+    def architecture(self, spec: ClusterSpec, pool: PoolSpec) -> str:
+        """What the pool's new machines will probably be, `amd64` or `arm64`; "" if only they can tell. Asks no cloud."""
+        return AMD64
 
 
 @runtime_checkable

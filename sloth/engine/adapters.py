@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from sloth.contracts.api import ApiTransport
@@ -11,6 +11,7 @@ from sloth.contracts.state import State
 from sloth.contracts.transport import Transport
 from sloth.engine.journal import NoJournal, Recorder
 from sloth.engine.stop import Stop
+from sloth.model.artifact import Delivery
 from sloth.model.event import Event
 
 
@@ -23,6 +24,7 @@ class Adapters:
     machines: Callable[[str], Machines]  # provider name -> this cluster's machines there
     emit: Callable[[Event], None]
     api: ApiTransport | None = None  # for phases that talk to the Kubernetes API
+    supply: Callable[[Sequence[str]], Mapping[str, Delivery]] | None = None  # architectures -> artifacts by version
     journal: Recorder = field(default_factory=NoJournal)
     stop: Stop = field(default_factory=Stop)
     verb: str = "up"

@@ -31,6 +31,7 @@ from sloth.model.phase import (
     Preflight,
     Publish,
     Say,
+    Supply,
     SurveyMachines,
     Together,
 )
@@ -202,6 +203,10 @@ class _Run:
                 refused[name] = error
         return machines, refused
 
+    def _supply(self, order: Supply) -> Any:
+        assert self._rig.supply  # noqa: S101  a run without it has no delivery that can grow
+        return self._rig.supply(order.architectures)
+
     def _make(self, order: MakeMachines) -> tuple[Any, ...]:
         return tuple(self._rig.machines(order.provider).apply(order.wanted))
 
@@ -249,6 +254,7 @@ _HANDLERS: dict[type, Callable[[_Run, Any], Any]] = {
     Keep: _Run._keep,
     Connect: _Run._connect,
     Preflight: _Run._preflight,
+    Supply: _Run._supply,
     MakeMachines: _Run._make,
     DeleteMachines: _Run._delete,
     DestroyMachines: _Run._destroy,

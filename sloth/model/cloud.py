@@ -170,6 +170,11 @@ def hardware(*words: str) -> str:
     return "arm64" if any(word.lower() in ("arm", "arm64", "aarch64") for word in words) else "amd64"
 
 
+def image_for(name: str, architecture: str) -> str:
+    """An image's key in a catalogue and in sloth.lock: `debian-12` for amd64, `debian-12+arm64`."""
+    return name if architecture == "amd64" else f"{name}+{architecture}"
+
+
 @dataclass(frozen=True, kw_only=True)
 class Size:
     """A machine type."""
@@ -201,6 +206,10 @@ class Wanted:
     locations: tuple[str, ...]
     images: tuple[str, ...]
 
+    def architectures(self, sizes: Mapping[str, Size]) -> list[str]:
+        """Those of the wanted sizes that exist; amd64 if none does."""
+        return sorted({sizes[name].architecture for name in self.sizes if name in sizes}) or ["amd64"]
+
 
 @dataclass(frozen=True, kw_only=True)
 class Catalogue:
@@ -208,7 +217,7 @@ class Catalogue:
 
     locations: frozenset[str]  # empty = it does not tell
     sizes: Mapping[str, Size] | None  # None = it does not tell; a size that is not in it does not exist
-    # Of those that were asked for: image name as in the spec -> id; a key `NAME@LOCATION` counts for one location only.
+    # Of those that were asked for: `image_for(name, architecture)` -> id; a key `NAME@LOCATION` counts for one location.
     images: Mapping[str, str]
     currency: str = ""
     quotas: tuple[Quota, ...] = ()

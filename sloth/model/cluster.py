@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from types import MappingProxyType
 from typing import Any
 
+from sloth.model.architecture import ARCHITECTURES
 from sloth.model.artifact import Delivery
 from sloth.model.facts import Facts
 from sloth.model.node import Node
@@ -54,9 +55,16 @@ class Cluster:
     def at(self, name: str) -> Cluster:
         """The cluster with the version and artifacts of that node, for work on it."""
         version = self.versions.get(name, self.version)
-        if version == self.version:
+        delivery = self.delivery if version == self.version else self.deliveries.get(version, self.delivery)
+        delivery = delivery.on(self.architecture(name))
+        if version == self.version and delivery is self.delivery:
             return self
-        return replace(self, version=version, delivery=self.deliveries.get(version, self.delivery))
+        return replace(self, version=version, delivery=delivery)
+
+    def architecture(self, name: str) -> str:
+        """What the node reported in this run, else what the record knows."""
+        reported = self.fact(name).get("arch")
+        return reported if reported in ARCHITECTURES else self.record.architecture(name)
 
     def fact(self, name: str) -> Facts:
         """Facts of that node (empty if it was not asked)."""

@@ -79,6 +79,13 @@ class Preflight:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Supply:
+    """Get the run's artifacts for these architectures. Result: `{Kubernetes version: Delivery}`, the cluster's version first."""
+
+    architectures: tuple[str, ...]
+
+
+@dataclass(frozen=True, kw_only=True)
 class MakeMachines:
     """Ensure that these machines exist and run. Result: tuple[Machine, ...] in the order of `wanted`."""
 
@@ -150,6 +157,7 @@ Order: TypeAlias = (
     | Keep
     | Connect
     | Preflight
+    | Supply
     | MakeMachines
     | DeleteMachines
     | DestroyMachines

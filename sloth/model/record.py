@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from types import MappingProxyType
 from typing import Any
 
+from sloth.model.architecture import AMD64
 from sloth.model.node import Lease
 from sloth.model.secret import Secret
 
@@ -26,6 +27,7 @@ class NodeRecord:
     host: Mapping[str, Any] = field(default_factory=lambda: EMPTY)
     joined: bool = False  # is (or was) a member of the Kubernetes cluster
     leaving: bool = False  # removal was begun and must be finished
+    architecture: str = field(default=AMD64, metadata={"optional": True})
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -67,6 +69,15 @@ class Record:
 
     def with_node(self, name: str, **changes: Any) -> Record:
         return replace(self, nodes={**self.nodes, name: replace(self.node(name), **changes)})
+
+    def architecture(self, name: str) -> str:
+        """That of the node's machine type, else what the node last reported."""
+        placed = (self.placements(provider).get(name, EMPTY).get("architecture") for provider in self.providers)
+        return str(next(filter(None, placed), self.node(name).architecture))
+
+    def with_architectures(self, found: Mapping[str, str]) -> Record:
+        changed = {name: replace(self.node(name), architecture=each) for name, each in found.items()}
+        return replace(self, nodes={**self.nodes, **changed})
 
     @property
     def founded(self) -> bool:

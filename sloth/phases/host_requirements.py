@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from sloth.errors import ConnectError, SlothError, StepError
+from sloth.model.architecture import ARCHITECTURES
 from sloth.model.facts import Facts
 from sloth.model.node import Node
 
 CLOCK_LIMIT = 30.0  # seconds; certificates and tokens of a new cluster are valid from "now" on
 DISK_LIMIT = 2048  # MiB free on /var: images, container layers and logs
 SYSTEMS = {"debian": 12.0, "ubuntu": 22.04}  # the oldest version of each
-HARDWARE = ("amd64",)  # what artifacts are fetched and built for
 LEAST_CPUS = 2  # control plane; kubeadm's check NumCPU
 LEAST_MEMORY = 1700  # MiB, control plane; kubeadm's check Mem
 # TCP ports that Kubernetes listens on (kubernetes.io, "Ports and Protocols"), kube-proxy's and the local API balancer's.
@@ -53,13 +53,13 @@ def _system(node: Node, facts: Facts) -> Iterator[SlothError]:
     if not system:
         return
     number = float(version) if version.replace(".", "", 1).isdigit() else float("inf")  # testing has no number
-    if system in SYSTEMS and number >= SYSTEMS[system] and facts.get("arch", "amd64") in HARDWARE:
+    if system in SYSTEMS and number >= SYSTEMS[system] and facts.get("arch", "amd64") in ARCHITECTURES:
         return
     yield StepError(
         "node/unsupported-system",
         f"{node.name}: {system} {version or '(no version)'} on {facts.get('arch')} is not supported",
         where=node.name,
-        hint="use Debian 12 or Ubuntu 22.04, or newer, on amd64",
+        hint="use Debian 12 or Ubuntu 22.04, or newer, on amd64 or arm64",
     )
 
 

@@ -16,6 +16,7 @@ from sloth.model.facts import Facts
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, Say
 from sloth.model.step import Ask, Result, Script
+from sloth.phases.architectures import supplied
 from sloth.phases.host_requirements import PORTS, problems
 from sloth.phases.stamp import VERIFY
 
@@ -40,7 +41,9 @@ class Inspect:
             raise_all("nodes do not meet the requirements", [*silent, *found])
         for error in (*silent, *found):
             yield Say(text=error.summary if isinstance(error, SlothError) else str(error), warning=True)
-        return replace(cluster, facts=facts)
+        # Machines that a plan only predicts get what their provider expects.
+        seen = [name for name in facts if facts[name].get("arch") or not cluster.delivery.by_architecture]
+        return (yield from supplied(replace(cluster, facts=facts), seen))
 
     def _ask(self, node: Node, cluster: Cluster) -> Script[Facts]:
         result = yield Ask(title="inspect the node", run=question(node, cluster.spec.mesh.port, self.distribution.probe()))

@@ -14,6 +14,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.phase import Keep, Order, PhaseRun, Say, SurveyMachines
 from sloth.model.phase import Preflight as Choose
 from sloth.model.record import Record
+from sloth.phases.architectures import supplied
 
 Placements = Mapping[str, Mapping[str, Any]]  # node -> placement
 
@@ -38,7 +39,7 @@ class Preflight:
         for provider, placements in chosen.items():
             for text, warning in report(provider, placements):
                 yield Say(text=text, warning=warning)
-        return cluster
+        return (yield from supplied(cluster, [name for placements in chosen.values() for name in placements]))
 
 
 def _new(cluster: Cluster) -> Generator[Order, Any, dict[str, tuple[str, ...]]]:

@@ -8,6 +8,7 @@ from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Put, Script, Step, Upload
+from sloth.phases.architectures import recorded
 from sloth.phases.stamp import digest, stamped
 
 STAMP = "prepare"
@@ -22,6 +23,7 @@ class Prepare:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Run the distribution's preparation on nodes whose stamp is outdated."""
+        cluster = yield from recorded(cluster)
         scripts = {}
         for node in cluster.nodes:
             steps = list(self.distribution.prepare(node, cluster.at(node.name)))

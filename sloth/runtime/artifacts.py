@@ -13,11 +13,13 @@ from sloth.catalogue.choice import chosen
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.provider import Emit, Provider, WorksAhead
 from sloth.errors import ConfigError, MachinesError
+from sloth.model.architecture import AMD64, ARCHITECTURES
 from sloth.model.artifact import Artifact, Delivery, Need
 from sloth.model.event import Event
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.versions import allows, minor
+from sloth.runtime.architectures import expected, refuse_other_tags
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
@@ -62,19 +64,28 @@ def supplies(loaded: Loaded, verb: str, emit: Emit, record: Record | None = None
     if verb not in ("up", "plan", "addons", "down", "certs", "recover", "restore"):
         return {}
     wanted = [version_of(loaded.spec, record), *([str(record.upgrade["to"])] if record and record.upgrade else [])]
-    return {version: deliver(loaded, version, emit, fetching=verb in NEEDING, beside=wanted) for version in wanted}
+    kinds = expected(loaded.spec, record)
+    if not kinds and record and verb in ("up", "plan", "restore"):  # these ask the hosts first
+        return dict.fromkeys(wanted, Delivery(by_architecture={}))
+    return {each: deliver(loaded, each, emit, fetching=verb in NEEDING, beside=wanted, architectures=kinds) for each in wanted}
 
 
-def deliver(loaded: Loaded, version: str, emit: Emit, *, fetching: bool, beside: Sequence[str] = ()) -> Delivery:
+def deliver(
+    loaded: Loaded, version: str, emit: Emit, *, fetching: bool, beside: Sequence[str] = (), architectures: Sequence[str] = ()
+) -> Delivery:
     """Artifacts for nodes of that exact version. `beside`: versions whose pins in sloth.lock stay too. Raises SlothError."""
     spec = loaded.spec
     makers = [registry.provider(name) for name in dict.fromkeys(pool.provider for pool in spec.pools)]
-    artifacts = fetch(loaded, emit, version=version, beside=beside, providers=makers) if fetching else known(loaded, version)
+    kinds = architectures or (AMD64,)
+    if fetching:
+        artifacts = fetch(loaded, emit, version=version, beside=beside, providers=makers, architectures=kinds)
+    else:
+        artifacts = tuple(each for kind in kinds for each in known(loaded, version, kind))
     mirror = spec.artifacts.mirror
     base = mirror if mirror.startswith(("http://", "https://")) else ""
-    files = tuple(each for each in artifacts if each.kind == "file")
-    nodes = tuple(each for each in artifacts if each.kind != "file")
-    return Delivery(artifacts=nodes, files=files, base=base, store=str(mirror_dir()))
+    files = tuple(each for each in artifacts if each.kind == "file" and each.architecture == kinds[0])
+    nodes = {kind: tuple(each for each in artifacts if each.kind != "file" and each.architecture == kind) for kind in kinds}
+    return Delivery(artifacts=nodes[kinds[0]], by_architecture=nodes, files=files, base=base, store=str(mirror_dir()))
 
 
 def mirror_dir() -> Path:
@@ -105,12 +116,13 @@ def fetch(
     beside: Sequence[str] = (),
     older: bool = False,
     providers: Sequence[Provider] = (),
+    architectures: Sequence[str] = (AMD64,),
 ) -> tuple[Artifact, ...]:
     """Complete the mirror and write the lock, for the spec's or a given exact version; `older`: also for older clusters.
 
     `providers` that use the artifacts can work ahead during a build. Raises ConfigError, MachinesError or StateError.
     """
-    from sloth.artifacts.ensure import ensure
+    from sloth.artifacts.ensure import ensure_each
     from sloth.files.paths import cache_dir
 
     spec = loaded.spec
@@ -120,7 +132,8 @@ def fetch(
     try:
         exactly = version or version_of(spec)
         older = older or any(minor(other) < minor(exactly) for other in beside)
-        artifacts = ensure(
+        artifacts = ensure_each(
+            architectures,
             _needs(loaded, exactly, older=older),
             source="build" if from_source else spec.artifacts.source,
             mirror=spec.artifacts.mirror,
@@ -132,6 +145,7 @@ def fetch(
             beside=[need for other in beside if other != version for need in _own_needs(spec, other)],
             meanwhile=[ahead.work_ahead for ahead in providers if isinstance(ahead, WorksAhead)],
         )
+        refuse_other_tags(artifacts)
         ok = True
     except MachinesError as error:
         if error.code == "artifacts/not-upstream" and exactly not in distribution.versions():
@@ -153,7 +167,7 @@ def _unreleased(distribution: Distribution, version: str, error: MachinesError) 
     )
 
 
-def known(loaded: Loaded, version: str = "") -> tuple[Artifact, ...]:
+def known(loaded: Loaded, version: str = "", arch: str = AMD64) -> tuple[Artifact, ...]:
     """Artifacts in the local mirror; if something is missing, the needs themselves, without digests."""
     from sloth.artifacts.ensure import present
     from sloth.files.paths import cache_dir
@@ -161,12 +175,14 @@ def known(loaded: Loaded, version: str = "") -> tuple[Artifact, ...]:
     spec = loaded.spec
     distribution = registry.distribution(spec.kubernetes.distribution)
     needs = _needs(loaded, version or version_of(spec))
-    found = present(needs, cache=cache_dir(), lock_path=lock_path(loaded), source_dirs=source_dirs(distribution))
+    found = present(needs, cache=cache_dir(), lock_path=lock_path(loaded), source_dirs=source_dirs(distribution), arch=arch)
     if found is not None:
         return found
     blank = [Artifact(name=n.name, version=n.version, kind=n.kind, sha256="", size=0, file="", roles=n.roles) for n in needs]
     return tuple(
-        replace(artifact, path=need.path, ref=need.ref.replace("{version}", need.version))
+        replace(
+            artifact, path=need.path.replace("{arch}", arch), ref=need.ref.replace("{version}", need.version), architecture=arch
+        )
         for artifact, need in zip(blank, needs, strict=True)
     )
 
@@ -179,7 +195,9 @@ def _needs(loaded: Loaded, version: str, *, older: bool = False) -> list[Need]:
     distribution = registry.distribution(loaded.spec.kubernetes.distribution)
     more = distribution.older_needs(version)
     lock = read_lock(lock_path(loaded)) if more and not older else None
-    pinned = lock and all(lock.pin(Variant(need=need, origin="upstream")) for need in more)
+    pinned = lock and any(
+        all(lock.pin(Variant(need=need, origin="upstream", arch=arch)) for need in more) for arch in ARCHITECTURES
+    )
     return [*_own_needs(loaded.spec, version), *(more if older or pinned else ())]
 
 

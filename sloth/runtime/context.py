@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sloth import registry
@@ -42,7 +43,7 @@ from sloth.phases.dns import published
 from sloth.phases.immutable_fields import refuse_changes, told
 from sloth.phases.plan import plan
 from sloth.phases.tools import Tools
-from sloth.runtime.artifacts import pin_images, pinned_images, spec_folder, version_of
+from sloth.runtime.artifacts import NEEDING, deliver, pin_images, pinned_images, spec_folder, version_of
 from sloth.runtime.cloud_engine import cloud_machines, forget_engine
 from sloth.runtime.logins import login_for, make_key, make_seed
 from sloth.runtime.spec import data_root, state_of
@@ -148,6 +149,19 @@ class RunContext:
         self.delivery = next(iter(deliveries.values()), Delivery())
         self.deliveries = deliveries
 
+    def supply(self, architectures: Sequence[str]) -> Mapping[str, Delivery]:
+        """Get the artifacts of the run's versions for these architectures, inside a phase. Raises SlothError."""
+
+        def emit(event: Event) -> None:
+            if not event.kind.startswith("phase-"):
+                self.adapters.emit(event)
+
+        upgrading = self.adapters.verb == "upgrade"
+        beside = [*self.deliveries, *([self.record.kubernetes_version] if upgrading else [])]
+        get = partial(deliver, fetching=upgrading or self.adapters.verb in NEEDING, beside=beside, architectures=architectures)
+        self.supplied({version: get(self.loaded, version, emit) for version in self.deliveries})
+        return self.deliveries
+
     def cluster(self, *, as_recorded: bool = False) -> Cluster:
         """The cluster before any phase has run. `as_recorded` = ignore changes in the spec."""
         spec = self.loaded.spec
@@ -245,6 +259,7 @@ def run_context(
             api=KubeTransport(),
             state=state,
             machines=lambda name: context.machines(name),  # noqa: PLW0108  `context` is made below, of these adapters
+            supply=lambda architectures: context.supply(architectures),  # noqa: PLW0108
             emit=bus.emit,
             stop=Stop(verb),
             verb=verb,

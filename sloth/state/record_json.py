@@ -1,7 +1,8 @@
 """Converts records to JSON and back. Secrets are marked; unknown fields are refused.
 
 A field added to the model with a default needs no new schema: older records lack it, and an older sloth refuses the newer record
-(`NewerRecord`) instead of dropping the field at its next save.
+(`NewerRecord`) instead of dropping the field at its next save. A field marked `optional` is written only if it differs from its
+default, so an older sloth refuses only the records that use it.
 """
 
 from __future__ import annotations
@@ -58,7 +59,8 @@ def _plain(value: Any) -> Any:
     if isinstance(value, Secret):
         return {_SECRET: value.reveal()}
     if is_dataclass(value):
-        return {field.name: _plain(getattr(value, field.name)) for field in fields(value)}
+        used = [each for each in fields(value) if not each.metadata.get("optional") or getattr(value, each.name) != each.default]
+        return {field.name: _plain(getattr(value, field.name)) for field in used}
     if isinstance(value, Mapping):
         return {_escaped(str(key)): _plain(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):

@@ -85,7 +85,7 @@ class HostDrift:
                 self.tell(
                     Drifted(layer="host", node=node.name, what="it does not answer, so nothing on it was compared", unread=True)
                 )
-        scripts = {node.name: collect(_list(list(self.distribution.prepare(node, cluster)))) for node in nodes}
+        scripts = {node.name: collect(_list(list(self.distribution.prepare(node, cluster.at(node.name))))) for node in nodes}
         yield from _compare(self.title, "host", scripts, self.tell)
         return cluster
 

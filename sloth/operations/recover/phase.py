@@ -71,7 +71,7 @@ class StartServices:
         scripts = {}
         for node in cluster.nodes:
             if node.name in self.names:
-                steps = list(self.distribution.prepare(node, with_mtu(cluster)))
+                steps = list(self.distribution.prepare(node, with_mtu(cluster).at(node.name)))
                 scripts[node.name] = _list(stamped(STAMP, steps, managed_paths(steps)))
         yield Each(title=self.title, scripts=scripts)
         return replace(cluster, changed=cluster.changed | frozenset(scripts))

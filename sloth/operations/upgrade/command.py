@@ -163,10 +163,14 @@ def _towards(context: RunContext, wanted: str) -> Cluster:
 
 
 def _supply(context: RunContext, wanted: str) -> None:
+    from sloth.runtime.architectures import expected
     from sloth.runtime.artifacts import deliver
 
     both = (context.record.kubernetes_version, wanted)
-    context.supplied({wanted: deliver(context.loaded, wanted, context.adapters.emit, fetching=True, beside=both)})
+    kinds = expected(context.loaded.spec, context.record)
+    context.supplied(
+        {wanted: deliver(context.loaded, wanted, context.adapters.emit, fetching=True, beside=both, architectures=kinds)}
+    )
 
 
 def _agree(context: RunContext, wanted: str, how: Pace) -> None:

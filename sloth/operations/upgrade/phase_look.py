@@ -130,7 +130,7 @@ def done(node: Node, cluster: Cluster, distribution: Distribution) -> bool:
     """Whether the node is completely upgraded: prepared for `cluster.version`, running it, and schedulable."""
     view = seen(cluster)
     known = view.nodes.get(node.name)
-    steps = list(distribution.prepare(node, cluster))
+    steps = list(distribution.prepare(node, cluster.at(node.name)))
     return (
         known is not None
         and known.version == cluster.version

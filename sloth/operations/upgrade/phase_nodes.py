@@ -43,7 +43,7 @@ class Preload:
         """All nodes in parallel, one round trip each."""
         if isinstance(self.distribution, Preloads):
             todo = [node for node in cluster.nodes if not done(node, cluster, self.distribution)]
-            scripts = {node.name: _once(list(self.distribution.preload(node, cluster))) for node in todo}
+            scripts = {node.name: _once(list(self.distribution.preload(node, cluster.at(node.name)))) for node in todo}
             stopping = halting("copying images failed", cluster)
             yield from stopping(each(Each(title=self.title, scripts=scripts)))
         return cluster
@@ -101,7 +101,7 @@ def _group(distribution: Distribution, cluster: Cluster, server: Node, nodes: Se
     # A node that somebody else cordoned is emptied as well, and stays cordoned afterwards.
     how = {name: rules(limit(name, cluster)) for name in names}
     yield from stopping(each(drains(how, server, cluster, why=HOLDS, then=RESUME)))
-    scripts = {node.name: _upgrade(distribution, node, cluster, first=first) for node in nodes}
+    scripts = {node.name: _upgrade(distribution, node, cluster.at(node.name), first=first) for node in nodes}
     answers = yield from stopping(each(Each(title=f"upgrade {listed}", scripts=scripts, gather=True)))
     failed = [answer for answer in answers.values() if isinstance(answer, Exception)]
     well = [name for name in names if not isinstance(answers[name], Exception)]

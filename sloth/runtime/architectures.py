@@ -1,0 +1,38 @@
+"""Which architectures a cluster needs artifacts for, as far as that is known before a cloud or a node is asked."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from sloth import registry
+from sloth.errors import ConfigError
+from sloth.model.artifact import Artifact
+from sloth.model.record import Record
+from sloth.model.spec import ClusterSpec
+
+
+def expected(spec: ClusterSpec, record: Record | None = None) -> tuple[str, ...]:
+    """Those of the cluster's members, then what providers expect of new pools. Empty if only the hosts can tell."""
+    record = record or Record(cluster=spec.name)
+    members = [lease for lease in record.leases if record.node(lease.name).joined]
+    new = [pool for pool in spec.pools if (pool.count or pool.hosts) and pool.name not in {lease.pool for lease in members}]
+    found = [record.node(lease.name).architecture for lease in members]
+    found += [registry.provider(pool.provider).architecture(spec, pool) for pool in new]
+    return tuple(dict.fromkeys(filter(None, found)))
+
+
+def refuse_other_tags(artifacts: Sequence[Artifact]) -> None:
+    """Raise ConfigError if an image's tag depends on the architecture: pods name one image for all nodes."""
+    images = [each for each in artifacts if each.kind == "image"]
+    odd = [each for each in images if any(_differ(each, other) for other in images)]
+    if odd:
+        raise ConfigError(
+            "artifacts/mixed-origins",
+            "images were downloaded for one architecture and built from source for the other, so their tags differ",
+            detail="\n".join(sorted(f"{each.file}: {each.ref}, from {each.origin}" for each in odd)),
+            hint="sloth mirror create --arch amd64 --arch arm64",
+        )
+
+
+def _differ(one: Artifact, other: Artifact) -> bool:
+    return one.name == other.name and one.origin != other.origin and one.ref != other.ref
