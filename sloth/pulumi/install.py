@@ -16,6 +16,7 @@ from sloth.contracts.provider import Emit
 from sloth.errors import MachinesError
 from sloth.files.folders import private
 from sloth.files.paths import cache_dir, data_dir
+from sloth.model.architecture import this_machine
 from sloth.model.artifact import Need
 from sloth.model.event import Event
 from sloth.pulumi import plugins, tool
@@ -58,7 +59,7 @@ def install_plugin(sdk: Sdk, emit: Emit = quiet, *, locks: Sequence[Path] = ()) 
     """
     need = plugins.need(sdk)
     locks = locks or (data_dir() / LOCK,)
-    variant = Variant(need=need, origin="upstream")
+    variant = Variant(need=need, origin="upstream", arch=this_machine()[1])
     private(locks[0].parent)
     share(variant, locks)
     try:
@@ -79,6 +80,6 @@ def _had(need: Need, emit: Emit, lock: Path | None = None) -> Path:
     mirror = os.environ.get(MIRROR, "")
     artifacts = ensure(
         [need], source="auto" if need.source or mirror else "upstream", mirror=mirror, cache=cache_dir(),
-        source_dirs=tool.SOURCE, emit=emit, directory=cache_dir() / "engine" / "mirror", lock_path=lock,
+        source_dirs=tool.SOURCE, emit=emit, directory=cache_dir() / "engine" / "mirror", lock_path=lock, arch=this_machine()[1],
     )  # fmt: skip
     return cache_dir() / "engine" / "mirror" / artifacts[0].file

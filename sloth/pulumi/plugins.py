@@ -15,6 +15,7 @@ from pathlib import Path
 from sloth.contracts.cloud import Sdk
 from sloth.errors import ConfigError, MachinesError
 from sloth.files.folders import private
+from sloth.model.architecture import this_machine
 from sloth.model.artifact import Need
 
 _GITHUB = "github://api.github.com/"  # how SDKs write a download server that is a project's releases
@@ -47,11 +48,13 @@ def need(sdk: Sdk) -> Need:
     """
     project = sdk.server.removeprefix(_GITHUB) if sdk.server else f"pulumi/pulumi-{sdk.plugin}"
     base = f"https://github.com/{project}/releases/download/{{version}}/"
+    system, _ = this_machine()
     return Need(
         name=f"pulumi-resource-{sdk.plugin}",
         version=f"v{version(sdk)}",
         kind="binary",
-        url=f"{base}pulumi-resource-{sdk.plugin}-{{version}}-linux-{{arch}}.tar.gz",
+        url=f"{base}pulumi-resource-{sdk.plugin}-{{version}}-{system}-{{arch}}.tar.gz",
+        system=system,
         checksum_url=f"{base}pulumi-{sdk.plugin}_{{number}}_checksums.txt",
         sha1=project.startswith("pulumi/"),
         member=f"pulumi-resource-{sdk.plugin}",

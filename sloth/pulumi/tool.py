@@ -9,6 +9,7 @@ from functools import cache
 from pathlib import Path
 
 from sloth.errors import MachinesError
+from sloth.model.architecture import AMD64, this_machine
 from sloth.model.artifact import Need
 
 VERSION = "v3.259.0"  # the newest whose Go module can be had; the SDK in requirements/ drives it (docs/decisions/0012)
@@ -19,11 +20,13 @@ SOURCE = Path(__file__).parent / "source"
 
 def need() -> Need:
     """The pinned CLI with all ways to get it. The linker flag is required: without it the SDK refuses the version."""
+    system, arch = this_machine()
     return Need(
         name="pulumi",
         version=VERSION,
         kind="binary",
-        url=f"{_RELEASES}pulumi-{{version}}-linux-x64.tar.gz",
+        url=f"{_RELEASES}pulumi-{{version}}-{system}-{'x64' if arch == AMD64 else arch}.tar.gz",
+        system=system,
         checksum_url=f"{_RELEASES}pulumi-{{number}}-checksums.txt",
         member="pulumi/pulumi",
         source="pulumi",
