@@ -19,6 +19,7 @@ class Azure(Cloud):
     default_network = "10.140.0.0/16"
     names = {"server": (r".{1,64}", "have 64 characters at most"), "volume": (r".{1,80}", "have 80 characters at most")}
     prefixes = (1, 28)  # it is cut into two subnets, which have at least 8 addresses each
+    arm_sizes = r"[A-Za-z]+_[A-Z]+[\d-]+[a-z]*p"
     example = {"size": "Standard_D2s_v5", "location": "westeurope"}
     sealed = {"azure:compute/linuxVirtualMachine:LinuxVirtualMachine": ("customData",)}
     credentials = (

@@ -9,7 +9,21 @@ from typing import Any
 
 from pulumi_azure import compute, core, network
 
-from sloth.api import CLUSTER_TAG, NODE_TAG, Catalogue, Cloud, ClusterSpec, Found, Machine, Size, Wanted, answers, one, reached
+from sloth.api import (
+    CLUSTER_TAG,
+    NODE_TAG,
+    Catalogue,
+    Cloud,
+    ClusterSpec,
+    Found,
+    Machine,
+    Size,
+    Wanted,
+    answers,
+    image_for,
+    one,
+    reached,
+)
 
 from . import zone_of
 from .program import ZONE_TAG
@@ -33,6 +47,7 @@ _IMAGES = {  # name -> publisher, offer, SKU
     "ubuntu-24.04": "Canonical:ubuntu-24_04-lts:server",
     "ubuntu-22.04": "Canonical:0001-com-ubuntu-server-jammy:22_04-lts-gen2",
 }
+_ARM = {name: urn.removesuffix("-gen2") + "-arm64" for name, urn in _IMAGES.items()}
 _ABSENT = "NotFound|not found"
 
 
@@ -75,10 +90,12 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     known = {region: [row.logical_zone for row in item.zone_mappings or ()] for region, item in told.items()}
     places = {*known, *(f"{region}-{zone}" for region, zones in known.items() for zone in zones)}
     names = sorted({*_IMAGES, *wanted.images}) if known else []
-    images = answers({name: _question(_IMAGES.get(name, name), next(iter(known))) for name in names}, _ABSENT)
+    sizes, tables = {name: _size(name) for name in wanted.sizes}, {"amd64": _IMAGES, "arm64": _ARM}
+    urns = {image_for(name, kind): tables[kind].get(name, name) for name in names for kind in wanted.architectures(sizes)}
+    images = answers({key: _question(urn, next(iter(known))) for key, urn in urns.items()}, _ABSENT)
     return Catalogue(
         locations=frozenset(places) or frozenset({"none"}),
-        sizes={name: _size(name) for name in wanted.sizes},
+        sizes=sizes,
         images={name: _urn(item) for name, item in images.items()},
     )
 

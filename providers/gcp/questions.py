@@ -7,7 +7,20 @@ from typing import Any
 
 from pulumi_gcp import cloudasset, compute, organizations
 
-from sloth.api import CLUSTER_TAG, Catalogue, Cloud, ClusterSpec, Found, Machine, Size, Wanted, answers, hardware, reached
+from sloth.api import (
+    CLUSTER_TAG,
+    Catalogue,
+    Cloud,
+    ClusterSpec,
+    Found,
+    Machine,
+    Size,
+    Wanted,
+    answers,
+    hardware,
+    image_for,
+    reached,
+)
 
 _KINDS: dict[str, tuple[Any, str, str]] = {  # collection in a path -> kind, type token, function
     "instances": ("server", "instance:Instance", "get_instance"),
@@ -26,6 +39,7 @@ _ONCE = {
     "forwardingRules": "balancer",
 }  # fmt: skip
 _IMAGES = {"ubuntu-24.04": "ubuntu-os-cloud/ubuntu-2404-lts-amd64", "ubuntu-22.04": "ubuntu-os-cloud/ubuntu-2204-lts"}
+_ARM = {name: family.removesuffix("-amd64") + "-arm64" for name, family in _IMAGES.items()}
 _ABSENT = "Error 404|notFound|not found"
 
 
@@ -63,7 +77,9 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
         for item in found.machine_types:
             places = sizes[item.name].locations if item.name in sizes else frozenset[str]()
             sizes[item.name] = _size(item, places | {zone})
-    told = answers({name: _image(_IMAGES.get(name, name)) for name in sorted({*_IMAGES, *wanted.images})}, _ABSENT)
+    names, tables = sorted({*_IMAGES, *wanted.images}), {"amd64": _IMAGES, "arm64": _ARM}
+    families = {image_for(name, kind): tables[kind].get(name, name) for name in names for kind in wanted.architectures(sizes)}
+    told = answers({key: _image(family) for key, family in families.items()}, _ABSENT)
     images = {name: _path(item.self_link) for name, item in told.items()}
     return Catalogue(locations=frozenset(zones) or regions, sizes=sizes or None, images=images)
 

@@ -19,6 +19,7 @@ class Hcloud(Cloud):
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True, several_locations=True)
     names = {"server": (r".{1,63}", "must be valid host names with at most 63 characters")}
     default_network = "10.110.0.0/16"
+    arm_sizes = "cax"
     example = {"size": "cx33", "location": "fsn1"}
     sealed = {"hcloud:index/server:Server": ("userData",)}
     credentials = (Credential("HCLOUD_TOKEN", "token", "API token with read and write access"),)

@@ -6,7 +6,20 @@ from typing import Any
 
 import pulumi_hcloud as hcloud
 
-from sloth.api import CLUSTER_TAG, NODE_TAG, Catalogue, Cloud, ClusterSpec, Found, Machine, Size, Wanted, hardware, reached
+from sloth.api import (
+    CLUSTER_TAG,
+    NODE_TAG,
+    Catalogue,
+    Cloud,
+    ClusterSpec,
+    Found,
+    Machine,
+    Size,
+    Wanted,
+    hardware,
+    image_for,
+    reached,
+)
 
 from .program import LABELS
 
@@ -68,13 +81,13 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     """All locations and server types; these functions return no prices or limits."""
     sizes = {item.name: _size(item) for item in hcloud.get_server_types().server_types}
     # An image's name has one id per architecture.
-    arms = {"arm" if sizes[name].architecture == "arm64" else "x86" for name in wanted.sizes if name in sizes} or {"x86"}
+    arms = ["arm" if each == "arm64" else "x86" for each in wanted.architectures(sizes)]
     images = hcloud.get_images(with_architectures=sorted(arms), with_statuses=["available"]).images
     return Catalogue(
         locations=frozenset(item.name for item in hcloud.get_locations().locations),
         sizes=sizes,
-        # Where both architectures are wanted, the name itself stands, and Hetzner picks. Snapshots have no name.
-        images={item.name or str(item.id): item.name if len(arms) > 1 and item.name else str(item.id) for item in images},
+        # Snapshots have no name.
+        images={image_for(item.name or str(item.id), hardware(item.architecture)): str(item.id) for item in images},
     )
 
 

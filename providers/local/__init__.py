@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from ipaddress import ip_network
 from typing import Any
 
-from sloth.api import ClusterSpec, ConfigError, Delivery, Emit, Machines, Provider, SlothError
+from sloth.api import ClusterSpec, ConfigError, Delivery, Emit, Machines, PoolSpec, Provider, SlothError
 
 from .docker import Docker
 from .image import NodeImage
@@ -45,8 +45,13 @@ class LocalProvider(Provider):
                 return [_bad_network(text, "use an IPv4 network with at least 16 addresses")]
         return [_too_many(count, room)] if count > room else []
 
+    def architecture(self, spec: ClusterSpec, pool: PoolSpec) -> str:
+        return Docker().architecture()
+
     def machines(self, spec: ClusterSpec, emit: Emit, delivery: Delivery) -> Machines:
         docker = Docker()
+        if len(delivery.by_architecture or ()) > 1:
+            delivery = delivery.on(docker.architecture())
         return LocalMachines(spec, emit, NodeImage(docker, emit, delivery), docker)
 
     def work_ahead(self) -> None:

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import logging
+import os
 import shlex
 import subprocess
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import IO, Any
 
-from sloth.api import MachinesError
+from sloth.api import MachinesError, hardware
 
 log = logging.getLogger(__name__)
 
@@ -18,6 +19,7 @@ log = logging.getLogger(__name__)
 _CAUSES = (
     ("permission denied", "local/engine-denied", "this user has no access to the Docker engine"),
     ("cannot connect to the docker daemon", "local/engine-down", "the Docker engine is not running"),
+    ("failed to connect to the docker api", "local/engine-down", "the Docker engine is not running"),
     ("error during connect", "local/engine-down", "the Docker engine is not running"),
     ("is the docker daemon running", "local/engine-down", "the Docker engine is not running"),
 )
@@ -47,7 +49,13 @@ class Docker:
         log.debug("docker %s", shlex.join(args))
         try:
             return subprocess.run(
-                [self.program, *args], capture_output=True, check=False, timeout=timeout, start_new_session=True, **feed
+                [self.program, *args],
+                capture_output=True,
+                check=False,
+                timeout=timeout,
+                start_new_session=True,
+                env=_native(),
+                **feed,
             )
         except FileNotFoundError:
             raise _no_client() from None
@@ -65,7 +73,12 @@ class Docker:
         log.debug("docker %s", shlex.join(args))
         try:
             process = subprocess.Popen(
-                [self.program, *args], stdin=subprocess.PIPE, stdout=stdout, stderr=subprocess.PIPE, start_new_session=True
+                [self.program, *args],
+                stdin=subprocess.PIPE,
+                stdout=stdout,
+                stderr=subprocess.PIPE,
+                start_new_session=True,
+                env=_native(),
             )
         except FileNotFoundError:
             raise _no_client() from None
@@ -73,6 +86,12 @@ class Docker:
             yield process
         finally:
             _end(process)
+
+    def architecture(self) -> str:
+        """That of the engine, which is not this program's under emulation. Without an engine, this machine's."""
+        with suppress(MachinesError):
+            return hardware(self.call("version", "--format", "{{.Server.Arch}}", timeout=15))
+        return hardware(os.uname().machine)
 
     def rows(self, *args: str, **fields: str) -> list[Mapping[str, Any]]:
         """Rows of a listing subcommand with the given fields (name -> Go template expression)."""
@@ -94,6 +113,11 @@ def failure(args: tuple[str, ...], stderr: str, summary: str = "") -> MachinesEr
         detail=f"{shlex.join(['docker', *args])}\n{text}",
         hint="docker info",
     )
+
+
+def _native() -> dict[str, str]:
+    """The environment without a default platform, which many set on Apple silicon: nodes must have the engine's own."""
+    return {name: value for name, value in os.environ.items() if name != "DOCKER_DEFAULT_PLATFORM"}
 
 
 def _no_client() -> MachinesError:

@@ -6,7 +6,19 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from sloth.api import ClusterSpec, ConfigError, Delivery, Emit, Login, Machine, Machines, Provider, SlothError, resolve_secret
+from sloth.api import (
+    ClusterSpec,
+    ConfigError,
+    Delivery,
+    Emit,
+    Login,
+    Machine,
+    Machines,
+    PoolSpec,
+    Provider,
+    SlothError,
+    resolve_secret,
+)
 
 from .hosts import NAME, ExistingHosts, hosts
 from .known_hosts import keys_of
@@ -29,6 +41,9 @@ class SshProvider(Provider):
         options = spec.providers.get(self.name, {})
         named = (("key.file", options.get("key", {}).get("file")), ("knownHosts", options.get("knownHosts")))
         return [_no_file(option, path) for option, path in named if path and not Path(path).expanduser().is_file()]
+
+    def architecture(self, spec: ClusterSpec, pool: PoolSpec) -> str:
+        return ""
 
     def machines(self, spec: ClusterSpec, emit: Emit, delivery: Delivery) -> Machines:
         return ExistingHosts(spec)

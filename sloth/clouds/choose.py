@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from sloth.clouds.faults import image_fault, location_faults, nowhere_fault, quota_faults, size_faults
-from sloth.clouds.places import HARDWARE, Placement, PoolRequest, Spread, image_id, image_key, offered, size_of
+from sloth.clouds.places import Placement, PoolRequest, Spread, bootable, image_id, image_key, offered, size_of
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError
+from sloth.model.architecture import AMD64
 from sloth.model.cloud import Catalogue, Wanted
 from sloth.model.spec import ClusterSpec, PoolSpec
 
@@ -39,8 +40,8 @@ def choose(
     """Placements of the nodes `new` (by name), and all problems. `known` = placements of existing nodes.
 
     A placement has `size`, `location`, `image` (an id), `image_name` (its key in the catalogue); `price` per month and `currency`
-    if known; `why` if the first choice was not available. `pinned` = ids by image name, from sloth.lock. Pools without new nodes
-    are skipped, because a discontinued size does not affect existing nodes.
+    if known; `why` if the first choice was not available; `architecture` unless it is amd64. `pinned` = ids by image name, from
+    sloth.lock. Pools without new nodes are skipped, because a discontinued size does not affect existing nodes.
     """
     pools = {pool.name: pool for pool in spec.pools if pool.provider == cloud.name}
     spread = Spread()
@@ -90,15 +91,17 @@ def _place(wish: PoolRequest, catalogue: Catalogue, names: Sequence[str], spread
         if found is None:
             return {}, [nowhere_fault(wish, catalogue, sizes, places)]
         size, place = found
-        image = image_id(catalogue, pinned, wish.image, place)
+        architecture = size_of(catalogue, size).architecture
+        image = image_id(catalogue, pinned, wish.image, place, architecture)
         if not image:
-            faults.append(image_fault(wish, catalogue, place))
+            faults.append(image_fault(wish, catalogue, place, architecture))
         spread.add(wish.pool, place)
         placements[name] = {
             "size": size,
             "location": place,
             "image": image,
-            "image_name": image_key(catalogue, wish.image, place),
+            "image_name": image_key(catalogue, wish.image, place, architecture),
+            **({} if architecture == AMD64 else {"architecture": architecture}),
             **_price(catalogue, size, place),
             **_why(wish, size, place, turn[0]),
         }
@@ -108,7 +111,7 @@ def _place(wish: PoolRequest, catalogue: Catalogue, names: Sequence[str], spread
 def _sizes_of(wish: PoolRequest, catalogue: Catalogue) -> list[str]:
     """Usable sizes of the list."""
     known = [size for size in wish.sizes if catalogue.sizes is None or size in catalogue.sizes]
-    return [size for size in known if size_of(catalogue, size).architecture == HARDWARE]
+    return [size for size in known if bootable(catalogue, wish.image, size)]
 
 
 def _price(catalogue: Catalogue, size: str, place: str) -> dict[str, object]:

@@ -6,7 +6,7 @@ import difflib
 import re
 from collections.abc import Collection, Mapping, Sequence
 
-from sloth.clouds.places import HARDWARE, PoolRequest, size_of
+from sloth.clouds.places import PoolRequest, bootable, images_of, size_of
 from sloth.errors import ConfigError
 from sloth.model.cloud import Catalogue, Quota
 from sloth.model.spec import PoolSpec
@@ -20,7 +20,7 @@ _MEMORY = frozenset({"memory (mib)"})
 
 
 def size_faults(wish: PoolRequest, catalogue: Catalogue) -> list[ConfigError]:
-    """Errors for unknown sizes of a pool, and for those with another architecture."""
+    """Errors for unknown sizes of a pool, and for those that cannot boot its image."""
     unknown = [
         ConfigError(
             "cloud/unknown-size",
@@ -35,12 +35,12 @@ def size_faults(wish: PoolRequest, catalogue: Catalogue) -> list[ConfigError]:
     return unknown + [
         ConfigError(
             "cloud/architecture",
-            f"machine type `{size}` of {wish.cloud} is {size_of(catalogue, size).architecture}; nodes must be {HARDWARE}",
+            f"machine type `{size}` of {wish.cloud} is {size_of(catalogue, size).architecture}; image `{wish.image}` is not",
             where=wish.paths["size"],
-            hint=f"use a machine type with architecture {HARDWARE}",
+            hint=f"set another size or image in pool {wish.pool.name}",
         )
         for size in wish.sizes
-        if size_of(catalogue, size).architecture != HARDWARE
+        if not bootable(catalogue, wish.image, size)
     ]
 
 
@@ -73,9 +73,9 @@ def nowhere_fault(wish: PoolRequest, catalogue: Catalogue, sizes: Sequence[str],
     )
 
 
-def image_fault(wish: PoolRequest, catalogue: Catalogue, place: str) -> ConfigError:
+def image_fault(wish: PoolRequest, catalogue: Catalogue, place: str, architecture: str) -> ConfigError:
     """Error for an unknown image at that location."""
-    names = {key.partition("@")[0] for key in catalogue.images}
+    names = {key.partition("@")[0] for key in images_of(catalogue, architecture)}
     elsewhere = wish.image in names
     return ConfigError(
         "cloud/unknown-image",

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from sloth.contracts.cloud import Cloud
-from sloth.model.cloud import Catalogue, Size
+from sloth.model.architecture import AMD64, ARM64
+from sloth.model.cloud import Catalogue, Size, image_for
 from sloth.model.spec import ClusterSpec, PoolSpec
 
-HARDWARE = "amd64"  # what artifacts are fetched and built for
 Placement = Mapping[str, Any]
 
 
@@ -71,17 +71,31 @@ def offered(catalogue: Catalogue, name: str, location: str) -> bool:
     return not places or location in places
 
 
-def image_key(catalogue: Catalogue, name: str, location: str) -> str:
+def images_of(catalogue: Catalogue, architecture: str) -> dict[str, str]:
+    """The catalogue's images for that architecture, by `NAME` or `NAME@LOCATION`."""
+    mark = image_for("", ARM64)
+    return {key.replace(mark, ""): ident for key, ident in catalogue.images.items() if (mark in key) == (architecture == ARM64)}
+
+
+def bootable(catalogue: Catalogue, image: str, size: str) -> bool:
+    """False if the cloud has this image only for another architecture than that of the size."""
+    offers = {each: images_of(catalogue, each) for each in (AMD64, ARM64)}
+    has = [each for each, found in offers.items() if image in {*(key.partition("@")[0] for key in found), *found.values()}]
+    return not has or size_of(catalogue, size).architecture in has
+
+
+def image_key(catalogue: Catalogue, name: str, location: str, architecture: str = AMD64) -> str:
     """The catalogue's key of an image there: `NAME@LOCATION` if ids differ between locations, else `NAME`."""
+    name = image_for(name, architecture)
     here = f"{name}@{location}"
     return here if here in catalogue.images else name
 
 
-def image_id(catalogue: Catalogue, pinned: Mapping[str, str], name: str, location: str) -> str:
+def image_id(catalogue: Catalogue, pinned: Mapping[str, str], name: str, location: str, architecture: str = AMD64) -> str:
     """Id of an image there: the pinned one, else the cloud's; an id stands for itself. "" if unknown."""
-    key = image_key(catalogue, name, location)
+    key = image_key(catalogue, name, location, architecture)
     if key in pinned:
         return pinned[key]
-    if name in catalogue.images.values():
+    if name in images_of(catalogue, architecture).values():
         return name
     return catalogue.images.get(key, "")

@@ -31,7 +31,7 @@ def docker_engine(context: Context) -> Finding:
     return Finding(
         id="docker-engine", title="Docker engine is running", ok=ok, detail=text.splitlines()[-1] if text else "",
         fix=f"{'install (docker.io) and ' if missing else ''}start the Docker engine",
-        hint=(_install_docker(context) if missing else start) if context.linux else "start Docker Desktop",
+        hint=(_install_docker(context) if missing else start) if context.linux else "start Docker Desktop, OrbStack or Colima",
         packages=("docker.io",) if missing else (), engine=True,
     )  # fmt: skip
 

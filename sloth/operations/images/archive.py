@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import tarfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -26,6 +26,18 @@ class Archive:
 
     path: Path
     names: tuple[str, ...]  # as nodes call the images: `docker.io/library/shop:dev`
+
+    @property
+    def architectures(self) -> frozenset[str]:
+        """Those of its images; empty if it does not tell. Configurations are its only small JSON files with `rootfs`."""
+        found = set()
+        with tarfile.open(self.path) as tar:
+            for member in [each for each in tar if each.isfile() and each.size < 1 << 20]:
+                with suppress(ValueError):
+                    config = _json(tar, member.name)
+                    if isinstance(config, dict) and "rootfs" in config:
+                        found.add(str(config.get("architecture") or "unknown"))
+        return frozenset(found - {"unknown"})  # attestations of BuildKit
 
     @property
     def sha256(self) -> str:

@@ -61,7 +61,13 @@ def load_image(options: Options, image: str, nodes: Sequence[str]) -> Outcome:
 
         def phase(tools: Tools) -> Phase:
             return Load(
-                distribution=tools.distribution, path=str(found.path), sha256=found.sha256, images=found.names, nodes=nodes
+                distribution=tools.distribution,
+                path=str(found.path),
+                sha256=found.sha256,
+                images=found.names,
+                nodes=nodes,
+                given=image,
+                architectures=found.architectures,
             )
 
         cluster = _run(options, "images-load", phase)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from shlex import quote
 from typing import cast
@@ -29,11 +29,27 @@ class Load:
     sha256: str
     images: Sequence[str]
     nodes: Collection[str] = ()  # empty = all
+    given: str = ""  # the image or file as the user named it
+    architectures: Collection[str] = ()  # empty = unknown
     title: str = "Load images"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        yield Each(title=self.title, scripts={node.name: self._script() for node in _chosen(cluster, self.nodes)})
+        nodes = _chosen(cluster, self.nodes)
+        self._refuse_others({node.name: cluster.architecture(node.name) for node in nodes})
+        yield Each(title=self.title, scripts={node.name: self._script() for node in nodes})
         return cluster
+
+    def _refuse_others(self, nodes: Mapping[str, str]) -> None:
+        odd = {name: kind for name, kind in nodes.items() if self.architectures and kind not in self.architectures}
+        if odd:
+            able = "".join(f" --node {name}" for name in nodes if name not in odd)
+            build = f"docker build --platform linux/{min(odd.values())} --tag {quote(self.images[0])} ."
+            raise UsageError(
+                "images/architecture",
+                f"{', '.join(self.images)} is for {', '.join(sorted(self.architectures))} only: nothing was loaded",
+                detail="\n".join(f"{name} is {kind}" for name, kind in odd.items()),
+                hint=f"sloth images load {quote(self.given)}{able}" if able else build,
+            )
 
     def _script(self) -> Script[None]:
         ctr, target = ctr_of(self.distribution), f"{_FOLDER}/{self.sha256[:16]}.tar"

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from sloth.errors import UsageError
+from sloth.model.architecture import AMD64, ARCHITECTURES
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
+
+if TYPE_CHECKING:
+    from sloth.config.load import Loaded
 
 FromSource = Annotated[bool, typer.Option("--from-source", help="Build from Go modules instead of downloading.")]
 Directory = Annotated[
@@ -20,6 +26,10 @@ Version = Annotated[
     str,
     typer.Option("--version", help="Kubernetes version, minor or exact. Default: the spec's.", show_default=False),
 ]
+Arch = Annotated[
+    list[str] | None,
+    typer.Option("--arch", help="amd64 or arm64; can be repeated. Default: those of spec and sloth.lock.", show_default=False),
+]
 
 
 def register(group: typer.Typer) -> None:
@@ -27,10 +37,15 @@ def register(group: typer.Typer) -> None:
 
     @verb(group, "create")
     def create(
-        options: Options, *, from_source: FromSource = False, directory: Directory = None, version: Version = ""
+        options: Options,
+        *,
+        from_source: FromSource = False,
+        directory: Directory = None,
+        version: Version = "",
+        arch: Arch = None,
     ) -> Outcome:
         """Download or build the artifacts for the spec's nodes, verify them, and pin them in sloth.lock."""
-        return make_mirror(options, from_source=from_source, directory=directory, version=version)
+        return make_mirror(options, from_source=from_source, directory=directory, version=version, architectures=arch or ())
 
     @verb(group, "serve")
     def serve(
@@ -43,7 +58,9 @@ def register(group: typer.Typer) -> None:
         return serve_mirror(options, bind=bind, port=port, directory=directory)
 
 
-def make_mirror(options: Options, *, from_source: bool, directory: Path | None, version: str = "") -> Outcome:
+def make_mirror(
+    options: Options, *, from_source: bool, directory: Path | None, version: str = "", architectures: Sequence[str] = ()
+) -> Outcome:
     """Create the mirror. Without a spec, it is for the output of `sloth init` and nothing is pinned. Raises SlothError."""
     from sloth.catalogue.choice import with_defaults
     from sloth.engine.bus import Bus
@@ -54,6 +71,7 @@ def make_mirror(options: Options, *, from_source: bool, directory: Path | None, 
     loaded = load(options) if options.files or DEFAULT_SPEC.is_file() else mirror_spec()
     loaded = replace(loaded, spec=with_defaults(loaded.spec, None))
     wanted = exact(loaded.spec, version) if version else ""
+    kinds = _architectures(loaded, architectures)
     with Bus(views(options, quiet=False)) as bus:
         artifacts = fetch(
             loaded,
@@ -63,15 +81,34 @@ def make_mirror(options: Options, *, from_source: bool, directory: Path | None, 
             directory=directory,
             beside=[version_of(loaded.spec)],
             older=True,
+            architectures=kinds,
         )
     where = directory or mirror_dir()
     size = sum(artifact.size for artifact in artifacts)
     data = {
         "directory": str(where),
         "bytes": size,
-        "artifacts": [{"name": a.name, "version": a.version, "sha256": a.sha256, "origin": a.origin} for a in artifacts],
+        "artifacts": [
+            {"name": a.name, "version": a.version, "sha256": a.sha256, "origin": a.origin, "architecture": a.architecture}
+            for a in artifacts
+        ],
     }
     return Outcome("Mirror", data=data, text=f"{where}: {len(artifacts)} artifacts, {size / 1000000.0:.0f} MB, all verified")
+
+
+def _architectures(loaded: Loaded, asked: Sequence[str]) -> list[str]:
+    from sloth.artifacts.lock import read_lock
+    from sloth.runtime.architectures import expected
+    from sloth.runtime.artifacts import lock_path
+
+    if unknown := [each for each in asked if each not in ARCHITECTURES]:
+        raise UsageError(
+            "usage/unknown-architecture",
+            f"unknown architecture: {', '.join(unknown)}",
+            detail=f"known: {', '.join(ARCHITECTURES)}",
+            hint="sloth mirror create --arch amd64 --arch arm64",
+        )
+    return list(dict.fromkeys(asked or [*read_lock(lock_path(loaded)).architectures(), *expected(loaded.spec)] or [AMD64]))
 
 
 def serve_mirror(options: Options, *, bind: str, port: int, directory: Path | None) -> Outcome:

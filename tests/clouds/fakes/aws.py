@@ -23,7 +23,11 @@ REGION = "eu-central-1"
 ZONES = tuple(f"{REGION}{letter}" for letter in "abc")
 TYPES = {"m7i.large": ("x86_64", 2, 8192), "m7i.xlarge": ("x86_64", 4, 16384), "t4g.medium": ("arm64", 2, 4096),
          "g6.xlarge": ("x86_64", 4, 16384)}  # fmt: skip
-IMAGES = {"ami-0debian12": "debian-12-amd64-20260901-2100", "ami-0debian13": "debian-13-amd64-20260901-2100"}
+IMAGES = {
+    "ami-0debian12": "debian-12-amd64-20260901-2100",
+    "ami-0debian13": "debian-13-amd64-20260901-2100",
+    "ami-0debian12arm": "debian-12-arm64-20260901-2100",
+}
 SPREAD_SIZE = 7  # instances of a spread placement group in one zone
 ACCOUNT = "123456789012"
 # Kind -> how its ARN goes on; those without one are not told by the tagging service.

@@ -53,6 +53,7 @@ REGIONS = {"westeurope": ("1", "2", "3"), "westus": ()}
 SIZES = {"Standard_D2s_v5", "Standard_D4s_v5", "Standard_D2ps_v5"}
 IMAGES = {
     ("Debian", "debian-12", "12-gen2"): "0.20260101.2000",
+    ("Debian", "debian-12", "12-arm64"): "0.20260101.2000",
     ("Debian", "debian-13", "13-gen2"): "0.20260101.2001",
     ("Canonical", "ubuntu-24_04-lts", "server"): "24.04.202601010",
     ("Canonical", "0001-com-ubuntu-server-jammy", "22_04-lts-gen2"): "22.04.202601010",

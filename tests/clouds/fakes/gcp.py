@@ -33,6 +33,7 @@ TYPES = {"e2-standard-2": ("X86_64", 2, 8192), "e2-standard-4": ("X86_64", 4, 16
 ELSEWHERE = {"c4a-standard-2": "europe-west3-a"}  # types that only one zone has
 FAMILIES = {
     ("ubuntu-os-cloud", "ubuntu-2404-lts-amd64"): "ubuntu-2404-noble-amd64-v20260101",
+    ("ubuntu-os-cloud", "ubuntu-2404-lts-arm64"): "ubuntu-2404-noble-arm64-v20260101",
     ("ubuntu-os-cloud", "ubuntu-2204-lts"): "ubuntu-2204-jammy-v20260101",
 }
 IMAGES = {f"projects/{project}/global/images/{image}" for (project, _), image in FAMILIES.items()}

@@ -9,7 +9,7 @@ from sloth.clouds.choose import choose, left_out, pool_of, wanted
 from sloth.model.cloud import Catalogue, Quota, Size, Wanted
 from tests.unit.clouds.toy import TOY, catalogue, names, pool, spec
 
-WHY = {"retired": "toy has no machine type `retired`", "arm": "machine type `arm` of toy is arm64; nodes must be amd64"}
+WHY = {"retired": "toy has no machine type `retired`", "arm": "machine type `arm` of toy is arm64; image `debian-12` is not"}
 
 
 def ask(*pools, offer=None, new=None, known=None, pinned=None, **provider):

@@ -3,6 +3,7 @@
 import io
 import json
 import tarfile
+from dataclasses import replace
 
 import pytest
 
@@ -12,7 +13,7 @@ from sloth.model.step import Ask, Do, Result, Upload
 from sloth.operations.images import command
 from sloth.operations.images.archive import archive, full_name
 from sloth.operations.images.phases import List, Load, Remove, ctr_of
-from tests.unit.distributions.kubeadm.clusters import KUBEADM
+from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 
 
 def saved(path, **documents):
@@ -113,3 +114,19 @@ def test_an_image_that_no_node_has_is_not_removed(monkeypatch):
     with pytest.raises(UsageError) as caught:
         command.remove_image(Options(), "shop:2", ())
     assert (caught.value.code, caught.value.detail) == ("images/not-loaded", "loaded: docker.io/library/shop:1")
+
+
+def test_an_image_is_not_sent_to_nodes_that_cannot_run_it(tmp_path):
+    path = saved(tmp_path / "a.tar", manifest=[{"RepoTags": ["shop:dev"]}], config={"architecture": "arm64", "rootfs": {}})
+    with archive(path) as found:
+        load = Load(
+            distribution=KUBEADM, path=path, sha256="", images=found.names, given="a.tar", architectures=found.architectures
+        )
+    amd = replace(cluster(workers=1), facts={})
+    name = amd.nodes[0].name
+    mixed = replace(amd, record=amd.record.with_architectures({name: "arm64"}))
+    for nodes, hint in ((amd, "docker build --platform linux/amd64 "), (mixed, f"sloth images load a.tar --node {name}")):
+        with pytest.raises(UsageError, match="is for arm64 only") as caught:
+            next(load.run(nodes))
+        assert caught.value.hint.startswith(hint)
+    assert list(next(replace(load, nodes=[name]).run(mixed)).scripts) == [name]

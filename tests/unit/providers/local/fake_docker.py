@@ -267,7 +267,7 @@ def commit(state, options, rest):
 VERBS = {
     "ps": ps, "create": create, "cp": cp, "start": start, "rm": rm, "unpause": unpause, "kill": kill, "logs": logs,
     "info": info, "network": network, "volume": volume, "image": image, "build": build, "import": import_, "tag": tag,
-    "run": run, "exec": exec_, "commit": commit,
+    "run": run, "exec": exec_, "commit": commit, "version": lambda state, options, rest: state.get("arch", "amd64"),
 }  # fmt: skip
 
 
