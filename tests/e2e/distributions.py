@@ -76,9 +76,9 @@ def _source(need: Need, distro: str, made: StandIn, *, real: bool) -> Path:
     if need.name == distro:
         return made.program
     if need.name == f"{distro}-images":
-        return made.program.parent / Path(need.path).name if real else made.images
+        return made.program.parent / Path(need.path.format(arch="amd64")).name if real else made.images
     if need.name.startswith(f"{distro}-images-"):
-        return made.program.parent / Path(need.path).name
+        return made.program.parent / Path(need.path.format(arch="amd64")).name
     if need.name in ("etcd", "etcdctl", "etcdutl"):
         return _etcd()
     return next((cache_dir() / "mirror" / need.name / need.version / "linux-amd64").iterdir())

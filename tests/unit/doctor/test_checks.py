@@ -94,7 +94,7 @@ def test_elsewhere_the_kernel_is_dockers_own(tmp_path: Path) -> None:
     context = machine(tmp_path, platform="darwin")
     for check in (kernel.tun, kernel.wireguard, kernel.forwarding, kernel.overlay):
         assert check(context).ok
-    assert tools.docker_engine(context).hint == "start Docker Desktop"
+    assert tools.docker_engine(context).hint == "start Docker Desktop, OrbStack or Colima"
     assert not context.debian
 
 

@@ -35,8 +35,8 @@ def artifacts(plugin: Distribution, version: str) -> tuple[Artifact, ...]:
             kind=need.kind,
             sha256="ab" * 32,
             size=1000,
-            file=f"{need.name}/{need.version}/linux-amd64/{need.path.rpartition('/')[2]}",
-            path=need.path,
+            file=f"{need.name}/{need.version}/linux-amd64/{need.path.format(arch='amd64').rpartition('/')[2]}",
+            path=need.path.format(arch="amd64"),
             roles=need.roles,
         )
         for need in (*plugin.needs(version), *plugin.older_needs(version))

@@ -67,14 +67,18 @@ def test_addresses() -> None:
     rke2 = {need.name: Variant(need=need, origin="upstream") for need in RKE2.needs("v1.36.3+rke2r1")}
     base = "https://github.com/rancher/rke2/releases/download/v1.36.3+rke2r1/"
     assert rke2["rke2"].fill(rke2["rke2"].need.url) == f"{base}rke2.linux-amd64.tar.gz" and rke2["rke2"].need.member == "bin/rke2"
-    assert rke2["rke2-images"].need.path == "/var/lib/rancher/rke2/agent/images/rke2-images.linux-amd64.tar.zst"
+    assert (
+        rke2["rke2-images"].need.path.format(arch="amd64") == "/var/lib/rancher/rke2/agent/images/rke2-images.linux-amd64.tar.zst"
+    )
 
 
 def test_images_that_only_older_clusters_need_come_where_they_are_used() -> None:
     """From 1.36 on RKE2 has those of ingress-nginx in an archive of their own, and clusters of before keep it."""
     archive = "/var/lib/rancher/rke2/agent/images/rke2-images-ingress-nginx.linux-amd64.tar.zst"
-    assert [need.path for need in RKE2.older_needs("v1.36.3+rke2r1")] == [archive]
-    assert archive not in {need.path for need in RKE2.needs("v1.36.3+rke2r1")} and not RKE2.older_needs("v1.35.7+rke2r1")
+    assert [need.path.format(arch="amd64") for need in RKE2.older_needs("v1.36.3+rke2r1")] == [archive]
+    assert archive not in {need.path.format(arch="amd64") for need in RKE2.needs("v1.36.3+rke2r1")} and not RKE2.older_needs(
+        "v1.35.7+rke2r1"
+    )
     of = cluster(RKE2, 3, 1, version="v1.36.3+rke2r1")
     old = replace(of, facts={"control-2": Facts(values={"kube.ingress": "ingress-nginx"}, asked_at=0.0)})
     for node in of.nodes:
@@ -92,7 +96,7 @@ def test_images_come_to_every_node_before_the_first_one_is_upgraded(plugin: Dist
     """The first server makes DNS, metrics and ingress new everywhere, also where no registry can be reached."""
     assert isinstance(plugin, Preloads)
     of = cluster(plugin, 3, 1)
-    archive = next(need.path for need in plugin.needs(of.version) if need.name == f"{plugin.name}-images")
+    archive = next(need.path.format(arch="amd64") for need in plugin.needs(of.version) if need.name == f"{plugin.name}-images")
     for node in of.nodes:
         assert [step.title for step in plugin.preload(node, of)] == [f"install {archive}"]
 
