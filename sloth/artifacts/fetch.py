@@ -61,6 +61,11 @@ class Http:
         """Return a small body. Raises Refused, or MachinesError."""
         return b"".join(self.chunks(url, headers=headers, limit=limit))
 
+    def page(self, url: str, headers: Mapping[str, str]) -> tuple[bytes, str]:
+        """One page of a list, and its `Link` header. Raises Refused, or MachinesError."""
+        transfer = _Transfer(self, url, dict(headers), 1 << 26)
+        return b"".join(transfer.run()), transfer.link
+
     @contextmanager
     def open(self, url: str, headers: Mapping[str, str], *, method: str = "GET") -> Iterator[Any]:
         """Send one request and follow redirects. Raises Refused, MachinesError, OSError."""
@@ -122,6 +127,7 @@ class _Transfer:
         self._headers = headers
         self._limit = limit
         self._etag = ""
+        self.link = ""
         self.done = 0
         self.total = 0
 
@@ -161,6 +167,7 @@ class _Transfer:
         length = int(response.headers.get("Content-Length") or 0)
         if not self.done:
             self._etag = response.headers.get("ETag", "")
+            self.link = response.headers.get("Link", "")
             self.total = length
             self._bounded(length)
         elif response.status != http.client.PARTIAL_CONTENT or not self._etag:

@@ -9,9 +9,10 @@ import tarfile
 import tempfile
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlencode
+from urllib.parse import urlencode, urljoin
 
 from sloth.artifacts import oci
 from sloth.artifacts.fetch import Http, Refused, Told
@@ -21,6 +22,8 @@ _INDEXES = (oci.INDEX, "application/vnd.docker.distribution.manifest.list.v2+jso
 _MANIFESTS = (oci.MANIFEST, "application/vnd.docker.distribution.manifest.v2+json")
 _CHALLENGE = re.compile(r'(\w+)="([^"]*)"')
 _DIGEST = re.compile(r"sha256:[0-9a-f]{64}\Z")
+_NEXT = re.compile(r'<([^>]+)>\s*;\s*rel="?next')
+_PAGES = 500  # of tags; some registries send 100 on each
 _HUB = {"docker.io": "registry-1.docker.io"}
 
 
@@ -58,6 +61,11 @@ def pull_folder(ref: str, target: Path, *, http: Http) -> None:
     _Pull(ref, http, None).unpack(target)
 
 
+def tags(repository: str, *, http: Http) -> list[str]:
+    """All tags of `HOST/NAME`. Raises Refused, MachinesError, or ValueError for a list that does not end in that registry."""
+    return _Pull(f"{repository}:latest", http, None).tags()
+
+
 @dataclass
 class _Pull:
     ref: str
@@ -90,6 +98,19 @@ class _Pull:
                     archive.extractall(target, filter="data")  # nothing outside of the folder, no devices
             except tarfile.TarError as error:
                 raise self._damaged(str(layer["digest"]), f"not an archive of files: {error}") from None
+
+    def tags(self) -> list[str]:
+        found: list[str] = []
+        url = self._url("tags", "list?n=1000")
+        for _ in range(_PAGES):
+            body, link = self._get(partial(self.http.page, url))
+            found += json.loads(body)["tags"] or ()
+            if not (following := _NEXT.search(link)):
+                return found
+            url = urljoin(url, following[1])
+            if not url.startswith(f"{registry_url(self.ref, self.http)}/"):  # the token is for this registry only
+                break
+        raise ValueError("the list of tags does not end")
 
     def _manifest(self, reference: str) -> dict[str, Any]:
         """Manifest or index of a tag or digest; `raw` contains its original bytes."""

@@ -1,0 +1,1 @@
+"""What has a newer release than the one that sloth pins."""

@@ -1,0 +1,82 @@
+"""Everything that has a pinned version, with the place where its releases are listed."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from importlib import metadata
+
+from sloth import registry
+from sloth.artifacts.layout import Variant
+from sloth.catalogue.choice import chosen
+from sloth.catalogue.folder import Addon, Release, catalogue
+from sloth.contracts.cloud import Cloud
+from sloth.model.artifact import Need
+from sloth.model.spec import ClusterSpec
+from sloth.pulumi import plugins, tool
+
+_PACKAGE = "sloth-kubernetes"
+_GITHUB = re.compile(r"https://github\.com/([^/]+/[^/]+)/releases/")
+
+
+@dataclass(frozen=True)
+class Pin:
+    """One pinned version."""
+
+    kind: str  # `tool`, `image`, `addon`, `engine` or `python`
+    name: str
+    version: str
+    protocol: str  # `github`, `kubernetes`, `registry` or `pypi`; "" = releases are not listed anywhere known
+    project: str  # its name there
+
+
+def pins(spec: ClusterSpec, version: str, *, everything: bool) -> list[Pin]:
+    """Those of a cluster with that Kubernetes version; `everything`: of all distributions, addons and installed clouds."""
+    versions = {spec.kubernetes.distribution: version}
+    addons = [(each.addon, each.release) for each in chosen(spec, version)]
+    providers = [pool.provider for pool in spec.pools]
+    if everything:
+        versions = {name: registry.distribution(name).versions()[0] for name in registry.names("distributions")}
+        addons = [(each, each.releases[0]) for each in catalogue()]
+        providers = list(registry.names("providers"))
+    needs = [need for name, each in versions.items() for need in registry.distribution(name).needs(each)]
+    # Images with Kubernetes' own version are part of its release.
+    own = [need for need in needs if need.kind != "image" or need.version not in versions.values()]
+    sdks = [each.sdk for each in map(registry.provider, providers) if isinstance(each, Cloud) and plugins.installed(each.sdk)]
+    found = [
+        *(_pin("image" if need.kind == "image" else "tool", need) for need in own),
+        *(pin for addon, release in addons for pin in _addon(addon, release)),
+        *(_pin("engine", need) for need in ([tool.need(), *map(plugins.need, sdks)] if sdks else ())),
+        *_packages(),
+    ]
+    return list(dict.fromkeys(found))
+
+
+def _pin(kind: str, need: Need, name: str = "") -> Pin:
+    if need.kind == "image":
+        repository, _, tag = Variant(need=need, origin="upstream").ref.rpartition(":")
+        return Pin(kind, name or need.name, tag, "registry", repository)
+    if project := _GITHUB.match(need.url):
+        return Pin(kind, project[1], need.version, "github", project[1])
+    if need.url.startswith("https://dl.k8s.io/"):
+        return Pin(kind, "kubernetes", need.version, "kubernetes", need.version)
+    return Pin(kind, need.name, need.version, "", need.url)
+
+
+def _addon(addon: Addon, release: Release) -> list[Pin]:
+    """The addon, by the first image that has its version, and the images with versions of their own."""
+    images = [need for need in addon.needs(release) if need.kind == "image"]
+    own = [_pin("addon", need, addon.name) for need in images if need.version == release.version]
+    return [*own[:1], *(_pin("image", need) for need in images if need.version != release.version)]
+
+
+def _packages() -> Iterator[Pin]:
+    """The package of sloth, and what is installed of its requirements and extras."""
+    names = [_PACKAGE]
+    with suppress(metadata.PackageNotFoundError):
+        names += sorted({re.split(r"[^\w.-]", line)[0] for line in metadata.requires(_PACKAGE) or ()})
+    for name in names:
+        with suppress(metadata.PackageNotFoundError):
+            yield Pin("python", name, metadata.version(name), "pypi", name)

@@ -1,0 +1,75 @@
+"""Asks for a project's releases, and finds the newer ones."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Iterable
+
+from sloth.artifacts.fetch import Http
+from sloth.artifacts.registry_pull import tags
+from sloth.model.secret import Secret
+from sloth.model.versions import minor_text
+
+_MOST = 1 << 26  # bytes of a list: it describes every file of every release
+
+
+def releases(protocol: str, project: str, http: Http) -> list[str]:
+    """Published versions. Raises Refused, MachinesError, or ValueError for an answer that is not such a list."""
+    if protocol not in _PROTOCOLS:
+        raise ValueError("its server has no known list of releases")
+    try:
+        found = [each for each in _PROTOCOLS[protocol](project, http) if re.match(r"v?\d", each)]
+    except (LookupError, TypeError, AttributeError, ValueError):
+        found = []
+    if not found:
+        raise ValueError("the answer lists no releases")
+    return found
+
+
+def _github(project: str, http: Http) -> list[str]:
+    """GitHub's REST API, "List releases": the latest 100. Without a token, an address may ask 60 times an hour."""
+    token = os.environ.get("GITHUB_TOKEN", "").strip()
+    headers = {"Authorization": f"Bearer {Secret(token).reveal()}"} if token else {}
+    found = json.loads(http.read(f"https://api.github.com/repos/{project}/releases?per_page=100", headers=headers, limit=_MOST))
+    return [each["tag_name"] for each in found if not each["draft"] and not each["prerelease"]]
+
+
+def _kubernetes(version: str, http: Http) -> list[str]:
+    """The version markers that kubeadm reads, too."""
+    markers = ("stable", f"stable-{minor_text(version)}")
+    return [http.read(f"https://dl.k8s.io/release/{marker}.txt").decode().strip() for marker in markers]
+
+
+def _registry(repository: str, http: Http) -> list[str]:
+    return tags(repository, http=http)
+
+
+def _pypi(name: str, http: Http) -> list[str]:
+    """PyPI's JSON API, whose `releases` is deprecated: without it, the latest version is still known."""
+    found = json.loads(http.read(f"https://pypi.org/pypi/{name}/json", limit=_MOST))
+    usable = [version for version, files in found.get("releases", {}).items() if not all(file["yanked"] for file in files)]
+    return [found["info"]["version"], *usable]
+
+
+_PROTOCOLS = {"github": _github, "kubernetes": _kubernetes, "registry": _registry, "pypi": _pypi}
+
+
+def newer(pinned: str, published: Iterable[str]) -> tuple[str, str]:
+    """The newest patch of the pinned minor version, and the newest version; "" where nothing is newer.
+
+    Only versions of the same form count: `8.2.1-alpine` for `8.1.0-alpine`, but neither `8.2.1` nor `9.0.0-rc1`.
+    """
+    own = _numbers(pinned)
+    later = sorted((each for each in published if _form(each) == _form(pinned) and _numbers(each) > own), key=_numbers)
+    patches = [each for each in later if _numbers(each)[:2] == own[:2]]
+    return patches[-1] if patches else "", later[-1] if later else ""
+
+
+def _form(version: str) -> str:
+    return re.sub(r"\d+", "0", re.sub(r"\d+(\.\d+)+", "N", version))
+
+
+def _numbers(version: str) -> tuple[int, ...]:
+    return tuple(map(int, re.findall(r"\d{1,18}", version)))
