@@ -20,6 +20,7 @@ from sloth.operations.doctor import command as doctor
 from sloth.operations.export import command as export
 from sloth.operations.health import health_command as health
 from sloth.operations.health import status_command as status
+from sloth.operations.outdated import command as outdated
 from sloth.operations.recover import command as recover
 from sloth.operations.state import unlock_command as unlock
 from sloth.runtime.run_command import output_lost, ready_streams
@@ -68,6 +69,7 @@ def _root(
 
 for module in (init, validate, plan, up, status, health, recover, ssh, kubeconfig, export, down, doctor, unlock, explain):
     module.register(app)
+outdated.register(app)
 for name, (home, text) in GROUPS.items():
     add_group(app, name, home, text)
 kube.register(app, "Look at and change what is in a cluster: get, apply, logs ...")
