@@ -110,6 +110,7 @@ lock: ## update the pinned dependencies (needs uv)
 	$(UV) --group dev-sdist --no-deps --constraint requirements/dev.txt -o requirements/dev-sdist.txt
 	$(UV) --group install --constraint requirements/dev.txt pyproject.toml -o requirements/runtime.txt
 	$(UV) --constraint requirements/dev.txt pyproject.toml -o requirements/package.txt
+	$(UV) --extra hcloud --extra aws --extra state --constraint requirements/dev.txt pyproject.toml -o requirements/image.txt
 
 release: setup ## make a release in dist/, with its commit and tag: make release VERSION=0.2.0 [KEY=~/.ssh/id_ed25519]
 	$(BIN)/python -m tests.release $(VERSION) $(if $(KEY),--key $(KEY))

@@ -17,6 +17,10 @@ SDIST = PROJECT["dependency-groups"]["dev-sdist"]  # what has no wheel, and is i
 FILES = {
     "runtime.txt": [*RUNTIME, *INSTALL],
     "package.txt": RUNTIME,  # of the Debian package and its like
+    "image.txt": [
+        *RUNTIME,
+        *(x for name in ("hcloud", "aws", "state") for x in PROJECT["project"]["optional-dependencies"][name]),
+    ],
     "dev.txt": [*RUNTIME, *(each for each in EXTRAS if each not in SDIST), *DEV],
     "dev-sdist.txt": SDIST,
 }
