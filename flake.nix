@@ -24,6 +24,7 @@
           dependencies = needs (python pkgs).pkgs;
           # nixpkgs moves at its own pace; the wheel's pins are checked by the project's own lock file.
           pythonRelaxDeps = true;
+          postInstall = "python -m tests.release.manual $out/share";  # man pages and shell completion
           pythonImportsCheck = [ "sloth" "sloth.registry" ];
         };
       });

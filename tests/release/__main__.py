@@ -16,7 +16,7 @@ import tempfile
 from datetime import UTC, datetime
 from pathlib import Path
 
-from tests.release import changelog, client, debian, facts, papers
+from tests.release import changelog, client, debian, facts, image, papers
 
 ROOT = Path(__file__).resolve().parents[2]
 _SHARE = '\n[tool.hatch.build.targets.wheel.shared-data]\n"share" = "share"\n'
@@ -63,10 +63,11 @@ def packages(sdist: Path, out: Path, about: facts.Facts, work: Path) -> None:
     words = about.words | {"sha256": papers.digest(sdist)}
     for template, name in PACKAGES.items():
         (out / name).write_text(facts.fill((source / "templates/release" / template).read_text("utf-8"), words), "utf-8")
-    if why := debian.why_not():
-        print(f"no Debian package: {why}", file=sys.stderr)
-    else:
-        debian.build(source, out, about)
+    for title, kind in (("Debian package", debian), ("container image", image)):
+        if why := kind.why_not():
+            print(f"no {title}: {why}", file=sys.stderr)
+        else:
+            kind.build(source, out, about)
 
 
 def main(words: list[str] | None = None) -> int:

@@ -1,0 +1,33 @@
+# sloth with the SDKs of Hetzner Cloud and AWS, and state in buckets: docker build --tag sloth .
+# How to run it: docs/install.md. Where no registry can be reached, `make release` creates BASE with mmdebstrap.
+ARG BASE=debian:bookworm-slim
+
+FROM ${BASE} AS runtime
+RUN apt-get update \
+ && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends ca-certificates python3 tini \
+ && apt-get clean \
+ && rm -rf /var/lib/apt/lists/* /var/cache/debconf/*-old /var/log/apt
+
+FROM runtime AS build
+# Of docker.io only the client is needed.
+RUN apt-get update \
+ && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends binutils python3-pip \
+ && cd /tmp && apt-get download docker.io && dpkg-deb --extract docker.io_*.deb /docker \
+ && strip /docker/usr/bin/docker
+# For an index behind a private certificate authority: a file of the build context, as /source/NAME.
+ARG PIP_CERT=/etc/ssl/certs/ca-certificates.crt
+COPY . /source
+RUN PINS=requirements/image.txt TRIM=templates/release/trim.sh sh /source/templates/release/install.sh python3 /opt/sloth
+
+FROM runtime
+COPY --from=build /docker/usr/bin/docker /usr/local/bin/
+COPY --from=build /opt/sloth /opt/sloth
+# Anybody may write to the home, because people run the image with their own user id to read their mounted keys.
+RUN useradd --uid 1000 --no-log-init --home-dir /home/sloth sloth \
+ && install -d -m 1777 /work /home/sloth /home/sloth/.cache /home/sloth/.local /home/sloth/.local/share \
+ && ln -s /opt/sloth/bin/sloth /usr/local/bin/
+ENV HOME=/home/sloth LANG=C.UTF-8
+USER 1000:1000
+WORKDIR /work
+ENTRYPOINT ["tini", "--"]
+CMD ["sloth", "--help"]

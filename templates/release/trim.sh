@@ -1,0 +1,15 @@
+#!/bin/sh
+# Delete from the container image's libraries what sloth never loads: trim.sh FOLDER
+set -eu
+cd "$1"/lib/python3*/site-packages
+# The SDK of AWS has 250 MB for all services. It imports them lazily, but wants to find each one's package.
+used=$(cat sloth/providers/aws/*.py | grep -oE '\baws\.[a-z0-9]+' | cut -d. -f2 | sort -u)
+for service in pulumi_aws/*/; do
+    printf '%s\n' $used config | grep -qx "$(basename "$service")" || find "$service" -type f ! -name __init__.py -delete
+done
+# Most of the rest is documentation.
+"$1/bin/python" -OO -m compileall -q -b pulumi_aws pulumi_hcloud
+find pulumi_aws pulumi_hcloud -name '*.py' -delete
+# Pulumi starts its debugger only for programs that are not inline.
+rm -rf debugpy debugpy-*
+find . -name '*.so' -exec strip --strip-unneeded {} +

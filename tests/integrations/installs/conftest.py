@@ -1,0 +1,53 @@
+"""One release of the committed tree, and Debian systems to install it in. No image comes from a registry."""
+
+import os
+import subprocess
+import time
+from contextlib import contextmanager
+
+import pytest
+
+from tests.release import __main__ as release
+from tests.release import image
+from tests.tools import cache
+
+VERSION = "99.0.0"
+
+
+def run(*command, **more):
+    """Standard output of a command that has to succeed."""
+    done = subprocess.run([*map(str, command)], capture_output=True, text=True, check=False, **more)
+    assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:]
+    return done.stdout
+
+
+@contextmanager
+def timed(what):
+    """Print how long it took, for docs/install.md (pytest -s)."""
+    start = time.monotonic()
+    yield
+    print(f"\n{what}: {time.monotonic() - start:.1f} s at load {os.getloadavg()[0]:.1f}")
+
+
+def debian():
+    """The image of a minimal Debian, while the block lasts."""
+
+    def install(folder):
+        folder.mkdir()
+        image.bootstrap(folder / "root.tar")
+
+    return image.imported(cache("debian-12-slim", install) / "root.tar")
+
+
+@pytest.fixture(scope="package")
+def dist(tmp_path_factory):
+    if why := image.why_not():
+        pytest.skip(why)
+    out = tmp_path_factory.mktemp("release") / "dist"
+    with pytest.MonkeyPatch.context() as patch:
+        for who in ("AUTHOR", "COMMITTER"):
+            patch.setenv(f"GIT_{who}_NAME", "tests")
+            patch.setenv(f"GIT_{who}_EMAIL", "tests@localhost")
+        patch.setattr(image, "base", debian)
+        assert release.main([VERSION, "--dry-run", "--out", str(out)]) == 0
+    return out

@@ -1,0 +1,121 @@
+"""The container image of a release, run as docs/install.md says."""
+
+import json
+import os
+import secrets
+from pathlib import Path
+
+import pytest
+
+from sloth import registry
+from sloth.model.options import Options
+from sloth.operations.mirror.command import make_mirror
+from tests.integrations.installs.conftest import VERSION, run, timed
+from tests.release.__main__ import ROOT
+from tests.unit.providers.local.conftest import part
+
+IMAGE = f"sloth-kubernetes:{VERSION}"
+SOCKET = Path("/var/run/docker.sock")
+USER = os.getuid() or 4321  # not the image's own, and without a name there
+OFFLINE = ("docker", "run", "--rm", "--network", "none")
+pytestmark = pytest.mark.timeout(3600)
+# Every program and question of both clouds, on the SDKs' mock monitor and the fakes of tests/clouds.
+CLOUDS = """
+import obstore, pulumi.automation
+from sloth import registry
+from sloth.clouds.choose import wanted
+from sloth.pulumi import plugins, stack
+from tests.clouds import graph, specs
+for cloud in map(registry.provider, ("aws", "hcloud")):
+    plan = specs.whole(cloud)
+    spec = specs.spec(cloud, plan)
+    assert plugins.version(cloud.sdk) and graph.graph(cloud, plan).resources
+    offer = graph.asked(cloud, lambda: cloud.catalogue(spec, wanted(cloud, spec)))
+    assert offer.images and not offer.untold
+    assert not graph.asked(cloud, lambda: cloud.survey(spec))
+import pulumi_aws
+print(pulumi_aws.route53.Record.__name__)
+"""
+
+
+@pytest.fixture(scope="module", autouse=True)
+def loaded(dist):
+    [archive] = dist.glob("*.image.tgz")
+    assert archive.name in (dist / "SHA256SUMS").read_text()
+    try:
+        with timed("docker load"):
+            run("docker", "load", "--input", archive)
+            assert run(*OFFLINE, IMAGE, "sloth", "--version") == f"sloth {VERSION}\n"
+        yield
+    finally:
+        run("docker", "image", "rm", IMAGE)
+
+
+def test_it_is_small_not_root_and_has_the_manual():
+    size = int(run("docker", "image", "inspect", "--format", "{{.Size}}", IMAGE))
+    print(f"\nimage: {size / 1e6:.1f} MB")
+    assert size <= 250e6
+    assert run(*OFFLINE, IMAGE, "id", "-u") == "1000\n"
+    run(*OFFLINE, IMAGE, "ls", "/opt/sloth/share/man/man1/sloth.1", "/opt/sloth/share/bash-completion/completions/sloth")
+
+
+def test_the_trimmed_sdks_have_all_that_the_clouds_use():
+    assert run(*OFFLINE, "-v", f"{ROOT / 'tests'}:/work/tests:ro", IMAGE, "/opt/sloth/bin/python", "-c", CLOUDS) == "Record\n"
+
+
+@pytest.fixture
+def home(tmp_path, monkeypatch):
+    """A user's folders. The spec is the README's demo with a name of its own, and a mirror in place of the release servers."""
+    for name in ("work", ".kube", ".ssh", ".local/share/sloth", ".cache/sloth"):
+        (tmp_path / name).mkdir(mode=0o700, parents=True)
+    spec = tmp_path / "work/sloth.yaml"
+    text = (ROOT / "templates/specs/demo.yaml").read_text().replace("name: demo", f"name: image-{secrets.token_hex(3)}")
+    spec.write_text(text)
+    make_mirror(Options(files=(spec,)), from_source=True, directory=tmp_path / "links")
+    run("cp", "-r", tmp_path / "links", tmp_path / "work/mirror")  # the originals are hard links into the cache
+    run("rm", "-r", tmp_path / "links")
+    spec.write_text(f"{text}  artifacts: {{mirror: /work/mirror}}\n")
+    monkeypatch.setattr(part("packages"), "registry_reachable", lambda docker: False)
+    registry.provider("local").work_ahead()
+    run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", tmp_path / ".ssh/id_ed25519")
+    run("chown", "-R", USER, *tmp_path.iterdir())
+    yield tmp_path
+    run("rm", "-rf", tmp_path / "work/mirror", tmp_path / ".cache")
+
+
+def test_it_runs_the_demo_on_this_machines_engine(home):
+    mounts = [f"{home / name}:/home/sloth/{name}" for name in (".kube", ".ssh", ".local/share/sloth", ".cache/sloth")]
+    volumes = [f"--volume={each}" for each in (*mounts, f"{home / 'work'}:/work", f"{SOCKET}:{SOCKET}")]
+    who = ["--user", f"{USER}:{USER}", "--group-add", SOCKET.stat().st_gid]
+
+    def sloth(*words):
+        return run("docker", "run", "--rm", "--network", "host", "--hostname", "sloth", *who, *volumes, IMAGE, "sloth", *words)
+
+    assert "work-2" in sloth("plan")
+    try:
+        with timed("sloth up in the image"):
+            sloth("up")
+        assert not json.loads(sloth("up", "--output", "json"))["data"]["changed"]
+        sloth("kubeconfig", "--merge")
+        assert run("sloth", "kube", "get", "nodes", "--kubeconfig", home / ".kube/config").count(" Ready ") == 3
+        existing_host(home, sloth)
+    finally:
+        sloth("down", "--yes")
+
+
+def existing_host(home, sloth):
+    """A node stands for an existing host, which lets in the key of ~/.ssh."""
+    key = (home / ".ssh/id_ed25519.pub").read_text().strip()
+    script = f"echo '{key}' >> /root/.ssh/authorized_keys"
+    [name] = [path.name for path in (home / ".local/share/sloth/clusters").iterdir()]
+    run("docker", "exec", f"sloth-{name}-work-1", "sh", "-c", script)
+    port = int(run("docker", "port", f"sloth-{name}-work-1", "22").rpartition(":")[2])
+    (home / ".ssh/known_hosts").write_text(run("ssh-keyscan", "-T", "60", "-p", port, "127.0.0.1"))
+    pool = {"name": "old", "role": "control-plane", "provider": "ssh"}
+    spec = {
+        "providers": {"ssh": {"key": {"file": "~/.ssh/id_ed25519"}}},
+        "pools": [{**pool, "hosts": [{"name": "a", "address": "127.0.0.1", "port": port}]}],
+    }
+    document = {"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": "hosts"}, "spec": spec}
+    (home / "work/hosts.yaml").write_text(json.dumps(document))
+    assert "old-a" in sloth("plan", "--file", "hosts.yaml")

@@ -1,0 +1,122 @@
+"""Package managers install the release; then sloth starts, completes its verbs, and has its man pages."""
+
+import os
+import sys
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from tests.integrations.installs.conftest import VERSION, debian, run, timed
+from tests.tools import cache, conda
+
+APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq --no-install-recommends install"
+GREETING = f"sloth {VERSION}\n"
+WHEEL, SDIST = f"sloth_kubernetes-{VERSION}-py3-none-any.whl", f"sloth_kubernetes-{VERSION}.tar.gz"
+COMPLETE = '. {}; COMP_WORDS=(sloth upg); COMP_CWORD=1; _sloth_completion sloth; echo "${{COMPREPLY[@]}}"'
+pytestmark = pytest.mark.timeout(3600)
+
+
+@pytest.fixture
+def shell(tmp_path):
+    """Bash of a user with an empty home."""
+    env = {key: value for key, value in os.environ.items() if not key.startswith(("XDG_", "PYTHON"))}
+    env |= {"HOME": str(tmp_path), "PATH": f"{tmp_path}/.local/bin:/usr/bin:/bin"}
+    return lambda text: run("bash", "-ec", text, env=env, cwd=tmp_path)
+
+
+@contextmanager
+def container(dist):
+    """Bash of root in a new Debian that keeps man pages."""
+    trusted = os.environ.get("PIP_CERT")
+    options = ["--rm", "--detach", "--network", "host", "-v", f"{dist}:/dist:ro", "-v", f"{Path(__file__).parent}:/tests:ro"]
+    options += ["-v", f"{trusted}:/ca.crt:ro", "-e", "PIP_CERT=/ca.crt"] if trusted else []
+    with debian() as image:
+        name = run("docker", "run", *options, image, "sleep", "3600").strip()
+        try:
+            run("docker", "exec", name, "sh", "-ec", "rm /etc/dpkg/dpkg.cfg.d/99mmdebstrap; apt-get -qq update")
+            yield lambda text: run("docker", "exec", name, "bash", "-ec", text)
+        finally:
+            run("docker", "rm", "--force", name)
+
+
+@pytest.fixture(scope="module")
+def builder(dist):
+    with container(dist) as shell:
+        shell(f"{APT} makepkg pacman-package-manager libarchive-tools fakeroot python3-pip python-is-python3 ruby man-db zstd")
+        yield shell
+
+
+def has_manual(shell, share, completion="bash-completion/completions/sloth"):
+    assert "SLOTH BACKUP CREATE" in shell(f"man -M {share}/man sloth")
+    assert shell(COMPLETE.format(f"{share}/{completion}")) == "upgrade\n"
+
+
+def test_pip(dist, shell, tmp_path):
+    with timed("pip"):
+        shell(f"{sys.executable} -m venv --without-pip .local; {sys.executable} -m pip --python .local install {dist / WHEEL}")
+        assert shell("sloth --version") == GREETING
+    has_manual(shell, "~/.local/share")
+    print(f"installed: {sum(path.lstat().st_size for path in (tmp_path / '.local').rglob('*') if path.is_file()) / 1e6:.1f} MB")
+
+
+def test_uv_tool(dist, shell):
+    uv = conda("uv", "0.12.21") / "uv"
+    with timed("uv tool"):
+        shell(f"{uv} tool install --python {sys.executable} {dist / WHEEL}")
+        assert shell("sloth --version") == GREETING
+    has_manual(shell, f"$({uv} tool dir)/sloth-kubernetes/share")
+    shell("sloth --install-completion; true")  # not the last command: bash stays its parent, which tells the shell
+    assert shell(COMPLETE.format("~/.bashrc")) == "upgrade\n"
+
+
+def test_pipx(dist, shell):
+    pipx = conda("pipx", "1.10.1") / "pipx"
+    with timed("pipx"):
+        shell(f"{pipx} install {dist / WHEEL}")
+        assert shell("sloth --version") == GREETING
+    has_manual(shell, "~/.local/share", "pipx/venvs/sloth-kubernetes/share/bash-completion/completions/sloth")
+
+
+def test_the_debian_package(dist):
+    with container(dist) as shell:
+        with timed("apt-get, with Python"):
+            shell(f"{APT} /dist/*.deb")
+            assert shell("runuser -u nobody -- sloth --version") == GREETING
+        shell(f"{APT} man-db zsh fish")
+        has_manual(shell, "/usr/share")
+        assert shell("fish -c 'complete -C \"sloth upg\"'").startswith("upgrade")
+        assert shell("zsh -c 'autoload compinit; compinit -u; echo $_comps[sloth]'") == "_sloth\n"
+        shell("dpkg --purge sloth-kubernetes; test ! -e /usr/lib/sloth-kubernetes")
+
+
+def test_makepkg_and_pacman(builder):
+    """Without dependencies: they have Arch's names. makepkg finds the source beside the PKGBUILD, and checks its digest."""
+    builder(f"useradd -m arch; cp /dist/PKGBUILD /dist/{SDIST} ~arch; mkdir -p /var/lib/pacman")
+    with timed("makepkg and pacman"):
+        builder("cd ~arch; runuser -u arch -- makepkg --nodeps; pacman -Udd --noconfirm *.pkg.tar*")
+        assert builder("sloth --version") == GREETING
+    has_manual(builder, "/usr/share")
+    builder("pacman -R --noconfirm sloth-kubernetes; test ! -e /usr/lib/sloth-kubernetes")
+
+
+def test_the_formula(builder):
+    builder("mkdir -p /brew/opt/python@3.12/bin; ln -s /usr/bin/python3 /brew/opt/python@3.12/bin/python3.12")
+    with timed("formula"):
+        builder(f"cd /tmp; tar -xf /dist/{SDIST}; cd sloth_*; ruby /tests/homebrew.rb /dist/sloth-kubernetes.rb /brew")
+    has_manual(lambda text: builder(f"PATH=/brew/bin:$PATH; {text}"), "/brew/share", "../etc/bash_completion.d/sloth")
+
+
+def krew():
+    command = ["go", "install", "-trimpath", "-gcflags=all=-dwarf=false", "sigs.k8s.io/krew/cmd/krew@v0.4.3"]
+    return (
+        cache("krew-0.4.3", lambda folder: run(*command, env={**os.environ, "GOBIN": str(folder), "CGO_ENABLED": "0"})) / "krew"
+    )
+
+
+def test_krew(dist, shell):
+    program = krew()
+    shell(f"mkdir -p .local/bin; ln -s {Path(sys.executable).with_name('sloth')} .local/bin")
+    with timed("krew"):
+        shell(f"KREW_NO_UPGRADE_CHECK=1 {program} install --manifest {dist / 'sloth.yaml'} --archive {dist / SDIST}")
+        assert shell("~/.krew/bin/kubectl-sloth --version") == shell("sloth --version")
