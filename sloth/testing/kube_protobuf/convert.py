@@ -12,10 +12,9 @@ from base64 import b64encode
 from collections.abc import Callable
 from typing import Any
 
-from google.protobuf.descriptor import Descriptor, FieldDescriptor
-
 from sloth.testing.kube_protobuf import values
 from sloth.testing.kube_protobuf.descriptions import META, RUNTIME, Descriptions
+from sloth.testing.kube_protobuf.messages import BYTES, DOUBLE, Descriptor, Field
 from sloth.testing.kube_protobuf.values import Take
 
 _SCHEMAS = "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions."
@@ -49,14 +48,14 @@ class Plan:
     __slots__ = ("nulls", "takes")
 
     def __init__(self) -> None:
-        self.takes: dict[FieldDescriptor, tuple[str, Take | None, bool, bool]] = {}
+        self.takes: dict[Field, tuple[str, Take | None, bool, bool]] = {}
         self.nulls: tuple[tuple[str, type[list[Any]] | None], ...] = ()
 
     def __call__(self, message: Any) -> dict[str, Any]:
         """One message."""
         found: dict[str, Any] = {}
         takes = self.takes
-        for field, value in message.ListFields():
+        for field, value in message.present.items():
             name, take, dropped, inline = takes[field]
             if take:
                 value = take(value)  # noqa: PLW2901  what it is in JSON
@@ -109,26 +108,26 @@ class Converter:
         if name == f"{RUNTIME}.RawExtension":
             return self._embedded
         if name in _AROUND:
-            schema: Any = descriptor.fields_by_name["schema"].message_type
+            schema: Any = descriptor.named("schema").message_type
             return _AROUND[name](self._made(schema))
         return values.items if name in self._known.lists else _ONE.get(name)
 
     def _fill(self, plan: Plan, descriptor: Descriptor) -> None:
         traits = self._known.traits_of(descriptor)
         nulls = []
-        for field in descriptor.fields:
+        for field in descriptor.fields.values():
             trait, name = traits.get(field.number, ""), field.json_name
             if trait == "n":
                 # Lists of objects come from the server itself, which never has none there.
-                nulls.append((name, list if (name == "items" and descriptor.name.endswith("List")) else None))
+                nulls.append((name, list if (name == "items" and descriptor.full_name.endswith("List")) else None))
             plan.takes[field] = (name, self._take(field), trait == "z", trait == "i")
         plan.nulls = tuple(nulls)
 
-    def _take(self, field: FieldDescriptor) -> Take | None:
+    def _take(self, field: Field) -> Take | None:
         """What to do with a field's value, if anything."""
         inner = field.message_type
-        if inner is not None and inner.GetOptions().map_entry:
-            value = self._single(inner.fields_by_name["value"])
+        if inner is not None and inner.map_entry:
+            value = self._single(inner.named("value"))
             return _mapped(value) if value else dict
         one = self._single(field)
         head = _TYPED.get(field.full_name)
@@ -138,12 +137,12 @@ class Converter:
             return _listed(one) if one else list
         return one
 
-    def _single(self, field: FieldDescriptor) -> Take | None:
+    def _single(self, field: Field) -> Take | None:
         if field.message_type is not None:
             return self._made(field.message_type)
-        if field.type == FieldDescriptor.TYPE_BYTES:
+        if field.type == BYTES:
             return _base64
-        return _number if field.type == FieldDescriptor.TYPE_DOUBLE else None
+        return _number if field.type == DOUBLE else None
 
 
 def _headed(head: dict[str, str], one: Take) -> Take:

@@ -10,14 +10,14 @@ from functools import cache
 from typing import Any
 
 import msgspec
-from google.protobuf.message import DecodeError, Message
 
 from sloth.kube.wire import Object
 from sloth.testing.kube_protobuf.convert import Converter
 from sloth.testing.kube_protobuf.descriptions import RUNTIME, descriptions
+from sloth.testing.kube_protobuf.messages import Descriptor, Message
 
 MAGIC = b"k8s\x00"
-_WRONG = (DecodeError, UnicodeDecodeError, ValueError, KeyError, TypeError, OverflowError, RecursionError, msgspec.DecodeError)
+_WRONG = (UnicodeDecodeError, ValueError, KeyError, TypeError, OverflowError, RecursionError, msgspec.DecodeError)
 
 
 class NotUnderstoodError(Exception):
@@ -35,27 +35,16 @@ def decode(body: bytes) -> Object:
 def _decoded(body: bytes) -> Object:
     if not body.startswith(MAGIC):
         raise ValueError("it does not begin as the API's protobuf does")
-    envelope = _whole(_known(f"{RUNTIME}.Unknown"), body[len(MAGIC) :])
+    envelope = Message(_known(f"{RUNTIME}.Unknown"), body[len(MAGIC) :])
     api_version, kind = envelope.typeMeta.apiVersion, envelope.typeMeta.kind
     message = descriptions().kind(api_version, kind)
     if message is None or envelope.contentEncoding:
         raise ValueError(f"no description of {api_version} {kind} {envelope.contentEncoding}")
-    descriptor: Any = message.DESCRIPTOR
-    found = _converter().of(descriptor)(_whole(message, envelope.raw))
+    found = _converter().of(message)(Message(message, envelope.raw))
     return {"kind": kind, "apiVersion": api_version, **found}
 
 
-def _whole(kind: type[Message], data: bytes) -> Any:
-    """The message, if it is all that these bytes say. Raises ValueError where a newer server says more: no field may be lost."""
-    message: Any = kind()
-    message.ParseFromString(data)
-    message.DiscardUnknownFields()
-    if message.ByteSize() != len(data):
-        raise ValueError(f"{kind.DESCRIPTOR.full_name} has fields that are not known here")
-    return message
-
-
-def _known(name: str) -> type[Message]:
+def _known(name: str) -> Descriptor:
     found = descriptions().message(name)
     if found is None:
         raise ValueError(f"no description of {name}")

@@ -13,15 +13,18 @@ from importlib import resources
 from typing import Any
 
 import msgspec
-from google.protobuf.descriptor import Descriptor
-from google.protobuf.descriptor_pool import DescriptorPool
-from google.protobuf.message import Message
-from google.protobuf.message_factory import GetMessageClass
+
+from sloth.testing.kube_protobuf.messages import Descriptor, Field, records
 
 VERSION = "v0.36.0"  # of those modules: Kubernetes 1.36
 DIGEST = "efd282633fc00d0031e0d0477186ae302310009d60f4ff012f6d192356e230ae"
 META = "k8s.io.apimachinery.pkg.apis.meta.v1"
 RUNTIME = "k8s.io.apimachinery.pkg.runtime"
+# Field numbers in google/protobuf/descriptor.proto.
+_MESSAGE = 4  # of a file
+_NAME, _FIELD, _NESTED, _OPTIONS, _MAP_ENTRY = 1, 2, 3, 7, 7  # of a message, and of its options
+_NUMBER, _LABEL, _TYPE, _TYPE_NAME, _JSON_NAME = 3, 4, 5, 6, 10  # of a field
+_REPEATED = 3
 
 
 class _Packed(msgspec.Struct):
@@ -39,13 +42,13 @@ class Descriptions:
     def __init__(self, data: bytes) -> None:
         packed = msgspec.msgpack.decode(gzip.decompress(data), type=_Packed)
         self.version, self.groups, self.lists, self.traits = packed.version, packed.groups, packed.lists, packed.traits
-        self._files = {name: (needed, text) for name, _, needed, text in packed.files}
+        self._files = {name: (package, needed, text) for name, package, needed, text in packed.files}
         self._names = {package: name for name, package, _, _ in packed.files}
-        self._pool = DescriptorPool()
+        self._types: dict[str, Descriptor] = {}
         self._lock = threading.Lock()
         self._made: set[str] = set()
 
-    def kind(self, api_version: str, kind: str) -> type[Message] | None:
+    def kind(self, api_version: str, kind: str) -> Descriptor | None:
         """The message of a kind, if there is one. What every group has (Status) is among those of meta/v1."""
         for package in (self.groups.get(api_version), META):
             found = self.message(f"{package}.{kind}") if package else None
@@ -53,15 +56,11 @@ class Descriptions:
                 return found
         return None
 
-    def message(self, name: str) -> type[Message] | None:
+    def message(self, name: str) -> Descriptor | None:
         """The message of a whole name, if there is one."""
         with self._lock:
             self._make(self._names.get(name.rpartition(".")[0], ""))
-        try:
-            found: Any = GetMessageClass(self._pool.FindMessageTypeByName(name))
-        except KeyError:
-            return None
-        return found  # type: ignore[no-any-return]
+            return self._types.get(name)
 
     def traits_of(self, message: Descriptor) -> dict[int, str]:
         """What is to be done with fields that are empty, by number; see `convert`."""
@@ -71,10 +70,43 @@ class Descriptions:
         if name in self._made or name not in self._files:
             return
         self._made.add(name)
-        needed, text = self._files[name]
+        package, needed, text = self._files[name]
         for each in needed:
             self._make(each)
-        self._pool.AddSerializedFile(text)
+        for number, _, data in records(text):
+            if number == _MESSAGE:
+                self._describe(package, data)
+
+    def _type(self, name: str) -> Descriptor:
+        """Empty at first: a field may name a type that is described later."""
+        return self._types.setdefault(name, Descriptor(name))
+
+    def _describe(self, scope: str, data: bytes) -> None:
+        made = self._type(f"{scope}.{_by_number(data)[_NAME].decode()}")
+        for number, _, part in records(data):
+            if number == _FIELD:
+                field = self._field(made.full_name, _by_number(part))
+                made.fields[field.number] = field
+            elif number == _NESTED:
+                self._describe(made.full_name, part)
+            elif number == _OPTIONS:
+                made.map_entry = bool(_by_number(part).get(_MAP_ENTRY))
+
+    def _field(self, scope: str, about: dict[int, Any]) -> Field:
+        name = about[_NAME].decode()
+        return Field(
+            name=name,
+            full_name=f"{scope}.{name}",
+            json_name=about.get(_JSON_NAME, about[_NAME]).decode(),
+            number=about[_NUMBER],
+            type=about[_TYPE],
+            is_repeated=about[_LABEL] == _REPEATED,
+            message_type=self._type(about[_TYPE_NAME].decode().lstrip(".")) if _TYPE_NAME in about else None,
+        )
+
+
+def _by_number(data: bytes) -> dict[int, Any]:
+    return {number: value for number, _, value in records(data)}
 
 
 @cache

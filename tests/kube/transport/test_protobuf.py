@@ -16,7 +16,8 @@ from sloth.testing.kube_protobuf import descriptions as described
 from sloth.testing.kube_protobuf import values
 from sloth.testing.kube_protobuf.decoding import NotUnderstoodError, decode
 from sloth.testing.kube_protobuf.descriptions import META, descriptions
-from tests.kube.transport.packing import NEWER, config_map, message, packed
+from sloth.testing.kube_protobuf.messages import Message
+from tests.kube.transport.packing import NEWER, config_map, library_type, message, packed
 
 TEXT = st.text(st.characters(exclude_categories=["Cs"]), max_size=8)
 SCALARS = {
@@ -32,6 +33,11 @@ BOUNDED = {"seconds": st.integers(-(2**34), 2**37), "nanos": st.integers(0, 999_
 KINDS = [("v1", "Pod"), ("v1", "Node"), ("apps/v1", "StatefulSet"), ("batch/v1", "CronJob"), ("events.k8s.io/v1", "Event"),
          ("apiextensions.k8s.io/v1", "CustomResourceDefinition"), ("networking.k8s.io/v1", "NetworkPolicyList"),
          ("resource.k8s.io/v1", "ResourceSlice"), ("authorization.k8s.io/v1", "SubjectAccessReview")]  # fmt: skip
+
+
+def read_back(name):
+    """Makes messages of that type: written by the library, read by sloth."""
+    return lambda **fields: Message(descriptions().message(name), library_type(name)(**fields).SerializeToString())
 
 
 def fill(draw, found, depth):
@@ -131,13 +137,13 @@ def test_what_is_empty():
     ],
 )  # fmt: skip
 def test_durations_as_go_writes_them(nanoseconds, text):
-    assert values.duration(descriptions().message(f"{META}.Duration")(duration=nanoseconds)) == text
+    assert values.duration(read_back(f"{META}.Duration")(duration=nanoseconds)) == text
 
 
 @given(st.datetimes(datetime(1900, 1, 1), datetime(9999, 1, 1), timezones=st.just(UTC)))
 def test_times(moment):
     seconds = int((moment.replace(microsecond=0) - datetime(1970, 1, 1, tzinfo=UTC)).total_seconds())
-    time, micro = descriptions().message(f"{META}.Time"), descriptions().message(f"{META}.MicroTime")
+    time, micro = read_back(f"{META}.Time"), read_back(f"{META}.MicroTime")
     assert values.time(time(seconds=seconds, nanos=5)) == moment.strftime("%Y-%m-%dT%H:%M:%SZ")
     found = values.micro_time(micro(seconds=seconds, nanos=moment.microsecond * 1000 + 999))
     assert found == moment.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
@@ -164,3 +170,34 @@ def test_every_kind_that_needs_no_discovery_has_a_message():
     for each in BUILTIN:
         for kind in (each.kind, f"{each.kind}List"):
             assert descriptions().kind(each.api_version, kind), each
+
+
+def same(ours, theirs):
+    assert [field.number for field in ours.present] == [field.number for field, _ in theirs.ListFields()]
+    for (field, value), (_, other) in zip(ours.present.items(), theirs.ListFields(), strict=True):
+        for one, two in zip(value, other, strict=True) if field.is_repeated else [(value, other)]:
+            if field.message_type:
+                same(one, two)
+            else:
+                assert (one, type(one)) == (two, type(two))
+
+
+@settings(deadline=None, max_examples=30)
+@given(things())
+def test_what_the_library_wrote_is_read(thing):
+    api_version, kind, found = thing
+    same(Message(descriptions().kind(api_version, kind), found.SerializeToString()), found)
+
+
+def test_every_type_is_described_as_the_library_does():
+    def about(field):
+        inner = field.message_type and field.message_type.full_name
+        return field.full_name, field.json_name, field.number, field.type, field.is_repeated, inner
+
+    for package in descriptions()._names:
+        descriptions().message(f"{package}.Any")
+    for name, ours in descriptions()._types.items():
+        theirs = library_type(name).DESCRIPTOR
+        assert ours.map_entry == theirs.GetOptions().map_entry
+        assert [*map(about, ours.fields.values())] == [*map(about, theirs.fields)]
+        assert all((field.type in SCALARS or field.message_type) and not field.is_packed for field in theirs.fields)
