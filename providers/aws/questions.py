@@ -7,21 +7,7 @@ from typing import Any
 
 import pulumi_aws as aws
 
-from sloth.api import (
-    CLUSTER_TAG,
-    NODE_TAG,
-    Catalogue,
-    Cloud,
-    ClusterSpec,
-    Found,
-    Machine,
-    Quota,
-    Size,
-    Wanted,
-    hardware,
-    image_for,
-    reached,
-)
+from sloth.api import CLUSTER_TAG, NODE_TAG, Catalogue, Cloud, ClusterSpec, Found, Machine, Quota, Size, Wanted, hardware, reached
 
 # Type of an ARN -> kind, type token where its id is what the engine imports, whether it costs money.
 _KINDS: dict[str, tuple[Any, str, bool]] = {
@@ -41,12 +27,6 @@ _KINDS: dict[str, tuple[Any, str, bool]] = {
 }
 _STANDARD = r"([acdhimrtz]|im|is)\d"  # types whose families share a quota: A, C, D, H, I, M, R, T, Z
 _BY_NAME = ("placement-group", "key-pair")  # the engine imports these by their names, which sloth puts into the tag too
-# Publishers of images, and how they name them; `{}` is the architecture.
-_IMAGES = {
-    **{f"debian-{number}": ("136693071363", f"debian-{number}-{{}}-*") for number in (12, 13)},
-    "ubuntu-22.04": ("099720109477", "ubuntu/images/hvm-ssd/ubuntu-jammy-22.04-{}-server-*"),
-    "ubuntu-24.04": ("099720109477", "ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-{}-server-*"),
-}
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
@@ -110,11 +90,10 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
         for name, zone in zip(offers.instance_types, offers.locations, strict=True):
             zones.setdefault(name, set()).add(zone)
     sizes = {name: _size(name, places) for name, places in zones.items()}
-    kinds = wanted.architectures(sizes)
     return Catalogue(
         locations=frozenset(aws.get_availability_zones(state="available").names),
         sizes=sizes,
-        images={image_for(name, kind): ident for name in wanted.images for kind in kinds if (ident := _image(name, kind))},
+        images={key: ident for key, name in cloud.image_names(wanted, sizes).items() if (ident := _image(name))},
         currency="USD",
     )
 
@@ -134,9 +113,9 @@ def _size(name: str, zones: set[str]) -> Size:
     )  # fmt: skip
 
 
-def _image(name: str, kind: str) -> str:
-    """Id of the newest image with that name; "" if unknown. An id stands for itself."""
-    if name not in _IMAGES:
+def _image(name: str) -> str:
+    """Id of the newest image of `OWNER:PATTERN`; "" if unknown. An id stands for itself."""
+    if ":" not in name:
         return name if name.startswith("ami-") else ""
-    owner, pattern = _IMAGES[name]
-    return str(aws.ec2.get_ami(owners=[owner], most_recent=True, filters=[{"name": "name", "values": [pattern.format(kind)]}]).id)
+    owner, pattern = name.split(":", 1)
+    return str(aws.ec2.get_ami(owners=[owner], most_recent=True, filters=[{"name": "name", "values": [pattern]}]).id)

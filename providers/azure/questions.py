@@ -9,21 +9,7 @@ from typing import Any
 
 from pulumi_azure import compute, core, network
 
-from sloth.api import (
-    CLUSTER_TAG,
-    NODE_TAG,
-    Catalogue,
-    Cloud,
-    ClusterSpec,
-    Found,
-    Machine,
-    Size,
-    Wanted,
-    answers,
-    image_for,
-    one,
-    reached,
-)
+from sloth.api import CLUSTER_TAG, NODE_TAG, Catalogue, Cloud, ClusterSpec, Found, Machine, Size, Wanted, answers, one, reached
 
 from . import zone_of
 from .program import ZONE_TAG
@@ -41,13 +27,6 @@ _KINDS: dict[str, tuple[Any, str]] = {  # type of resource -> kind, type token
 }
 _GROUP, _SUBNET = "azure:core/resourceGroup:ResourceGroup", "azure:network/subnet:Subnet"
 _OTHER = ("resource", "")  # of Kubernetes or its users: in the cluster's group, and so the cluster's
-_IMAGES = {  # name -> publisher, offer, SKU
-    "debian-12": "Debian:debian-12:12-gen2",
-    "debian-13": "Debian:debian-13:13-gen2",
-    "ubuntu-24.04": "Canonical:ubuntu-24_04-lts:server",
-    "ubuntu-22.04": "Canonical:0001-com-ubuntu-server-jammy:22_04-lts-gen2",
-}
-_ARM = {name: urn.removesuffix("-gen2") + "-arm64" for name, urn in _IMAGES.items()}
 _ABSENT = "NotFound|not found"
 
 
@@ -89,10 +68,9 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     told = answers({region: partial(core.get_location, location=region) for region in regions}, _ABSENT)
     known = {region: [row.logical_zone for row in item.zone_mappings or ()] for region, item in told.items()}
     places = {*known, *(f"{region}-{zone}" for region, zones in known.items() for zone in zones)}
-    names = sorted({*_IMAGES, *wanted.images}) if known else []
-    sizes, tables = {name: _size(name) for name in wanted.sizes}, {"amd64": _IMAGES, "arm64": _ARM}
-    urns = {image_for(name, kind): tables[kind].get(name, name) for name in names for kind in wanted.architectures(sizes)}
-    images = answers({key: _question(urn, next(iter(known))) for key, urn in urns.items()}, _ABSENT)
+    sizes = {name: _size(name) for name in wanted.sizes}
+    names = cloud.image_names(wanted, sizes, every=True) if known else {}
+    images = answers({key: _question(name, next(iter(known))) for key, name in names.items()}, _ABSENT)
     return Catalogue(
         locations=frozenset(places) or frozenset({"none"}),
         sizes=sizes,

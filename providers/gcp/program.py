@@ -54,9 +54,8 @@ def network(plan: CloudPlan) -> Shared:
 def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, Any]:
     """An instance with its volumes and a fixed address, so that its peers find it after a restart."""
     tags = labels(plan, server.name)
-    like = {"type": plan.options.get("diskType", "pd-balanced"), "labels": tags}
-    if server.size.startswith(("c4a-", "n4a-")) and like["type"].startswith("pd-"):  # Axion machines have only Hyperdisk
-        like["type"] = "hyperdisk-balanced"
+    asked, axion = plan.options.get("diskType", "pd-balanced"), server.size.startswith(("c4a-", "n4a-"))
+    like = {"type": "hyperdisk-balanced" if axion and asked.startswith("pd-") else asked, "labels": tags}  # Axion has no other
     subnet = shared["subnet" if server.public else "private"]
     inside = {} if server.public else {"address_type": "INTERNAL", "subnetwork": subnet}
     # The survey finds machines by their addresses.

@@ -7,20 +7,7 @@ from typing import Any
 
 from pulumi_gcp import cloudasset, compute, organizations
 
-from sloth.api import (
-    CLUSTER_TAG,
-    Catalogue,
-    Cloud,
-    ClusterSpec,
-    Found,
-    Machine,
-    Size,
-    Wanted,
-    answers,
-    hardware,
-    image_for,
-    reached,
-)
+from sloth.api import CLUSTER_TAG, Catalogue, Cloud, ClusterSpec, Found, Machine, Size, Wanted, answers, hardware, reached
 
 _KINDS: dict[str, tuple[Any, str, str]] = {  # collection in a path -> kind, type token, function
     "instances": ("server", "instance:Instance", "get_instance"),
@@ -38,8 +25,6 @@ _ONCE = {
     "networks": "network", "subnetworks": "subnet", "routers": "router", "resourcePolicies": "spread",
     "forwardingRules": "balancer",
 }  # fmt: skip
-_IMAGES = {"ubuntu-24.04": "ubuntu-os-cloud/ubuntu-2404-lts-amd64", "ubuntu-22.04": "ubuntu-os-cloud/ubuntu-2204-lts"}
-_ARM = {name: family.removesuffix("-amd64") + "-arm64" for name, family in _IMAGES.items()}
 _ABSENT = "Error 404|notFound|not found"
 
 
@@ -60,8 +45,7 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
         nodes.pop(path.replace("/instances/", "/disks/"), None)  # a boot disk comes and goes with its machine
     told = answers({path: _question(path, spec.name) for path in nodes}, _ABSENT)
     there = {path: item for path, item in told.items() if _ours(item, spec.name)}
-    machines = {path: _machine(cloud, nodes[path], path, item) for path, item in there.items() if "/instances/" in path}
-    ways = reached(machines)
+    ways = reached({path: _machine(cloud, nodes[path], path, item) for path, item in there.items() if "/instances/" in path})
     return [_found(path, nodes[path], ways.get(path)) for path in there]
 
 
@@ -77,9 +61,7 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
         for item in found.machine_types:
             places = sizes[item.name].locations if item.name in sizes else frozenset[str]()
             sizes[item.name] = _size(item, places | {zone})
-    names, tables = sorted({*_IMAGES, *wanted.images}), {"amd64": _IMAGES, "arm64": _ARM}
-    families = {image_for(name, kind): tables[kind].get(name, name) for name in names for kind in wanted.architectures(sizes)}
-    told = answers({key: _image(family) for key, family in families.items()}, _ABSENT)
+    told = answers({key: _image(name) for key, name in cloud.image_names(wanted, sizes, every=True).items()}, _ABSENT)
     images = {name: _path(item.self_link) for name, item in told.items()}
     return Catalogue(locations=frozenset(zones) or regions, sizes=sizes or None, images=images)
 

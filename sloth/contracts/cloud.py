@@ -7,6 +7,7 @@ data and checks; what needs the SDK (`pulumi_NAME`) is in two modules beside it,
     questions.py    survey(cloud, spec) · catalogue(cloud, spec, wanted) · quotas(cloud, spec, wanted) where limits are told
     dns.py          records(plan), and listed(plan) where a function lists records; with the ability only
     options.json    JSON Schema properties of the cloud's own fields, besides its secrets
+    images.json     image name -> architecture -> what the cloud calls it, where its names are not sloth's
     tagless.json    how the engine imports parts that carry no tag
     kubernetes.json what Kubernetes' controllers of this cloud go by
 
@@ -28,7 +29,7 @@ from typing import Any, ClassVar
 from sloth.contracts.cloud_fields import pool_fields, provider_fields
 from sloth.contracts.cloud_spec import Abilities, CloudSpec
 from sloth.contracts.credentials import Credential, log_in, others, secret_fields
-from sloth.model.cloud import Catalogue, CloudPlan, Found, NatRoute, ServerPlan, Wanted
+from sloth.model.cloud import Catalogue, CloudPlan, Found, NatRoute, ServerPlan, Size, Wanted, image_for
 from sloth.model.names import Listed, NamePlan
 from sloth.model.node import Machine
 from sloth.model.secret import Secret
@@ -86,6 +87,12 @@ class Cloud(CloudSpec):
         returns it.
         """
         return self._data("tagless.json")
+
+    def image_names(self, wanted: Wanted, sizes: Mapping[str, Size], *, every: bool = False) -> dict[str, str]:
+        """Catalogue key -> the cloud's name, for the wanted images and sizes; `every`: also for the rest of `images.json`."""
+        known, kinds = self._data("images.json"), wanted.architectures(sizes)
+        names = sorted({*wanted.images, *(known if every else ())})
+        return {image_for(name, kind): known.get(name, {}).get(kind, name) for name in names for kind in kinds}
 
     def _data(self, name: str) -> dict[str, Any]:
         package = self._package()

@@ -10,7 +10,7 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -268,8 +268,7 @@ def run_context(
             sweep(folder)
             for text in _news(state, folder / "journal.jsonl"):
                 bus.emit(Event(kind="note", title=text))
-            journal = Journal(folder / "journal.jsonl")
-            stack.callback(journal.close)
+            journal = stack.enter_context(closing(Journal(folder / "journal.jsonl")))
             adapters = replace(adapters, journal=journal)
         for text in told(record, loaded.raw, distribution) if verb in ("up", "plan") else ():
             bus.emit(Event(kind="warning", title=text))
