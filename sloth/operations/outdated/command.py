@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
@@ -37,7 +37,7 @@ def list_outdated(options: Options, *, everything: bool, exit_code: bool) -> Out
     from sloth.runtime.report import report
 
     jobs = {str(number): partial(_row, pin) for number, pin in enumerate(_pins(options, everything))}
-    answers = fan_out(jobs, title="list releases", stop=Stop("outdated"), width=8)
+    answers: dict[str, Any] = fan_out(jobs, title="list releases", stop=Stop("outdated"), width=8)
     rows = sorted(answers.values(), key=lambda row: (row["kind"], row["name"], row["pinned"]))
     code = _CHANGES if exit_code and any(row["newest"] for row in rows) else 0
     failure = _unchecked([row for row in rows if row["error"]])
@@ -88,7 +88,7 @@ def _unchecked(rows: Sequence[dict[str, str]]) -> MachinesError | None:
     if not rows:
         return None
     return MachinesError(
-        "outdated/not-checked",
+        "artifacts/releases-unknown",
         f"cannot list the releases for {len(rows)} of the pins",
         detail="\n".join(f"{row['name']}: {row['error']}" for row in rows),
         hint="check the connection; if GitHub limits your requests, set GITHUB_TOKEN",
