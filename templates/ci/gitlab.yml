@@ -11,6 +11,8 @@ variables:
   before_script:
     - if [ -n "$SLOTH_INSTALL" ]; then python3 -m pip install --quiet "$SLOTH_INSTALL"; fi
     - cd "$SLOTH_DIRECTORY"
+    # The engine for the spec's clouds. The plan reports a wrong spec, and whatever is still missing.
+    - if [ -n "$SLOTH_INSTALL" ] && sloth validate $SLOTH_ARGUMENTS; then sloth doctor --fix --yes $SLOTH_ARGUMENTS || true; fi
     - plan="$CI_API_V4_URL/projects/$CI_PROJECT_ID/packages/generic/sloth-plan/$(git rev-parse HEAD:./)/change.plan"
 
 sloth-plan:

@@ -129,10 +129,10 @@ class Pipeline:
         found = next(content for run, content in kept if str(run["id"]) == values["run-id"])
         (Path(values["path"]) / "change.plan").write_bytes(found)
 
-    def gitlab(self, template, job):
+    def gitlab(self, template, job, install=""):
         """Run one job of a template: exit code and output."""
         whole = {**template[".sloth"], **template[job]}
-        env = {**template["variables"], "SLOTH_INSTALL": "", "CI_API_V4_URL": self.address, "CI_PROJECT_ID": "5"}
+        env = {**template["variables"], "SLOTH_INSTALL": install, "CI_API_V4_URL": self.address, "CI_PROJECT_ID": "5"}
         env |= {"CI_PROJECT_DIR": str(self.place), "CI_JOB_TOKEN": "job-token"}
         return self.bash("\n".join([*whole["before_script"], *whole["script"]]), self.folder, env)
 

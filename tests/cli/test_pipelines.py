@@ -7,6 +7,7 @@ from importlib.resources import files
 import pytest
 import yaml
 
+from sloth.model.options import Outcome
 from tests.cli.pipeline import Pipeline
 
 CI = files("sloth.templates").joinpath("ci")
@@ -77,3 +78,12 @@ def test_gitlab_plans_and_applies_that_plan(world, forge):
     code, told = forge.gitlab(template, "sloth-apply")
     assert code == 0, told
     assert "demo: 3 nodes Ready" in told
+
+
+def test_a_new_runner_gets_the_engine(forge, action, monkeypatch):
+    """`pip install --help` installs nothing."""
+    fixes = []
+    monkeypatch.setattr("sloth.operations.doctor.command.examine", lambda _, **how: fixes.append(how["fix"]) or Outcome("Doctor"))
+    assert forge.github(action, "pull_request", 1, install="--help")[0] == 0
+    assert forge.gitlab(yaml.safe_load(CI.joinpath("gitlab.yml").read_text()), "sloth-plan", install="--help")[0] == 0
+    assert fixes == [True, True]

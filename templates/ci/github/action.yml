@@ -24,6 +24,16 @@ runs:
       env:
         INSTALL: ${{ inputs.install }}
       run: python3 -m pip install --quiet "$INSTALL"
+    - name: Install the engine for the spec's clouds
+      if: inputs.install != ''
+      shell: bash
+      working-directory: ${{ inputs.directory }}
+      env:
+        ARGUMENTS: ${{ inputs.arguments }}
+      run: |
+        # The plan reports a wrong spec, and whatever is still missing.
+        # shellcheck disable=SC2086  several options
+        if sloth validate $ARGUMENTS; then sloth doctor --fix --yes $ARGUMENTS || true; fi
     - name: Name the plan after the files that it is made for
       id: files
       shell: bash
