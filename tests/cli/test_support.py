@@ -70,3 +70,10 @@ def test_nodes_that_do_not_answer_are_named_in_it(made, world, sloth):
     assert done.exit_code == 0
     assert "not reached: work-1" in done.stderr
     assert "nodes/work-1/error.txt" in done.stdout and "nodes/work-2/host.txt" in done.stdout
+
+
+def test_it_has_the_findings_of_health(made, world, sloth, tmp_path):
+    world.refused.add("work-1")
+    passphrase = json.loads(sloth("support", "create", "ill.sloth", "--output", "json").stdout)["data"]["passphrase"]
+    assert sloth("support", "open", "ill.sloth", env={"SLOTH_SUPPORT_PASSPHRASE": passphrase}).exit_code == 0
+    assert "work-1" in (tmp_path / "ill/health.json").read_text()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import secrets
 import sys
@@ -56,8 +57,12 @@ def create_file_for(options: Options, file: Path | None, lines: int) -> Outcome:
 
     loaded = known_spec(options)
     name = loaded.spec.name
-    answers, warnings = _ask_nodes(options, loaded, lines)
-    found = [*of_this_machine(effective(loaded), data_root(options), name), *of_nodes(answers)]
+    answers, health, warnings = _ask_nodes(options, loaded, lines)
+    found = [
+        *of_this_machine(effective(loaded), data_root(options), name),
+        *of_nodes(answers),
+        *([("health.json", health)] if health else []),
+    ]
     texts = {place: redacted(text) for place, text in found}
     path = file or Path(f"{name}-support-{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}.sloth")
     passphrase = secrets.token_urlsafe(18)  # shown once, here
@@ -72,22 +77,27 @@ def create_file_for(options: Options, file: Path | None, lines: int) -> Outcome:
     return Outcome("SupportFile", data=data, text="\n".join(lines_of_text), warnings=warnings)
 
 
-def _ask_nodes(options: Options, loaded: Loaded, lines: int) -> tuple[list[Said], tuple[str, ...]]:
-    """What the nodes printed, and warnings: a broken cluster is what these files are for."""
+def _ask_nodes(options: Options, loaded: Loaded, lines: int) -> tuple[list[Said], str, tuple[str, ...]]:
+    """What the nodes printed, the findings of `sloth health`, and warnings: a broken cluster is what these files are for."""
     from sloth.contracts.lifecycle import HasKubectl
+    from sloth.health.report import assess
     from sloth.operations.support.collect import script
+    from sloth.phases.health_probe import HealthProbe, view_of
     from sloth.phases.looks import reach
     from sloth.phases.run_command import RunCommand
     from sloth.runtime.context import run_context
     from sloth.runtime.prompts import say
 
     phase = RunCommand(lambda cluster: cluster.nodes, "", seconds=120.0)
+    health = ""
     try:
         with run_context(options, loaded, "support", lock=False) as context:
             distribution = context.tools.distribution
             kubectl = distribution.kubectl() if isinstance(distribution, HasKubectl) else ""
             phase.command = script(kubectl, lines)
-            context.run([*reach(context.tools), phase], context.cluster(as_recorded=True))
+            cluster = context.run([*reach(context.tools), phase, HealthProbe(distribution)], context.cluster(as_recorded=True))
+            findings = assess(view_of(cluster, distribution, time.time()), ()).findings
+            health = json.dumps([finding.as_dict() for finding in findings], indent=2)
     except (SlothError, ManyErrors) as error:
         trouble = f"no node was asked: {error}"
     else:
@@ -95,7 +105,7 @@ def _ask_nodes(options: Options, loaded: Loaded, lines: int) -> tuple[list[Said]
         trouble = f"not reached: {', '.join(silent)}" if silent else ""
     if trouble:
         say(trouble)
-    return phase.said, (trouble,) if trouble else ()
+    return phase.said, health, (trouble,) if trouble else ()
 
 
 def _passphrase() -> Secret:
