@@ -6,14 +6,14 @@ FROM ${BASE} AS runtime
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends ca-certificates python3 tini \
  && apt-get clean \
- && rm -rf /var/lib/apt/lists/* /var/cache/debconf/*-old /var/log/apt
+ && rm -rf /var/lib/apt/lists/* /var/cache/debconf/*-old /var/log/apt /usr/lib/python3.*/pydoc_data /usr/lib/python3.*/test
 
 FROM runtime AS build
-# Of docker.io only the client is needed.
+# Docker's client is that of Debian 13: Docker 29 refuses Debian 12's, which is 15 MB larger, too.
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends binutils python3-pip \
- && cd /tmp && apt-get download docker.io && dpkg-deb --extract docker.io_*.deb /docker \
- && strip /docker/usr/bin/docker
+ && echo "deb http://deb.debian.org/debian trixie main" > /etc/apt/sources.list.d/trixie.list \
+ && apt-get update && cd /tmp && apt-get download docker-cli && dpkg-deb --extract docker-cli_*.deb /docker
 # For an index behind a private certificate authority: a file of the build context, as /source/NAME.
 ARG PIP_CERT=/etc/ssl/certs/ca-certificates.crt
 COPY . /source

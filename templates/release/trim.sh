@@ -12,4 +12,12 @@ done
 find pulumi_aws pulumi_hcloud -name '*.py' -delete
 # Pulumi starts its debugger only for programs that are not inline.
 rm -rf debugpy debugpy-*
+# Byte code is enough. sloth keeps its source, for tracebacks.
+for library in */; do
+    [ "$library" = sloth/ ] || find "$library" -name '*.py'
+done > /tmp/sources
+"$1/bin/python" -m compileall -q -b -i /tmp/sources
+xargs rm < /tmp/sources
+find . -name __pycache__ -prune -exec rm -r {} +
+find . \( -name '*.pyi' -o -name '*.pyx' -o -name '*.cpp' \) -delete
 find . -name '*.so' -exec strip --strip-unneeded {} +

@@ -16,6 +16,7 @@ from pathlib import Path
 from tests.release.facts import Facts
 
 BASE = "debian:bookworm-slim"
+_MERGED = "--hook-dir=/usr/share/mmdebstrap/hooks/merged-usr"  # else usrmerge brings Perl: 48 MB
 _NOT_IN_SLIM = ("doc", "info", "lintian", "locale", "man")  # below /usr/share
 
 
@@ -28,10 +29,10 @@ def _works(*words: str) -> bool:
     return subprocess.run(["docker", *words], capture_output=True, check=False).returncode == 0
 
 
-def bootstrap(target: Path, *packages: str) -> None:
+def bootstrap(target: Path) -> None:
     """Write the root file system of Debian's slim image as a tar file, from packages."""
     paths = [*(f"path-exclude=/usr/share/{name}/*" for name in _NOT_IN_SLIM), "path-include=/usr/share/doc/*/copyright"]
-    options = [*(f"--dpkgopt={each}" for each in paths), *(f"--include={each}" for each in packages)]
+    options = [*(f"--dpkgopt={each}" for each in paths), _MERGED]
     nameless = '--customize-hook=rm -f "$1/etc/hostname" "$1/etc/resolv.conf"'  # copies of this machine's
     subprocess.run(["mmdebstrap", "--quiet", "--variant=minbase", *options, nameless, "bookworm", target], check=True)
 

@@ -4,6 +4,7 @@ import os
 import subprocess
 import time
 from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 
@@ -36,11 +37,14 @@ def debian():
         folder.mkdir()
         image.bootstrap(folder / "root.tar")
 
-    return image.imported(cache("debian-12-slim", install) / "root.tar")
+    return image.imported(cache("debian-12-base", install) / "root.tar")
 
 
 @pytest.fixture(scope="package")
 def dist(tmp_path_factory):
+    """SLOTH_TEST_DIST names the folder of an earlier run, which saves minutes."""
+    if earlier := os.environ.get("SLOTH_TEST_DIST"):
+        return Path(earlier)
     if why := image.why_not():
         pytest.skip(why)
     out = tmp_path_factory.mktemp("release") / "dist"
