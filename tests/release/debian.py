@@ -27,6 +27,7 @@ def build(tree: Path, out: Path, facts: Facts) -> Path:
         root = Path(name) / "root"
         subprocess.run(["sh", str(tree / "templates/release/install.sh"), PYTHON, _HOME, str(root)], check=True, umask=0o022)
         shutil.move(root / _HOME[1:] / "share", root / "usr/share")
+        (root / "usr/share/zsh/site-functions").rename(root / "usr/share/zsh/vendor-completions")  # where Debian's zsh looks
         (root / "usr/bin").mkdir()
         for word in ("sloth", "kubectl-sloth"):
             (root / "usr/bin" / word).symlink_to(f"..{_HOME[4:]}/bin/{word}")
