@@ -30,7 +30,7 @@ def refuse_other_tags(artifacts: Sequence[Artifact]) -> None:
             "artifacts/mixed-origins",
             "images were downloaded for one architecture and built from source for the other, so their tags differ",
             detail="\n".join(sorted(f"{each.file}: {each.ref}, from {each.origin}" for each in odd)),
-            hint="sloth mirror create --arch amd64 --arch arm64",
+            hint="recreate the mirror where it is maintained, with `sloth mirror create --arch amd64 --arch arm64`",
         )
 
 
