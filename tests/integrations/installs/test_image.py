@@ -3,6 +3,7 @@
 import json
 import os
 import secrets
+import sysconfig
 from pathlib import Path
 
 import pytest
@@ -21,7 +22,8 @@ OFFLINE = ("docker", "run", "--rm", "--network", "none")
 pytestmark = pytest.mark.timeout(3600)
 # Every program and question of both clouds, on the SDKs' mock monitor and the fakes of tests/clouds.
 CLOUDS = """
-import obstore, pulumi.automation
+import inspect, obstore, pulumi.automation
+inspect.getsourcefile = lambda thing: f"/source/{thing.__module__.replace('.', '/')}.py"  # the fakes read the SDKs' source
 from sloth import registry
 from sloth.clouds.choose import wanted
 from sloth.pulumi import plugins, stack
@@ -60,7 +62,8 @@ def test_it_is_small_not_root_and_has_the_manual():
 
 
 def test_the_trimmed_sdks_have_all_that_the_clouds_use():
-    assert run(*OFFLINE, "-v", f"{ROOT / 'tests'}:/work/tests:ro", IMAGE, "/opt/sloth/bin/python", "-c", CLOUDS) == "Record\n"
+    volumes = ["-v", f"{ROOT / 'tests'}:/work/tests:ro", "-v", f"{sysconfig.get_path('purelib')}:/source:ro"]
+    assert run(*OFFLINE, *volumes, IMAGE, "/opt/sloth/bin/python", "-c", CLOUDS) == "Record\n"
 
 
 @pytest.fixture
