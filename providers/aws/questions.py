@@ -27,12 +27,6 @@ _KINDS: dict[str, tuple[Any, str, bool]] = {
 }
 _STANDARD = r"([acdhimrtz]|im|is)\d"  # types whose families share a quota: A, C, D, H, I, M, R, T, Z
 _BY_NAME = ("placement-group", "key-pair")  # the engine imports these by their names, which sloth puts into the tag too
-# Publishers of images, and how they name them.
-_IMAGES = {
-    **{f"debian-{number}": ("136693071363", f"debian-{number}-amd64-*") for number in (12, 13)},
-    "ubuntu-22.04": ("099720109477", "ubuntu/images/hvm-ssd/ubuntu-jammy-22.04-amd64-server-*"),
-    "ubuntu-24.04": ("099720109477", "ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-amd64-server-*"),
-}
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
@@ -95,10 +89,11 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
         offers = aws.ec2.get_instance_type_offerings(location_type="availability-zone", filters=which)
         for name, zone in zip(offers.instance_types, offers.locations, strict=True):
             zones.setdefault(name, set()).add(zone)
+    sizes = {name: _size(name, places) for name, places in zones.items()}
     return Catalogue(
         locations=frozenset(aws.get_availability_zones(state="available").names),
-        sizes={name: _size(name, places) for name, places in zones.items()},
-        images={name: ident for name in wanted.images if (ident := _image(name))},
+        sizes=sizes,
+        images={key: ident for key, name in cloud.image_names(wanted, sizes).items() if (ident := _image(name))},
         currency="USD",
     )
 
@@ -119,8 +114,8 @@ def _size(name: str, zones: set[str]) -> Size:
 
 
 def _image(name: str) -> str:
-    """Id of the newest image with that name; "" if unknown. An id stands for itself."""
-    if name not in _IMAGES:
+    """Id of the newest image of `OWNER:PATTERN`; "" if unknown. An id stands for itself."""
+    if ":" not in name:
         return name if name.startswith("ami-") else ""
-    owner, pattern = _IMAGES[name]
+    owner, pattern = name.split(":", 1)
     return str(aws.ec2.get_ami(owners=[owner], most_recent=True, filters=[{"name": "name", "values": [pattern]}]).id)

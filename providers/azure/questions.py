@@ -27,12 +27,6 @@ _KINDS: dict[str, tuple[Any, str]] = {  # type of resource -> kind, type token
 }
 _GROUP, _SUBNET = "azure:core/resourceGroup:ResourceGroup", "azure:network/subnet:Subnet"
 _OTHER = ("resource", "")  # of Kubernetes or its users: in the cluster's group, and so the cluster's
-_IMAGES = {  # name -> publisher, offer, SKU
-    "debian-12": "Debian:debian-12:12-gen2",
-    "debian-13": "Debian:debian-13:13-gen2",
-    "ubuntu-24.04": "Canonical:ubuntu-24_04-lts:server",
-    "ubuntu-22.04": "Canonical:0001-com-ubuntu-server-jammy:22_04-lts-gen2",
-}
 _ABSENT = "NotFound|not found"
 
 
@@ -74,11 +68,12 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     told = answers({region: partial(core.get_location, location=region) for region in regions}, _ABSENT)
     known = {region: [row.logical_zone for row in item.zone_mappings or ()] for region, item in told.items()}
     places = {*known, *(f"{region}-{zone}" for region, zones in known.items() for zone in zones)}
-    names = sorted({*_IMAGES, *wanted.images}) if known else []
-    images = answers({name: _question(_IMAGES.get(name, name), next(iter(known))) for name in names}, _ABSENT)
+    sizes = {name: _size(name) for name in wanted.sizes}
+    names = cloud.image_names(wanted, sizes, every=True) if known else {}
+    images = answers({key: _question(name, next(iter(known))) for key, name in names.items()}, _ABSENT)
     return Catalogue(
         locations=frozenset(places) or frozenset({"none"}),
-        sizes={name: _size(name) for name in wanted.sizes},
+        sizes=sizes,
         images={name: _urn(item) for name, item in images.items()},
     )
 

@@ -25,7 +25,6 @@ _ONCE = {
     "networks": "network", "subnetworks": "subnet", "routers": "router", "resourcePolicies": "spread",
     "forwardingRules": "balancer",
 }  # fmt: skip
-_IMAGES = {"ubuntu-24.04": "ubuntu-os-cloud/ubuntu-2404-lts-amd64", "ubuntu-22.04": "ubuntu-os-cloud/ubuntu-2204-lts"}
 _ABSENT = "Error 404|notFound|not found"
 
 
@@ -46,8 +45,7 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
         nodes.pop(path.replace("/instances/", "/disks/"), None)  # a boot disk comes and goes with its machine
     told = answers({path: _question(path, spec.name) for path in nodes}, _ABSENT)
     there = {path: item for path, item in told.items() if _ours(item, spec.name)}
-    machines = {path: _machine(cloud, nodes[path], path, item) for path, item in there.items() if "/instances/" in path}
-    ways = reached(machines)
+    ways = reached({path: _machine(cloud, nodes[path], path, item) for path, item in there.items() if "/instances/" in path})
     return [_found(path, nodes[path], ways.get(path)) for path in there]
 
 
@@ -63,7 +61,7 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
         for item in found.machine_types:
             places = sizes[item.name].locations if item.name in sizes else frozenset[str]()
             sizes[item.name] = _size(item, places | {zone})
-    told = answers({name: _image(_IMAGES.get(name, name)) for name in sorted({*_IMAGES, *wanted.images})}, _ABSENT)
+    told = answers({key: _image(name) for key, name in cloud.image_names(wanted, sizes, every=True).items()}, _ABSENT)
     images = {name: _path(item.self_link) for name, item in told.items()}
     return Catalogue(locations=frozenset(zones) or regions, sizes=sizes or None, images=images)
 
