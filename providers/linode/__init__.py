@@ -60,7 +60,7 @@ class Linode(Cloud):
 
 
 def _long(spec: ClusterSpec, pool: PoolSpec) -> Iterator[ConfigError]:
-    node = f"{pool.name}-{pool.count}"
+    node = f"{pool.name}-{pool.most}"
     if len(spec.name) > _CLUSTER or len(node) > _NODE or len(f"{spec.name}-{node}") > _LABEL:
         yield ConfigError(
             "cloud/long-name", f"the names of cluster {spec.name} and node {node} are too long for Linode's labels and tags",

@@ -33,7 +33,7 @@ class LocalProvider(Provider):
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
         """Check the network option, and that it has an address for each node."""
-        count = sum(pool.count for pool in spec.pools if pool.provider == self.name)
+        count = sum(pool.most for pool in spec.pools if pool.provider == self.name)
         text = self.networks(spec).get("spec.providers.local.network")
         room = _MOST_NODES
         if text is not None:

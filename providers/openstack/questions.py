@@ -26,7 +26,7 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     tag = [f"{CLUSTER_TAG}:{spec.name}"]
     seen = [networking.get_port(port_id=id_) for id_ in networking.get_port_ids(tags=tag).ids]
     ports = {port.name.removeprefix(f"{spec.name}-").removesuffix("-port"): port for port in seen}
-    wanted = (f"{pool.name}-{ordinal}" for pool in cloud.pools(spec) for ordinal in range(1, pool.count + 1))
+    wanted = (f"{pool.name}-{ordinal}" for pool in cloud.pools(spec) for ordinal in range(1, pool.most + 1))
     nodes = sorted({*ports, *wanted})
     # By description, since a node's name may be too long for a tag. One address may be the load balancer's.
     asked = {node: one(NONE, networking.get_floating_ip, description=f"{spec.name}-{node}-address", tags=tag) for node in nodes}

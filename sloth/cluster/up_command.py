@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -176,9 +177,12 @@ def _take_out(context: RunContext, names: Sequence[str], *, yes: bool) -> None:
     from sloth.cluster.replace import leaving, may_leave
     from sloth.cluster.up import phases
     from sloth.cluster.versions import refuse_other_version
+    from sloth.phases.plan import with_counts
     from sloth.runtime.prompts import confirm
 
     refuse_other_version(context.cluster())
+    sizes = Counter(lease.pool for lease in context.cluster().plan.leases)  # an autoscaled pool would stay smaller
+    context.loaded = replace(context.loaded, spec=with_counts(context.loaded.spec, sizes))
     coming = context.cluster().plan.add  # an earlier run was cut off between taking out and making anew
     names = [name for name in names if name not in coming]
     if not names:

@@ -13,6 +13,7 @@ from sloth.model.spec import (
     AccessSpec,
     AddonSpec,
     ArtifactsSpec,
+    AutoscaleSpec,
     BackupSpec,
     ClusterSpec,
     DnsSpec,
@@ -82,7 +83,13 @@ def _pool(document: Schema, given: Mapping[str, Any]) -> PoolSpec:
         max_unavailable=given["disruption"]["maxUnavailable"],
         hosts=tuple(_host(host) for host in given.get("hosts", ())),
         options={name: copy.deepcopy(value) for name, value in given.items() if name in own},
+        autoscale=_autoscale(given["autoscale"]) if "autoscale" in given else None,
     )
+
+
+def _autoscale(given: Mapping[str, Any]) -> AutoscaleSpec:
+    resources = {name: str(amount) for name, amount in given.get("resources", {}).items()}
+    return AutoscaleSpec(min=given["min"], max=given["max"], resources=resources)
 
 
 def _host(given: Mapping[str, Any]) -> HostSpec:

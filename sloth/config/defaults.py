@@ -19,7 +19,7 @@ def fill(document: Schema, given: dict[str, Any]) -> frozenset[Path]:
         path: Path = ("spec", "pools", index)
         _fill(document, pool_schema(document, str(pool.get("provider", DEFAULT_PROVIDER))), pool, path, filled)
         if "count" not in pool:
-            pool["count"] = len(pool["hosts"]) if pool.get("hosts") else 1
+            pool["count"] = len(pool["hosts"]) if pool.get("hosts") else pool.get("autoscale", {}).get("min", 1)
             filled.add((*path, "count"))
         _provider_of(document, pool["provider"], spec["providers"], filled)
     return frozenset(filled)

@@ -175,7 +175,8 @@ class Cloud(CloudSpec):
         """What the cloud's own controllers go by; empty if it has none.
 
         `providerID`: form of a node's id, of `id`, `zone`, and `part` and `lower`, the id's parts between slashes; `driver`: the
-        CSI driver for disks; `list`: command of the cloud's own tool that lists all disks and load balancers.
+        CSI driver for disks; `list`: command of the cloud's own tool that lists all disks and load balancers. For pools
+        that grow from zero, `locationLabels`: node labels whose value is the location; `unknownResources`: what sizes lack.
         """
         return self._data("kubernetes.json")
 

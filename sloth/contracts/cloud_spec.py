@@ -82,7 +82,7 @@ class CloudSpec(Provider):
         """
         existing = [*existing]
         for pool in self.pools(spec):
-            wanted = {f"{pool.name}-{ordinal}" for ordinal in range(1, pool.count + 1)}
+            wanted = {f"{pool.name}-{ordinal}" for ordinal in range(1, pool.most + 1)}
             for node in sorted(wanted | {name for name in existing if name.rpartition("-")[0] == pool.name}):
                 yield from ((pool, node, f"{node}-{volume['name']}") for volume in pool.options.get("volumes") or ())
 
@@ -94,7 +94,7 @@ class CloudSpec(Provider):
     def _of_names(self, spec: ClusterSpec) -> Iterator[ConfigError]:
         """Check names that sloth derives from valid ones, because the cloud would refuse them in the middle of a run."""
         for pool in self.pools(spec):
-            node = f"{spec.name}-{pool.name}-{pool.count}"  # the longest of the pool
+            node = f"{spec.name}-{pool.name}-{pool.most}"  # the longest of the pool
             balanced = pool.role == "control-plane" and spec.kubernetes.load_balancer == "provider"
             places = self.choices(spec, pool, "location") if balanced else ()
             made = {

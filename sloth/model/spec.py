@@ -26,6 +26,15 @@ class HostSpec:
 
 
 @dataclass(frozen=True, kw_only=True)
+class AutoscaleSpec:
+    """`autoscale` of a pool, whose `count` is then `min`."""
+
+    min: int
+    max: int
+    resources: Mapping[str, str] = field(default_factory=lambda: EMPTY)  # of one node, over what its cloud reports
+
+
+@dataclass(frozen=True, kw_only=True)
 class PoolSpec:
     """Nodes with the same settings."""
 
@@ -40,6 +49,16 @@ class PoolSpec:
     max_unavailable: str = "100%"  # of its nodes at once, taken out by sloth or away by themselves; or a number of them
     hosts: tuple[HostSpec, ...] = ()
     options: Mapping[str, Any] = field(default_factory=lambda: EMPTY)  # the provider's own fields of a pool
+    autoscale: AutoscaleSpec | None = None
+
+    @property
+    def most(self) -> int:
+        """The largest number of nodes that it can have."""
+        return self.autoscale.max if self.autoscale else self.count
+
+    def size(self, present: int) -> int:
+        """The number of nodes that `up` gives it: an autoscaled pool keeps those it has, within its limits."""
+        return max(self.count, min(present, self.most))
 
 
 @dataclass(frozen=True, kw_only=True)

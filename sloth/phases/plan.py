@@ -6,8 +6,8 @@ always get the same addresses.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from itertools import count, islice
 
 from sloth.errors import ConfigError
@@ -58,15 +58,21 @@ def plan(spec: ClusterSpec, record: Record) -> Plan:
     )
 
 
+def with_counts(spec: ClusterSpec, counts: Mapping[str, int]) -> ClusterSpec:
+    """The spec in which autoscaled pools have at least that many nodes, within their limits."""
+    return replace(spec, pools=tuple(replace(pool, count=pool.size(counts.get(pool.name, 0))) for pool in spec.pools))
+
+
 def _wishes(pool: PoolSpec, have: Sequence[Lease], staying: dict[str, Lease], leaving: frozenset[str]) -> list[_Wish]:
     """The pool's nodes: existing ones with the lowest numbers, then the lowest free numbers."""
     if pool.hosts:
         names = [f"{pool.name}-{host.name}" for host in pool.hosts]
         return [_Wish(pool, name, 0, staying.get(name)) for name in names if name not in leaving]
-    numbered = sorted((lease for lease in have if lease.ordinal), key=lambda lease: lease.ordinal)[: pool.count]
+    size = pool.size(len(have))
+    numbered = sorted((lease for lease in have if lease.ordinal), key=lambda lease: lease.ordinal)[:size]
     used = {lease.ordinal for lease in numbered}
     free = (n for n in count(1) if n not in used and f"{pool.name}-{n}" not in leaving)
-    fresh = [_Wish(pool, f"{pool.name}-{n}", n, None) for n in islice(free, pool.count - len(numbered))]
+    fresh = [_Wish(pool, f"{pool.name}-{n}", n, None) for n in islice(free, size - len(numbered))]
     return sorted([*(_Wish(pool, x.name, x.ordinal, x) for x in numbered), *fresh], key=lambda wish: wish.ordinal)
 
 

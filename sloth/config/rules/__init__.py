@@ -1,11 +1,12 @@
 """Rules across fields: small functions from a spec to findings. `ALL` runs them all."""
 
-from sloth.config.rules import addons, backup, clouds, kubelet, kubernetes, names, networks, pools
+from sloth.config.rules import addons, autoscale, backup, clouds, kubelet, kubernetes, names, networks, pools
 from sloth.config.rules.context import Rule
 
 ALL: tuple[Rule, ...] = (
     *names.RULES,
     *pools.RULES,
+    *autoscale.RULES,
     *networks.RULES,
     *kubernetes.RULES,
     *kubelet.RULES,

@@ -93,7 +93,7 @@ def _names(pool: PoolSpec) -> Iterator[str]:
     if pool.hosts:
         yield from (f"{pool.name}-{host.name}" for host in pool.hosts)
     else:
-        yield from (f"{pool.name}-{ordinal}" for ordinal in range(1, pool.count + 1))
+        yield from (f"{pool.name}-{ordinal}" for ordinal in range(1, pool.most + 1))
 
 
 RULES: tuple[Rule, ...] = (duplicate_pools, duplicate_hosts, node_names)

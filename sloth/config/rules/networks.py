@@ -98,7 +98,7 @@ def _free(taken: list[IPv4Network]) -> str:
 
 def capacity(context: RuleContext) -> Iterator[Finding]:
     """Every node needs a mesh address and a pod network."""
-    nodes = sum(pool.count for pool in context.spec.pools)
+    nodes = sum(pool.most for pool in context.spec.pools)
     mesh = IPv4Network(context.spec.mesh.cidr, strict=False)
     pods = IPv4Network(context.spec.network.pods, strict=False)
     room = {MESH: max(0, mesh.num_addresses - 2), PODS: 2 ** max(0, POD_PREFIX - pods.prefixlen)}

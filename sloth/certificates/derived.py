@@ -1,0 +1,70 @@
+"""Certificates for mutual TLS that follow from a secret of the record, byte for byte: nothing is stored, and nothing drifts.
+
+They do not expire (RFC 5280, 4.1.2.5); another `purpose` replaces them.
+"""
+
+from __future__ import annotations
+
+import hmac
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from ipaddress import ip_address
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+from sloth.model.secret import Secret
+
+
+@dataclass(frozen=True)
+class Identity:
+    """One end of a connection, in PEM."""
+
+    authority: str
+    certificate: str
+    key: Secret
+
+
+def identity(seed: str, purpose: str, host: str = "") -> Identity:
+    """That of the server at `host`, or without one that of the client. Each purpose has an authority of its own."""
+    issuer, name = f"sloth {purpose} authority", f"sloth {purpose} {'server' if host else 'client'}"
+    usage = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH if host else ExtendedKeyUsageOID.CLIENT_AUTH])
+    names = [x509.SubjectAlternativeName([_host(host)])] if host else []
+    return Identity(
+        authority=_issue(seed, issuer, issuer, x509.BasicConstraints(ca=True, path_length=0)),
+        certificate=_issue(seed, issuer, name, x509.BasicConstraints(ca=False, path_length=None), usage, *names),
+        key=Secret(_key(seed, name).private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()).decode()),
+    )
+
+
+def _number(seed: str, label: str) -> int:
+    return int.from_bytes(hmac.digest(seed.encode(), label.encode(), "sha512"))
+
+
+def _key(seed: str, name: str) -> ec.EllipticCurvePrivateKey:
+    curve = ec.SECP256R1()
+    return ec.derive_private_key(_number(seed, f"key of {name}") % (curve.group_order - 1) + 1, curve)
+
+
+def _host(host: str) -> x509.GeneralName:
+    try:
+        return x509.IPAddress(ip_address(host))
+    except ValueError:
+        return x509.DNSName(host)
+
+
+def _issue(seed: str, issuer: str, name: str, *extensions: x509.ExtensionType) -> str:
+    builder = x509.CertificateBuilder(
+        issuer_name=x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, issuer)]),
+        subject_name=x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)]),
+        public_key=_key(seed, name).public_key(),
+        serial_number=_number(seed, f"serial of {name}") % 2**128 + 1,
+    )
+    builder = builder.not_valid_before(datetime(2020, 1, 1, tzinfo=UTC))
+    builder = builder.not_valid_after(datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC))
+    for each in extensions:
+        builder = builder.add_extension(each, critical=isinstance(each, x509.BasicConstraints))
+    return builder.sign(_key(seed, issuer), hashes.SHA256(), ecdsa_deterministic=True).public_bytes(Encoding.PEM).decode()

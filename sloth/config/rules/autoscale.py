@@ -1,0 +1,86 @@
+"""Rules for autoscaled pools, and for the addon that scales them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from sloth import registry
+from sloth.catalogue.autoscaler import wish_of
+from sloth.config.problem import Finding
+from sloth.config.rules.context import Rule, RuleContext
+from sloth.config.tree import Path
+from sloth.contracts.cloud import Cloud
+from sloth.model.spec import AutoscaleSpec, ClusterSpec, PoolSpec
+
+Problem = tuple[Path, str, str]  # place, summary, hint
+_ADDONS: Path = ("spec", "addons")
+
+
+def autoscaling(context: RuleContext) -> Iterator[Finding]:
+    """Only workers that sloth creates are scaled, and the autoscaler must be able to work without the user's machine."""
+    spec = context.spec
+    for index, pool in enumerate(spec.pools):
+        here = context.pool_path(index)
+        for path, summary, hint in _of_pool(pool, pool.autoscale) if pool.autoscale else ():
+            rule = "workers that sloth creates, from `min` to `max` of them"
+            yield context.find("config/autoscale", (*here, *path), summary, hint, rule=rule, depends=(here,))
+    for path, summary, hint in _of_cluster(spec):
+        rule = "the addon `autoscaler` scales pools with `autoscale`, from another machine than yours"
+        yield context.find("config/autoscaler", path, summary, hint, rule=rule, depends=(("spec", "pools"), _ADDONS))
+
+
+def _of_pool(pool: PoolSpec, limits: AutoscaleSpec) -> Iterator[Problem]:
+    name = f"pool `{pool.name}`"
+    if pool.role == "control-plane" or pool.hosts:
+        what = "existing hosts" if pool.hosts else "control-plane nodes"
+        yield ("autoscale",), f"{name} has {what}, which cannot be autoscaled", "remove `autoscale`"
+        return
+    if limits.min > limits.max:
+        yield ("autoscale", "max"), f"`max` of {name} is below its `min`", f"raise `max` to {limits.min} or more"
+    if pool.count != limits.min:
+        yield ("count",), f"{name} is autoscaled, so it takes no `count`", f"set `autoscale.min: {pool.count}` instead"
+    cloud = _cloud(pool.provider)
+    unknown = cloud.kubernetes.get("unknownResources", "").split() if cloud else ["cpu", "memory"]
+    if limits.min == 0 and (missing := " and ".join(each for each in unknown if each not in limits.resources)):
+        summary = f"{name} cannot grow from zero: {pool.provider} does not report {missing} of its machines"
+        yield ("autoscale",), summary, "add what one node offers, such as `resources: {cpu: 2, memory: 7Gi}`"
+
+
+def _of_cluster(spec: ClusterSpec) -> Iterator[Problem]:
+    wish = wish_of(spec)
+    scaled = [index for index, pool in enumerate(spec.pools) if pool.autoscale]
+    if scaled and wish is None:
+        yield ("spec", "pools", scaled[0], "autoscale"), "`autoscale` needs its addon", "add `autoscaler` to spec.addons"
+    if scaled and any(_cloud(pool.provider) for pool in spec.pools) and "auto" in (*spec.access.ssh, *spec.access.api):
+        summary = "with `auto` in spec.access, the autoscaler would replace your address in the firewalls with its own"
+        yield ("spec", "access"), summary, "list networks in spec.access.ssh and spec.access.api"
+    if wish is None or not wish.enabled:
+        return
+    here = (*_ADDONS, spec.addons.index(wish))
+    if not scaled:
+        yield here, "autoscaler has no pool to scale", "add `autoscale: {min: 1, max: 5}` to a pool of workers"
+    given = {name for name in ("address", "image", "environment") if wish.values.get(name)}
+    if given not in ({"address"}, {"image", "environment"}):
+        yield here, "autoscaler needs to know where sloth runs", "set the values `image` and `environment`, or only `address`"
+    elif "image" in given:
+        yield from _in_a_pod(spec, here)
+
+
+def _in_a_pod(spec: ClusterSpec, here: Path) -> Iterator[Problem]:
+    for name in dict.fromkeys(pool.provider for pool in spec.pools):
+        cloud = _cloud(name)
+        if cloud is None:
+            yield here, f"sloth cannot reach machines of provider {name} from a pod", "use the value `address` instead"
+        for each in cloud.credentials if cloud else ():
+            ref = spec.providers.get(name, {}).get(each.option)
+            if isinstance(ref, Mapping) and not ref.keys() & {"env", "vault"}:
+                summary = f"the autoscaler's pod cannot follow the reference in spec.providers.{name}.{each.option}"
+                yield ("spec", "providers", name, each.option), summary, f"use {{env: {each.variable}}}"
+
+
+def _cloud(name: str) -> Cloud | None:
+    plugin = registry.provider(name) if name in registry.names("providers") else None
+    return plugin if isinstance(plugin, Cloud) else None
+
+
+RULES: tuple[Rule, ...] = (autoscaling,)
