@@ -9,6 +9,7 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from sloth.catalogue.autoscaler import connection
 from sloth.catalogue.folder import STAGES, Addon, Release, addon, addon_of, catalogue
 from sloth.catalogue.live import Installation
 from sloth.catalogue.patches import merged, patched
@@ -59,7 +60,8 @@ class Chosen:
         """
         images = {each.name: each.ref for each in delivery.artifacts if each.kind == "image"}
         hidden = {name: self._secret(name, reveal=secrets) for name in self.addon.secrets()}
-        scope = scope_of(self.addon, self.release, {**self.wish.values, **hidden}, images, self.cluster)
+        cluster = {**self.cluster, **connection(self.wish, key if secrets else "")}
+        scope = scope_of(self.addon, self.release, {**self.wish.values, **hidden}, images, cluster)
         upstream = [item for file in self._files(delivery) for item in self._upstream(file, scope, chart)]
         theirs = [value for value in self.wish.values.values() if isinstance(value, str)]
         found = with_images([*upstream, *render(self.addon, scope)], images, self.name, theirs)

@@ -153,12 +153,12 @@ class _LeaveOthers:
         others = [node.name for node in cluster.nodes if node.name not in self.targets]
         strange = [name for name in others if cluster.fact(name).get("kube.state") != "joined"]
         _refuse([(name, "it is not a working member of Kubernetes") for name in strange])
-        untouched = {name: _Untouched(**vars(cluster.fact(name))) for name in others}
+        untouched = {name: Untouched(**vars(cluster.fact(name))) for name in others}
         return replace(cluster, facts={**cluster.facts, **untouched})
         yield  # makes this a generator, as phases are
 
 
-class _Untouched(Facts):
+class Untouched(Facts):
     """Facts of a node that needs no work."""
 
     def stamped(self, name: str, digest: str) -> bool:

@@ -34,15 +34,15 @@ class Mesh:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Generate missing keys, update peers, then test every new pair."""
         cluster = with_mtu(cluster)
-        cluster, made = yield from self._set_up(cluster)
+        cluster, made = yield from self.set_up(cluster)
         view = view_of(cluster)
         stale = [node for node in cluster.nodes if node.name in made or not in_force(node, view, cluster.fact(node.name))]
-        scripts = {node.name: _give_peers(node, view, cluster.fact(node.name)) for node in stale}
+        scripts = {node.name: give_peers(node, view, cluster.fact(node.name)) for node in stale}
         grown: Mapping[str, bool] = yield Each(title="update peers", scripts=scripts)
         yield from check(cluster, view, frozenset(name for name, more in grown.items() if more))
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
 
-    def _set_up(self, cluster: Cluster) -> Generator[Order, Any, tuple[Cluster, frozenset[str]]]:
+    def set_up(self, cluster: Cluster) -> Generator[Order, Any, tuple[Cluster, frozenset[str]]]:
         """Install tools, key, script and unit if the stamp is outdated. Nodes report their own public keys."""
         keys = {node.name: cluster.fact(node.name).get("mesh.public_key") for node in cluster.nodes}
         view, scripts = view_of(cluster), {}
@@ -91,7 +91,7 @@ def in_force(node: Node, view: MeshView, fact: Facts) -> bool:
     return fact.get("mesh.files") == files_digest(settings(node, view), peer_files(node, view))
 
 
-def _give_peers(node: Node, view: MeshView, fact: Facts) -> Script[bool]:
+def give_peers(node: Node, view: MeshView, fact: Facts) -> Script[bool]:
     """Update the node's peers. Returns whether one is new, so that the pair must be tested."""
     if not fact.get("mesh.files"):
         yield all_peers(lambda: peer_files(node, view))

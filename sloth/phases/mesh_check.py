@@ -7,7 +7,7 @@ sample of 50, and a silent pair is tested here again.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from shlex import quote
 
 from sloth.errors import StepError, raise_all
@@ -25,8 +25,8 @@ _WAVE = 64  # peers that a node tries at once (templates/mesh/sloth-mesh)
 _SILENT = "mesh.silent."
 
 
-def check(cluster: Cluster, view: MeshView, grown: frozenset[str]) -> PhaseRun:
-    """Test new pairs; `grown` = nodes that just got a peer. Raises ConnectError for each failed pair."""
+def check(cluster: Cluster, view: MeshView, grown: frozenset[str], matters: Callable[[tuple[str, str]], bool] = bool) -> PhaseRun:
+    """Test new pairs; `grown` = nodes that just got a peer. Raises ConnectError for each failed pair that `matters`."""
     names = frozenset(node.name for node in view.nodes)
     scripts = {}
     for node in cluster.nodes if len(names) > 1 else ():
@@ -35,14 +35,14 @@ def check(cluster: Cluster, view: MeshView, grown: frozenset[str]) -> PhaseRun:
         if silent or node.name in grown or fact.get("mesh.passed") != "ok":
             scripts[node.name] = _try(node.name, silent, len(names), PATIENCE)
     reports: dict[str, Report] = yield Each(title="test the mesh", scripts=scripts)
-    pairs = failing(reports)
+    pairs = list(filter(matters, failing(reports)))
     one_sided = {name: names for name, names in _by_node(pairs).items() if not set(names) <= set(_tried(reports, name))}
     if one_sided:
         # The cause shows only where both ends try at the same time.
         ends = _by_node(pair for pair in pairs if set(pair) & set(one_sided))
         again = {name: _try(name, names, len(view.nodes), AGAIN) for name, names in ends.items()}
         reports = {**reports, **(yield Each(title="find the cause", scripts=again))}
-        pairs = failing(reports)
+        pairs = list(filter(matters, failing(reports)))
     raise_all("nodes cannot reach each other in the mesh", [_fault(view, reports, *pair) for pair in pairs])
     return cluster
 

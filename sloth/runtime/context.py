@@ -42,7 +42,7 @@ from sloth.phases.dns import published
 from sloth.phases.immutable_fields import refuse_changes, told
 from sloth.phases.plan import plan
 from sloth.phases.tools import Tools
-from sloth.runtime.artifacts import pin_images, pinned_images, spec_folder, version_of
+from sloth.runtime.artifacts import lock_path, pin_images, pinned_images, spec_folder, version_of
 from sloth.runtime.cloud_engine import cloud_machines, forget_engine
 from sloth.runtime.logins import login_for, make_key, make_seed
 from sloth.runtime.spec import data_root, state_of
@@ -178,9 +178,15 @@ class RunContext:
         pin_images(self.loaded, self.record)
         own = defaults(self.loaded.spec.kubernetes.distribution)
         addons = self.record.default_addons if self.record.founded else own
-        wanted = replace(self.record, document=dict(self.loaded.raw), default_addons=addons)
+        wanted = replace(self.record, document=dict(self.loaded.raw), default_addons=addons, pins=self._pins())
         if wanted != self.record:
             self.record = self.adapters.state.save(wanted)
+
+    def _pins(self) -> str:
+        if not any(pool.autoscale for pool in self.loaded.spec.pools):
+            return ""
+        path = lock_path(self.loaded)
+        return path.read_text(encoding="utf-8") if path and path.is_file() else self.record.pins
 
     def planned(self) -> list[dict[str, Any]]:
         """Changing steps found by a rehearsal."""
@@ -199,10 +205,11 @@ class RunContext:
         return replace(login, host_keys=accepted(self.record.node(node.name)) or login.host_keys)
 
     def end(self) -> None:
-        """Stop all background work."""
+        """Stop all background work, and forget what providers have listed."""
         for machines in self._made.values():
             if isinstance(machines, Ends):
                 machines.end()
+        self._made.clear()
 
     def forget(self, *, backups: bool = False) -> None:
         """Delete all stored data of the cluster; the keys of its `backups` only if requested."""
