@@ -1,0 +1,69 @@
+apiVersion: v1
+kind: Secret
+metadata: {name: cluster-autoscaler, namespace: autoscaler}
+stringData:
+  ca.crt: ${cluster.autoscaler.authority}
+  tls.crt: ${cluster.autoscaler.certificate}
+  tls.key: ${cluster.autoscaler.key}
+  provider.yaml: |
+    address: "${cluster.autoscaler.address}"
+    cacert: /etc/provider/ca.crt
+    cert: /etc/provider/tls.crt
+    key: /etc/provider/tls.key
+    grpc_timeout: 30s
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: cluster-autoscaler, namespace: autoscaler}
+spec:
+  replicas: 1
+  selector:
+    matchLabels: {app: cluster-autoscaler}
+  template:
+    metadata:
+      labels: {app: cluster-autoscaler}
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "8085"
+    spec:
+      serviceAccountName: cluster-autoscaler
+      priorityClassName: system-cluster-critical
+      affinity:  # never on a node that it could remove
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
+      tolerations:
+        - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        fsGroup: 1000
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: cluster-autoscaler
+          image: ${images.cluster-autoscaler}
+          command: [/cluster-autoscaler]
+          args:
+            - --cloud-provider=externalgrpc
+            - --cloud-config=/etc/provider/provider.yaml
+            - --namespace=autoscaler
+            - --enforce-node-group-min-size=true
+            - --max-node-provision-time=20m
+            - --expander=${values.expander}
+            - --scale-down-unneeded-time=${values.idleTime}
+            - --scale-down-utilization-threshold=${values.utilization}
+          ports:
+            - {name: http, containerPort: 8085}
+          livenessProbe:
+            httpGet: {path: /health-check, port: http}
+          resources:
+            requests: {cpu: 50m, memory: 200Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+            readOnlyRootFilesystem: true
+          volumeMounts:
+            - {name: provider, mountPath: /etc/provider, readOnly: true}
+      volumes:
+        - {name: provider, secret: {secretName: cluster-autoscaler}}

@@ -1,0 +1,1 @@
+"""`sloth autoscaler`: the provider that Kubernetes' cluster-autoscaler asks for nodes."""

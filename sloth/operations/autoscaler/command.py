@@ -1,0 +1,89 @@
+"""`sloth autoscaler serve` and `status`."""
+
+from __future__ import annotations
+
+import os
+import re
+from dataclasses import replace
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from sloth.errors import UsageError
+from sloth.model.options import Options, Outcome
+from sloth.runtime.command import verb
+
+Listen = Annotated[str, typer.Option("--listen", metavar="HOST:PORT", help="Listen here, with mutual TLS.")]
+EnvFile = Annotated[
+    Path | None,
+    typer.Option("--env-file", help="Read variables such as SLOTH_STATE and tokens from this file.", show_default=False),
+]
+
+
+def register(group: typer.Typer) -> None:
+
+    @verb(group, "serve")
+    def serve(options: Options, *, listen: Listen = "127.0.0.1:8086", env_file: EnvFile = None) -> Outcome:
+        """Create and delete the nodes that cluster-autoscaler asks for, until Ctrl-C."""
+        return run_server(options, listen, env_file)
+
+    @verb(group, "status")
+    def status(options: Options) -> Outcome:
+        """Show the limits and nodes of autoscaled pools, as recorded."""
+        return show_status(options)
+
+
+def run_server(options: Options, listen: str, env_file: Path | None) -> Outcome:
+    """Run the command. Raises SlothError."""
+    if find_spec("grpc") is None:
+        raise UsageError("autoscaler/no-grpc", "grpcio is not installed", hint="pip install 'sloth-kubernetes[autoscaler]'")
+    given = re.fullmatch(r"([\w.-]+|\[[0-9a-fA-F:]+\]):([0-9]{1,5})", listen)
+    if not given or int(given[2]) > 65535:
+        raise UsageError("autoscaler/listen", f"`{listen}` is not HOST:PORT", hint="sloth autoscaler serve --help")
+    os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # it would log every probe of the port
+    from sloth.engine.bus import Bus
+    from sloth.model.event import Event
+    from sloth.operations.autoscaler.environment import variables
+    from sloth.operations.autoscaler.server import serving
+    from sloth.operations.autoscaler.worker import Worker
+    from sloth.runtime.context import views
+    from sloth.runtime.spec import cluster_name
+
+    def emit(event: Event) -> None:
+        with Bus(views(options, quiet=False)) as bus:
+            bus.emit(event)
+
+    if env_file:
+        os.environ.update(variables(env_file))
+        options = replace(options, state=options.state or os.environ.get("SLOTH_STATE", ""))
+    name = cluster_name(options)
+    worker = Worker(options, name, emit)
+    with worker.stop.on_signals(lambda: None), serving(worker, listen) as port:
+        pools = ", ".join(worker.ledger.pools) or "none yet"
+        emit(Event(kind="note", title=f"{name}: listening on {given[1]}:{port}; autoscaled pools: {pools}"))
+        while not worker.stop.requested:
+            worker.step()
+            worker.stop.wait(1.0)
+    return Outcome("AutoscalerStopped", data={"cluster": name}, text=f"{name}: the autoscaler has stopped")
+
+
+def show_status(options: Options) -> Outcome:
+    """Run the command. Raises SlothError."""
+    from sloth.config.load import from_document
+    from sloth.operations.autoscaler.ledger import Ledger
+    from sloth.operations.autoscaler.recorded import founded
+    from sloth.runtime.spec import cluster_name, state_of
+
+    name = cluster_name(options)
+    record = founded(state_of(options, name), name)
+    ledger = Ledger(from_document(record.document).spec, record)
+    rows, lines = [], []
+    for pool in ledger.pools.values():
+        nodes = {one.name: one.state.name.lower() for one in ledger.of(pool.name)}
+        rows.append({"name": pool.name, "provider": pool.provider, "min": pool.count, "max": pool.most, "nodes": nodes})
+        lines.append(f"{pool.name} at {pool.provider}: {ledger.target(pool.name)} (min {pool.count}, max {pool.most})")
+        lines += [f"  {node}  {state}" for node, state in nodes.items()]
+    text = "\n".join(lines) or f"{name} has no autoscaled pool"
+    return Outcome("AutoscalerStatus", data={"cluster": name, "pools": rows}, text=text)

@@ -1,0 +1,45 @@
+"""The flows of the autoscaler: the phases of `up` for the nodes that come or go. It repairs and reconfigures no other."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from sloth.model.phase import Phase
+from sloth.operations.autoscaler.phase_join import Labels, LeaveOthers, Peers
+from sloth.operations.autoscaler.phase_look import FindAll, InspectMembers, MarkVanished, Only
+from sloth.operations.autoscaler.phase_remove import Remove
+from sloth.phases.connect import Connect
+from sloth.phases.inspect import Inspect
+from sloth.phases.machines import Machines
+from sloth.phases.preflight import Preflight
+from sloth.phases.prepare import Prepare
+from sloth.phases.tools import Tools
+from sloth.phases.workers import Workers
+
+
+def look(tools: Tools) -> list[Phase]:
+    return [FindAll(), Connect(tools.login_for, rotate=False), InspectMembers(tools.distribution)]
+
+
+def shrink(tools: Tools) -> list[Phase]:
+    """Remove the nodes that the record has as leaving, and those that lost their machines."""
+    return [*look(tools), MarkVanished(tools.distribution), Remove(tools.distribution)]
+
+
+def grow(tools: Tools, new: Collection[str], members: Collection[str]) -> list[Phase]:
+    """Create and join nodes whose leases are in the record."""
+    own: list[Phase] = [Preflight(), Machines(tools.make_key), Connect(tools.login_for), Inspect(tools.distribution)]
+    return [
+        *look(tools),
+        *(Only(phase, new) for phase in own),
+        Peers(new),
+        LeaveOthers(new),
+        Prepare(tools.distribution),
+        Only(Workers(tools.distribution), {*new, *members}),
+        Labels(tools.distribution),
+    ]
+
+
+def catch_up(tools: Tools) -> list[Phase]:
+    """Peers and labels after a removal, an interruption, or the return of a node that missed a change."""
+    return [*look(tools), Peers(), Labels(tools.distribution)]

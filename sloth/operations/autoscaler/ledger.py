@@ -1,0 +1,148 @@
+"""The pools as cluster-autoscaler sees them: the record's nodes, and the requests that are not in the record yet.
+
+Calls must be answered within seconds, and a run takes minutes. So they only change this ledger, and the worker carries it out.
+"""
+
+from __future__ import annotations
+
+import secrets
+import threading
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import IntEnum
+
+from sloth.errors import SlothError, UsageError
+from sloth.model.record import Record
+from sloth.model.spec import ClusterSpec, PoolSpec
+
+
+class State(IntEnum):
+    """As `InstanceState` of the protocol."""
+
+    RUNNING = 1
+    CREATING = 2
+    DELETING = 3
+
+
+@dataclass(eq=False)
+class Instance:
+    """A node, or a request for one. A failed request stays until cluster-autoscaler has seen and deleted it."""
+
+    pool: str
+    id: str  # the node's providerID once it has registered; until then one that is never used again
+    name: str = ""  # of its lease
+    machine: tuple[str, ...] = ()  # host keys, which tell it from a later node of the same name
+    state: State = State.CREATING
+    error: SlothError | None = None
+    claimed: bool = False  # the worker is busy with it
+
+
+class Ledger:
+    """Hold `lock` for every use."""
+
+    def __init__(self, spec: ClusterSpec, record: Record) -> None:
+        self.lock = threading.RLock()
+        self.instances: list[Instance] = []
+        self.spec, self.record = spec, record
+        self.follow(spec, record)
+
+    @property
+    def pools(self) -> dict[str, PoolSpec]:
+        return {pool.name: pool for pool in self.spec.pools if pool.autoscale and pool.role == "worker"}
+
+    def follow(self, spec: ClusterSpec, record: Record) -> None:
+        """Take over what the worker or another run has recorded."""
+        self.spec, self.record = spec, record
+        pools = self.pools
+        leases = {lease.name: lease.pool for lease in record.leases if lease.pool in pools and lease.role == "worker"}
+
+        def current(one: Instance) -> bool:
+            return one.name in leases and one.machine in ((), record.node(one.name).host_keys)
+
+        self.instances = [one for one in self.instances if one.pool in pools and (one.claimed or not one.name or current(one))]
+        known = {one.name for one in self.instances}
+        self.instances += [_new(pool, name) for name, pool in leases.items() if name not in known]
+        for one in self.instances:
+            node = record.node(one.name)
+            one.machine = node.host_keys
+            if node.leaving:
+                one.state = State.DELETING
+            elif node.joined and one.state == State.CREATING:
+                one.state = State.RUNNING
+
+    def pool(self, name: str) -> PoolSpec:
+        """Raises UsageError for a pool that is not autoscaled."""
+        if name not in self.pools:
+            raise _refused(f"pool {name} is not autoscaled")
+        return self.pools[name]
+
+    def of(self, pool: str) -> list[Instance]:
+        self.pool(pool)
+        return [one for one in self.instances if one.pool == pool]
+
+    def target(self, pool: str) -> int:
+        return sum(one.state != State.DELETING for one in self.of(pool))
+
+    def find(self, name: str, provider_id: str) -> Instance | None:
+        """By a node's name, or by id: for an instance without a node, cluster-autoscaler sends the id as both."""
+        by_id = name == provider_id
+        return next((one for one in self.instances if name and name == (one.id if by_id else one.name)), None)
+
+    def registered(self, name: str, provider_id: str) -> Instance | None:
+        """Learn a node's id from Kubernetes: with any other, cluster-autoscaler would delete it as never registered."""
+        found = self.find(name, provider_id)
+        if found:
+            found.id = provider_id
+        return found
+
+    def increase(self, pool: str, delta: int) -> None:
+        """Raises UsageError."""
+        have, most = self.target(pool), self.pool(pool).most
+        if not 0 < delta <= most - have:
+            raise _refused(f"pool {pool} cannot grow by {delta}: it has {have} of at most {most} nodes")
+        self.instances += [_new(pool) for _ in range(delta)]
+
+    def decrease(self, pool: str, delta: int) -> None:
+        """Withdraw requests, those without a machine first; never a node that has joined. Raises UsageError."""
+        open_ = sorted((one for one in self.of(pool) if one.state == State.CREATING), key=lambda one: one.name)
+        if not 0 < -delta <= len(open_):
+            raise _refused(f"the target of pool {pool} cannot change by {delta}: {len(open_)} requests are open")
+        self._drop(open_[:-delta])
+
+    def delete(self, pool: str, nodes: Sequence[tuple[str, str]]) -> None:
+        """All of these (name, id) or none. Raises UsageError."""
+        own = self.of(pool)
+        found = {name: self.find(name, provider_id) for name, provider_id in nodes}
+        if strange := [name for name, one in found.items() if one not in own]:
+            raise _refused(f"pool {pool} has no node {', '.join(strange)}")
+        going = [one for one in own if one in found.values() and one.state != State.DELETING]
+        fewest = self.pool(pool).count
+        if any(one.state == State.RUNNING for one in going) and self.target(pool) - len(going) < fewest:
+            raise _refused(f"pool {pool} would fall below its minimum of {fewest}")
+        self._drop(going)
+
+    def wanted(self, pool: str = "") -> list[Instance]:
+        """What has to be created or finished."""
+        return [one for one in self.instances if one.state == State.CREATING and not one.error and pool in ("", one.pool)]
+
+    def going(self) -> list[str]:
+        return [one.name for one in self.instances if one.state == State.DELETING]
+
+    def fail(self, requests: Sequence[Instance], error: SlothError) -> None:
+        """Part these requests from their leases, so that cluster-autoscaler learns why and tries another pool."""
+        for one in requests:
+            if one.state == State.CREATING:
+                one.name, one.error = "", error
+
+    def _drop(self, going: Sequence[Instance]) -> None:
+        for one in going:
+            one.state = State.DELETING
+        self.instances = [one for one in self.instances if one.name or one not in going]
+
+
+def _new(pool: str, name: str = "") -> Instance:
+    return Instance(pool=pool, id=f"sloth://{pool}/{secrets.token_hex(6)}", name=name)
+
+
+def _refused(summary: str) -> UsageError:
+    return UsageError("autoscaler/refused", summary, hint="sloth autoscaler status")

@@ -1,0 +1,88 @@
+"""Phases: make new nodes known to the others, which get peers and labels and nothing else."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any
+
+from sloth.cluster.target_filter import Untouched
+from sloth.errors import ConfigError
+from sloth.model.cluster import Cluster
+from sloth.model.node import Node
+from sloth.model.phase import Each, PhaseRun
+from sloth.model.step import Script, Wait
+from sloth.phases.mesh import Mesh, give_peers, in_force, view_of, with_mtu
+from sloth.phases.mesh_check import check
+from sloth.phases.settle import Settle
+
+
+@dataclass(frozen=True)
+class Peers:
+    """Set up the mesh on `new` nodes, and update the peers of all that answer."""
+
+    new: Collection[str] = ()
+    title: str = Mesh.title
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        """Raises ConfigError, and ConnectError if a new node cannot reach one that answers."""
+        cluster = self._same_mtu(cluster)
+        done, _ = yield from Mesh().set_up(_among(cluster, self.new))
+        cluster = replace(cluster, record=done.record)
+        view, there = view_of(cluster), _among(cluster, cluster.facts)
+        stale = [node for node in there.nodes if not in_force(node, view, cluster.fact(node.name))]
+        grown = yield Each(title="update peers", scripts={x.name: give_peers(x, view, cluster.fact(x.name)) for x in stale})
+
+        def matters(pair: tuple[str, str]) -> bool:
+            return any(name in self.new for name in pair) and all(name in cluster.facts for name in pair)
+
+        if stale or self.new:
+            yield from check(there, view, frozenset(name for name, more in grown.items() if more), matters)
+        return cluster
+
+    def _same_mtu(self, cluster: Cluster) -> Cluster:
+        """Another MTU would have to reach every node and every running pod."""
+        before = with_mtu(_among(cluster, cluster.facts.keys() - self.new)).spec.mesh.mtu
+        cluster = with_mtu(cluster)
+        if (mtu := cluster.spec.mesh.mtu) < before:
+            summary = f"{', '.join(self.new)}: their network needs a mesh MTU of {mtu}, but the cluster has {before}"
+            raise ConfigError("autoscaler/mtu", summary, hint=f"set spec.mesh.mtu to {mtu}, then `sloth up`")
+        return cluster
+
+
+@dataclass(frozen=True)
+class LeaveOthers:
+    """Later phases take every other node for prepared, and every other worker for a member."""
+
+    new: Collection[str]
+    title: str = "Leave other nodes as they are"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        values = {x.name: cluster.fact(x.name).values if x.is_control_plane else {"kube.state": "joined"} for x in cluster.nodes}
+        others = {name: Untouched(values=each) for name, each in values.items() if name not in self.new}
+        return replace(cluster, facts={**cluster.facts, **others})
+        yield  # makes this a generator, as phases are
+
+
+class Labels(Settle):
+    """Without the wait for all nodes: a broken one would hold the lock, and cluster-autoscaler watches the new ones."""
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        members = [name for name, node in cluster.record.nodes.items() if node.joined and not node.leaving]
+        yield from super().run(_among(cluster, members))
+        return cluster
+
+    def _settle(self, server: Node, cluster: Cluster) -> Script[None]:
+        script = super()._settle(server, cluster)
+        answer: Any = None
+        with suppress(StopIteration):
+            while True:
+                steps = script.send(answer)
+                if isinstance(steps, list) and isinstance(steps[-1], Wait):
+                    steps = steps[:-1]
+                answer = (yield steps) if steps else []
+
+
+def _among(cluster: Cluster, names: Collection[str]) -> Cluster:
+    return replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name in names))

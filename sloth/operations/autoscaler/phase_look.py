@@ -1,0 +1,99 @@
+"""Phases: find the cluster as it is. Nodes are needed most when others have failed, so a silent node stops nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass, replace
+
+from sloth.contracts.distribution import Distribution
+from sloth.errors import MachinesError
+from sloth.kubectl_steps.api import see
+from sloth.model.cluster import Cluster
+from sloth.model.node import Machine
+from sloth.model.phase import Each, Phase, PhaseRun, Say, SurveyMachines, Together
+from sloth.model.plan import Plan
+from sloth.phases.inspect import Inspect
+from sloth.phases.leave_check import MarkLeaving
+from sloth.phases.machines import node_of
+from sloth.phases.server import kubectl_of, server_of
+
+
+@dataclass(frozen=True)
+class Only:
+    """A phase of `up` that sees only these nodes."""
+
+    inner: Phase
+    names: Collection[str]
+
+    @property
+    def title(self) -> str:
+        return self.inner.title
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        nodes = tuple(node for node in cluster.nodes if node.name in self.names)
+        done = yield from self.inner.run(replace(cluster, nodes=nodes, plan=Plan(leases=tuple(x.lease for x in nodes))))
+        both = {node.name: node for node in (*cluster.nodes, *done.nodes)}
+        return replace(done, nodes=tuple(both.values()), plan=cluster.plan, facts={**cluster.facts, **done.facts})
+
+
+@dataclass(frozen=True)
+class FindAll:
+    """Every recorded node, also without a running machine: it must stay a peer of the others."""
+
+    title: str = "Find machines"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        leases = cluster.record.leases
+        surveys = yield Together(orders=tuple(SurveyMachines(provider=x) for x in dict.fromkeys(x.provider for x in leases)))
+        machines = {lease.name: Machine(name=lease.name, id="", address="", running=False) for lease in leases}
+        machines |= {machine.name: machine for survey in surveys for machine in survey}
+        return replace(cluster, nodes=tuple(node_of(lease, machines[lease.name], cluster.spec) for lease in leases))
+
+
+@dataclass(frozen=True)
+class InspectMembers:
+    """Facts of the members that answer. Without a control-plane node among them, nothing is bought or deleted."""
+
+    distribution: Distribution
+    title: str = Inspect.title
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        names = [node.name for node in cluster.nodes if node.machine.running and cluster.record.node(node.name).joined]
+        cluster = yield from Only(Inspect(self.distribution, lenient=True), names).run(cluster)
+        server_of(cluster)
+        return cluster
+
+
+@dataclass(frozen=True)
+class MarkVanished:
+    """Autoscaled nodes whose machines were taken away, as spot machines are, leave. Kubernetes must agree with the cloud."""
+
+    distribution: Distribution
+    title: str = "Find lost machines"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        server = server_of(cluster)
+        for name in vanished(cluster):
+            script = see(name, cluster, kubectl_of(self.distribution), ready=False)
+            if not (yield Each(title=f"check whether {name} is alive", scripts={server.name: script}))[server.name]:
+                yield Say(text=f"{name}: its machine is gone", warning=True)
+                cluster = yield from MarkLeaving((name,)).run(cluster)
+        return cluster
+
+
+def scaled(cluster: Cluster) -> set[str]:
+    """Names of the nodes that the autoscaler may touch."""
+    pools = {pool.name for pool in cluster.spec.pools if pool.autoscale}
+    return {node.name for node in cluster.workers if node.lease.pool in pools}
+
+
+def vanished(cluster: Cluster) -> list[str]:
+    return sorted(scaled(cluster) & {x.name for x in cluster.nodes if not x.machine.id and cluster.record.node(x.name).joined})
+
+
+def refuse_gaps(cluster: Cluster, provider: str, names: Collection[str]) -> None:
+    """The engine changes a cloud as a whole, and would decide about another node's missing machine. Raises MachinesError."""
+    placed = cluster.record.placements(provider)
+    if gaps := [node.name for node in cluster.nodes if not node.machine.id and node.name in placed and node.name not in names]:
+        summary = f"{provider} is not scaled while machines are missing there: {', '.join(gaps)}"
+        raise MachinesError("autoscaler/machine-missing", summary, hint="sloth up")

@@ -1,0 +1,53 @@
+"""Phase: remove the leaving nodes of autoscaled pools, with one run of the engine for each cloud."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import partial, reduce
+
+from sloth.contracts.distribution import Distribution
+from sloth.errors import KubernetesError, MachinesError, SlothError, raise_all
+from sloth.model.cluster import Cluster
+from sloth.model.phase import DeleteMachines, Each, Keep, PhaseRun
+from sloth.model.record import Record
+from sloth.operations.autoscaler.phase_look import refuse_gaps, scaled
+from sloth.phases.drain import emptied
+from sloth.phases.server import server_of
+
+
+@dataclass(frozen=True)
+class Remove:
+    """A node that cannot be drained, or a cloud that fails, does not keep the others."""
+
+    distribution: Distribution
+    title: str = "Remove nodes"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        """Raises all failures together."""
+        server = server_of(cluster)
+        errors: list[SlothError] = []
+        empty: dict[str, list[str]] = {}
+        for name in sorted(name for name in scaled(cluster) if cluster.record.node(name).leaving):
+            try:
+                yield from emptied(self.distribution, server, name, cluster)
+            except KubernetesError as error:
+                errors.append(error)
+            else:
+                empty.setdefault(cluster.node(name).lease.provider, []).append(name)
+        for provider, names in empty.items():
+            try:
+                cluster = yield from self._delete(cluster, provider, names)
+            except MachinesError as error:
+                errors.append(error)
+        raise_all("not every node was removed", errors)
+        return cluster
+
+    def _delete(self, cluster: Cluster, provider: str, names: Sequence[str]) -> PhaseRun:
+        server = server_of(cluster)
+        refuse_gaps(cluster, provider, names)
+        for name in names:
+            yield Each(title=f"remove {name}", scripts={server.name: self.distribution.evict(server, name, cluster)})
+        yield DeleteMachines(provider=provider, names=tuple(names))
+        record = yield Keep(change=partial(reduce, Record.without_node, names))
+        return replace(cluster, record=record, nodes=tuple(node for node in cluster.nodes if node.name not in names))

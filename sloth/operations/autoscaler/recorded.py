@@ -1,0 +1,65 @@
+"""What the autoscaler works from: the spec and the pins of the last `sloth up`, never a file that somebody is editing."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from pathlib import Path
+
+from sloth import registry
+from sloth.backup_store.record import restoring
+from sloth.config.load import Loaded, from_document
+from sloth.contracts.cloud import Cloud
+from sloth.contracts.state import State
+from sloth.errors import MachinesError, StateError, UsageError
+from sloth.model.record import Record
+from sloth.model.spec import ClusterSpec
+from sloth.runtime.artifacts import LOCK, lock_path
+
+
+def founded(state: State, name: str) -> Record:
+    """The record. Raises UsageError, StateError."""
+    record = state.load()
+    if record is None or not (record.founded and record.document and record.mesh_seed):
+        raise UsageError("usage/unknown-cluster", f"cluster `{name}` not found in the state", hint="sloth state list")
+    return record
+
+
+def laid_out(record: Record, folder: Path) -> Loaded:
+    """The spec as a file in that folder, with its sloth.lock."""
+    path = folder / "sloth.yaml"
+    path.write_text(json.dumps(record.document), encoding="utf-8")
+    if record.pins:
+        (folder / LOCK).write_text(record.pins, encoding="utf-8")
+    return replace(from_document(record.document), files=(str(path),))
+
+
+def refuse_unfinished(record: Record) -> None:
+    """A node that joins in the middle of these would be left behind by them. Raises StateError."""
+    under_way = {
+        "an upgrade": record.upgrade,
+        "a restore": restoring(record),
+        "a rotation": record.authorities or record.join_tokens or record.ssh_next,
+    }
+    for what, begun in under_way.items():
+        if begun:
+            raise StateError("autoscaler/waiting", f"{what} of {record.cluster} is not finished", hint="sloth status")
+
+
+def clouds(spec: ClusterSpec) -> list[Cloud]:
+    plugins = map(registry.provider, dict.fromkeys(pool.provider for pool in spec.pools))
+    return [plugin for plugin in plugins if isinstance(plugin, Cloud)]
+
+
+def install_engine(loaded: Loaded) -> None:
+    """Install the engine and its plugins where they are missing, as in a new pod. Raises SlothError."""
+    from sloth.files.paths import cache_dir
+    from sloth.pulumi import install, plugins, tool
+
+    for cloud in clouds(loaded.spec):
+        try:
+            tool.find(cache_dir())
+        except MachinesError:
+            install.install_tool()
+        if not plugins.there(install.engine_home(), cloud.sdk):
+            install.install_plugin(cloud.sdk, locks=[path] if (path := lock_path(loaded)) else [])

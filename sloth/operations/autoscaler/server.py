@@ -1,0 +1,73 @@
+"""The gRPC server. It accepts only the client certificate that the addon has."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from functools import lru_cache
+from typing import Any
+
+import grpc
+
+from sloth.catalogue.autoscaler import address, purpose, wish_of
+from sloth.certificates.derived import identity
+from sloth.errors import SlothError, UsageError
+from sloth.operations.autoscaler.calls import Answer, answers
+from sloth.operations.autoscaler.messages import METHODS, SERVICE, message
+from sloth.operations.autoscaler.worker import Worker
+from sloth.phases.addons import digest_key
+
+
+@contextmanager
+def serving(worker: Worker, listen: str) -> Iterator[int]:
+    """Answer calls within the block; gives the port. Raises UsageError."""
+    ledger = worker.ledger
+
+    def certificates() -> Any:
+        """For each connection, so that a rotation needs no restart."""
+        wish = wish_of(ledger.spec)
+        return _certificates(digest_key(ledger.record), purpose(wish), address(wish).rpartition(":")[0])
+
+    handlers = {name: _handler(worker, name, answer) for name, answer in answers(ledger, worker.catalogues).items()}
+    credentials = grpc.dynamic_ssl_server_credentials(certificates(), certificates, require_client_authentication=True)
+    with ThreadPoolExecutor(4, "autoscaler") as threads:
+        # By default, a second server would share the port and get half of the calls.
+        server = grpc.server(
+            threads, [grpc.method_handlers_generic_handler(SERVICE, handlers)], options=[("grpc.so_reuseport", 0)]
+        )
+        try:
+            port = server.add_secure_port(listen, credentials)
+        except RuntimeError:
+            detail = "the port is in use, or the address is not one of this machine"
+            raise UsageError("autoscaler/listen", f"cannot listen on {listen}", detail=detail, hint="ss -ltnp") from None
+        server.start()
+        try:
+            yield port
+        finally:
+            server.stop(1).wait()
+
+
+@lru_cache(1)
+def _certificates(seed: str, name: str, host: str) -> Any:
+    own = identity(seed, name, host)
+    return grpc.ssl_server_certificate_configuration(
+        [(own.key.reveal().encode(), own.certificate.encode())], own.authority.encode()
+    )
+
+
+def _handler(worker: Worker, method: str, answer: Answer) -> Any:
+    asked, given = map(message, METHODS[method])
+
+    def handle(request: Any, context: Any) -> Any:
+        try:
+            if method == "Refresh":
+                worker.refresh()
+            with worker.ledger.lock:
+                return given(**answer(request) or {})
+        except NotImplementedError as error:
+            context.abort(grpc.StatusCode.UNIMPLEMENTED, str(error))
+        except SlothError as error:
+            context.abort(grpc.StatusCode.FAILED_PRECONDITION, f"{error.code}: {error.summary}")
+
+    return grpc.unary_unary_rpc_method_handler(handle, asked.FromString, given.SerializeToString)

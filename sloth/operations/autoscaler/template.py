@@ -1,0 +1,63 @@
+"""What a new node of a pool would look like. cluster-autoscaler needs it for a pool that has no node to copy."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from sloth import registry
+from sloth.clouds.places import offered, size_of
+from sloth.contracts.cloud import Cloud
+from sloth.kube.workloads.quantity import quantity
+from sloth.model.cloud import Catalogue, Size
+from sloth.model.spec import ClusterSpec, PoolSpec
+from sloth.node_setup.nodes import taint
+from sloth.node_setup.text import merged
+
+# Estimates on the low side: with too much, a node is bought for a pod that does not fit on it.
+_USABLE = 0.92  # of the memory that a cloud sells; firmware and kernel take the rest
+_EVICTION = 100 * 2**20  # the kubelet's default for memory.available
+_DISK = "15Gi"
+
+
+def template(spec: ClusterSpec, pool: PoolSpec, catalogue: Catalogue | None) -> dict[str, Any] | None:
+    """Fields of the message `Node`; None while processors or memory are unknown."""
+    plugin = registry.provider(pool.provider)
+    size, labels = _at_cloud(plugin, spec, pool, catalogue) if isinstance(plugin, Cloud) else (Size(name=""), {})
+    resources = _resources(size, merged(spec.kubernetes.kubelet, pool.kubelet))
+    resources |= pool.autoscale.resources if pool.autoscale else {}
+    if not resources.keys() >= {"cpu", "memory"}:
+        return None
+    name = f"{pool.name}-template"
+    usual = {"kubernetes.io/os": "linux", "kubernetes.io/arch": size.architecture, "kubernetes.io/hostname": name}
+    labels = {**usual, **spec.labels, **labels, **pool.labels, "sloth.dev/pool": pool.name}
+    amounts = [{"key": key, "value": {"string": amount}} for key, amount in resources.items()]
+    return {
+        "metadata": {"name": name, "labels": [{"key": key, "value": value} for key, value in labels.items()]},
+        "spec": {"taints": [taint(each) for each in pool.taints]},
+        "status": {"capacity": amounts, "allocatable": amounts, "conditions": [{"type": "Ready", "status": "True"}]},
+    }
+
+
+def _at_cloud(cloud: Cloud, spec: ClusterSpec, pool: PoolSpec, catalogue: Catalogue | None) -> tuple[Size, dict[str, str]]:
+    """The first size that is on offer, and the labels that are certain: a zone only if the pool has just one."""
+    places = cloud.choices(spec, pool, "location")
+    zones = cloud.kubernetes.get("locationLabels", "").split()
+    labels = {"sloth.dev/provider": cloud.name, **(dict.fromkeys(zones, places[0]) if len(places) == 1 else {})}
+    for name in cloud.choices(spec, pool, "size"):
+        if catalogue and name in (catalogue.sizes or ()) and any(offered(catalogue, name, place) for place in places):
+            return size_of(catalogue, name), labels
+    return Size(name=""), labels
+
+
+def _resources(size: Size, kubelet: Mapping[str, Any]) -> dict[str, str]:
+    def left(name: str, whole: float) -> float:
+        reserved = (kubelet.get(field, {}).get(name, "0") for field in ("kubeReserved", "systemReserved"))
+        return max(0.0, whole - sum(float(quantity(str(each))) for each in reserved))
+
+    found = {"pods": str(kubelet.get("maxPods", 110)), "ephemeral-storage": _DISK}
+    if size.cpus:
+        found["cpu"] = f"{round(left('cpu', size.cpus) * 1000)}m"
+    if size.memory:
+        found["memory"] = f"{int(left('memory', size.memory * 2**20 * _USABLE - _EVICTION)) // 2**20}Mi"
+    return found

@@ -1,0 +1,132 @@
+"""Decides when to run. It holds the cluster's lock only during a run, and waits while somebody else has it."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from sloth.config.load import from_document
+from sloth.contracts.cloud import Cloud
+from sloth.contracts.provider import Emit
+from sloth.engine.stop import Stop
+from sloth.errors import ManyErrors, SlothError, StateError, flat
+from sloth.model.cloud import Catalogue
+from sloth.model.event import Event
+from sloth.model.options import Options
+from sloth.model.spec import ClusterSpec
+from sloth.operations.autoscaler.ledger import Ledger
+from sloth.operations.autoscaler.phase_look import FindAll, vanished
+from sloth.operations.autoscaler.recorded import clouds, founded, install_engine, laid_out, refuse_unfinished
+from sloth.operations.autoscaler.scaling import Scaling
+from sloth.runtime.artifacts import supplies
+from sloth.runtime.cloud_engine import offer
+from sloth.runtime.context import RunContext, run_context
+from sloth.runtime.spec import state_of
+
+VERB = "autoscaler serve"
+SURVEY, RETRY = 300.0, 10.0  # seconds between looks at the clouds; until the first retry, doubled up to SURVEY
+_BUSY = ("state/locked", "autoscaler/waiting")
+
+
+class Worker:
+    """`refresh` is for any thread, everything else for the main one, which gets the signals."""
+
+    def __init__(self, options: Options, name: str, emit: Emit) -> None:
+        """Raises UsageError, StateError."""
+        self._options, self._name, self._emit = options, name, emit
+        self._state, self._reading = state_of(options, name), threading.Lock()
+        record = founded(self._state, name)
+        self.ledger = Ledger(from_document(record.document).spec, record)
+        self.catalogues: dict[str, Catalogue] = {}
+        self.stop = Stop(VERB)
+        self._unfinished = True  # the process before this one may have ended in the middle of a run
+        self._missed = False  # a node did not answer
+        self._survey_at = self._retry_at = 0.0
+        self._pause = RETRY
+        self._tried: set[object] = set()
+        self._said: list[str] = []
+
+    def refresh(self) -> None:
+        """Read the record. Raises SlothError."""
+        with self._reading:  # an older record must not overtake a newer one
+            record, spec = founded(self._state, self._name), self.ledger.spec
+            if record.document != self.ledger.record.document:
+                spec, self._survey_at = from_document(record.document).spec, 0.0
+            with self.ledger.lock:
+                self.ledger.follow(spec, record)
+
+    def step(self) -> None:
+        """Do what is due. A new request does not wait for the retry of an old one."""
+        with self.ledger.lock:
+            work = {*self.ledger.wanted(), *self.ledger.going()}
+        if time.monotonic() >= self._survey_at:
+            self._survey()
+            self._survey_at = time.monotonic() + SURVEY
+        if work - self._tried or ((work or self._unfinished) and time.monotonic() >= self._retry_at):
+            errors = self._scale()
+            self._report(errors)
+            self._unfinished, self._tried = bool(errors), work if errors else set()
+            self._retry_at = time.monotonic() + self._pause
+            self._pause = min(2 * self._pause, SURVEY) if any(error.code not in _BUSY for error in errors) else RETRY
+
+    def _scale(self) -> list[SlothError]:
+        errors: list[SlothError] = []
+        try:
+            with self._context(lock=True) as context:
+                refuse_unfinished(context.record)
+                self.refresh()
+                with self.ledger.lock:
+                    pools = list(dict.fromkeys(one.pool for one in self.ledger.wanted()))
+                if pools:
+                    context.supplied(supplies(context.loaded, "up", context.adapters.emit, context.record))
+                self._missed = not Scaling(context, self.ledger, self.refresh, errors).run(pools)
+        except (SlothError, ManyErrors) as error:
+            errors += flat([error])
+        return errors
+
+    def _survey(self) -> None:
+        """Ask the clouds for their sizes and for lost machines, without the lock."""
+        try:
+            with self._context(lock=False) as context:
+                spec = context.loaded.spec
+                for cloud in clouds(spec):
+                    if any(pool.autoscale for pool in cloud.pools(spec)):
+                        self._ask_sizes(cloud, spec)
+                lost = vanished(context.run([FindAll()], context.cluster(as_recorded=True)))
+                self._unfinished = self._unfinished or self._missed or bool(lost)
+        except (SlothError, ManyErrors) as error:
+            self._report(flat([error]))
+
+    def _ask_sizes(self, cloud: Cloud, spec: ClusterSpec) -> None:
+        try:
+            self.catalogues[cloud.name] = offer(cloud, spec)
+        except SlothError as error:
+            self._report([error])
+
+    @contextmanager
+    def _context(self, *, lock: bool) -> Iterator[RunContext]:
+        self.refresh()
+        record = self.ledger.record
+        with TemporaryDirectory(prefix="sloth-") as folder:
+            loaded = laid_out(record, Path(folder))
+            install_engine(loaded)
+            with run_context(self._options, loaded, "autoscaler", lock=lock, quiet=not lock) as context:
+                if (context.record.document, context.record.pins) != (record.document, record.pins):
+                    raise StateError("autoscaler/waiting", f"the spec of {self._name} has just changed", hint="sloth status")
+                context.adapters = replace(context.adapters, stop=self.stop)
+                yield context
+
+    def _report(self, errors: Sequence[SlothError]) -> None:
+        """A wait is reported once."""
+        for error in () if self.stop.requested else errors:
+            if error.code not in _BUSY:
+                lines = (f"{error.code}: {error.summary}", error.detail, f"next: {error.hint}")
+                self._emit(Event(kind="warning", title="\n".join(filter(None, lines))))
+            elif error.code not in self._said:
+                self._emit(Event(kind="note", title=f"waiting: {error.summary}"))
+        self._said = [error.code for error in errors]

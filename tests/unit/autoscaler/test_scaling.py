@@ -1,0 +1,147 @@
+"""Nodes come and go as cluster-autoscaler asks, beside people and failures."""
+
+import itertools
+from dataclasses import replace
+
+from sloth.errors import MachinesError
+from sloth.operations.autoscaler.recorded import laid_out
+from sloth.runtime.artifacts import pinned_images
+
+
+def test_pools_grow_from_zero_and_shrink_and_up_undoes_nothing(scaled):
+    seen = scaled.caller.loop({"batch": 2, "work": 1})
+    assert seen.groups == {"work": (1, 3), "batch": (0, 2)}
+    assert (seen.owners, list(seen.templates)) == ({"cp-1": "", "work-1": "work"}, ["batch"])
+    seen = scaled.caller.loop()
+    assert (seen.targets, len(seen.unregistered)) == ({"work": 2, "batch": 2}, 3), "requests count at once"
+    assert scaled.scale() == ["batch-1", "batch-2", "work-1", "work-2"]
+    assert scaled.caller.loop().unregistered == []
+    assert scaled.up() == []
+    assert scaled.scale(remove=["work-1", "batch-1", "batch-2"]) == ["work-2"]
+    assert scaled.caller.loop().targets == {"work": 1, "batch": 0}
+    assert (scaled.up(), scaled.said) == ([], [])
+
+
+def test_up_enforces_new_limits_and_the_server_follows(scaled):
+    scaled.scale({"work": 2})
+    scaled.up("max: 3", "max: 2")
+    scaled.up("min: 0", "min: 1")
+    assert scaled.workers() == ["batch-1", "work-1", "work-2"]
+    assert scaled.caller.loop().groups == {"work": (1, 2), "batch": (1, 2)}
+
+
+def test_people_replace_and_remove_nodes_within_the_limits(scaled, sloth, envelope):
+    scaled.scale({"work": 1})
+    scaled.caller.loop(remove=["work-2"])
+    assert sloth("nodes", "replace", "work-2", "--yes").exit_code == 0
+    assert scaled.scale() == ["work-1", "work-2"], "the request was for the machine before"
+    assert sloth("nodes", "remove", "work-1", "--yes").exit_code == 0
+    for words in (("remove", "work-2", "--yes"), ("add", "work")):
+        assert "autoscale.min" in envelope("nodes", *words)[1]["errors"][0]["hint"]
+    assert envelope("autoscaler", "status")[1]["data"]["pools"][0]["nodes"] == {"work-2": "running"}
+
+
+def test_it_waits_for_the_lock_and_for_an_upgrade(scaled):
+    state = scaled.world.state
+    state.lock("upgrade")
+    assert scaled.scale({"work": 1}) == scaled.scale() == ["work-1"]
+    record = state.save(replace(state.load(), upgrade={"to": "v1.37.0"}))
+    state.unlock()
+    assert scaled.scale() == ["work-1"]
+    assert ["sloth upgrade" in scaled.said[0], *scaled.said[1:]] == [True, "waiting: an upgrade of demo is not finished"]
+    state.save(replace(record, upgrade={}))
+    assert (scaled.scale(), state.holder) == (["work-1", "work-2"], "")
+
+
+def test_a_failed_pool_is_reported_and_leaves_no_machine_while_another_grows(scaled, monkeypatch):
+    apply = scaled.world.machines.apply
+
+    def sold_out(wanted):
+        if wanted[0].pool != "batch":
+            return apply(wanted)
+        apply(wanted[:1])
+        raise MachinesError("cloud/capacity", "sold out", hint="sloth up")
+
+    monkeypatch.setattr(scaled.world.machines, "apply", sold_out)
+    assert scaled.scale({"batch": 2, "work": 1}) == ["work-1", "work-2"]
+    assert scaled.caller.loop().errors == [("cloud/capacity", 1)] * 2
+    assert (scaled.caller.loop().targets, scaled.up()) == ({"work": 2, "batch": 0}, [])
+
+
+def test_a_silent_node_stops_nothing_and_gets_its_peers_later(scaled):
+    scaled.world.refused.add("work-1")
+    assert (scaled.scale({"work": 1}), scaled.said) == (["work-1", "work-2"], [])
+    scaled.world.refused.clear()
+    scaled.worker.step()
+    assert scaled.up() == []
+
+
+def test_nothing_is_bought_without_a_way_to_the_control_plane(scaled):
+    scaled.world.refused.add("cp-1")
+    assert scaled.scale({"work": 1}) == ["work-1"]
+    assert scaled.caller.loop().errors == [("kubernetes/no-server", 99)]
+    assert len(scaled.world.state.load().leases) == 2
+
+
+def test_a_request_that_is_withdrawn_during_its_run_leaves_no_machine(scaled):
+    def withdraw(what):
+        if what == "made batch-1":
+            scaled.caller.call("NodeGroupDecreaseTargetSize", id="batch", delta=-1)
+
+    scaled.world._tick = withdraw
+    assert scaled.scale({"batch": 1}) == ["batch-1", "work-1"]
+    assert scaled.scale() == ["work-1"]
+
+
+class Killed(Exception):
+    pass
+
+
+def test_after_a_kill_at_each_save_and_machine_the_next_process_finishes(scaled):
+    def killed(moment, **wish):
+        count = itertools.count()
+
+        def tick(what):
+            if what.startswith(("saved", "made", "deleted")) and next(count) == moment:
+                raise Killed
+
+        scaled.world._tick = tick
+        try:
+            scaled.scale(**wish)
+        except Killed:
+            scaled.restart()
+            scaled.worker.step()
+            return True
+        finally:
+            scaled.world._tick = lambda what: None
+
+    for moment in itertools.count():
+        if not killed(moment, grow={"batch": 1}):
+            break
+        assert ("batch-1" in scaled.nodes(), scaled.up()) == (True, [])
+        killed(moment, remove=["batch-1"])
+        assert (scaled.workers(), scaled.up()) == (["work-1"], [])
+    assert moment > 5
+
+
+def test_ctrl_c_keeps_the_machine_and_up_finishes_it(scaled):
+    scaled.world._tick = lambda what: what == "made batch-1" and scaled.worker.stop.request()
+    assert scaled.scale({"batch": 1}) == ["batch-1", "work-1"]
+    assert "batch-1" in scaled.up()
+
+
+def test_it_works_with_the_pins_of_the_last_up(scaled, tmp_path_factory):
+    from sloth.artifacts.lock import read_lock
+
+    read_lock(scaled.world.directory / "sloth.lock").pin_images("hcloud", {"debian-12": "7"})
+    scaled.up()
+    loaded = laid_out(scaled.world.state.load(), tmp_path_factory.mktemp("pod"))
+    assert pinned_images(loaded, "hcloud") == {"debian-12": "7"}
+
+
+def test_a_machine_that_the_cloud_forgets_to_list_stays_while_its_node_lives(scaled, monkeypatch):
+    from sloth.operations.autoscaler import phase_look
+
+    monkeypatch.setattr(phase_look, "vanished", lambda cluster: ["work-1"])
+    scaled.scale({"batch": 1})
+    assert scaled.scale(remove=["batch-1"]) == ["work-1"]
