@@ -29,6 +29,7 @@ GROUPS = {
     "addons": ("sloth.operations.addons.command", "Install, compare and remove software in the cluster: metrics and more."),
     "tenants": ("sloth.operations.tenants.command", "Give teams namespaces of their own: quotas, roles, closed networks."),
     "nodes": ("sloth.operations.nodes.command", "List, add, remove, replace, drain and reboot nodes."),
+    "autoscaler": ("sloth.operations.autoscaler.command", "Add and remove workers for Kubernetes' cluster-autoscaler."),
     "state": ("sloth.operations.state.command", "Manage cluster records: list, show, export, import, roll back."),
     "certs": ("sloth.operations.certificates.command", "Check and rotate certificates and keys."),
     "backup": ("sloth.operations.backup.command", "Create, verify and restore encrypted backups of the control plane."),
