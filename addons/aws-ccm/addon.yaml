@@ -1,0 +1,21 @@
+name: aws-ccm
+summary: Load balancers of AWS for Services
+stage: cloud
+namespace: aws-ccm
+tested: rendered
+provides: [load-balancer]
+versions:
+  - {version: v1.36.1, kubernetes: ["1.36", "1.36"]}
+  - {version: v1.35.2, kubernetes: ["1.35", "1.35"]}
+images:
+  - {name: aws-ccm, ref: "registry.k8s.io/provider-aws/cloud-controller-manager:{version}"}
+values:
+  type: object
+  additionalProperties: false
+  properties:
+    accessKeyId:
+      description: Id of a permanent access key.
+      secret: true
+    secretAccessKey:
+      description: Its secret access key.
+      secret: true

@@ -1,0 +1,60 @@
+apiVersion: v1
+kind: Secret
+metadata: {name: credentials, namespace: aws-ccm}
+stringData:
+  AWS_ACCESS_KEY_ID: ${values.accessKeyId}
+  AWS_SECRET_ACCESS_KEY: ${values.secretAccessKey}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: config, namespace: aws-ccm}
+data:
+  # With a VPC and any SubnetID, it does not look for its own instance. It finds subnets by the VPC.
+  aws.conf: |
+    [Global]
+    Region = ${cluster.cloud.region}
+    VPC = ${cluster.cloud.network}
+    SubnetID = unused
+    KubernetesClusterID = ${cluster.name}
+    DisableSecurityGroupIngress = true
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: controller, namespace: aws-ccm}
+spec:
+  replicas: 1
+  selector:
+    matchLabels: {app: controller}
+  template:
+    metadata:
+      labels: {app: controller}
+    spec:
+      nodeSelector: {sloth.dev/provider: aws}
+      serviceAccountName: controller
+      priorityClassName: system-cluster-critical
+      tolerations:
+        - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      containers:
+        - name: controller
+          image: ${images.aws-ccm}
+          command: [/bin/aws-cloud-controller-manager]
+          args:
+            - --cloud-provider=aws
+            - --controllers=service-lb-controller
+            - --cluster-name=${cluster.name}
+            - --leader-elect-resource-namespace=aws-ccm
+            - --leader-elect-resource-name=aws-ccm
+            - --secure-port=0
+            - --webhook-secure-port=0
+            - --cloud-config=/etc/cloud/aws.conf
+          env:
+            - {name: AWS_REGION, value: "${cluster.cloud.region}"}
+            - {name: AWS_EC2_METADATA_DISABLED, value: "true"}
+          envFrom: [{secretRef: {name: credentials}}]
+          resources: {requests: {cpu: 10m, memory: 64Mi}}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
+          volumeMounts:
+            - {name: config, mountPath: /etc/cloud, readOnly: true}
+      volumes:
+        - {name: config, configMap: {name: config}}

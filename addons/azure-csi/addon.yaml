@@ -1,0 +1,39 @@
+name: azure-csi
+summary: Azure managed disks for PersistentVolumeClaims
+stage: storage
+namespace: azure-csi
+tested: rendered
+versions:
+  - {version: v1.34.5, kubernetes: ["1.35", "1.36"]}
+images:
+  - {name: azure-csi, ref: "mcr.microsoft.com/oss/v2/kubernetes-csi/azuredisk-csi:{version}"}
+  - {name: sig-storage-provisioner, ref: "registry.k8s.io/sig-storage/csi-provisioner:{version}", version: v6.2.0}
+  - {name: sig-storage-attacher, ref: "registry.k8s.io/sig-storage/csi-attacher:{version}", version: v4.11.0}
+  - {name: sig-storage-resizer, ref: "registry.k8s.io/sig-storage/csi-resizer:{version}", version: v2.1.0}
+  - {name: sig-storage-node-driver-registrar, ref: "registry.k8s.io/sig-storage/csi-node-driver-registrar:{version}", version: v2.16.0}
+values:
+  type: object
+  additionalProperties: false
+  properties:
+    clientSecret:
+      description: Password of a service principal.
+      secret: true
+    clientId:
+      type: string
+      description: Application id of the service principal.
+      pattern: ^([0-9a-fA-F-]{36})?$
+      default: ""
+    tenantId:
+      type: string
+      description: Id of the Entra tenant.
+      pattern: ^([0-9a-fA-F-]{36})?$
+      default: ""
+    subscriptionId:
+      type: string
+      description: Id of the cluster's subscription.
+      pattern: ^([0-9a-fA-F-]{36})?$
+      default: ""
+    default:
+      type: boolean
+      description: Whether claims without a class get these volumes. Of several clouds, the first in the spec has them.
+      default: true

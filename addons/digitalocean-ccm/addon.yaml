@@ -1,0 +1,17 @@
+name: digitalocean-ccm
+summary: Load balancers of DigitalOcean for Services
+stage: cloud
+namespace: digitalocean-ccm
+tested: rendered
+provides: [load-balancer]
+versions:
+  - {version: v0.1.68, kubernetes: ["1.35", "1.36"]}
+images:
+  - {name: digitalocean-ccm, ref: "docker.io/digitalocean/digitalocean-cloud-controller-manager:{version}"}
+values:
+  type: object
+  additionalProperties: false
+  properties:
+    token:
+      description: API token of the cluster's team.
+      secret: true

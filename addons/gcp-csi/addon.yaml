@@ -1,0 +1,24 @@
+name: gcp-csi
+summary: Google Cloud persistent disks for PersistentVolumeClaims
+stage: storage
+namespace: gcp-csi
+tested: rendered
+versions:
+  - {version: v1.26.0, kubernetes: ["1.35", "1.36"]}
+images:
+  - {name: gcp-csi, ref: "registry.k8s.io/cloud-provider-gcp/gcp-compute-persistent-disk-csi-driver:{version}"}
+  - {name: sig-storage-provisioner, ref: "registry.k8s.io/sig-storage/csi-provisioner:{version}", version: v6.2.0}
+  - {name: sig-storage-attacher, ref: "registry.k8s.io/sig-storage/csi-attacher:{version}", version: v4.11.0}
+  - {name: sig-storage-resizer, ref: "registry.k8s.io/sig-storage/csi-resizer:{version}", version: v2.1.0}
+  - {name: sig-storage-node-driver-registrar, ref: "registry.k8s.io/sig-storage/csi-node-driver-registrar:{version}", version: v2.16.0}
+values:
+  type: object
+  additionalProperties: false
+  properties:
+    credentials:
+      description: JSON key of a service account.
+      secret: true
+    default:
+      type: boolean
+      description: Whether claims without a class get these volumes. Of several clouds, the first in the spec has them.
+      default: true

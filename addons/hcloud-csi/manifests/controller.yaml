@@ -1,0 +1,76 @@
+apiVersion: v1
+kind: Secret
+metadata: {name: credentials, namespace: hcloud-csi}
+stringData:
+  HCLOUD_TOKEN: ${values.token}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: controller, namespace: hcloud-csi}
+spec:
+  replicas: 1
+  selector:
+    matchLabels: {app: controller}
+  template:
+    metadata:
+      labels: {app: controller}
+    spec:
+      nodeSelector: {sloth.dev/provider: hcloud}
+      serviceAccountName: controller
+      priorityClassName: system-cluster-critical
+      tolerations:
+        - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      containers:
+        - name: driver
+          image: ${images.hcloud-csi}
+          args:
+            - -controller
+          env:
+            - {name: CSI_ENDPOINT, value: "unix:///csi/csi.sock"}
+            - {name: ENABLE_METRICS, value: "false"}
+            - {name: HCLOUD_VOLUME_DEFAULT_LOCATION, value: "${cluster.cloud.location}"}
+          envFrom: [{secretRef: {name: credentials}}]
+          resources: {requests: {cpu: 10m, memory: 32Mi}}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        - name: provisioner
+          image: ${images.sig-storage-provisioner}
+          args:
+            - --csi-address=/csi/csi.sock
+            - --leader-election
+            - --leader-election-namespace=hcloud-csi
+            - --timeout=250s
+            - --default-fstype=ext4
+            - --extra-create-metadata
+            - --strict-topology
+          resources: {requests: {cpu: 10m, memory: 32Mi}}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        - name: attacher
+          image: ${images.sig-storage-attacher}
+          args:
+            - --csi-address=/csi/csi.sock
+            - --leader-election
+            - --leader-election-namespace=hcloud-csi
+            - --timeout=250s
+            - --default-fstype=ext4
+          resources: {requests: {cpu: 10m, memory: 32Mi}}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        - name: resizer
+          image: ${images.sig-storage-resizer}
+          args:
+            - --csi-address=/csi/csi.sock
+            - --leader-election
+            - --leader-election-namespace=hcloud-csi
+            - --timeout=250s
+          resources: {requests: {cpu: 10m, memory: 32Mi}}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+      volumes:
+        - {name: socket, emptyDir: {}}

@@ -1,0 +1,72 @@
+"""What the addons of clouds need to know about a cluster: `PROVIDER-ccm` for load balancers, `PROVIDER-csi` for volumes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+from sloth import registry
+from sloth.catalogue.folder import addon_of
+from sloth.contracts.cloud import Cloud
+from sloth.model.cluster import Cluster
+from sloth.model.spec import AddonSpec, ClusterSpec
+
+BALANCERS, VOLUMES = "ccm", "csi"
+_EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers"
+
+
+def provider_of(wish: AddonSpec, *kinds: str) -> str:
+    """The cloud of such an addon; "" for any other."""
+    name, _, kind = wish.name.rpartition("-")
+    return name if kind in (kinds or (BALANCERS, VOLUMES)) and not wish.external and name in registry.names("providers") else ""
+
+
+def providers_with(spec: ClusterSpec, kind: str) -> list[str]:
+    return [name for wish in spec.addons if wish.enabled and (name := provider_of(wish, kind))]
+
+
+def balancer_labels(spec: ClusterSpec, provider: str) -> dict[str, str]:
+    """Nodes elsewhere are no targets: some controllers fail on an id that is not their cloud's."""
+    return {_EXCLUDED: ""} if set(providers_with(spec, BALANCERS)) - {provider} else {}
+
+
+def cloud_facts(wish: AddonSpec, cluster: Cluster | None = None) -> Mapping[str, Any]:
+    """`${cluster.cloud.NAME}` in manifests; without a cluster, those of the cloud's example."""
+    name = provider_of(wish)
+    cloud = registry.provider(name) if name else None
+    if not isinstance(cloud, Cloud):
+        return {}
+    used = [str(each["location"]) for each in cluster.record.placements(name).values()] if cluster else []
+    places = [*(cloud.places(cluster.spec) if cluster else ()), *used] or [cloud.example["location"]]
+    networks = [node.machine.network for node in cluster.nodes if node.lease.provider == name] if cluster else []
+    return {
+        "cloud.location": places[0],
+        "cloud.locations": sorted(set(places)),
+        "cloud.region": cloud.region(places[0]),
+        "cloud.network": next(filter(None, networks), "").partition("/")[2],
+    }
+
+
+def default_classes(spec: ClusterSpec) -> list[AddonSpec]:
+    """Addons whose StorageClass is the default beside cloud storage: as the spec says, else the first cloud's.
+
+    Other storage without the value `default` always marks its class.
+    """
+    if not providers_with(spec, VOLUMES):
+        return []
+    storage = [wish for wish in spec.addons if wish.enabled and _is_storage(wish)]
+    told = [wish for wish in storage if wish.values.get("default", "default" not in addon_of(wish).defaults())]
+    return told or [wish for wish in storage if provider_of(wish) and "default" not in wish.values][:1]
+
+
+def with_one_default(wish: AddonSpec, spec: ClusterSpec) -> AddonSpec:
+    """With `default: false` if another addon has the default class."""
+    others = default_classes(spec)
+    return (
+        replace(wish, values={**wish.values, "default": False}) if others and wish not in others and _is_storage(wish) else wish
+    )
+
+
+def _is_storage(wish: AddonSpec) -> bool:
+    return bool(provider_of(wish, VOLUMES)) or "storage" in addon_of(wish).provides

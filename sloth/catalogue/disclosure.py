@@ -1,0 +1,23 @@
+"""Says which secrets addons put into the cluster, by their references."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from sloth.catalogue.choice import Chosen
+
+
+def stored_secrets(addons: Iterable[Chosen]) -> list[dict[str, str]]:
+    """`addon`, `value` and `source` of each, for a plan."""
+    return [
+        {"addon": each.name, "value": name, "source": _source(ref)}
+        for each in addons
+        for name, ref in sorted({**each.wish.secrets, **{x: each.wish.values.get(x) for x in each.addon.secrets()}}.items())
+        if ref
+    ]
+
+
+def _source(ref: Mapping[str, Any]) -> str:
+    """Of a command only the program: its arguments may be confidential."""
+    return " ".join(f"{kind} {place if isinstance(place, str) else place[0]}" for kind, place in ref.items())

@@ -1,0 +1,43 @@
+"""Rules for the controller managers and CSI drivers of clouds."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from sloth.catalogue.clouds import BALANCERS, default_classes, provider_of
+from sloth.catalogue.folder import addon_of
+from sloth.config.problem import Finding
+from sloth.config.rules.context import Rule, RuleContext
+from sloth.model.spec import AddonSpec, ClusterSpec
+
+_BUNDLED = {"k3s": ("servicelb", "local-storage")}  # what serves load balancers, and what has the default class
+
+
+def cloud_addons(context: RuleContext) -> Iterator[Finding]:
+    rule = "a cloud's addon needs nodes there and credentials of its own, and nothing else may do its task"
+    depends = (("spec", "pools"), ("spec", "addons"), ("spec", "kubernetes"))
+    for index, wish in enumerate(context.spec.addons):
+        for summary, hint in _problems(wish, context.spec) if wish.enabled and provider_of(wish) else ():
+            yield context.find("config/cloud-addon", ("spec", "addons", index), summary, hint, rule=rule, depends=depends)
+
+
+def _problems(wish: AddonSpec, spec: ClusterSpec) -> Iterator[tuple[str, str]]:
+    cloud, declared, balances = provider_of(wish), addon_of(wish), provider_of(wish, BALANCERS)
+    pools = [pool for pool in spec.pools if pool.provider == cloud and pool.count]
+    if not any(pool.role == "worker" or not balances for pool in pools):
+        yield f"{wish.name} needs a {'worker' if balances else 'node'} that stays at {cloud}", f"add one, or remove `{wish.name}`"
+    needed = [name for name in declared.values["properties"] if declared.defaults().get(name, "") == ""]
+    if missing := [name for name in needed if not wish.values.get(name)]:
+        given = ", ".join(f"{name}: {'{env: NAME}' if name in declared.secrets() else 'ID'}" for name in missing)
+        yield f"{wish.name} has no {', '.join(missing)}", f"add `values: {{{given}}}`"
+    defaults = default_classes(spec)
+    if wish in defaults and defaults[1:]:
+        yield f"{' and '.join(each.name for each in defaults)} would each have the default StorageClass", "remove `default: true`"
+    if (bundled := _BUNDLED.get(spec.kubernetes.distribution)) and (balances or wish in defaults):
+        rival = bundled[0 if balances else 1]
+        if rival not in spec.kubernetes.options.get("disable", ()):
+            other = "" if balances else ", or set the value `default: false`"
+            yield f"{wish.name} competes with the distribution's {rival}", f"add {rival} to spec.kubernetes.disable{other}"
+
+
+RULES: tuple[Rule, ...] = (cloud_addons,)
