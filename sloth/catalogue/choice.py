@@ -10,12 +10,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from sloth.catalogue.autoscaler import connection
+from sloth.catalogue.clouds import cloud_facts, with_one_default
 from sloth.catalogue.folder import STAGES, Addon, Release, addon, addon_of, catalogue
 from sloth.catalogue.live import Installation
 from sloth.catalogue.patches import merged, patched
 from sloth.catalogue.render import Scope, filled, in_namespace, labelled, render, restarting, scope_of, with_images
 from sloth.contracts.secret_ref import resolve
 from sloth.model.artifact import Delivery, Need
+from sloth.model.cluster import Cluster
 from sloth.model.record import Record
 from sloth.model.secret import MASK
 from sloth.model.spec import AddonSpec, ClusterSpec
@@ -50,6 +52,11 @@ class Chosen:
     def needs(self) -> list[Need]:
         return self.addon.needs(self.release)
 
+    def at(self, cluster: Cluster) -> Chosen:
+        """With what depends on the cluster's machines and on its other addons."""
+        known = {**self.cluster, **cloud_facts(self.wish, cluster)}
+        return replace(self, wish=with_one_default(self.wish, cluster.spec), cluster=known)
+
     def objects(
         self, delivery: Delivery, *, key: str = "", secrets: bool = False, chart: Chart | None = None
     ) -> list[dict[str, Any]]:
@@ -60,7 +67,7 @@ class Chosen:
         """
         images = {each.name: each.ref for each in delivery.artifacts if each.kind == "image"}
         hidden = {name: self._secret(name, reveal=secrets) for name in self.addon.secrets()}
-        cluster = {**self.cluster, **connection(self.wish, key if secrets else "")}
+        cluster = {**cloud_facts(self.wish), **self.cluster, **connection(self.wish, key if secrets else "")}
         scope = scope_of(self.addon, self.release, {**self.wish.values, **hidden}, images, cluster)
         upstream = [item for file in self._files(delivery) for item in self._upstream(file, scope, chart)]
         theirs = [value for value in self.wish.values.values() if isinstance(value, str)]

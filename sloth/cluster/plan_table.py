@@ -67,6 +67,7 @@ def sections(data: dict[str, Any], *, full: bool = False) -> dict[str, list[Row]
         "Mesh": [*_peers(data), *_steps(mine["Mesh"], full)],
         "Hosts": list(_steps(mine["Hosts"], full)),
         "Kubernetes": [*_objects(data["objects"]), *_steps(mine["Kubernetes"], full)],
+        "Secrets": [Row("change", f"store {x['value']}", x["addon"], f"from {x['source']}") for x in data.get("secrets", ())],
     }
     return {title: rows for title, rows in found.items() if rows}
 

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from sloth import __version__
+from sloth.catalogue.choice import chosen
+from sloth.catalogue.disclosure import stored_secrets
 from sloth.cluster.target_filter import narrow, only, refuse_spread
 from sloth.cluster.up import phases
 from sloth.cluster.versions import refuse_other_version
@@ -61,6 +63,9 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = ()) -> R
             for name in providers(cluster)
         }
         data = plan_data(cluster, context.rehearsal, mesh=Mesh.title, targets=targets)
+        titles = " ".join(change.title for change in context.rehearsal.changes)
+        if secrets := stored_secrets(each for each in chosen(cluster.spec, cluster.version) if each.title in titles):
+            data["secrets"] = secrets
     return Rehearsed(loaded=loaded, revision=cluster.record.revision, version=cluster.version, data=data, world=world)
 
 

@@ -38,7 +38,7 @@ class Addons:
         if server is None or not wanted:
             return cluster
         key = digest_key(cluster.record)
-        made = {each.name: each.installation(cluster.delivery, key, self.render_external) for each in wanted}
+        made = {each.name: each.at(cluster).installation(cluster.delivery, key, self.render_external) for each in wanted}
         plans = {}
         if _answers(server, cluster):
             plans = yield _order(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import dataclass, replace
 
+from sloth.catalogue.clouds import balancer_labels
 from sloth.model.cluster import Cluster
 from sloth.model.node import Lease, Machine, Node
 from sloth.model.phase import Keep, MakeMachines, PhaseRun, SurveyMachines, Together
@@ -83,4 +84,5 @@ def node_of(lease: Lease, machine: Machine, spec: ClusterSpec) -> Node:
     """The node for its addresses and machine, with labels and taints of its pool (if that still exists)."""
     pool = next((pool for pool in spec.pools if pool.name == lease.pool), None)
     labels = {**spec.labels, **machine.labels, **(pool.labels if pool else {}), "sloth.dev/pool": lease.pool}
+    labels |= balancer_labels(spec, lease.provider)
     return Node(lease=lease, machine=machine, labels=labels, taints=pool.taints if pool else ())

@@ -1,6 +1,6 @@
 """Rules across fields: small functions from a spec to findings. `ALL` runs them all."""
 
-from sloth.config.rules import addons, autoscale, backup, clouds, kubelet, kubernetes, names, networks, pools
+from sloth.config.rules import addons, autoscale, backup, cloud_addons, clouds, kubelet, kubernetes, names, networks, pools
 from sloth.config.rules.context import Rule
 
 ALL: tuple[Rule, ...] = (
@@ -11,6 +11,7 @@ ALL: tuple[Rule, ...] = (
     *kubernetes.RULES,
     *kubelet.RULES,
     *clouds.RULES,
+    *cloud_addons.RULES,
     *backup.RULES,
     *addons.RULES,
 )

@@ -100,6 +100,9 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
     from sloth.catalogue.folder import addon_of
     from sloth.files.yaml_text import yaml_text
     from sloth.model.artifact import Delivery
+    from sloth.model.cluster import Cluster
+    from sloth.model.plan import Plan
+    from sloth.model.record import Record
     from sloth.model.spec import AddonSpec, ClusterSpec
     from sloth.operations.addons import table
 
@@ -113,6 +116,7 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
     files = [f"{need.module} {need.version}: {need.member}" for need in each.needs(release) if need.kind == "file"]
     if manifests:
         chosen = Chosen(addon=each, release=release, wish=wish, cluster=facts(spec))
+        chosen = chosen.at(Cluster(spec=spec, record=record or Record(cluster=spec.name), plan=Plan(leases=())))
         objects = [] if wish.external else chosen.objects(Delivery(artifacts=images))
         lines = [f"# and the objects of {file}" for file in files]
         lines += [f"# {name} is rendered for its cluster: sloth addons plan {name}"] if wish.external else []

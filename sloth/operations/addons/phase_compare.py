@@ -32,7 +32,9 @@ class CompareAddons:
         key = digest_key(cluster.record)
         if wanted:
             servers = doors_to(cluster)
-            work = partial(compare, [each.installation(cluster.delivery, key, self.render_external) for each in wanted])
+            work = partial(
+                compare, [each.at(cluster).installation(cluster.delivery, key, self.render_external) for each in wanted]
+            )
             plans = yield Api(title="compare", node=servers[0].name, servers=servers, work=work, changes=False)
             for name, plan in plans.items():
                 self.tell(name, plan)
