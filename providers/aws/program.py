@@ -47,9 +47,8 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
     system = {"encrypted": True, "volume_type": "gp3", "volume_size": int(plan.options.get("disk") or 40), "tags": tags}
     disks = [_volume(plan, server, index) for index in range(len(server.volumes))]
     made = aws.ec2.Instance(
-        **_named(plan, server.name, server.name),
-        ami=server.image,
-        instance_type=server.size,
+        server.name, ami=server.image, instance_type=server.size,
+        tags={**tags, f"kubernetes.io/cluster/{plan.cluster}": "shared"} if plan.ccm else tags,  # aws-ccm sees no others
         subnet_id=shared[f"{'public' if server.public else 'private'}-{server.location}"],
         associate_public_ip_address=server.public,
         vpc_security_group_ids=[shared["group"]],
@@ -123,7 +122,8 @@ def _rules(plan: CloudPlan) -> list[Any]:
     for door in plan.doors():
         sources = door.v4 if door.protocol == "icmp" else door.sources  # ICMP of IPv6 is another protocol
         rules[door.name] = _rule(door.text, door.protocol, sources, door.port or -1, itself=door.name == "api")
-    return [rules[name] for name in ("mesh", "icmp", "ssh", "jump", "api") if name in rules]
+    services = [{**_rule("NodePorts", "tcp", [plan.network], 30000), "to_port": 32767}] if plan.ccm else []
+    return [rules[name] for name in ("mesh", "icmp", "ssh", "jump", "api") if name in rules] + services
 
 
 def _rule(what: str, protocol: str, sources: Sequence[str], port: int, *, itself: bool = False) -> dict[str, Any]:

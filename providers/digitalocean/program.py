@@ -35,7 +35,10 @@ def network(plan: CloudPlan) -> Shared:
     # The firewall follows the tag, so a Droplet is behind it from its first second, whichever stack makes it.
     mark = do.Tag("tag", name=tag(CLUSTER_TAG, plan.cluster))
     out = [_outbound("tcp", _PORTS), _outbound("udp", _PORTS), _outbound("icmp")]
-    wall = do.Firewall(**plan.called("firewall"), tags=[mark.name], inbound_rules=_inbound(plan, mark.name), outbound_rules=out)
+    # Load balancers of Services come from the VPC, and check kube-proxy's health.
+    services = [_inbound_rule("tcp", ports, source_addresses=[cidr]) for ports in ("10256", "30000-32767") if plan.ccm]
+    inbound = _inbound(plan, mark.name) + services
+    wall = do.Firewall(**plan.called("firewall"), tags=[mark.name], inbound_rules=inbound, outbound_rules=out)
     key = do.SshKey(**plan.called("ssh-key"), public_key=plan.ssh_public_key)
     shared = {"network": vpc.id, "tag": mark.name, "key": key.fingerprint, "firewall": wall.id}
     if plan.private:
@@ -50,6 +53,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
     # To need their ids is to wait for them: nothing stands open before the firewall is there, or downloads before the gateway is.
     first = [shared[name] for name in ("network", "firewall", *(() if server.public else ("gateway",)))]
     place = pulumi.Output.all(*first).apply(lambda ids: str(ids[0]))
+    attached = ["volume_ids"] if plan.csi else []
     made = do.Droplet(
         **plan.called(server.name),
         region=server.location,
@@ -63,7 +67,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         droplet_agent=False,  # it serves the panel's console over an SSH port that the firewall closes
         tags=tags(plan, server.name, shared),
         # Each of these would replace the Droplet when it changes; sloth replaces only nodes that it is told to.
-        opts=pulumi.ResourceOptions(ignore_changes=["image", "user_data", "ssh_keys", "region", "droplet_agent"]),
+        opts=pulumi.ResourceOptions(ignore_changes=["image", "user_data", "ssh_keys", "region", "droplet_agent", *attached]),
     )
     address = made.ipv4_address if server.public else ""
     return {"id": made.id, "address": address, "private_address": made.ipv4_address_private}

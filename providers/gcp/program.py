@@ -29,9 +29,8 @@ _CLOSED = {"block-project-ssh-keys": "true", "enable-oslogin": "false", "serial-
 
 def network(plan: CloudPlan) -> Shared:
     """VPC, subnet, firewall rules, placement policy; Cloud NAT for private nodes."""
-    tag = _tag(plan)
-    net = compute.Network(**plan.called("network"), **tag, auto_create_subnetworks=False).id
-    place = {"region": PLUGIN.region(plan.location), **tag}
+    net = compute.Network(**plan.called("network"), **_tag(plan), auto_create_subnetworks=False).id
+    place = {"region": PLUGIN.region(plan.location), **_tag(plan)}
     subnet = compute.Subnetwork(
         **plan.called("subnet"), network=net, ip_cidr_range=plan.network, private_ip_google_access=True, **place
     )
@@ -65,6 +64,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         compute.Disk(**plan.called(f"{server.name}-{volume.name}"), zone=server.location, size=volume.size, **like, opts=old)
         for volume in server.volumes
     ]
+    pinned = [*_PINNED, "attachedDisks"] if plan.csi else _PINNED
     plug = {"access_configs": [{"nat_ip": address}]} if server.public else {"network_ip": address}
     machine = compute.Instance(
         **plan.called(server.name),
@@ -77,7 +77,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         metadata={**_CLOSED, "user-data": user_data(server)},
         resource_policies=shared["spread"] if server.role == "control-plane" else None,
         scheduling=_SPOT if server.spot else None,
-        opts=pulumi.ResourceOptions(ignore_changes=_PINNED, additional_secret_outputs=["metadata"]),
+        opts=pulumi.ResourceOptions(ignore_changes=pinned, additional_secret_outputs=["metadata"]),
     )
     # Groups of machines take ids when they are made, and only links when they are changed.
     told = {"id": machine.id, "link": machine.self_link, "private_address": machine.network_interfaces[0].network_ip}

@@ -88,6 +88,8 @@ class CloudPlan:
     balance: tuple[str, ...] = ()  # names of the servers that an API load balancer shall serve; () = none
     labels: Mapping[str, str] = field(default_factory=lambda: EMPTY)  # `metadata.labels`, copied to every resource
     private: bool = False  # some server of the cluster here has no public address: it needs a way out (NAT)
+    ccm: bool = False  # the cloud's controller manager creates load balancers, which must reach NodePorts
+    csi: bool = False  # its CSI driver attaches disks to servers, which must stay attached
 
     @property
     def location(self) -> str:

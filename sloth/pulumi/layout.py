@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from sloth.catalogue.clouds import BALANCERS, VOLUMES, providers_with
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import CloudPlan, ServerPlan, Volume
 from sloth.model.secret import Secret
@@ -92,6 +93,8 @@ def plans(
         access_api=access.api,
         mesh_port=spec.mesh.port,
         labels=spec.labels,
+        ccm=cloud.name in providers_with(spec, BALANCERS),
+        csi=cloud.name in providers_with(spec, VOLUMES),
         private=any(not one.public for one in servers.values()),
     )
     return {
