@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sloth.config.load import Loaded
 
 LOCK = "sloth.lock"
-NEEDING = ("up", "addons", "mirror", "restore")  # verbs that fetch or build what is missing; others take what is known
+NEEDING = ("up", "addons", "mirror", "restore", "autoscaler")  # verbs that fetch or build what is missing
 
 
 def version_of(spec: ClusterSpec, record: Record | None = None) -> str:

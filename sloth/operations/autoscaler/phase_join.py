@@ -59,7 +59,8 @@ class LeaveOthers:
     title: str = "Leave other nodes as they are"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        values = {x.name: cluster.fact(x.name).values if x.is_control_plane else {"kube.state": "joined"} for x in cluster.nodes}
+        values = {node.name: cluster.fact(node.name).values for node in cluster.nodes}
+        values |= {node.name: {**values[node.name], "kube.state": "joined"} for node in cluster.workers}
         others = {name: Untouched(values=each) for name, each in values.items() if name not in self.new}
         return replace(cluster, facts={**cluster.facts, **others})
         yield  # makes this a generator, as phases are

@@ -23,15 +23,16 @@ spec:
 
 
 class Scaled:
-    def __init__(self, toys, stack):
+    def __init__(self, toys, stack, spec=SPEC, options=None):
+        self.options = options or toys.options
         self.world, self.stack, self.said = toys, stack, []
-        toys.spec.write_text(SPEC)
+        toys.spec.write_text(spec)
         self.up()
         self.restart()
 
     def restart(self):
         self.stack.close()
-        self.worker = worker.Worker(self.world.options, "demo", lambda event: self.said.append(event.title))
+        self.worker = worker.Worker(self.options, "demo", lambda event: self.said.append(event.title))
         self.port = self.stack.enter_context(serving(self.worker, "127.0.0.1:0"))
         self.caller = self.connect(secret_of(self.world.state.load()))
 
