@@ -31,6 +31,9 @@ TEMPLATES = sorted((ROOT / "templates" / "specs").glob("*.yaml"))
 
 # Where a field of the file goes in the model, if its name is not the same in snake_case.
 ATTRIBUTES = {
+    "spec.pools.0.autoscale.min": "count",
+    "spec.pools.0.autoscale.max": "most",
+    "spec.pools.0.autoscale.resources": "autoscale",
     "spec.kubernetes.encryption.enabled": "encryption",
     "metadata.name": "name",
     "metadata.labels": "labels",
@@ -201,6 +204,13 @@ ELSEWHERE = {  # a change that is valid by itself, where an example of the field
             ("spec", "backup"): {"to": "s3://bucket/a", "accessKey": {"env": "A"}, "secretKey": {"env": "B"}},
         }
         for name in ("accessKey", "secretKey")
+    },
+    **{
+        ("spec", "pools", 0, "autoscale", name): {
+            ("spec", "pools", 1): {"name": "b", "role": "worker", "autoscale": {"min": 1, "max": 2, name: value}},
+            ("spec", "addons"): [{"name": "autoscaler", "enabled": False}],
+        }
+        for name, value in (("min", 2), ("max", 3), ("resources", {"cpu": 2}))
     },
     ("spec", "kubernetes", "version"): {("spec", "kubernetes", "version"): registry.distribution("kubeadm").versions()[0]},
 }
