@@ -16,23 +16,9 @@ from tests.clouds.fakes import aws, hcloud
 from tests.clouds.runs.bed import CREDENTIALS, STRANGERS
 from tests.unit.app.world import ToySession, World, _Locked
 from tests.unit.autoscaler.conftest import Scaled
-from tests.unit.autoscaler.standin import ADDON
+from tests.unit.autoscaler.test_clouds import SPEC
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning", "ignore::ResourceWarning")
-SPEC = f"""apiVersion: sloth.dev/v1
-kind: Cluster
-metadata: {{name: demo}}
-spec:
-  access: {{ssh: [198.51.100.7/32], api: [198.51.100.7/32]}}
-  addons: [{ADDON}]
-  providers:
-    hcloud: {{size: cx23, location: fsn1}}
-    aws: {{size: m7i.large, location: eu-central-1a}}
-  pools:
-    - {{name: cp, role: control-plane, provider: hcloud}}
-    - {{name: near, role: worker, provider: hcloud, autoscale: {{min: 0, max: 3}}}}
-    - {{name: far, role: worker, provider: aws, spot: true, autoscale: {{min: 0, max: 3}}}}
-"""
 
 
 class CloudWorld(World):

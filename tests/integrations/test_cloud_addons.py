@@ -1,4 +1,4 @@
-"""The real controller manager of AWS with the addon's flags and rights, between a real API server and moto; and `sloth plan`."""
+"""The real controller manager of AWS with the addon's flags and rights, between a real API server and moto."""
 
 import os
 import subprocess
@@ -12,9 +12,7 @@ from moto.elb.models import ELBBackend
 from sloth.artifacts.build_from_source.go_build import _PLAIN
 from sloth.catalogue.folder import sources
 from sloth.kube import Client
-from sloth.pulumi.install import install_tool
-from tests.clouds.fakes import hcloud
-from tests.e2e.cluster import Bed, eventually
+from tests.e2e.cluster import eventually
 from tests.kube.addons.programs import Programs
 from tests.kube.addons.test_clouds import cluster_of, of, rendered, text, wish
 from tests.kube.real import RealKube
@@ -126,14 +124,3 @@ def test_aws_ccm_creates_and_deletes_a_load_balancer_and_leaves_nodes_alone(tmp_
     assert list(client.list("nodes")) == nodes
     assert '"cloud-node-lifecycle-controller" is disabled' in said()
     assert "forbidden" not in said()
-
-
-def test_plan_says_which_token_goes_into_the_cluster(tmp_path):
-    install_tool()
-    bed = Bed(tmp_path, "shop")
-    access = {"ssh": ["198.51.100.7/32"], "api": ["198.51.100.7/32"]}
-    bed.spec.write_text(text(wish("hcloud-ccm"), wish("hcloud-csi"), clouds=["hcloud"], access=access))
-    with hcloud.Fake().serve() as port:
-        done = bed.sloth("plan", code=None, PULUMI_DEBUG_PROVIDERS=port, HCLOUD_TOKEN="valid", CLUSTER_TOKEN="hunter2hunter2")
-    assert " ".join(done.stdout.split()).count("from env CLUSTER_TOKEN") == 2, done.stdout + done.stderr
-    assert "hunter2" not in done.stdout + done.stderr

@@ -116,8 +116,9 @@ class Ledger:
         if strange := [name for name, one in found.items() if one not in own]:
             raise _refused(f"pool {pool} has no node {', '.join(strange)}")
         going = [one for one in own if one in found.values() and one.state != State.DELETING]
+        left = [one for one in own if one not in going and one.state != State.DELETING and not one.error]
         fewest = self.pool(pool).count
-        if any(one.state == State.RUNNING for one in going) and self.target(pool) - len(going) < fewest:
+        if any(one.state == State.RUNNING for one in going) and len(left) < fewest:
             raise _refused(f"pool {pool} would fall below its minimum of {fewest}")
         self._drop(going)
 

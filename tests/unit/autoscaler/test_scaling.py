@@ -3,6 +3,9 @@
 import itertools
 from dataclasses import replace
 
+import grpc
+import pytest
+
 from sloth.errors import MachinesError
 from sloth.operations.autoscaler.recorded import laid_out
 from sloth.runtime.artifacts import pinned_images
@@ -79,6 +82,8 @@ def test_a_silent_node_stops_nothing_and_gets_its_peers_later(scaled):
 def test_nothing_is_bought_without_a_way_to_the_control_plane(scaled):
     scaled.world.refused.add("cp-1")
     assert scaled.scale({"work": 1}) == ["work-1"]
+    with pytest.raises(grpc.RpcError, match="minimum"):  # the failed request is no node
+        scaled.caller.delete("work-1", scaled.nodes()["work-1"])
     assert scaled.caller.loop().errors == [("kubernetes/no-server", 99)]
     assert len(scaled.world.state.load().leases) == 2
 

@@ -1,0 +1,59 @@
+"""Pools at two clouds, with machines in memory in place of the engine (with it: tests/integrations)."""
+
+from contextlib import ExitStack
+
+import pytest
+
+from sloth import registry
+from sloth.model.cloud import Catalogue, Size
+from sloth.operations.autoscaler import worker
+from sloth.registry import provider
+from sloth.runtime import context
+from tests.unit.autoscaler.conftest import Scaled
+from tests.unit.autoscaler.standin import ADDON
+
+SPEC = f"""apiVersion: sloth.dev/v1
+kind: Cluster
+metadata: {{name: demo}}
+spec:
+  access: {{ssh: [198.51.100.7/32], api: [198.51.100.7/32]}}
+  addons: [{ADDON}]
+  providers:
+    hcloud: {{size: cx23, location: fsn1}}
+    aws: {{size: m7i.large, location: eu-central-1a}}
+  pools:
+    - {{name: cp, role: control-plane, provider: hcloud}}
+    - {{name: near, role: worker, provider: hcloud, autoscale: {{min: 0, max: 3}}}}
+    - {{name: far, role: worker, provider: aws, spot: true, autoscale: {{min: 0, max: 3}}}}
+"""
+
+
+@pytest.fixture
+def clouds(world, monkeypatch):
+    offer = Catalogue(locations=frozenset(), images={}, sizes={"cx23": Size(name="cx23", cpus=2, memory=4096)})
+    world.machines.preflight = lambda new, known: {name: {"size": "any", "location": "fsn1"} for name in new}
+    monkeypatch.setattr(registry, "provider", provider)
+    monkeypatch.setattr(context, "cloud_machines", lambda *_, **__: world.machines)
+    for name, value in {"offer": lambda *_: offer, "install_engine": lambda _: None, "SURVEY": 0.0, "RETRY": 0.0}.items():
+        monkeypatch.setattr(worker, name, value)
+    return world
+
+
+def test_a_reclaimed_machine_leaves_and_a_missing_one_stops_only_its_cloud(clouds):
+    with ExitStack() as stack:
+        scaled = Scaled(clouds, stack, SPEC + "    - {name: db, role: worker, provider: hcloud}\n")
+        scaled.worker.step()
+        assert list(scaled.caller.loop().templates) == ["near"], "a pool of an unknown size is skipped"
+        assert scaled.scale({"near": 1, "far": 2}) == ["db-1", "far-1", "far-2", "near-1"]
+        clouds.machines.delete(["far-1", "db-1"])
+        scaled.worker.step()
+        assert scaled.caller.loop().targets == {"near": 1, "far": 1}
+        assert scaled.scale({"near": 1, "far": 1}) == ["far-1", "far-2", "near-1"]
+        assert scaled.caller.loop().errors == [("autoscaler/machine-missing", 99)]
+
+
+def test_plan_says_which_token_goes_into_the_cluster(clouds, sloth):
+    clouds.spec.write_text(SPEC.replace(ADDON, ADDON + ", {name: hcloud-csi, values: {token: {env: CSI_TOKEN}}}"))
+    done = sloth("plan", env={"CSI_TOKEN": "hunter2hunter2"})
+    assert "store token hcloud-csi from env CSI_TOKEN" in " ".join(done.stdout.split()), done.output
+    assert "hunter2" not in done.output
