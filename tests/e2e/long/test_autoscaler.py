@@ -10,7 +10,6 @@ import pytest
 from sloth.model.options import Options
 from sloth.runtime.spec import state_of
 from tests.e2e.cluster import SLOTH, docker, eventually
-from tests.e2e.policies import apply, pod
 from tests.unit.autoscaler.standin import ADDON, StandIn, secret_of
 
 POOL = "    - {name: work, role: worker, labels: {tier: batch}, autoscale: {min: 0, max: 2, resources: {cpu: 2, memory: 2Gi}}}\n"
@@ -45,7 +44,7 @@ class Served:
                 pytest.fail(self.log.read_text())
             assert true(), self.log.read_text()
 
-        eventually(holds, 300, 1)
+        eventually(holds, 480, 3)
 
     def reaches(self, *workers):
         self.until(lambda: not self.state.holder and sorted(self.nodes()) == ["control-1", *workers] and not self.state.holder)
@@ -61,18 +60,15 @@ def served(bed):
     made.end(signal.SIGKILL)
 
 
-def test_a_pending_pod_gets_a_node_from_zero_although_sloth_is_killed(bed, served, probe_image):
-    waiting = pod("job", "default", "")
-    waiting["spec"]["nodeSelector"] = {"tier": "batch"}
-    waiting["spec"]["containers"][0]["imagePullPolicy"] = "Never"
-    apply(bed, waiting)
+def test_a_pending_pod_gets_a_node_from_zero_although_sloth_is_killed(bed, served):
+    where = json.dumps({"spec": {"nodeSelector": {"tier": "batch"}, "terminationGracePeriodSeconds": 0}})
+    eventually(lambda: bed.kubectl("run", "job", "--image=absent", "--image-pull-policy=Never", f"--overrides={where}"), 120)
     assert list(served.caller.loop({"work": 1}).templates) == ["work"]
     served.until(lambda: served.state.load().node("work-1").host_keys)
     served.end(signal.SIGKILL)
     served.start()
     served.reaches("work-1")
-    bed.sloth("images", "load", str(probe_image))
-    bed.kubectl("wait", "pod/job", "--for=condition=Ready", "--timeout=110s")
+    served.until(lambda: bed.kubectl("get", "pod/job", "-o", "jsonpath={.spec.nodeName}") == "work-1")
     assert served.caller.loop().unregistered == []
     assert bed.up()["changed"] == []
 

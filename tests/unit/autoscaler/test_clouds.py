@@ -1,4 +1,4 @@
-"""Pools at two clouds, with machines in memory in place of the engine (with it: tests/integrations)."""
+"""Pools at two clouds, with machines in memory in place of the engine."""
 
 from contextlib import ExitStack
 
