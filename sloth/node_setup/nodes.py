@@ -56,7 +56,8 @@ def taint_text(each: Mapping[str, str]) -> str:
 def taints(node: Node, cluster: Cluster) -> list[dict[str, str]]:
     """Taints of this node. Without workers, control-plane nodes accept ordinary pods too."""
     own = [taint(each) for each in node.taints]
-    return [*own, dict(CONTROL_PLANE_TAINT)] if node.is_control_plane and cluster.workers else own
+    workers = cluster.workers or any(pool.autoscale for pool in cluster.spec.pools)  # these come when a pod needs them
+    return [*own, dict(CONTROL_PLANE_TAINT)] if node.is_control_plane and workers else own
 
 
 def labels(node: Node, *, role: bool = True) -> dict[str, str]:
