@@ -45,7 +45,7 @@ class Addons:
         for each in wanted:
             each.addon.refuse_leap(each.release, cluster.record.addons.get(each.name, ""))
         key = digest_key(cluster.record)
-        made = {each.name: each.installation(cluster.delivery, key, self.render_external) for each in wanted}
+        made = {each.name: each.at(cluster).installation(cluster.delivery, key, self.render_external) for each in wanted}
         plans = {}
         if _answers(server, cluster):
             plans = yield _order(
