@@ -133,11 +133,14 @@ class _Work:
         return ("source", "upstream") if pinned_origin(self.lock, self._all()) == "source" else ("upstream", "source")
 
     def _pinned(self) -> Found | None:
-        """All artifacts as pinned, if the store has them."""
-        for origin in self._preferred():
-            if all(self.lock.pin(variant) for variant in self._variants(origin)):
-                return self._kept(origin)
-        return None
+        """All artifacts as pinned, if the store has them. Those of a mirror may have different origins."""
+        found: Found = []
+        for variants in zip(*map(self._variants, self._preferred()), strict=True):
+            one = next(filter(None, map(self._as_pinned, variants)), None)
+            if one is None:
+                return None
+            found.append(one)
+        return found
 
     def _kept(self, origin: Origin) -> Found | None:
         """All artifacts from the local mirror, or None if anything is missing, damaged or outdated."""

@@ -63,6 +63,16 @@ def test_what_is_complete_asks_nobody(run, go, source, request):
     assert run(source) == first
 
 
+def test_pins_of_both_origins_are_present(run, go, sources, tmp_path):
+    """Else `plan` would compare a cluster with other images than the mirror gave it."""
+    run("build", cache=tmp_path / "other", lock_path=None)
+    index = tmp_path / "other/mirror/index.json"
+    index.write_text('"upstream"'.join(index.read_text().rsplit('"source"', 1)))
+    found = run("mirror", mirror=str(index.parent))
+    assert [each.origin for each in found] == ["upstream", "source"]
+    assert module.present(NEEDS, cache=tmp_path / "cache", source_dirs=sources, lock_path=tmp_path / "sloth.lock") == found
+
+
 def test_without_a_lock_changed_sources_are_built_anew(run, go, sources):
     run("build", lock_path=None)
     (sources / "one/go.sum").write_text("changed")
