@@ -7,15 +7,17 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.catalogue.live import SPACE, Say, set_name
 from sloth.catalogue.render import LABEL
-from sloth.errors import UsageError
+from sloth.errors import KubernetesError, UsageError
 
 if TYPE_CHECKING:
     from sloth.kube import Client
+    from sloth.kube.applying.inventory import Entry
 
 _CALLED = ("APIService", "ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
 _WEBHOOKS = ("validatingwebhookconfigurations", "mutatingwebhookconfigurations")
 _KINDS = "customresourcedefinitions"
 _GONE = 300.0  # seconds that custom resources may take to be deleted: their controller may clean up elsewhere
+_FINALIZED = 60.0  # seconds for one of the addon's own
 
 
 def remove(name: str, kinds: Collection[str], client: Client, say: Say) -> bool:
@@ -23,12 +25,15 @@ def remove(name: str, kinds: Collection[str], client: Client, say: Say) -> bool:
 
     Raises UsageError for a kind that it does not have, KubernetesError, ApiError.
     """
-    _delete_kinds(name, kinds, client, say)  # first, while their controller runs
+    staying = _delete_kinds(name, kinds, client)  # first, while their controller runs
     plan = client.manifests.plan(set_name=set_name(name), namespace=SPACE, prune=True)
     going = [each.entry for each in plan.changes if each.action == "delete"]
+    groups = {item["spec"]["group"] for item in staying.values()}
+    _delete_finalized([each for each in going if each.group in groups], client, say)
     # Without its pods, what the API server calls would block requests for other objects, and the deletion of namespaces.
     called = [each for each in going if each.kind in _CALLED]
     kept = [part["metadata"]["name"] for apply in client.manifests.history(set_name(name), SPACE) for part in apply.parts]
+    _name_staying(name, staying, client, say)
     for entry in called:
         _delete(client, entry.resource, entry.name, None)
     services = {(each.namespace, each.name) for each in going if each.kind == "Service"}
@@ -49,7 +54,8 @@ def _delete_webhooks(services: Collection[tuple[str, str]], client: Client) -> N
                 _delete(client, kind, item["metadata"]["name"], None)
 
 
-def _delete_kinds(name: str, kinds: Collection[str], client: Client, say: Say) -> None:
+def _delete_kinds(name: str, kinds: Collection[str], client: Client) -> dict[str, Any]:
+    """Returns the definitions of its other kinds."""
     own = {item["metadata"]["name"]: item for item in client.list(_KINDS, labels=f"{LABEL}={name}")}
     strange = sorted(set(kinds) - own.keys())
     if strange:
@@ -63,7 +69,23 @@ def _delete_kinds(name: str, kinds: Collection[str], client: Client, say: Say) -
         _delete(client, _KINDS, each, None)
     if kinds:
         client.wait(_KINDS, list(kinds), until="delete", seconds=_GONE)
-    staying = {each: count for each, item in own.items() if each not in kinds and (count := _count(item, client))}
+    return {each: item for each, item in own.items() if each not in kinds}
+
+
+def _delete_finalized(entries: Collection[Entry], client: Client, say: Say) -> None:
+    """Delete those with a finalizer while the controller runs that removes it. A broken controller does not stop the removal."""
+    found = client.look_up([(client.resource(each.resource), each.namespace, each.name) for each in entries])
+    for each, item in zip(entries, found, strict=True):
+        if item and item["metadata"].get("finalizers"):
+            try:
+                _delete(client, each.resource, each.name, each.namespace or None)
+                client.wait(each.resource, each.name, each.namespace or None, until="delete", seconds=_FINALIZED)
+            except KubernetesError as error:
+                say(f"{each.kind} {each.name} stays until its finalizers are removed: {error.summary}")
+
+
+def _name_staying(name: str, kinds: dict[str, Any], client: Client, say: Say) -> None:
+    staying = {each: count for each, item in kinds.items() if (count := _count(item, client))}
     if staying:
         found = ", ".join(f"{count} {each}" for each, count in sorted(staying.items()))
         words = " ".join(f"--delete-kind {each}" for each in sorted(staying))
