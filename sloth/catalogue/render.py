@@ -148,6 +148,8 @@ def with_images(
             return [replaced(item) for item in value]
         if not isinstance(value, dict):
             return value
+        if value.get("imagePullPolicy") == "Always" and value.get("image") not in theirs:
+            value = {**value, "imagePullPolicy": "IfNotPresent"}  # else nodes would ask the registry, past mirror and lock
         return {key: image(item) if key == "image" and isinstance(item, str) else replaced(item) for key, item in value.items()}
 
     def image(given: str) -> str:

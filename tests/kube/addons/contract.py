@@ -59,6 +59,7 @@ def holds(name, minor, client, folder, values):
     objects = wanted.objects(client)
     others = [each for each in objects if each["kind"] != KIND]
     assert set(IMAGE.findall(json.dumps(others))) - listed == set()  # also in arguments and configuration files
+    assert '"imagePullPolicy": "Always"' not in json.dumps(others)
     # Addons have different versions of the Gateway API.
     shared = [
         each["metadata"]["name"] for each in objects if each["kind"] == KIND and "gateway.networking" in each["spec"]["group"]
