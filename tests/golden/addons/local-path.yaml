@@ -129,6 +129,7 @@ metadata:
   name: local-path
   annotations:
     storageclass.kubernetes.io/is-default-class: 'true'
+    defaultVolumeType: local
   labels:
     app.kubernetes.io/managed-by: sloth
     sloth.dev/addon: local-path
