@@ -17,6 +17,20 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
 subjects: [{kind: ServiceAccount, name: flux, namespace: flux-system}]
 ---
+# The source controller serves its copies of repositories without a login. Port 8080 has metrics.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: source-controller
+  namespace: flux-system
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: source-controller}
+  policyTypes: [Ingress]
+  ingress:
+    - from: [{podSelector: {}}]
+    - ports: [{port: 8080}]
+---
 apiVersion: v1
 kind: Service
 metadata:

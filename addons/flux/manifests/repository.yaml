@@ -35,4 +35,5 @@ spec:
   interval: 10m
   path: ${values.path}
   prune: ${values.prune}
+  deletionPolicy: Orphan  # else removing the addon, or its `url`, would delete all that the repository has
   sourceRef: {kind: GitRepository, name: cluster}

@@ -31,6 +31,26 @@ subjects:
   name: flux
   namespace: flux-system
 ---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: source-controller
+  namespace: flux-system
+  labels:
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: flux
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: source-controller
+  policyTypes:
+  - Ingress
+  ingress:
+  - from:
+    - podSelector: {}
+  - ports:
+    - port: 8080
+---
 apiVersion: v1
 kind: Service
 metadata:
