@@ -19,6 +19,7 @@ values:
     bucket: {type: string, description: Bucket for backups. It must exist., pattern: "^([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])?$", default: ""}
     region: {type: string, description: Its region., pattern: "^[a-z0-9-]+$", default: us-east-1}
     url: {type: string, description: Address of an S3 server other than AWS., pattern: "^(https?://\\S+)?$", default: ""}
+    checksum: {enum: [CRC32, SHA256, ""], description: "Checksum of uploads. Empty for servers that refuse it, such as Ceph.", default: CRC32}
     accessKey: {description: Access key of the bucket., secret: true}
     secretKey: {description: Secret key of the bucket., secret: true}
     schedule: {type: string, description: "When all namespaces are backed up, as a cron line. Empty: never.", default: "0 3 * * *"}

@@ -11,9 +11,11 @@ spec:
     matchLabels: {app.kubernetes.io/name: node-agent}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: node-agent, name: node-agent}
+      labels: {app.kubernetes.io/name: node-agent, name: node-agent, role: node-agent}  # Velero finds it by these
+      annotations: {backup.velero.io/backup-volumes-excludes: "scratch,host-pods"}
     spec:
       serviceAccountName: velero
+      tolerations: [{operator: Exists}]  # a volume on a node without it fails the backup
       securityContext: {runAsUser: 0, seccompProfile: {type: RuntimeDefault}}  # volumes belong to all kinds of users
       containers:
         - name: node-agent
@@ -27,16 +29,18 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: VELERO_SCRATCH_DIR, value: /scratch}
             - {name: AWS_SHARED_CREDENTIALS_FILE, value: /credentials/cloud}
+            - {name: AWS_EC2_METADATA_DISABLED, value: "true"}
+            - {name: HOME, value: /scratch}  # for the settings and the cache of Kopia
           resources:
             requests: {cpu: 20m, memory: 64Mi}
             limits: {memory: 1Gi}
           securityContext: {allowPrivilegeEscalation: false}
           volumeMounts:
-            - {name: pods, mountPath: /host_pods, mountPropagation: HostToContainer}
+            - {name: host-pods, mountPath: /host_pods, mountPropagation: HostToContainer}
             - {name: scratch, mountPath: /scratch}
             - {name: credentials, mountPath: /credentials}
       volumes:
-        - name: pods
+        - name: host-pods  # Velero looks for this name
           hostPath: {path: /var/lib/kubelet/pods}
         - {name: scratch, emptyDir: {}}
         - name: credentials

@@ -13,6 +13,7 @@ spec:
     region: ${values.region}
     s3ForcePathStyle: "true"
     s3Url: ${values.url}
+    checksumAlgorithm: ${values.checksum}
 ---
 apiVersion: velero.io/v1
 kind: Schedule

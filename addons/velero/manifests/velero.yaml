@@ -2,6 +2,8 @@ apiVersion: v1
 kind: Namespace
 metadata:
   name: velero
+  labels:
+    pod-security.kubernetes.io/enforce: privileged  # the node agent reads the volumes of all pods
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -40,6 +42,7 @@ spec:
   template:
     metadata:
       labels: {app.kubernetes.io/name: velero}
+      annotations: {backup.velero.io/backup-volumes-excludes: "plugins,scratch"}
     spec:
       serviceAccountName: velero
       securityContext: {seccompProfile: {type: RuntimeDefault}}
@@ -60,10 +63,15 @@ spec:
             - {name: VELERO_SCRATCH_DIR, value: /scratch}
             - {name: LD_LIBRARY_PATH, value: /plugins}
             - {name: AWS_SHARED_CREDENTIALS_FILE, value: /credentials/cloud}
+            - {name: AWS_EC2_METADATA_DISABLED, value: "true"}
+            - {name: HOME, value: /scratch}  # for the settings and the cache of Kopia
             - name: VELERO_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
           ports:
             - {name: metrics, containerPort: 8085}
+          readinessProbe:
+            tcpSocket: {port: metrics}
+            periodSeconds: 3
           resources:
             requests: {cpu: 100m, memory: 128Mi}
             limits: {memory: 1Gi}

@@ -15,10 +15,14 @@ spec:
       labels:
         app.kubernetes.io/name: node-agent
         name: node-agent
+        role: node-agent
       annotations:
+        backup.velero.io/backup-volumes-excludes: scratch,host-pods
         sloth.dev/config: 0d2a9592efac800c
     spec:
       serviceAccountName: velero
+      tolerations:
+      - operator: Exists
       securityContext:
         runAsUser: 0
         seccompProfile:
@@ -44,6 +48,10 @@ spec:
           value: /scratch
         - name: AWS_SHARED_CREDENTIALS_FILE
           value: /credentials/cloud
+        - name: AWS_EC2_METADATA_DISABLED
+          value: 'true'
+        - name: HOME
+          value: /scratch
         resources:
           requests:
             cpu: 20m
@@ -53,7 +61,7 @@ spec:
         securityContext:
           allowPrivilegeEscalation: false
         volumeMounts:
-        - name: pods
+        - name: host-pods
           mountPath: /host_pods
           mountPropagation: HostToContainer
         - name: scratch
@@ -61,7 +69,7 @@ spec:
         - name: credentials
           mountPath: /credentials
       volumes:
-      - name: pods
+      - name: host-pods
         hostPath:
           path: /var/lib/kubelet/pods
       - name: scratch
@@ -90,6 +98,7 @@ kind: Namespace
 metadata:
   name: velero
   labels:
+    pod-security.kubernetes.io/enforce: privileged
     app.kubernetes.io/managed-by: sloth
     sloth.dev/addon: velero
 ---
@@ -150,6 +159,7 @@ spec:
       labels:
         app.kubernetes.io/name: velero
       annotations:
+        backup.velero.io/backup-volumes-excludes: plugins,scratch
         sloth.dev/config: 0d2a9592efac800c
     spec:
       serviceAccountName: velero
@@ -187,6 +197,10 @@ spec:
           value: /plugins
         - name: AWS_SHARED_CREDENTIALS_FILE
           value: /credentials/cloud
+        - name: AWS_EC2_METADATA_DISABLED
+          value: 'true'
+        - name: HOME
+          value: /scratch
         - name: VELERO_NAMESPACE
           valueFrom:
             fieldRef:
@@ -194,6 +208,10 @@ spec:
         ports:
         - name: metrics
           containerPort: 8085
+        readinessProbe:
+          tcpSocket:
+            port: metrics
+          periodSeconds: 3
         resources:
           requests:
             cpu: 100m
