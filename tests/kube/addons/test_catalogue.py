@@ -109,7 +109,7 @@ def test_every_image_is_an_artifact(name):
     chosen, objects = newest(name)
     listed = {Variant(need=need, origin="upstream").ref for need in chosen.needs() if need.kind == "image"}
     assert {each["image"] for each in containers(objects)} <= listed
-    others = set(re.findall(r"[a-z0-9.-]+\.[a-z]+/[\w./-]+:v?\d[\w.]*", json.dumps(objects))) - listed
+    others = set(re.findall(r"[a-z0-9.-]+\.[a-z]+/[\w./-]+:v?\d[\w.-]*", json.dumps(objects))) - listed
     assert others == set()
 
 
