@@ -1,0 +1,211 @@
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: aws-ccm
+  labels:
+    pod-security.kubernetes.io/enforce: restricted
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: aws-ccm
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: controller
+  namespace: aws-ccm
+  labels:
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: aws-ccm
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: sloth:aws-ccm:controller
+  labels:
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: aws-ccm
+rules:
+- apiGroups:
+  - ''
+  resources:
+  - nodes
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - ''
+  resources:
+  - services
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+  - update
+- apiGroups:
+  - ''
+  resources:
+  - services/status
+  verbs:
+  - patch
+  - update
+- apiGroups:
+  - ''
+  resources:
+  - events
+  verbs:
+  - create
+  - patch
+  - update
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: sloth:aws-ccm:controller
+  labels:
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: aws-ccm
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: sloth:aws-ccm:controller
+subjects:
+- kind: ServiceAccount
+  name: controller
+  namespace: aws-ccm
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: controller
+  namespace: aws-ccm
+  labels:
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: aws-ccm
+rules:
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - update
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: controller
+  namespace: aws-ccm
+  labels:
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: aws-ccm
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: controller
+subjects:
+- kind: ServiceAccount
+  name: controller
+  namespace: aws-ccm
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: credentials
+  namespace: aws-ccm
+  labels:
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: aws-ccm
+stringData:
+  AWS_ACCESS_KEY_ID: ''
+  AWS_SECRET_ACCESS_KEY: ''
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: config
+  namespace: aws-ccm
+  labels:
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: aws-ccm
+data:
+  aws.conf: "[Global]\nRegion = eu-central-1\nVPC = \nSubnetID = unused\nKubernetesClusterID
+    = demo\nDisableSecurityGroupIngress = true\n"
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: controller
+  namespace: aws-ccm
+  labels:
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: aws-ccm
+spec:
+  replicas: 1
+  selector:
+    matchLabels:
+      app: controller
+  template:
+    metadata:
+      labels:
+        app: controller
+      annotations:
+        sloth.dev/config: e511f37c6abf0557
+    spec:
+      nodeSelector:
+        sloth.dev/provider: aws
+      serviceAccountName: controller
+      priorityClassName: system-cluster-critical
+      tolerations:
+      - key: node-role.kubernetes.io/control-plane
+        operator: Exists
+        effect: NoSchedule
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        fsGroup: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+      - name: controller
+        image: registry.k8s.io/provider-aws/cloud-controller-manager:v1.36.1
+        command:
+        - /bin/aws-cloud-controller-manager
+        args:
+        - --cloud-provider=aws
+        - --controllers=service-lb-controller
+        - --cluster-name=demo
+        - --leader-elect-resource-namespace=aws-ccm
+        - --leader-elect-resource-name=aws-ccm
+        - --secure-port=0
+        - --webhook-secure-port=0
+        - --cloud-config=/etc/cloud/aws.conf
+        env:
+        - name: AWS_REGION
+          value: eu-central-1
+        - name: AWS_EC2_METADATA_DISABLED
+          value: 'true'
+        envFrom:
+        - secretRef:
+            name: credentials
+        resources:
+          requests:
+            cpu: 10m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - name: config
+          mountPath: /etc/cloud
+          readOnly: true
+      volumes:
+      - name: config
+        configMap:
+          name: config
