@@ -320,6 +320,7 @@ def beat(state: StateFile) -> float:
 
 @pytest.mark.usefixtures("quick")
 def test_the_owner_renews_its_lock(state: StateFile) -> None:
+    others = set(threading.enumerate())  # earlier tests may still hold locks
     state.lock("up")
     first = state.owner()
     assert first
@@ -328,7 +329,7 @@ def test_the_owner_renews_its_lock(state: StateFile) -> None:
     state.unlock()
     time.sleep(0.1)
     assert state.owner() is None
-    assert not [thread for thread in threading.enumerate() if thread.name == "lock-heartbeat"]
+    until(lambda: not [thread for thread in set(threading.enumerate()) - others if thread.name == "lock-heartbeat"])
 
 
 @pytest.mark.usefixtures("quick")
