@@ -111,6 +111,21 @@ def settled(plan: Proposal | None) -> bool:
     return plan is not None and all(each.settled or each.action == "keep" for each in plan.changes)
 
 
+def start(wanted: Sequence[Installation], seal: Seal | None, client: Client, say: Say) -> bool:
+    """Apply these side by side, without waiting. Raises what `compare` does."""
+    return bool(_all_applied(wanted, seal, client, say))
+
+
+def _all_applied(wanted: Sequence[Installation], seal: Seal | None, client: Client, say: Say) -> list[Entry]:
+    from sloth.kube.threads import outcomes
+
+    plans = compare(wanted, client, say)
+    works = [partial(_applied, each, plans[each.name], seal, client, say) for each in wanted]
+    done = outcomes(works, Exception)
+    raise_all("not every addon could be installed", [each for each in done if isinstance(each, Exception)])
+    return [entry for each in done if not isinstance(each, Exception) for entry in each]
+
+
 def install(wanted: Sequence[Installation], seal: Seal | None, insist: bool, client: Client, say: Say) -> bool:
     """Apply these side by side and wait until they are ready.
 
@@ -118,12 +133,8 @@ def install(wanted: Sequence[Installation], seal: Seal | None, insist: bool, cli
     """
     from sloth.kube.threads import outcomes
 
-    plans = compare(wanted, client, say)
-    works = [partial(_applied, each, plans[each.name], seal, client, say) for each in wanted]
-    done = outcomes(works, Exception)
-    raise_all("not every addon could be installed", [each for each in done if isinstance(each, Exception)])
     seconds = INSISTING if insist else PATIENCE
-    entries = [entry for each in done if not isinstance(each, Exception) for entry in each]
+    entries = _all_applied(wanted, seal, client, say)
     waits = [partial(_ready, entry, seconds, client) for entry in entries]
     waits += [partial(_probed, each.name, probe, seconds, client) for each in wanted for probe in each.probes]
     for error in outcomes(waits, KubernetesError):

@@ -26,6 +26,7 @@ from sloth.phases.prepare import Prepare
 from sloth.phases.remove_nodes import Depart
 from sloth.phases.settings import Settings
 from sloth.phases.settle import Settle
+from sloth.phases.start_addons import StartAddons
 from sloth.phases.tools import Tools
 from sloth.phases.workers import Workers
 
@@ -50,6 +51,7 @@ def phases(tools: Tools) -> list[Phase]:
         Settings(tools.distribution),
         Workers(tools.distribution),
         EncryptSecrets(tools.distribution),
+        StartAddons(tools),
         Settle(tools.distribution, network=PodNetwork(tools)),
         Kubeconfig(tools.distribution),
         Addons(tools.seal, tools.render_external),

@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.catalogue.choice import Chosen, RenderExternal, chosen, waves
-from sloth.catalogue.live import compare, install, settled
+from sloth.catalogue.live import compare, install, settled, start
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Api, Each, Keep, PhaseRun, Say
@@ -33,6 +33,7 @@ class Addons:
     only: Collection[str] = ()  # of these addons; empty = of all
     insist: bool = False  # wait until they are ready, and fail otherwise; else a slow one is a note
     title: str = "Addons"
+    wait: bool = True  # false: only create their objects
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Nothing is removed: `sloth addons remove` does that."""
@@ -57,8 +58,9 @@ class Addons:
             if changing:
                 # Saved first: the next run completes an interrupted upgrade, and a failed installation can be removed.
                 yield Keep(change=partial(_installed, changing))
-                title = f"install {', '.join(each.title for each in changing)}"
-                work = partial(install, [made[each.name] for each in changing], self.seal, self.insist)
+                title = f"{'install' if self.wait else 'start'} {', '.join(each.title for each in changing)}"
+                some = [made[each.name] for each in changing]
+                work = partial(install, some, self.seal, self.insist) if self.wait else partial(start, some, self.seal)
                 yield _order(title, server, cluster, work, awaits=True)
         return replace(cluster, record=(yield Keep(change=partial(_installed, wanted))))
 

@@ -111,6 +111,8 @@ def test_a_default_addon_comes_with_new_clusters_only_and_can_be_switched_off(wo
     up(world)
     assert fake.requests == []
     take_down(world.options, yes=True)
+    phases = list(dict.fromkeys(step["phase"] for step in show_plan(world.options).data["steps"]))
+    assert phases[-3:] == ["Start addons", "Cluster services", "Addons"]
     up(world)
     assert text(fake_client) == "hello"
     assert list_addons(world.options).data["addons"][0]["state"] == "installed v1.2.0"
