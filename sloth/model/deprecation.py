@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
-
 GRACE = 2  # minor releases
 
 
@@ -20,8 +18,3 @@ def removal(since: str) -> str:
 
 def notice(old: str, new: str, *, since: str) -> str:
     return f"`{old}` is deprecated since sloth {since} and will be removed in {removal(since)}: use `{new}`"
-
-
-def moved_module(old: str, new: str, *, since: str) -> None:
-    """Call at the top level of the old module: the warning points at the line that imports it."""
-    warnings.warn(notice(old, new, since=since), DeprecationWarning, stacklevel=3)

@@ -2,17 +2,12 @@
 
 import json
 import re
-import sys
-from importlib import import_module
-from pathlib import Path
 
 import pytest
 import yaml
 
-from sloth import __version__
 from sloth.config import renamed
 from sloth.config.load import from_document
-from sloth.model.deprecation import minor
 from sloth.runtime.spec import _warn_once
 
 OLD = """# Zoë's cluster: replicas stay in comments
@@ -102,14 +97,3 @@ def test_a_file_that_cannot_be_migrated_stays(envelope, spec, text, code):
 def test_standard_input_can_only_be_checked(sloth):
     assert sloth("config", "migrate", "-f", "-", input=OLD).exit_code == 2
     assert sloth("config", "migrate", "-f", "-", "--check", input=NEW).exit_code == 0
-
-
-@pytest.mark.parametrize("old", ["sloth.app", "sloth.adapters.connections", "sloth.backup.scripts"])
-def test_a_moved_module_names_its_successor_at_the_importing_line(old, monkeypatch):
-    monkeypatch.delitem(sys.modules, old, raising=False)
-    with pytest.warns(DeprecationWarning) as caught:
-        __import__(old)
-    end, new = re.search(r"removed in (\S+): use `(.+)`", str(caught[0].message)).groups()
-    assert Path(caught[0].filename) == Path(__file__)
-    assert all(hasattr(import_module(new), name) for name in sys.modules[old].__all__)
-    assert minor(__version__) < minor(end), f"delete {old}"
