@@ -72,7 +72,17 @@ def test_a_cni_plugin_hands_out_an_address(qemu, built, tmp_path):
     assert json.loads(output(qemu, plugin, input=json.dumps(config), env=env))["ips"][0]["address"] == "10.244.0.2/24"
 
 
+def test_etcd_starts(qemu, built):
+    assert "linux/arm64" in output(qemu, built("etcd"), "--version")
+
+
+def test_kubeadm_knows_its_version(qemu, built):
+    about = json.loads(output(qemu, built("kubeadm"), "version", "--output", "json"))["clientVersion"]
+    assert (about["gitVersion"], about["platform"]) == (VERSION, "linux/arm64")
+
+
 def test_the_packages_of_kube_proxys_image_find_their_libraries(qemu, tmp_path):
+    """The other programs open a netfilter socket first, which qemu-user does not have."""
     debian.write_layer(tmp_path / "layer.tar", NEEDS["kube-proxy"].packages, arch="arm64")
     output("tar", "-xf", "layer.tar", cwd=tmp_path)
-    assert output(qemu, "-L", tmp_path, tmp_path / "usr/sbin/conntrack", "--version").startswith("conntrack v")
+    assert output(qemu, "-L", tmp_path, tmp_path / "usr/sbin/iptables-legacy", "--version").startswith("iptables v")

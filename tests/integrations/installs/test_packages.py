@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.integrations.installs.conftest import VERSION, debian, run, timed
-from tests.tools import conda
+from tests.tools import cache, conda
 
 APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq --no-install-recommends install"
 GREETING = f"sloth {VERSION}\n"
@@ -105,3 +105,18 @@ def test_the_formula(builder):
     with timed("formula"):
         builder(f"cd /tmp; tar -xf /dist/{SDIST}; cd sloth_*; ruby /tests/homebrew.rb /dist/sloth-kubernetes.rb /brew")
     has_manual(lambda text: builder(f"PATH=/brew/bin:$PATH; {text}"), "/brew/share", "../etc/bash_completion.d/sloth")
+
+
+def krew():
+    command = ["go", "install", "-trimpath", "-gcflags=all=-dwarf=false", "sigs.k8s.io/krew/cmd/krew@v0.4.3"]
+    return (
+        cache("krew-0.4.3", lambda folder: run(*command, env={**os.environ, "GOBIN": str(folder), "CGO_ENABLED": "0"})) / "krew"
+    )
+
+
+def test_krew(dist, shell):
+    program = krew()
+    shell(f"mkdir -p .local/bin; ln -s {Path(sys.executable).with_name('sloth')} .local/bin")
+    with timed("krew"):
+        shell(f"KREW_NO_UPGRADE_CHECK=1 {program} install --manifest {dist / 'sloth.yaml'} --archive {dist / SDIST}")
+        assert shell("~/.krew/bin/kubectl-sloth --version") == shell("sloth --version")
