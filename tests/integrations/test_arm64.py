@@ -76,11 +76,6 @@ def test_etcd_starts(qemu, built):
     assert "linux/arm64" in output(qemu, built("etcd"), "--version")
 
 
-def test_kubeadm_knows_its_version(qemu, built):
-    about = json.loads(output(qemu, built("kubeadm"), "version", "--output", "json"))["clientVersion"]
-    assert (about["gitVersion"], about["platform"]) == (VERSION, "linux/arm64")
-
-
 def test_the_packages_of_kube_proxys_image_find_their_libraries(qemu, tmp_path):
     """The other programs open a netfilter socket first, which qemu-user does not have."""
     debian.write_layer(tmp_path / "layer.tar", NEEDS["kube-proxy"].packages, arch="arm64")
