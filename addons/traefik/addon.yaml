@@ -4,6 +4,7 @@ stage: platform
 provides: [ingress, gateway]
 versions:
   - {version: v3.7.15, kubernetes: ["1.33", "1.36"]}
+  - {version: v3.7.1, kubernetes: ["1.33", "1.36"]}
 included:
   k3s: traefik
   rke2: rke2-traefik  # up to 1.35 rke2-ingress-nginx

@@ -1,0 +1,76 @@
+"""Images under the names of upstream's, with the paths, entry points and users of the projects' Dockerfiles."""
+
+import tarfile
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from sloth.artifacts import oci
+from sloth.artifacts.build_from_source import debian
+from tests.e2e import traefik
+from tests.e2e.long.addons import programs
+from tests.tools import cache, conda
+
+BIN = "/usr/local/bin"
+
+
+@dataclass(frozen=True)
+class Image:
+    """Programs over Debian packages. The entry point is the first program, unless it is given."""
+
+    files: Mapping[str, Path] = field(default_factory=dict)
+    user: str = ""
+    packages: Sequence[str] = ()
+    entrypoint: Sequence[str] = ()
+    links: Mapping[str, str] = field(default_factory=dict)
+
+    def write(self, ref, folder):
+        own, archive = folder / "layer.tar", folder / "image.tar"
+        oci.write_layer(own, self.files)
+        with tarfile.open(own, "a") as tar:
+            for name, target in self.links.items():
+                entry = tarfile.TarInfo(name.lstrip("/"))
+                entry.type, entry.linkname = tarfile.SYMTYPE, target
+                tar.addfile(entry)
+        layers = [oci.file_blob(oci.LAYER, path) for path in ([_debian(self.packages), own] if self.packages else [own])]
+        config = {
+            "architecture": "amd64",
+            "os": "linux",
+            "config": {"Entrypoint": self.entrypoint or [*self.files][:1], "Env": [f"{oci.PATH}:/ko-app"], "User": self.user},
+            "rootfs": {"type": "layers", "diff_ids": [f"sha256:{layer.sha256}" for layer in layers]},
+        }
+        oci.write_archive(archive, ref, config=oci.bytes_blob(oci.CONFIG, oci.compact(config)), layers=layers)
+        own.unlink()
+        return archive
+
+
+def _debian(packages):
+    def install(folder):
+        folder.mkdir()
+        debian.write_layer(folder / "layer.tar", packages)
+
+    return cache(f"layer-{'-'.join(packages)}", install) / "layer.tar"
+
+
+def _traefik(version):
+    number = version.removeprefix("v")
+    if f"=={number} " not in traefik.WHEEL:
+        return Image({f"{BIN}/traefik": conda("traefik", number) / "traefik"}, packages=["libc6"])
+
+    def install(folder):
+        folder.mkdir()
+        traefik._program(folder).rename(folder / "program")
+
+    return Image({f"{BIN}/traefik": cache(f"traefik-wheel-{number}", install) / "program"})
+
+
+def _only(path, program, user=""):
+    return lambda version: Image({path: program.build(version)}, user)
+
+
+# Name in addon.yaml -> the image of a version. sloth builds the others itself.
+IMAGES = {
+    "registry": _only("/bin/registry", programs.REGISTRY),
+    "registry-proxy": lambda _: Image(packages=["haproxy"]),
+    "traefik": _traefik,
+}

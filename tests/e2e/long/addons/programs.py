@@ -1,0 +1,55 @@
+"""Programs of addons, built from the Go modules in `source`, for machines that reach no image registry.
+
+All controllers are in one module, so Go compiles the Kubernetes client and the clouds' libraries once. An older version is built
+with the libraries of the newest, for the same reason.
+"""
+
+import hashlib
+import shutil
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+from sloth.artifacts.build_from_source.toolchain import find_toolchain
+from tests.tools import cache
+
+SOURCE = Path(__file__).parent / "source"
+# These programs run for a minute, which does not repay the time that optimising takes.
+FLAGS = ("-trimpath", "-gcflags=all=-N -l -dwarf=false", "-gcflags=std=-dwarf=false")
+
+
+@dataclass(frozen=True)
+class Program:
+    """A main package. `stamp` is the variable that its project sets to the version."""
+
+    module: str
+    package: str = ""
+    stamp: str = ""
+    tags: str = ""
+    source: str = "controllers"
+
+    def build(self, version=""):
+        """The file; by default in the version that go.mod names."""
+        recipe = f"{self} {FLAGS} {(SOURCE / self.source / 'go.mod').read_text()}"
+        name = f"addon-{self.module.split('/')[:3][-1]}-{version}-{hashlib.sha256(recipe.encode()).hexdigest()[:12]}"
+        return cache(name, lambda folder: self._build(version, folder)) / "program"
+
+    def _build(self, version, folder):
+        shutil.copytree(SOURCE / self.source, folder)
+        if version:
+            go(folder, "mod", "edit", f"-require={self.module}@{version}")
+        stamp = f"-X {self.stamp}={version}" if self.stamp else ""
+        package = f"{self.module}/{self.package}".rstrip("/")
+        go(folder, "build", "-mod=mod", *FLAGS, f"-tags={self.tags}", f"-ldflags=-s -w {stamp}", "-o", "program", package)
+        assert f"\tmod\t{self.module}\t{version}" in go(folder, "version", "-m", "program"), "another module requires a newer one"
+
+
+def go(folder, *words):
+    """Run Go, which downloads a newer toolchain if go.mod asks for one."""
+    env = {**find_toolchain([]).environment("amd64"), "GOTOOLCHAIN": "auto"}
+    done = subprocess.run(["go", *words], cwd=folder, env=env, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr[-4000:]
+    return done.stdout
+
+
+REGISTRY = Program("github.com/distribution/distribution/v3", "cmd/registry")
