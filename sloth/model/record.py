@@ -61,7 +61,8 @@ class Record:
     providers: Mapping[str, Mapping[str, Any]] = field(default_factory=lambda: EMPTY)
     # the spec file of the last `up`, as loaded, so that verbs work without the file
     document: Mapping[str, Any] = field(default_factory=lambda: EMPTY)
-    pins: str = ""  # sloth.lock of that run if a pool is autoscaled: the autoscaler has no folder with the spec
+    # sloth.lock of that run if a pool is autoscaled: the autoscaler has no folder with the spec
+    pins: str = field(default="", metadata={"optional": True})
     runs: tuple[Mapping[str, Any], ...] = field(default_factory=tuple)  # last ten: verb, start, end, outcome
 
     def node(self, name: str) -> NodeRecord:

@@ -11,17 +11,13 @@ from sloth.catalogue.choice import Chosen, RenderExternal, chosen, waves
 from sloth.catalogue.live import compare, install, settled, start
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Api, Each, Keep, PhaseRun, Say
+from sloth.model.phase import Api, Keep, PhaseRun, Say
 from sloth.model.record import Record
-from sloth.model.step import Do, Script, Step
-from sloth.node_setup.host import host_packages
+from sloth.phases.addon_packages import AddonPackages
 from sloth.phases.server import working_server
-from sloth.phases.stamp import digest, stamped
 
 if TYPE_CHECKING:
     from sloth.kube.applying.redact_secrets import Seal
-
-_STAMP = "addons"
 
 
 @dataclass(frozen=True)
@@ -52,7 +48,7 @@ class Addons:
             plans = yield _order(
                 "compare addons with the cluster", server, cluster, partial(compare, list(made.values())), changes=False
             )
-        yield from _prepare_hosts(cluster)
+        yield from AddonPackages().run(cluster)
         for group in waves(wanted):
             changing = [each for each in group if self.insist or not settled(plans.get(each.name))]
             if changing:
@@ -63,26 +59,6 @@ class Addons:
                 work = partial(install, some, self.seal, self.insist) if self.wait else partial(start, some, self.seal)
                 yield _order(title, server, cluster, work, awaits=True)
         return replace(cluster, record=(yield Keep(change=partial(_installed, wanted))))
-
-
-def _prepare_hosts(cluster: Cluster) -> PhaseRun:
-    """Install the packages that addons need, on nodes without the stamp for them."""
-    hosts = [each.addon.host for each in chosen(cluster.spec, cluster.version) if each.addon.host]
-    packages = {command: package for host in hosts for command, package in host["packages"].items()}
-    units = [unit for host in hosts for unit in host.get("services", ())]
-    starts = [Do(title=f"start {unit}", run=f"systemctl enable -q --now {unit}", hint=f"journalctl -u {unit}") for unit in units]
-    scripts = {}
-    for node in cluster.nodes if hosts else ():
-        steps = [*host_packages(node, packages), *starts]
-        if not cluster.fact(node.name).stamped(_STAMP, digest(steps)):
-            scripts[node.name] = _once(stamped(_STAMP, steps, []))
-    if scripts:
-        yield Each(title="install packages for addons", scripts=scripts)
-    return cluster
-
-
-def _once(steps: list[Step]) -> Script[None]:
-    yield steps
 
 
 def digest_key(record: Record) -> str:

@@ -197,6 +197,7 @@ def _unreleased(distribution: Distribution, version: str, error: MachinesError) 
 def known(loaded: Loaded, version: str = "", arch: str = AMD64) -> tuple[Artifact, ...]:
     """Artifacts in the local mirror; if something is missing, the needs themselves, without digests."""
     from sloth.artifacts.ensure import present
+    from sloth.artifacts.layout import Variant
     from sloth.files.paths import cache_dir
 
     spec = loaded.spec
@@ -206,11 +207,10 @@ def known(loaded: Loaded, version: str = "", arch: str = AMD64) -> tuple[Artifac
     if found is not None:
         return found
     blank = [Artifact(name=n.name, version=n.version, kind=n.kind, sha256="", size=0, file="", roles=n.roles) for n in needs]
+    variants = [Variant(need=need, origin="upstream", arch=arch) for need in needs]
     return tuple(
-        replace(
-            artifact, path=need.path.replace("{arch}", arch), ref=need.ref.replace("{version}", need.version), architecture=arch
-        )
-        for artifact, need in zip(blank, needs, strict=True)
+        replace(artifact, path=each.fill(each.need.path), ref=each.ref, architecture=arch)
+        for artifact, each in zip(blank, variants, strict=True)
     )
 
 

@@ -8,6 +8,7 @@ from sloth.model.phase import Phase
 from sloth.operations.autoscaler.phase_join import Labels, LeaveOthers, Peers
 from sloth.operations.autoscaler.phase_look import FindAll, InspectMembers, MarkVanished, Only
 from sloth.operations.autoscaler.phase_remove import Remove
+from sloth.phases.addon_packages import AddonPackages
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
 from sloth.phases.machines import Machines
@@ -35,6 +36,7 @@ def grow(tools: Tools, new: Collection[str], members: Collection[str]) -> list[P
         Peers(new),
         LeaveOthers(new),
         Prepare(tools.distribution),
+        Only(AddonPackages(), new),
         Only(Workers(tools.distribution), {*new, *members}),
         Labels(tools.distribution),
     ]
