@@ -24,3 +24,18 @@ values:
     revision: {type: string, description: "Its branch, tag or commit.", pattern: "^[A-Za-z0-9][A-Za-z0-9._/-]*$", default: HEAD}
     path: {type: string, description: Folder in the repository., pattern: "^[A-Za-z0-9._][A-Za-z0-9._/-]*$", default: .}
     prune: {type: boolean, description: Whether objects are deleted when they leave the repository., default: true}
+    token: {description: "Token for the repository in `url`, if it is private and has an `https://` address.", secret: true}
+    applications:
+      type: array
+      description: Applications, each with `name` and `url`, and optionally `path`, `revision` and `namespace`.
+      default: []
+      items:
+        type: object
+        additionalProperties: false
+        required: [name, url]
+        properties:
+          name: {type: string, description: Name of the Application., pattern: "^(?!cluster$)[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"}
+          url: {type: string, description: Its repository., pattern: "^(https|ssh)://\\S+$"}
+          path: {type: string, description: "Folder in it; by default, its root.", pattern: "^[A-Za-z0-9._][A-Za-z0-9._/-]*$"}
+          revision: {type: string, description: "Branch, tag or commit; by default, `HEAD`.", pattern: "^[A-Za-z0-9][A-Za-z0-9._/-]*$"}
+          namespace: {type: string, description: "Namespace of its objects; by default, its name.", pattern: "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"}

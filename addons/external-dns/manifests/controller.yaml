@@ -48,7 +48,6 @@ spec:
             - secretRef: {name: external-dns}
           env:
             - {name: AWS_REGION, value: us-east-1}  # Route 53 has only this one
-            - {name: AWS_EC2_METADATA_DISABLED, value: "true"}
           ports:
             - {name: http, containerPort: 7979}
           readinessProbe:

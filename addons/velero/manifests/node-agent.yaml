@@ -29,7 +29,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: VELERO_SCRATCH_DIR, value: /scratch}
             - {name: AWS_SHARED_CREDENTIALS_FILE, value: /credentials/cloud}
-            - {name: AWS_EC2_METADATA_DISABLED, value: "true"}
             - {name: HOME, value: /scratch}  # for the settings and the cache of Kopia
           resources:
             requests: {cpu: 20m, memory: 64Mi}

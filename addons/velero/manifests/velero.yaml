@@ -63,7 +63,6 @@ spec:
             - {name: VELERO_SCRATCH_DIR, value: /scratch}
             - {name: LD_LIBRARY_PATH, value: /plugins}
             - {name: AWS_SHARED_CREDENTIALS_FILE, value: /credentials/cloud}
-            - {name: AWS_EC2_METADATA_DISABLED, value: "true"}
             - {name: HOME, value: /scratch}  # for the settings and the cache of Kopia
             - name: VELERO_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}

@@ -129,8 +129,6 @@ spec:
         env:
         - name: AWS_REGION
           value: us-east-1
-        - name: AWS_EC2_METADATA_DISABLED
-          value: 'true'
         ports:
         - name: http
           containerPort: 7979

@@ -48,8 +48,6 @@ spec:
           value: /scratch
         - name: AWS_SHARED_CREDENTIALS_FILE
           value: /credentials/cloud
-        - name: AWS_EC2_METADATA_DISABLED
-          value: 'true'
         - name: HOME
           value: /scratch
         resources:
@@ -197,8 +195,6 @@ spec:
           value: /plugins
         - name: AWS_SHARED_CREDENTIALS_FILE
           value: /credentials/cloud
-        - name: AWS_EC2_METADATA_DISABLED
-          value: 'true'
         - name: HOME
           value: /scratch
         - name: VELERO_NAMESPACE

@@ -138,7 +138,7 @@ def test_its_pods_ask_for_what_they_need_and_may_do_little(name):
         assert each["securityContext"]["allowPrivilegeEscalation"] is False, each["name"]
 
 
-@pytest.mark.parametrize("name", OURS)
+@pytest.mark.parametrize("name", [name for name in OURS if any(addon(name).manifests())])
 def test_a_second_apply_changes_nothing_and_removal_leaves_nothing(name, fake_client):
     client = fake_client  # the real server: test_upstream.py
     _, objects = newest(name)

@@ -14,6 +14,7 @@ from tests.kube.real import MINORS, RealKube, archive
 pytestmark = pytest.mark.kube
 # With these, more objects are made.
 VALUES = {"flux": {"url": "https://git.example.com/cluster.git"}, "argocd": {"url": "https://git.example.com/cluster.git"}}
+VALUES["argocd"]["applications"] = [{"name": "shop", "url": "https://git.example.com/shop.git"}]
 VALUES["opentelemetry"] = {"endpoint": "https://otlp.example.com"}
 
 

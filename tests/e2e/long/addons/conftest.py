@@ -1,11 +1,13 @@
 """One cluster for all addons. The tests of each file build on each other, in order."""
 
+import os
 import secrets
 from pathlib import Path
 
 import pytest
 
 from tests.e2e.long.addons.lab import Lab
+from tests.kube.addons.helm import helm
 
 
 def pytest_collection_modifyitems(items):
@@ -17,6 +19,7 @@ def pytest_collection_modifyitems(items):
 @pytest.fixture(scope="package")
 def lab(tmp_path_factory):
     made = Lab(tmp_path_factory.mktemp("addons"), f"t{secrets.token_hex(3)}")
+    made.env["PATH"] = f"{os.environ['PATH']}{os.pathsep}{helm()}"
     try:
         made.start()
         yield made

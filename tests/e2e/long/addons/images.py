@@ -70,6 +70,8 @@ def _only(path, program, user=""):
 
 # Name in addon.yaml -> the image of a version. sloth builds the others itself.
 IMAGES = {
+    "headscale": _only("/ko-app/headscale", programs.HEADSCALE),
+    "sealed-secrets-controller": _only(f"{BIN}/controller", programs.SEALED_SECRETS, "1001"),
     "registry": _only("/bin/registry", programs.REGISTRY),
     "registry-proxy": lambda _: Image(packages=["haproxy"]),
     "traefik": _traefik,

@@ -52,4 +52,12 @@ def go(folder, *words):
     return done.stdout
 
 
+_SEALED = "github.com/bitnami/sealed-secrets"
+# Without the parts that talk to others than the coordination server: logs, updates, routers, clouds' metadata.
+_QUIET = ",".join(f"ts_omit_{part}" for part in ("logtail", "clientupdate", "captiveportal", "portmapper", "cloud", "aws"))
+
 REGISTRY = Program("github.com/distribution/distribution/v3", "cmd/registry")
+SEALED_SECRETS = Program(_SEALED, "cmd/controller", "main.VERSION")
+KUBESEAL = Program(_SEALED, "cmd/kubeseal")
+HEADSCALE = Program("github.com/juanfont/headscale", "cmd/headscale", tags=_QUIET, source="headscale")
+TAILSCALE = Program("tailscale.com", "cmd/tailscaled", tags=f"{_QUIET},ts_include_cli", source="headscale")
