@@ -12,6 +12,7 @@ from sloth.kube._sync.transport import Body
 from sloth.kube.api import Select
 from sloth.kube.resource import Resource
 from sloth.kube.store import Indexer, Store, Subscription, ended, not_synced
+from sloth.kube.threads import STOP, Stopped
 from sloth.kube.watch import Event, Watch
 
 QUEUE = 10_000  # objects with a waiting change, for each subscriber
@@ -100,12 +101,15 @@ class Informer:
         return made
 
     def _work(self) -> None:
+        STOP.set(self._stop)
         try:
             resource = self._client.resource(self._kind)
             place = self._client.place(resource, self._namespace)
             machine = Watch(resource, place, self._select, self._client.transport.policy)
             for event in self._client.follow(machine, self._stop, self._opened):
                 self._take(event)
+        except Stopped:
+            return
         except BaseException as error:
             self.failure = ended(self._kind, error)
         finally:

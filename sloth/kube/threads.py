@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, ParamSpec, TypeVar
 
 if TYPE_CHECKING:
@@ -13,14 +14,21 @@ T = TypeVar("T")
 E = TypeVar("E", bound=Exception)
 P = ParamSpec("P")
 WIDE = 16  # at once
+STOP: ContextVar[threading.Event] = ContextVar("stop")  # set by a thread that must not outlast this event in a pause
+
+
+class Stopped(BaseException):
+    """`STOP` ended a pause, as cancelling a task does."""
 
 
 def sleep(seconds: float, stop: threading.Event | None = None) -> None:
     """Wait so long, or until `stop` is set."""
-    if stop is None:
-        time.sleep(seconds)
-    else:
+    if stop is not None:
         stop.wait(seconds)
+    elif (own := STOP.get(None)) is None:
+        time.sleep(seconds)
+    elif own.wait(seconds):
+        raise Stopped
 
 
 def aside(work: Callable[P, T], *words: P.args, **settings: P.kwargs) -> T:

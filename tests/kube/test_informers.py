@@ -194,6 +194,16 @@ def test_a_first_list_that_does_not_come(front, fake):
         fake.faults.clear()
 
 
+def test_a_stop_ends_the_pause_that_the_server_asked_for(front, fake):
+    fake.faults += [Fault(status=503, headers={"Retry-After": "3600"})]
+    with front.client(fake.connection, policy=QUICK) as client, front.informer(client, "cm") as informer:
+        while not fake.requests:
+            with pytest.raises(ConnectError):
+                informer.synced(0.05)
+    assert len(fake.requests) == 1
+    assert informer.failure is None
+
+
 def test_a_long_list_leaves_others_their_turn(front, faced, fake):
     """Ten times as many objects as a subscriber's queue takes in at once, read while they come."""
     kind = fake.state.resource("", "v1", "configmaps")
