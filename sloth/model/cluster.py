@@ -31,6 +31,7 @@ class Cluster:
     version: str = ""  # exact Kubernetes version, `v1.36.3`
     stopped: frozenset[str] = frozenset()  # nodes whose machine is there and does not run
     fresh: frozenset[str] = frozenset()  # nodes whose machine was made or started in this run
+    auto_mtu: bool = False  # `spec.mesh.mtu` was resolved from the nodes seen so far, and changes with further ones
     endpoint: str = ""  # `host:port` under which this machine reaches the API
     changed: frozenset[str] = frozenset()  # nodes on which this run changed something
     # While an upgrade is half done: what each further version needs, and the version of each node that has not `version`

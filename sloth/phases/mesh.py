@@ -69,8 +69,9 @@ def with_mtu(cluster: Cluster) -> Cluster:
     """Resolve `spec.mesh.mtu: auto`, for pods too: one size that fits every node's link."""
     values = (cluster.fact(node.name).values for node in cluster.nodes)
     links = [int(value) for facts in values for key, value in facts.items() if key.startswith("link.") and value.isdigit()]
-    mesh = replace(cluster.spec.mesh, mtu=fitting_mtu(cluster.spec.mesh.mtu, links))
-    return replace(cluster, spec=replace(cluster.spec, mesh=mesh))
+    wanted = 0 if cluster.auto_mtu else cluster.spec.mesh.mtu
+    mesh = replace(cluster.spec.mesh, mtu=fitting_mtu(wanted, links))
+    return replace(cluster, spec=replace(cluster.spec, mesh=mesh), auto_mtu=not wanted)
 
 
 def _with_keys(record: Record, keys: Mapping[str, str]) -> Record:

@@ -8,6 +8,7 @@ import pytest
 
 from sloth.errors import MachinesError
 from sloth.operations.autoscaler.recorded import laid_out
+from sloth.phases.inspect import Inspect
 from sloth.runtime.artifacts import pinned_images
 
 
@@ -69,6 +70,21 @@ def test_a_failed_pool_is_reported_and_leaves_no_machine_while_another_grows(sca
     assert scaled.scale({"batch": 2, "work": 1}) == ["work-1", "work-2"]
     assert scaled.caller.loop().errors == [("cloud/capacity", 1)] * 2
     assert (scaled.caller.loop().targets, scaled.up()) == ({"work": 2, "batch": 0}, [])
+
+
+@pytest.mark.parametrize(("narrow", "workers"), [("work-1", ["work-1", "work-2"]), ("work-2", ["work-1"])])
+def test_a_new_node_gets_the_mtu_of_the_cluster_or_is_refused(scaled, monkeypatch, narrow, workers):
+    ask = Inspect._ask
+
+    def with_link(self, node, cluster):
+        facts = yield from ask(self, node, cluster)
+        return replace(facts, values={**facts.values, "link.eth0": "1400" if node.name == narrow else "1500"})
+
+    monkeypatch.setattr(Inspect, "_ask", with_link)
+    scaled.up()
+    assert scaled.scale({"work": 1}) == workers
+    assert [code for code, _ in scaled.caller.loop().errors] == ([] if narrow in workers else ["autoscaler/mtu"])
+    assert scaled.up() == []
 
 
 def test_a_silent_node_stops_nothing_and_gets_its_peers_later(scaled):
