@@ -82,7 +82,7 @@ def _refuse_lost_versions(wanted: Installation, problems: Sequence[SlothError]) 
             f"{wanted.name} {wanted.version} drops an API version in which objects may still be stored: migrate them first",
             detail="\n".join(said),
             hint=f"sloth kube get customresourcedefinitions -l {LABEL}={wanted.name} "
-            "-o custom-columns=NAME:.metadata.name,STORED:.status.storedVersions",
+            "-o custom-columns=name:.metadata.name,stored:.status.storedVersions",
         )
 
 

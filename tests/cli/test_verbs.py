@@ -61,6 +61,7 @@ NOT_OF_A_TOY |= {("upgrade", "plan"), ("upgrade", "apply")}
 NOT_OF_A_TOY |= {("addons", verb) for verb in ("remove", "upgrade", "rollback")}  # tests/kube/addons
 NOT_OF_A_TOY |= {("tenants", verb) for verb in ("create", "list", "show", "delete")}  # tests/kube/tenants
 NOT_OF_A_TOY |= {("images", verb) for verb in ("load", "list", "remove")}  # tests/unit/images
+NOT_OF_A_TOY |= {("autoscaler", "serve"), ("outdated",)}  # tests/unit/autoscaler, tests/cli/test_outdated.py
 
 
 def test_all_verbs_are_there():
@@ -76,6 +77,7 @@ def test_all_verbs_are_there():
         "addons outdated", "addons upgrade", "addons rollback",
         "images load", "images list", "images remove", "support create", "support open",
         "tenants create", "tenants list", "tenants show", "tenants delete", "tenants storage",
+        "autoscaler serve", "autoscaler status", "outdated",
     }  # fmt: skip
 
 

@@ -41,7 +41,9 @@ def run_server(options: Options, listen: str, env_file: Path | None) -> Outcome:
         raise UsageError("autoscaler/no-grpc", "grpcio is not installed", hint="pip install 'sloth-kubernetes[autoscaler]'")
     given = re.fullmatch(r"([\w.-]+|\[[0-9a-fA-F:]+\]):([0-9]{1,5})", listen)
     if not given or int(given[2]) > 65535:
-        raise UsageError("autoscaler/listen", f"`{listen}` is not HOST:PORT", hint="sloth autoscaler serve --help")
+        raise UsageError(
+            "autoscaler/listen", f"`{listen}` is not HOST:PORT", hint="sloth autoscaler serve --listen 127.0.0.1:8086"
+        )
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # it would log every probe of the port
     from sloth.engine.bus import Bus
     from sloth.model.event import Event

@@ -16,6 +16,22 @@ NOT_HERE = {
         "it builds from source for minutes",
         "unit/artifacts/test_debian.py::test_a_machine_without_apt",
     ),
+    "artifacts/mixed-origins": (
+        "it builds from source for minutes",
+        "unit/artifacts/test_architectures.py::test_images_with_different_tags_are_refused",
+    ),
+    "autoscaler/machine-missing": (
+        "it takes a running autoscaler",
+        "unit/autoscaler/test_clouds.py::test_a_reclaimed_machine_leaves_and_a_missing_one_stops_only_its_cloud",
+    ),
+    "autoscaler/mtu": (
+        "it takes a running autoscaler",
+        "unit/autoscaler/test_scaling.py::test_a_new_node_gets_the_mtu_of_the_cluster_or_is_refused",
+    ),
+    "config/renamed": (
+        "no field has been renamed",
+        "cli/test_migrate.py::test_then_it_is_refused_but_migration_and_records_still_work",
+    ),
     "backup/not-made": (
         "toy nodes make no backups",
         "e2e/long/test_backup.py::test_a_backup_is_made_sealed_and_brought_off_the_nodes",
