@@ -67,7 +67,7 @@ explore: setup ## property tests with new random examples
 clouds: setup ## tests with the real Pulumi engine and fake clouds
 	$(BIN)/python -m tests.run clouds
 
-deep: setup ## coverage, interrupted runs, damaged clusters (half an hour; CI runs it too)
+deep: setup ## interrupted runs, failing clouds, more real clusters (CI runs it too)
 	$(BIN)/python -m tests.run deep
 
 lab: setup ## tests with real containers, no Kubernetes
@@ -76,7 +76,7 @@ lab: setup ## tests with real containers, no Kubernetes
 e2e: setup ## tests with real clusters
 	$(BIN)/python -m tests.run e2e
 
-long: setup ## kills at every moment; upgrades, restores, rotations on real clusters (half an hour)
+long: setup ## kills at every moment; upgrades, restores, rotations and addons on real clusters
 	$(BIN)/python -m tests.run long
 
 integrations: setup ## packages, the container image, Terraform, VS Code, the documentation site
