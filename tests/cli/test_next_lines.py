@@ -16,8 +16,8 @@ PARTS = {  # groups whose verbs work on what is there
     ("state", "rollback"): ["1", "--yes"], ("providers", "show"): ["local"],
     ("certs", "rotate"): ["--encryption-key"], **NODE_WORDS,
 }  # fmt: skip
-# They serve for ever, set this machine up, build, or wait a minute for a node that boots.
-LEFT = {("mirror", "serve"), ("mirror", "create"), ("doctor",), ("ssh",)}
+# They serve for ever, set this machine up, build, ask release servers, or wait a minute for a node that boots.
+LEFT = {("mirror", "serve"), ("mirror", "create"), ("doctor",), ("ssh",), ("autoscaler", "serve"), ("outdated",)}
 KUBE = [
     ("kube", "get", "pods"),
     ("kube", "apply", "-f", "x.yaml"),
