@@ -149,9 +149,9 @@ def with_engine(work: Callable[[], None]) -> None:
                 stop_engine(Path(env["XDG_DATA_HOME"]) / "sloth")
 
 
-def _real(*paths: str, workers: int = 2) -> None:
-    # Nodes wait for one another much of the time, so modules share two cores well; each has hosts or a cluster of its own.
-    _parallel("loadfile", "--no-loadscope-reorder", *paths, workers=workers)
+def _real(*paths: str) -> None:
+    # Nodes wait for one another much of the time, so two modules share two cores well; each has hosts or a cluster of its own.
+    _parallel("loadfile", "--no-loadscope-reorder", *paths)
 
 
 def _clusters() -> list[str]:
@@ -177,7 +177,7 @@ def kube() -> None:
 def real() -> None:
     """The real API server, real containers, and one cluster."""
     kube()
-    _real(EVENING, "tests/lab", workers=3)
+    _real(EVENING, "tests/lab")
 
 
 def long() -> None:
