@@ -202,7 +202,7 @@ def walled(bed, config):
 
 def test_an_api_behind_a_firewall_is_reached_through_ssh(walled, tmp_path):
     done = walled.sloth("kube", "get", "nodes", "-o", "name")
-    assert done.stdout == "node/control-1\n"
+    assert done.stdout == "node/control-1\nnode/work-1\n"
     assert "cannot reach " in done.stderr
     assert walled.sloth("kube", "get", "nodes", "-o", "name", "--via-ssh").stderr == ""
     assert walled.sloth("kube", "exec", "--via-ssh", "web", "--", "echo", "hello").stdout == "hello\n"
