@@ -18,7 +18,8 @@ def lab():
     try:
         made = Lab()
         made.cluster(1)
-        made.inside("n-1", "ssh-keygen -q -A && mkdir -p /run/sshd && systemctl restart ssh")
+        # The container booted without host keys, so sshd has used up its starts.
+        made.inside("n-1", "ssh-keygen -q -A && systemctl reset-failed ssh && systemctl restart ssh")
         yield made
     finally:
         if made:
