@@ -143,3 +143,9 @@ class Result:
 
 # What a script on one node is: it yields a step (and receives its Result) or a list of steps (and receives the list of Results).
 Script: TypeAlias = Generator[Step | list[Step], "Result | list[Result]", T]
+
+
+def once(steps: Step | list[Step]) -> Script[None]:
+    """A script of one round trip; of none, if there are no steps."""
+    if steps:
+        yield steps

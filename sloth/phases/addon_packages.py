@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from sloth.catalogue.choice import chosen
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, Script, Step
+from sloth.model.step import Do, once
 from sloth.node_setup.host import host_packages
 from sloth.phases.stamp import digest, stamped
 
@@ -31,11 +31,7 @@ class AddonPackages:
         for node in cluster.nodes if hosts else ():
             steps = [*host_packages(node, packages), *starts]
             if not cluster.fact(node.name).stamped(_STAMP, digest(steps)):
-                scripts[node.name] = _once(stamped(_STAMP, steps, []))
+                scripts[node.name] = once(stamped(_STAMP, steps, []))
         if scripts:
             yield Each(title="install packages for addons", scripts=scripts)
         return cluster
-
-
-def _once(steps: list[Step]) -> Script[None]:
-    yield steps

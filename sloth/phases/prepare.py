@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Put, Script, Step, Upload
+from sloth.model.step import Put, Step, Upload, once
 from sloth.phases.architectures import recorded
 from sloth.phases.stamp import digest, stamped
 
@@ -28,13 +28,9 @@ class Prepare:
         for node in cluster.nodes:
             steps = list(self.distribution.prepare(node, cluster.at(node.name)))
             if not cluster.fact(node.name).stamped(STAMP, digest(steps)):
-                scripts[node.name] = _once(stamped(STAMP, steps, managed_paths(steps)))
+                scripts[node.name] = once(stamped(STAMP, steps, managed_paths(steps)))
         yield Each(title=self.title, scripts=scripts)
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
-
-
-def _once(steps: list[Step]) -> Script[None]:
-    yield steps
 
 
 def managed_paths(steps: list[Step]) -> list[str]:

@@ -16,7 +16,7 @@ from sloth.etcd.steps import look, remove_member, snapshot
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, Say
-from sloth.model.step import Do, Result, Script
+from sloth.model.step import Do, Result, Script, once
 
 Guard = Generator[Order, Any, Sequence[Member]]
 _SPARE = 3  # voting members from which on one may be away without the others stopping
@@ -114,7 +114,7 @@ def clear_way(distribution: object, server: Node, node: Node, cluster: Cluster) 
         if not member.learner:
             yield _snapshot(access, server)
         others = [address for address in addresses(cluster) if access.peer(address) not in member.peers]
-        script = _once(remove_member(access, member, others))
+        script = once(remove_member(access, member, others))
         yield Each(title=f"remove {member.label}, left by an interrupted join", scripts={server.name: script})
         members = [each for each in members if each is not member]
 
@@ -157,9 +157,5 @@ def _saved(step: Do) -> Script[str]:
 
 
 def _snapshot(access: EtcdAccess, server: Node) -> Each:
-    script = _once(snapshot(access, server.mesh_address, WHY))
+    script = once(snapshot(access, server.mesh_address, WHY))
     return Each(title=f"save an etcd snapshot on {server.name}", scripts={server.name: script})
-
-
-def _once(step: Do) -> Script[None]:
-    yield step

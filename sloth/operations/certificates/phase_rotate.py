@@ -15,7 +15,7 @@ from sloth.model.facts import Facts
 from sloth.model.node import Node
 from sloth.model.phase import Connect, Each, Keep, PhaseRun
 from sloth.model.record import Record
-from sloth.model.step import Ask, Do, Result, Script
+from sloth.model.step import Ask, Do, Script, once
 from sloth.phases.connect import LoginFor, accepted
 from sloth.phases.leases import MakeKey
 from sloth.phases.mesh import Mesh
@@ -98,12 +98,12 @@ class RotateSshKey:
         if not cluster.record.ssh_old_public:
             cluster = yield from self._prepare(cluster)
             line = cluster.record.ssh_next_public
-            yield Each(title="add the new key", scripts={node.name: _once(_allow(line)) for node in nodes})
+            yield Each(title="add the new key", scripts={node.name: once(_allow(line)) for node in nodes})
             cluster = replace(cluster, record=(yield Keep(change=_promoted)))
         yield Connect(logins=tuple(replace(self.login_for(n, cluster.record), host_keys=_known(n, cluster)) for n in nodes))
-        yield Each(title="log in with the new key", scripts={node.name: _once(_look()) for node in nodes})
+        yield Each(title="log in with the new key", scripts={node.name: once(_look()) for node in nodes})
         old = cluster.record.ssh_old_public
-        yield Each(title="remove the old key", scripts={node.name: _once(_forbid(old)) for node in nodes})
+        yield Each(title="remove the old key", scripts={node.name: once(_forbid(old)) for node in nodes})
         record = yield Keep(change=lambda record: replace(record, ssh_old_public=""))
         return replace(cluster, record=record, changed=cluster.changed | {node.name for node in nodes})
 
@@ -177,9 +177,3 @@ def _forbid(line: str) -> Do:
 
 def _look() -> Ask:
     return Ask(title="log in with the new key", run="true")
-
-
-def _once(step: Do | Ask) -> Script[Result]:
-    result = yield step
-    assert isinstance(result, Result)  # noqa: S101  one step, one result
-    return result

@@ -13,7 +13,7 @@ from sloth.errors import UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Ask, Do, Result, Script, Upload
+from sloth.model.step import Ask, Do, Result, Script, Upload, once
 from sloth.phases.server import running
 
 _LABEL = "sloth.dev/loaded"
@@ -99,12 +99,8 @@ class Remove:
         ctr, name = ctr_of(self.distribution), quote(self.image)
         absent = f"! {ctr} images ls -q name=={name} | grep -q ."
         step = Do(title=f"remove {self.image}", run=f"{ctr} images rm {name}", unless=absent)
-        yield Each(title=self.title, scripts={node.name: _once(step) for node in _chosen(cluster, self.nodes)})
+        yield Each(title=self.title, scripts={node.name: once(step) for node in _chosen(cluster, self.nodes)})
         return cluster
-
-
-def _once(step: Do) -> Script[None]:
-    yield step
 
 
 def _chosen(cluster: Cluster, names: Collection[str]) -> Sequence[Node]:

@@ -17,7 +17,7 @@ from sloth.kubectl_steps.cordon import few, release_all
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, Say
-from sloth.model.step import Script, Step, Wait
+from sloth.model.step import Script, Wait, once
 from sloth.operations.upgrade.batches import batches
 from sloth.operations.upgrade.gate import nodes_are_well, pause, workloads_are_well
 from sloth.operations.upgrade.look import HOLDS
@@ -43,7 +43,7 @@ class Preload:
         """All nodes in parallel, one round trip each."""
         if isinstance(self.distribution, Preloads):
             todo = [node for node in cluster.nodes if not done(node, cluster, self.distribution)]
-            scripts = {node.name: _once(list(self.distribution.preload(node, cluster.at(node.name)))) for node in todo}
+            scripts = {node.name: once(list(self.distribution.preload(node, cluster.at(node.name)))) for node in todo}
             stopping = halting("copying images failed", cluster)
             yield from stopping(each(Each(title=self.title, scripts=scripts)))
         return cluster
@@ -138,11 +138,6 @@ def _upgrade(distribution: Distribution, node: Node, cluster: Cluster, *, first:
     yield from upgrades(distribution).upgrade(node, cluster, first=first)
     steps = list(distribution.prepare(node, cluster))
     yield stamped(STAMP, steps, managed_paths(steps))
-
-
-def _once(steps: list[Step]) -> Script[None]:
-    if steps:
-        yield steps
 
 
 def _waiting(seconds: int) -> Script[None]:
