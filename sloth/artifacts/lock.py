@@ -16,6 +16,7 @@ from sloth.model.architecture import ARCHITECTURES
 from sloth.model.artifact import Artifact
 
 _ADDONS = "addons"  # among the fields that an older sloth keeps as they are
+_SOURCES = "sources"  # likewise
 _PLUGIN = "pulumi-resource-"  # how the engine's plugins are called: they are for this machine, not for nodes
 
 
@@ -87,6 +88,22 @@ class Lock:
         if more != self.more:
             self._write(self.entries, self.images, more)
 
+    def check_source(self, source: str, sha256: str) -> None:
+        """Compare the files of a chart, repository or OCI artifact with their pin, if they have one. Raises StateError."""
+        pinned = self.more.get(_SOURCES, {}).get(source, sha256)
+        if pinned != sha256:
+            raise StateError(
+                "artifacts/digest-changed",
+                f"{source} differs from the pin in {self.path}",
+                detail=f"pinned: sha256 {pinned}\nfound:  sha256 {sha256}",
+                where=str(self.path),
+                hint=f"if you expected this change, delete its entry from `sources` in {self.path} and run the command again",
+            )
+
+    def pin_source(self, source: str, sha256: str) -> None:
+        """Pins of earlier versions stay, for a way back."""
+        self._write(self.entries, self.images, {**self.more, _SOURCES: {**self.more.get(_SOURCES, {}), source: sha256}})
+
     def _write(self, entries: Sequence[Entry], images: Images, more: Mapping[str, Any] | None = None) -> None:
         text = dump(entries, images, self.more if more is None else more)
         old = dump(self.entries, self.images, self.more) if self.entries or self.images else ""
@@ -138,6 +155,8 @@ def _checked(more: Mapping[str, Any]) -> Mapping[str, Any]:
     pins = found.values() if isinstance(found, dict) else (None,)
     if not all(isinstance(pin, dict) and isinstance(pin.get("version"), str) for pin in pins):
         raise ValueError("each of `addons` must have a version")
+    if not isinstance(more.get(_SOURCES, {}), dict):
+        raise ValueError("`sources` must map names to digests")
     return more
 
 
@@ -166,6 +185,6 @@ def lock_digest(path: Path | None) -> str:
     except StateError:  # whoever wants a pin of it will say so
         return whole
     pins = [each for each in lock.entries if not _is_plugin(each)]
-    if len(pins) == len(lock.entries) and not lock.addons():
+    if len(pins) == len(lock.entries) and not lock.more.keys() & {_ADDONS, _SOURCES}:
         return whole
     return hashlib.sha256(dump(pins, lock.images).encode()).hexdigest() if pins or lock.images else ""

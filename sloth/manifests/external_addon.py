@@ -10,14 +10,15 @@ import subprocess
 import tempfile
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING, Any
 
 from sloth.contracts.secret_ref import resolve
 from sloth.errors import KubernetesError, UsageError
-from sloth.manifests.rendered import Chart, capabilities, helm, kustomize
+from sloth.manifests.rendered import Chart, capabilities, helm, kustomize, pull_chart
+from sloth.manifests.source_pins import SourcePins
 from sloth.manifests.sources import Sources
 
 if TYPE_CHECKING:
@@ -34,6 +35,7 @@ class ExternalAddons:
     """`below`: the spec's folder, where relative paths begin; None if the spec comes from the record."""
 
     below: Path | None
+    pins: SourcePins = field(default_factory=SourcePins)
 
     def __call__(self, wish: AddonSpec, client: Client) -> Sequence[dict[str, Any]]:
         """Its objects for that cluster. Raises UsageError, KubernetesError, MachinesError, CredentialsError."""
@@ -50,12 +52,18 @@ class ExternalAddons:
             return [self._chart(wish, str(_written(wish.files, folder / "chart")), client, folder)]
         if wish.chart:
             local = not wish.chart.startswith(("oci://", "https://", "http://")) and self._at(wish, wish.chart).exists()
-            return [self._chart(wish, str(self._at(wish, wish.chart)) if local else wish.chart, client, folder)]
+            place = self._at(wish, wish.chart) if local else pull_chart(wish.chart, wish.version, folder / "chart")
+            if not local:
+                self.pins.check(wish.chart, wish.version, place)
+            return [self._chart(wish, str(place), client, folder)]
         if wish.git:
             _clone(wish, folder / "repository")
+            self.pins.check(wish.git, wish.ref, folder / "repository")
             place = folder / "repository" / wish.path
         elif wish.oci:
             _pull(wish, folder / "artifact")
+            address, _, tag = wish.oci.rpartition(":")
+            self.pins.check(address, tag, folder / "artifact")
             place = folder / "artifact" / wish.path
         else:
             place = self._at(wish, wish.path)
@@ -131,7 +139,7 @@ def _clone(wish: AddonSpec, folder: Path) -> None:
     for command in (
         ["git", "init", "--quiet", str(folder)],
         ["git", "-C", str(folder), "fetch", "--quiet", "--depth", "1", "--", wish.git, wish.ref],
-        ["git", "-C", str(folder), "checkout", "--quiet", "FETCH_HEAD"],
+        ["git", "-C", str(folder), "-c", "core.autocrlf=false", "checkout", "--quiet", "FETCH_HEAD"],
     ):
         try:
             done = subprocess.run(

@@ -11,6 +11,7 @@ import shutil
 import subprocess
 from collections.abc import Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError
@@ -69,10 +70,7 @@ def kustomize(folder: str) -> tuple[str, bytes]:
 
 def helm(chart: Chart) -> tuple[str, bytes]:
     """Render a chart, including custom resource definitions, without tests. Raises KubernetesError."""
-    tool = shutil.which("helm")
-    if not tool:
-        raise _missing("helm", "helm is not")
-    command = [tool, "template", chart.release, chart.chart, "--include-crds"]
+    command = [_helm(), "template", chart.release, chart.chart, "--include-crds"]
     command += ["--skip-tests"] if chart.hooks else ["--no-hooks", "--skip-tests"]
     if chart.namespace:
         command += ["--namespace", chart.namespace]
@@ -85,6 +83,20 @@ def helm(chart: Chart) -> tuple[str, bytes]:
     if chart.cluster:
         command += ["--kube-version", chart.cluster.version, "--api-versions", ",".join(chart.cluster.kinds)]
     return f"helm {chart.chart}", _run(command)
+
+
+def pull_chart(chart: str, version: str, folder: Path) -> Path:
+    """Download and unpack a chart below a new folder; returns the chart's own. Raises KubernetesError."""
+    wanted = ["--version", version] if version else []
+    _run([_helm(), "pull", chart, *wanted, "--untar", "--untardir", str(folder)])
+    return next(folder.glob("*/Chart.yaml")).parent
+
+
+def _helm() -> str:
+    tool = shutil.which("helm")
+    if not tool:
+        raise _missing("helm", "helm is not")
+    return tool
 
 
 def _missing(tool: str, what: str) -> KubernetesError:

@@ -30,6 +30,7 @@ from sloth.errors import InternalError, ManyErrors, SlothError, flat
 from sloth.hints import at_cluster
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.manifests.seal import KeySeal
+from sloth.manifests.source_pins import SourcePins
 from sloth.model.artifact import Delivery
 from sloth.model.cluster import Cluster
 from sloth.model.event import Event
@@ -105,6 +106,7 @@ class RunContext:
     def tools(self) -> Tools:
         """The adapters for phases."""
         spec = self.loaded.spec
+        pins = SourcePins(lock_path(self.loaded), write=self.rehearsal is None and self.adapters.verb != "plan")
         return Tools(
             distribution=registry.distribution(spec.kubernetes.distribution),
             make_key=make_key,
@@ -112,7 +114,7 @@ class RunContext:
             login_for=lambda node, record: login_for(node, record, spec),
             newest_backup=self._newest_backup,
             seal=KeySeal(data_root(self.options)),
-            render_external=ExternalAddons(spec_folder(self.loaded)),
+            render_external=ExternalAddons(spec_folder(self.loaded), pins),
         )
 
     def _newest_backup(self) -> str:

@@ -1,16 +1,23 @@
 """Software that is not in the catalogue: from folders, repositories and charts, rendered for this cluster, with patches."""
 
 import json
+import os
 import subprocess
 import sys
 import textwrap
+import threading
+from contextlib import ExitStack
+from functools import partial
+from http.server import HTTPServer, SimpleHTTPRequestHandler
 
 import pytest
 
-from sloth.errors import ConfigError, UsageError
+from sloth.errors import ConfigError, SlothError, UsageError
+from sloth.manifests.source_pins import SourcePins
 from sloth.operations.addons.command import list_addons, plan_addons, remove_addon, show_addon
 from sloth.operations.addons.command_upgrade import roll_back, upgrade_addon
 from sloth.runtime.spec import load
+from tests.kube.addons.helm import helm
 from tests.kube.addons.test_verbs import up
 
 CONFIG = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: shop}\ndata: {text: %s, more: x}\n"
@@ -81,10 +88,51 @@ def test_a_commit_of_a_repository(world, deploy, fake_client):
     assert world.state.load().addons == {"shop": "v2"}
 
 
-# The flags are those of `helm template --help`, Helm 4.
+def test_a_chart_that_is_published_again_with_other_content_is_refused(world, fake_client, monkeypatch, tmp_path):
+    """With the real Helm."""
+    monkeypatch.setenv("PATH", f"{helm()}:{os.environ['PATH']}")
+    chart, lock = tmp_path / "shop", world.directory / "sloth.lock"
+    (chart / "templates").mkdir(parents=True)
+    (chart / "Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 1.4.2\n")
+
+    def publish(text):
+        (chart / "templates/shop.yaml").write_text(CONFIG % text)
+        subprocess.run(["helm", "package", chart], cwd=tmp_path, check=True, capture_output=True)
+
+    up(world)
+    with HTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=tmp_path)) as server, ExitStack() as stack:
+        threading.Thread(target=server.serve_forever, args=[0.01]).start()
+        stack.callback(server.shutdown)
+        url = f"http://127.0.0.1:{server.server_port}/shop-1.4.2.tgz"
+        world.addons(f"[{{name: shop, chart: '{url}', version: 1.4.2}}]")
+        publish("draft")
+        plan_addons(world.options, ())  # pins nothing
+        for _ in range(2):
+            publish("one")
+            up(world)
+        assert list(json.loads(lock.read_text())["sources"]) == [f"{url} 1.4.2"]
+        publish("two")
+        with pytest.raises(SlothError) as caught:
+            up(world)
+    assert caught.value.code == "artifacts/digest-changed"
+    assert data(fake_client)["text"] == "one"
+
+
+def test_only_full_versions_are_pinned_and_no_login(deploy, tmp_path):
+    pins = SourcePins(tmp_path / "sloth.lock", write=True)
+    for version in ("main", "v3", "1.x", "v2.1.0"):
+        pins.check("https://me:token@git.example.com/shop.git", version, deploy)
+    assert list(json.loads(pins.path.read_text())["sources"]) == ["https://git.example.com/shop.git v2.1.0"]
+
+
+# The flags are those of `helm pull --help` and `helm template --help`, Helm 4.
 HELM = """
 import json, pathlib
 options = dict(zip(words, words[1:]))
+if words[:4] == ["pull", "oci://registry.example.com/charts/db", "--version", "1.4.2"]:
+    chart = pathlib.Path(options["--untardir"], "db")
+    chart.mkdir(parents=True)
+    sys.exit((chart / "Chart.yaml").touch())
 values = json.loads(pathlib.Path(options["--values"]).read_text())
 pathlib.Path({said!r}).write_text(json.dumps({{"words": words, "values": values}}))
 print('''apiVersion: v1
@@ -114,7 +162,7 @@ def test_a_chart_is_rendered_for_the_cluster_and_gets_secrets_in_a_file(world, f
     told = json.loads(said.read_text())
     assert told["values"] == {"auth": {"user": "me", "password": "correct-horse"}}
     assert "correct-horse" not in " ".join(told["words"])
-    assert {"--version", "1.4.2", "oci://registry.example.com/charts/db"} <= set(told["words"])
+    assert told["words"][2].endswith("/db")
     kinds = told["words"][told["words"].index("--api-versions") + 1].split(",")
     assert {"apps/v1", "apps/v1/Deployment", "v1"} <= set(kinds)
     assert data(fake_client)["text"].startswith("v1.")
