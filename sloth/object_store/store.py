@@ -302,8 +302,9 @@ def _session(address: StateUrl) -> Any:
     profile = address.params.get("profile") or os.environ.get("AWS_PROFILE")
     named = (("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"), ("AWS_CONFIG_FILE", "~/.aws/config"))
     files = [os.environ.get(name) or usual for name, usual in named]
+    files += filter(None, [os.environ.get("AWS_WEB_IDENTITY_TOKEN_FILE")])  # so that a CI job logs in as it does for KMS
     if not profile and (os.environ.get("AWS_ACCESS_KEY_ID") or not any(Path(name).expanduser().exists() for name in files)):
-        return None  # keys in the environment, or a role of the machine or of the CI job: the library finds both
+        return None  # keys in the environment, or a role of the machine: the library finds both
     try:
         import boto3
         from botocore.exceptions import BotoCoreError

@@ -20,7 +20,32 @@ sloth-plan:
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   script:
-    - sloth plan $SLOTH_ARGUMENTS --out "$CI_PROJECT_DIR/change.plan"
+    - rm -f "$CI_PROJECT_DIR/plan.md"
+    - code=0; sloth plan $SLOTH_ARGUMENTS --out "$CI_PROJECT_DIR/change.plan" --summary "$CI_PROJECT_DIR/plan.md" || code=$?
+    # One comment, kept up to date (GitLab's "Notes API"). A job's own token cannot write any.
+    - |
+      if [ -n "$SLOTH_COMMENT_TOKEN" ] && [ -f "$CI_PROJECT_DIR/plan.md" ]; then python3 - <<'END'
+      import json, re
+      from os import environ as env
+      from urllib.request import Request, urlopen
+
+      def ask(path, method="GET", body=None):
+          headers = {"PRIVATE-TOKEN": env["SLOTH_COMMENT_TOKEN"], "Content-Type": "application/json"}
+          data = json.dumps({"body": body}).encode() if body else None
+          return json.load(urlopen(Request(env["CI_API_V4_URL"] + path, data, headers, method=method), timeout=60))
+
+      notes = "/projects/{CI_PROJECT_ID}/merge_requests/{CI_MERGE_REQUEST_IID}/notes".format_map(env)
+      marker = "<!-- sloth plan: {SLOTH_DIRECTORY} {CI_JOB_NAME} -->\n".format_map(env)
+      plan = open(env["CI_PROJECT_DIR"] + "/plan.md", encoding="utf-8").read(900_000)
+      text = marker + re.sub("(?m)^/", " /", plan)  # GitLab would run such a line as a quick action
+      me, page, ours = ask("/user")["id"], 1, []
+      while not ours and (listed := ask(f"{notes}?per_page=100&page={page}")):
+          ours = [each["id"] for each in listed if each["author"]["id"] == me and each["body"].startswith(marker)]
+          page += 1
+      ask(f"{notes}/{ours[0]}" if ours else notes, "PUT" if ours else "POST", text)
+      END
+      fi
+    - if [ "$code" != 0 ]; then exit "$code"; fi
     - >-
       python3 -c 'import json, sys; found = json.load(sys.stdin)["plan"]["summary"];
       print(json.dumps({"create": found["create"], "update": found["change"] + found["replace"], "delete": found["delete"]}))'

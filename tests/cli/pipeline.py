@@ -1,7 +1,7 @@
 """A small local runner for the steps of a workflow, with the parts of GitHub's and GitLab's APIs that they ask.
 
 `run` steps are real processes of bash. In them `sloth` is a program that has this process run the command, on toy machines.
-Answers are as in GitHub's REST API ("Issue comments", "GitHub Actions artifacts") and GitLab's "Generic packages".
+Answers are as in GitHub's REST API ("Issue comments", "GitHub Actions artifacts") and GitLab's ("Generic packages", "Notes").
 """
 
 import json
@@ -58,6 +58,10 @@ class Pipeline:
         if path == "/sloth":
             done = self.sloth(*json.loads(body))
             return 200, json.dumps([done.exit_code, done.output]).encode()
+        if parts.path.startswith(("/user", "/projects/5/merge_requests/7/notes")):
+            assert headers["PRIVATE-TOKEN"] == "comment-token"
+            found = {"id": 9} if path == "/user" else self._comments(method, parts, json.loads(body or b"{}"), "PUT")
+            return 200, json.dumps(found).encode()
         if parts.path.startswith("/projects/"):
             assert headers["JOB-TOKEN"] == "job-token"
             if method == "PUT":
@@ -71,12 +75,15 @@ class Pipeline:
         if parts.path.endswith("/actions/artifacts"):
             found = self.artifacts.get(parse_qs(parts.query)["name"][0], [])
             return {"artifacts": [{"expired": False, "workflow_run": run} for run, _ in found]}
+        return self._comments(method, parts, body, "PATCH")
+
+    def _comments(self, method, parts, body, changing):
         if method == "GET":
             return self.comments if parse_qs(parts.query)["page"] == ["1"] else []
-        if method == "PATCH":
+        if method == changing:
             next(each for each in self.comments if each["id"] == int(parts.path.rpartition("/")[2]))["body"] = body["body"]
         else:
-            self.comments.append({"id": len(self.comments) + 1, "user": {"type": "Bot"}, **body})
+            self.comments.append({"id": len(self.comments) + 1, "user": {"type": "Bot"}, "author": {"id": 9}, **body})
         return {}
 
     def bash(self, script, folder, env):
@@ -129,11 +136,12 @@ class Pipeline:
         found = next(content for run, content in kept if str(run["id"]) == values["run-id"])
         (Path(values["path"]) / "change.plan").write_bytes(found)
 
-    def gitlab(self, template, job, install=""):
+    def gitlab(self, template, job, install="", **variables):
         """Run one job of a template: exit code and output."""
         whole = {**template[".sloth"], **template[job]}
         env = {**template["variables"], "SLOTH_INSTALL": install, "CI_API_V4_URL": self.address, "CI_PROJECT_ID": "5"}
         env |= {"CI_PROJECT_DIR": str(self.place), "CI_JOB_TOKEN": "job-token"}
+        env |= {"CI_MERGE_REQUEST_IID": "7", "CI_JOB_NAME": job, **variables}
         return self.bash("\n".join([*whole["before_script"], *whole["script"]]), self.folder, env)
 
 

@@ -1,6 +1,7 @@
 """The GitHub Action and the GitLab template, each step run by a small local runner: plan, comment, merge, apply."""
 
 import json
+import re
 import subprocess
 from importlib.resources import files
 
@@ -9,6 +10,9 @@ import yaml
 
 from sloth.model.options import Outcome
 from tests.cli.pipeline import Pipeline
+from tests.unit.state.aws_server import BUCKET
+from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
+from tests.unit.state.test_kms import new_key
 
 CI = files("sloth.templates").joinpath("ci")
 
@@ -78,6 +82,40 @@ def test_gitlab_plans_and_applies_that_plan(world, forge):
     code, told = forge.gitlab(template, "sloth-apply")
     assert code == 0, told
     assert "demo: 3 nodes Ready" in told
+
+
+def test_gitlab_keeps_one_comment_up_to_date_also_after_a_failure(world, forge):
+    template = yaml.safe_load(CI.joinpath("gitlab.yml").read_text())
+    code, told = forge.gitlab(template, "sloth-plan", SLOTH_COMMENT_TOKEN="comment-token")
+    assert code == 0, told
+    assert "3 to create" in forge.comments[0]["body"]
+    world.spec.write_text("apiVersion: wrong\n")
+    assert forge.gitlab(template, "sloth-plan", SLOTH_COMMENT_TOKEN="comment-token")[0] == 10
+    [comment] = forge.comments
+    assert "config/" in comment["body"]
+
+
+def test_a_job_needs_no_secret_but_its_identity(forge, aws, monkeypatch):  # noqa: F811
+    """As in docs/guide/ci.md: STS takes the job's token, and its keys open the bucket and the key of the record."""
+    key, identity = new_key(aws), forge.place / "identity"
+    identity.write_text("token.of.job")
+    for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "SLOTH_PASSPHRASE"):
+        monkeypatch.delenv(name, raising=False)
+    given = {
+        "AWS_ROLE_ARN": "arn:aws:iam::123456789012:role/sloth",
+        "AWS_WEB_IDENTITY_TOKEN_FILE": str(identity),
+        "AWS_ENDPOINT_URL_STS": aws.url,
+        "SLOTH_STATE": f"s3://{BUCKET}/prod?endpoint={aws.url}",
+        "SLOTH_SECRETS_PROVIDER": key,
+    }
+    for name, value in given.items():
+        monkeypatch.setenv(name, value)
+    aws.authorizations.clear()
+    for job in ("sloth-plan", "sloth-apply"):
+        code, told = forge.gitlab(yaml.safe_load(CI.joinpath("gitlab.yml").read_text()), job)
+        assert code == 0, told
+    signed = {re.search(r"Credential=(\w{4}).*/(\w+)/aws4_request", each).groups() for each in aws.authorizations if each}
+    assert signed == {("ASIA", "s3"), ("ASIA", "kms")}  # temporary keys
 
 
 def test_a_new_runner_gets_the_engine(forge, action, monkeypatch):
