@@ -83,6 +83,7 @@ def test_krew_finds_its_plugin_in_the_sdist(made, tmp_path):
 def test_materials_and_provenance_name_what_is_in_it(made):
     found = json.loads((made / "sbom.cdx.json").read_text())
     assert {each["purl"] for each in found["components"]} == {f"pkg:pypi/{pin.name}@{pin.version}" for pin in facts.pins(ROOT)}
+    assert "pkg:pypi/pulumi-aws@" in (made / "sbom-image.cdx.json").read_text()
     statement = json.loads((made / "provenance.json").read_text())
     assert only(made, "*.deb" if list(made.glob("*.deb")) else "PKGBUILD").name in {each["name"] for each in statement["subject"]}
 

@@ -95,7 +95,7 @@ def main(words: list[str] | None = None) -> int:
         maintainer, time, digest = git(tree, "log", "-1", "--format=%an <%ae>%n%ct%n%H").splitlines()
         about = facts.read(tree, asked.version, maintainer, int(time))
         packages(build(tree, asked.out.resolve()), asked.out, about, Path(name))
-        papers.write(asked.out, about, facts.pins(tree), digest, asked.key)
+        papers.write(asked.out, about, tree, digest, asked.key)
         if not asked.dry_run:
             git(ROOT, "pull", "--quiet", "--ff-only", "--tags", str(tree), "HEAD")
             print("next: git push --follow-tags && uv publish dist/*.whl dist/*.tar.gz")

@@ -49,9 +49,9 @@ def read(root: Path, version: str, maintainer: str, time: int) -> Facts:
     return Facts(about["name"], version, about["description"], about["license"], maintainer, time)
 
 
-def pins(root: Path) -> list[Pin]:
+def pins(root: Path, file: str = PINS) -> list[Pin]:
     """The libraries that packages install."""
-    text = re.sub(r"^\s*#.*\n", "", (root / PINS).read_text("utf-8"), flags=re.MULTILINE).replace("\\\n", " ")
+    text = re.sub(r"^\s*#.*\n", "", (root / file).read_text("utf-8"), flags=re.MULTILINE).replace("\\\n", " ")
     found = (re.match(r"([\w.-]+)(?:\[.*\])?==(\S+)", line) for line in text.splitlines())
     return [
         Pin(match[1], match[2], tuple(re.findall(r"sha256:([0-9a-f]{64})", match.string))) for match in found if match is not None

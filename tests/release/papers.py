@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 from uuid import NAMESPACE_URL, uuid5
 
-from tests.release.facts import Facts, Pin
+from tests.release.facts import PINS, Facts, Pin, pins
 
 SUMS = "SHA256SUMS"
 
@@ -33,7 +33,7 @@ def materials(facts: Facts, pins: Sequence[Pin]) -> dict[str, Any]:
         "$schema": "http://cyclonedx.org/schema/bom-1.6.schema.json",
         "bomFormat": "CycloneDX",
         "specVersion": "1.6",
-        "serialNumber": f"urn:uuid:{uuid5(NAMESPACE_URL, own['purl'])}",
+        "serialNumber": f"urn:uuid:{uuid5(NAMESPACE_URL, json.dumps([own, libraries]))}",
         "version": 1,
         "metadata": {"timestamp": _moment(facts.time), "component": own},
         "components": libraries,
@@ -63,9 +63,10 @@ def _moment(time: int) -> str:
     return datetime.fromtimestamp(time, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def write(out: Path, facts: Facts, pins: Sequence[Pin], commit: str, key: Path | None) -> None:
+def write(out: Path, facts: Facts, tree: Path, commit: str, key: Path | None) -> None:
     """Add them to the files of a release. `key`: a private SSH key, whose passphrase ssh-keygen or the agent asks for."""
-    (out / "sbom.cdx.json").write_text(json.dumps(materials(facts, pins), indent=2) + "\n", "utf-8")
+    for name, file in (("sbom", PINS), ("sbom-image", "requirements/image.txt")):
+        (out / f"{name}.cdx.json").write_text(json.dumps(materials(facts, pins(tree, file)), indent=2) + "\n", "utf-8")
     made = sorted(path for path in out.iterdir() if path.is_file())
     (out / "provenance.json").write_text(json.dumps(provenance(facts, commit, made), indent=2) + "\n", "utf-8")
     lines = (f"{digest(path)}  {path.name}\n" for path in sorted(out.iterdir()) if path.is_file())
