@@ -11,8 +11,10 @@ from sloth.api import Put, Step
 
 from .layout import PATCHES
 
+# The first try to lead fails, because the API server has no roles yet. By default the second comes up to 4.4 s later.
+LEADER_FLAGS = {"leader-elect-retry-period": "1s"}
 # The controller manager creates an account and a token for each of its 40 controllers: five seconds at the default rate of 20.
-CONTROLLER_FLAGS = {"kube-api-qps": "100", "kube-api-burst": "200"}
+CONTROLLER_FLAGS = {**LEADER_FLAGS, "kube-api-qps": "100", "kube-api-burst": "200"}
 # kubeadm probes after 10 s and then every 10 s, for 250 s in all (cmd/kubeadm/app/util/staticpod, StartupProbe).
 _PROBE = {"initialDelaySeconds": 0, "periodSeconds": 1, "failureThreshold": 250}
 _PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")

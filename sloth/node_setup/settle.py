@@ -118,7 +118,9 @@ class Settling:
         if not replicas.isdigit() or int(replicas) >= wanted:
             return []
         scale = f"kubectl scale deployment {self.dns} -n kube-system --replicas={wanted} {self.admin.quick} >/dev/null"
-        return [Do(title=f"scale DNS to {wanted} replicas", run=scale, hint="sloth up")]
+        # A server that starts before its node's kube-proxy loses seconds on its first connection to the API.
+        proxies = f"kubectl rollout status -n kube-system --timeout=5s {self.admin.flags} daemonset/kube-proxy >/dev/null 2>&1"
+        return [Do(title=f"scale DNS to {wanted} replicas", run=f"{proxies}; {scale}", hint="sloth up")]
 
     def _ready(self, cluster: Cluster) -> Wait:
         flags = self.admin.flags

@@ -8,7 +8,7 @@ nodes=$(seq "$total")
 key=$(printf %064d 1)
 flags="--cgroupns=private --cap-add ALL --cap-drop SYS_RESOURCE --security-opt seccomp=unconfined --security-opt apparmor=unconfined
 --security-opt systempaths=unconfined --device /dev/net/tun --stop-signal SIGRTMIN+3 --tmpfs /run --tmpfs /run/lock --tmpfs /tmp:exec
---volume /var/lib/containerd --label sloth.floor=$name"
+--volume /var/lib/containerd --volume /dev/null:/etc/cloud/cloud-init.disabled:ro --label sloth.floor=$name"
 docker network create --label "sloth.floor=$name" --subnet "$prefix.0/24" "$name" > /dev/null
 for n in $nodes; do
     # shellcheck disable=SC2086
