@@ -29,6 +29,9 @@ def network(plan: CloudPlan) -> Shared:
     cidr = ipaddress.ip_network(plan.network, strict=False)
     net = az.VirtualNetwork(**plan.called("network"), address_spaces=[str(cidr)], **there)
     guard = az.NetworkSecurityGroup(**plan.called("firewall"), security_rules=_rules(plan), **there).id
+    if plan.ccm:  # azure-ccm needs a group for its rules. It gets one that nothing uses: `up` would undo changes to the other.
+        theirs = pulumi.ResourceOptions(ignore_changes=["securityRules"])
+        az.NetworkSecurityGroup(**plan.called("services"), **there, opts=theirs)
     # Two halves: what a NAT gateway serves, it serves whole, and it would take public nodes' own address from them.
     inside = {"resource_group_name": group, "virtual_network_name": net.name, "default_outbound_access_enabled": False}
     first, second = (str(half) for half in cidr.subnets())
@@ -121,15 +124,18 @@ def _rules(plan: CloudPlan) -> list[dict[str, Any]]:
         ("mesh", "Udp", plan.mesh_port, ANYWHERE),  # nodes at other clouds must get here: WireGuard answers only known keys
         ("ssh", "Tcp", 22, [*plan.access_ssh, *([plan.network] if plan.private else [])]),  # private ones through public ones
         ("api", "Tcp", 6443, plan.access_api),
-        ("probe", "Tcp", 6443, ["AzureLoadBalancer"]),
+        ("probe", "Tcp", "*" if plan.ccm else 6443, ["AzureLoadBalancer"]),
         # Azure itself would let in all of the network and of peered ones.
         ("deny", "*", "*", ["*"]),
+        # Packets for a Service keep the address of its load balancer, which is outside of the network.
+        ("services", "*", "*", ["*"] if plan.ccm else []),
     ]
+    last, targets = {"deny": 4000, "services": 4010}, {"deny": plan.network} if plan.ccm else {}
     return [
         {
-            "name": name, "priority": 4000 if name == "deny" else 100 + 10 * number, "direction": "Inbound",
+            "name": name, "priority": last.get(name, 100 + 10 * number), "direction": "Inbound",
             "access": "Deny" if name == "deny" else "Allow", "protocol": protocol, "source_port_range": "*",
-            "destination_address_prefix": "*", "destination_port_range": str(port), **_sources(sources),
+            "destination_address_prefix": targets.get(name, "*"), "destination_port_range": str(port), **_sources(sources),
         }
         for number, (name, protocol, port, sources) in enumerate(wanted)
         if _sources(sources)

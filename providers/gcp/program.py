@@ -58,7 +58,8 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
     subnet = shared["subnet" if server.public else "private"]
     inside = {} if server.public else {"address_type": "INTERNAL", "subnetwork": subnet}
     # The survey finds machines by their addresses.
-    about = {"region": PLUGIN.region(plan.location), "labels": {**tags, "sloth-zone": server.location}}
+    marks = {"sloth-zone": server.location, **({"sloth-instance": server.name} if server.same_name else {})}
+    about = {"region": PLUGIN.region(plan.location), "labels": {**tags, **marks}}
     address = compute.Address(**plan.called(f"{server.name}-address"), **about, **inside).address
     old = pulumi.ResourceOptions(ignore_changes=["type"])
     disks = [
@@ -72,6 +73,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         zone=server.location,
         machine_type=server.size,
         labels=tags,
+        tags=[plan.named("targets")] if server.same_name else None,  # the firewall rules of gcp-ccm apply to these
         boot_disk={"initialize_params": {"image": server.image, "size": plan.options.get("diskSize", 40), **like}},
         attached_disks=[{"source": disk.id, "device_name": disk.name} for disk in disks],
         network_interfaces=[{"subnetwork": subnet, **plug}],
@@ -88,18 +90,15 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
     """A passthrough load balancer: packets keep the client's address, so that the firewall's API rule still applies."""
     net, where = shared["network"], {"region": PLUGIN.region(plan.location)}
-    members: dict[str, list[Any]] = {}
-    for item in plan.servers:
-        if item.name in plan.balance:
-            members.setdefault(item.location, []).append(servers[item.name]["link"])
+    zones = {item.name: item.location for item in plan.servers if item.name in plan.balance}
+    members = {zone: [servers[name]["link"] for name in zones if zones[name] == zone] for zone in zones.values()}
     _allow(plan, "balancer-probe", net, 6443, _PROBERS)
     groups = [
         compute.InstanceGroup(**plan.called(f"balancer-{zone}"), zone=zone, network=net, instances=ids)
         for zone, ids in sorted(members.items())
     ]
-    check = compute.RegionHealthCheck(
-        **plan.called("balancer-check"), tcp_health_check={"port": 6443}, check_interval_sec=5, **where
-    )
+    probe = {"tcp_health_check": {"port": 6443}, "check_interval_sec": 5}
+    check = compute.RegionHealthCheck(**plan.called("balancer-check"), **probe, **where)
     service = compute.RegionBackendService(
         **plan.called("balancer-service"),
         protocol="TCP",

@@ -37,7 +37,8 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
         for item in compute.get_addresses(region=region, filter=label).addresses:
             node, zone = item.labels.get("sloth-node", ""), item.labels.get("sloth-zone")
             nodes[_path(item.self_link)] = node
-            nodes |= {f"projects/{project}/zones/{zone}/instances/{spec.name}-{node}": node} if zone else {}
+            name = item.labels.get("sloth-instance", f"{spec.name}-{node}")
+            nodes |= {f"projects/{project}/zones/{zone}/instances/{name}": node} if zone else {}
         for collection, part in _ONCE.items():
             place = "global" if collection == "networks" else f"regions/{region}"
             nodes.setdefault(f"projects/{project}/{place}/{collection}/{spec.name}-{part}", "")

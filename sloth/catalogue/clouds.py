@@ -10,7 +10,8 @@ from sloth import registry
 from sloth.catalogue.folder import addon_of
 from sloth.contracts.cloud import Cloud
 from sloth.model.cluster import Cluster
-from sloth.model.spec import AddonSpec, ClusterSpec
+from sloth.model.node import Machine
+from sloth.model.spec import AddonSpec, ClusterSpec, PoolSpec
 
 BALANCERS, VOLUMES = "ccm", "csi"
 _EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers"
@@ -26,9 +27,23 @@ def providers_with(spec: ClusterSpec, kind: str) -> list[str]:
     return [name for wish in spec.addons if wish.enabled and (name := provider_of(wish, kind))]
 
 
-def balancer_labels(spec: ClusterSpec, provider: str) -> dict[str, str]:
-    """Nodes elsewhere are no targets: some controllers fail on an id that is not their cloud's."""
-    return {_EXCLUDED: ""} if set(providers_with(spec, BALANCERS)) - {provider} else {}
+def finds_by_name(provider: str) -> bool:
+    """Whether that cloud's controller manager looks for a machine by the name of its node."""
+    cloud = registry.provider(provider)
+    return isinstance(cloud, Cloud) and cloud.kubernetes.get("findsBy") == "name"
+
+
+def named_targets(spec: ClusterSpec) -> list[PoolSpec]:
+    """Pools whose machines get their nodes' names for such a controller. The prefix keeps them apart from other clusters'."""
+    clouds = [name for name in providers_with(spec, BALANCERS) if finds_by_name(name)]
+    return [pool for pool in spec.pools if pool.provider in clouds and pool.name.startswith(f"{spec.name}-")]
+
+
+def balancer_labels(spec: ClusterSpec, provider: str, machine: Machine) -> dict[str, str]:
+    """A node is no target if the controller would not find its machine: some controllers fail on it."""
+    clouds = providers_with(spec, BALANCERS)
+    found = provider in clouds and (not finds_by_name(provider) or machine.provider_id.endswith(f"/{machine.name}"))
+    return {_EXCLUDED: ""} if clouds and not found else {}
 
 
 def cloud_facts(wish: AddonSpec, cluster: Cluster | None = None) -> Mapping[str, Any]:

@@ -190,6 +190,7 @@ class Cloud(CloudSpec):
         `providerID`: form of a node's id, of `id`, `zone`, and `part` and `lower`, the id's parts between slashes; `driver`: the
         CSI driver for disks; `list`: command of the cloud's own tool that lists all disks and load balancers. For pools
         that grow from zero, `locationLabels`: node labels whose value is the location; `unknownResources`: what sizes lack.
+        `findsBy`: `name` if the controller manager looks for machines by the names of nodes.
         """
         return self._data("kubernetes.json")
 

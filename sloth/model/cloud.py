@@ -37,6 +37,7 @@ class ServerPlan:
     public: bool = True  # False: private address only
     spot: bool = False
     volumes: tuple[Volume, ...] = ()
+    same_name: bool = False  # it has its node's name at the cloud, by which the controller manager looks for it
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -135,7 +136,8 @@ class CloudPlan:
 
     def named(self, part: str) -> str:
         """Physical name of a resource: `shop-control-1`, `shop-network`."""
-        return f"{self.cluster}-{part}"
+        same = any(server.same_name and server.name == part for server in self.servers)
+        return part if same else f"{self.cluster}-{part}"
 
     def called(self, part: str, field: str = "name") -> dict[str, str]:
         """Logical and physical name of a resource as keywords for the SDK; `field` is the cloud's keyword for a name."""

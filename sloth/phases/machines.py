@@ -84,5 +84,5 @@ def node_of(lease: Lease, machine: Machine, spec: ClusterSpec) -> Node:
     """The node for its addresses and machine, with labels and taints of its pool (if that still exists)."""
     pool = next((pool for pool in spec.pools if pool.name == lease.pool), None)
     labels = {**spec.labels, **machine.labels, **(pool.labels if pool else {}), "sloth.dev/pool": lease.pool}
-    labels |= balancer_labels(spec, lease.provider)
+    labels |= balancer_labels(spec, lease.provider, machine)
     return Node(lease=lease, machine=machine, labels=labels, taints=pool.taints if pool else ())

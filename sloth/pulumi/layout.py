@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from sloth.catalogue.clouds import BALANCERS, VOLUMES, providers_with
+from sloth.catalogue.clouds import BALANCERS, VOLUMES, named_targets, providers_with
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import CloudPlan, ServerPlan, Volume
 from sloth.model.secret import Secret
@@ -45,6 +45,7 @@ def details(spec: ClusterSpec, pool_name: str) -> dict[str, Any]:
         "public": options.get("public", True),
         "spot": options.get("spot", False),
         "volumes": [dict(volume) for volume in options.get("volumes", ())],
+        **({"sameName": True} if pool in named_targets(spec) else {}),
     }
 
 
@@ -60,6 +61,7 @@ def server(name: str, placement: Placement, user_data: Secret | None) -> ServerP
         user_data=user_data or Secret("", known=False),
         public=bool(placement.get("public", True)),
         spot=bool(placement.get("spot", False)),
+        same_name=bool(placement.get("sameName", False)),
         volumes=tuple(
             Volume(name=each["name"], size=int(str(each["size"]).removesuffix("Gi")), mount=each.get("mount", ""))
             for each in placement.get("volumes", ())

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from sloth.catalogue.clouds import BALANCERS, default_classes, provider_of
+from sloth.catalogue.clouds import BALANCERS, default_classes, finds_by_name, named_targets, provider_of
 from sloth.catalogue.folder import addon_of
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.model.spec import AddonSpec, ClusterSpec
+from sloth.model.spec import AddonSpec, ClusterSpec, PoolSpec
 
 _BUNDLED = {"k3s": ("servicelb", "local-storage")}  # what serves load balancers, and what has the default class
 
@@ -26,6 +26,8 @@ def _problems(wish: AddonSpec, spec: ClusterSpec) -> Iterator[tuple[str, str]]:
     pools = [pool for pool in spec.pools if pool.provider == cloud and pool.count]
     if not any(pool.role == "worker" or not balances for pool in pools):
         yield f"{wish.name} needs a {'worker' if balances else 'node'} that stays at {cloud}", f"add one, or remove `{wish.name}`"
+    elif balances and finds_by_name(cloud):
+        yield from _names(wish, spec, pools)
     needed = [name for name in declared.values["properties"] if declared.defaults().get(name, "") == ""]
     if missing := [name for name in needed if not wish.values.get(name)]:
         given = ", ".join(f"{name}: {'{env: NAME}' if name in declared.secrets() else 'ID'}" for name in missing)
@@ -38,6 +40,15 @@ def _problems(wish: AddonSpec, spec: ClusterSpec) -> Iterator[tuple[str, str]]:
         if rival not in spec.kubernetes.options.get("disable", ()):
             other = "" if balances else ", or set the value `default: false`"
             yield f"{wish.name} competes with the distribution's {rival}", f"add {rival} to spec.kubernetes.disable{other}"
+
+
+def _names(wish: AddonSpec, spec: ClusterSpec, pools: list[PoolSpec]) -> Iterator[tuple[str, str]]:
+    targets, prefix = named_targets(spec), f"{spec.name}-"
+    if not any(pool.role == "worker" and pool in targets for pool in pools):
+        yield f"{wish.name} finds only workers whose pool's name begins with `{prefix}`", f"add a worker pool `{prefix}web` there"
+    others = {prefix + pool.name: pool.name for pool in spec.pools if pool.provider == provider_of(wish) and pool not in targets}
+    for name in (pool.name for pool in targets if pool.name in others):
+        yield f"the machines of the pools `{name}` and `{others[name]}` would have the same names", f"rename `{name}`"
 
 
 RULES: tuple[Rule, ...] = (cloud_addons,)

@@ -47,6 +47,21 @@ def test_a_server_that_is_off_is_started_or_the_command_for_it_is_told(elsewhere
         assert world.calls() == []
 
 
+@pytest.mark.parametrize("cloud", ["gcp", "azure"])
+def test_only_new_machines_get_their_nodes_names_for_the_controller_manager(elsewhere, cloud):
+    world = elsewhere(cloud, pool="shop-web", work=1)
+    world.up()
+    world.addons, world.work = (f"{cloud}-ccm",), 2
+    names = {machine.name: machine.provider_id.rpartition("/")[2] for machine in world.up()}
+    assert names == {"control-1": "shop-control-1", "shop-web-1": "shop-shop-web-1", "shop-web-2": "shop-web-2"}
+    world.calls()
+    world.addons = ()
+    assert len(world.up()) == 3
+    assert [name for _, name in world.calls() if "web" in name] == []
+    assert world.down() == []
+    assert world.fake.items == {}
+
+
 def test_azures_resource_group_goes_with_all_that_kubernetes_made_in_it(elsewhere):
     """The plugin deletes no group while anything is in it."""
     world = elsewhere("azure")

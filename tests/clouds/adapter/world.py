@@ -46,6 +46,8 @@ class World:
     work: int = 2
     options: dict[str, Any] = field(default_factory=dict)  # of pool `work`
     labels: dict[str, str] = field(default_factory=dict)
+    pool: str = "work"
+    addons: tuple[str, ...] = ()
     balancer: bool = False
     network: str = "10.110.0.0/16"
     stop: Stop = field(default_factory=Stop)
@@ -146,17 +148,18 @@ class World:
     @property
     def spec(self) -> ClusterSpec:
         """What the user's file says now."""
-        from sloth.model.spec import KubernetesSpec
+        from sloth.model.spec import AddonSpec, KubernetesSpec
 
         sizes = {"size": "cx23"} if self.cloud == "hcloud" else {}
         pools = (
             PoolSpec(name="control", role="control-plane", provider=self.cloud, count=self.control),
-            PoolSpec(name="work", role="worker", provider=self.cloud, count=self.work, options=self.options),
+            PoolSpec(name=self.pool, role="worker", provider=self.cloud, count=self.work, options=self.options),
         )
         return ClusterSpec(
             name="shop",
             labels=self.labels,
             pools=pools,
+            addons=tuple(AddonSpec(name=name) for name in self.addons),
             providers={self.cloud: {**CLOUDS[self.cloud].example, **sizes, "network": self.network}},
             kubernetes=KubernetesSpec(load_balancer="provider" if self.balancer else "none"),
         )

@@ -35,7 +35,7 @@ _MORE = {  # besides `create`, `get` and `delete`
     f"Create {_C}instance:Instance": (
         "disks.create", "disks.use", "disks.setLabels", "images.useReadOnly", "subnetworks.use", "subnetworks.useExternalIp",
         "addresses.use", "addresses.useInternal", "instances.setMetadata", "instances.setLabels", "resourcePolicies.use",
-        "instances.addResourcePolicies",
+        "instances.addResourcePolicies", "instances.setTags",
     ),
     f"Update {_C}instance:Instance": (
         "instances.setLabels", "instances.setMetadata", "instances.attachDisk", "instances.detachDisk", "disks.use",

@@ -19,6 +19,7 @@ from sloth.operations.autoscaler.messages import message
 from sloth.operations.autoscaler.template import template
 from sloth.phases.machines import node_of
 from sloth.phases.plan import plan
+from sloth.pulumi.layout import details
 from tests.unit.autoscaler import test_spec
 from tests.unit.autoscaler.test_spec import problems, spec_of
 
@@ -33,12 +34,13 @@ VALUES = {
 
 
 def wish(name, **values):
-    return {"name": name, "values": {**VALUES.get(name.rpartition("-")[0], {}), **values}}
+    project = {"project": "shop-1234"} if name == "gcp-ccm" else {}
+    return {"name": name, "values": {**VALUES.get(name.rpartition("-")[0], {}), **project, **values}}
 
 
-def text(*addons, clouds=VALUES, **more):
+def text(*addons, clouds=VALUES, prefixes=("shop-",), **more):
     pools = [{"name": "cp", "role": "control-plane", "provider": "hcloud"}]
-    pools += [{"name": name, "role": "worker", "provider": name} for name in clouds]
+    pools += [{"name": prefix + name, "role": "worker", "provider": name} for name in clouds for prefix in prefixes]
     spec = {"providers": {name: registry.provider(name).example for name in VALUES}, "pools": pools, "addons": addons, **more}
     return json.dumps({"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": "shop"}, "spec": spec})
 
@@ -47,7 +49,10 @@ def cluster_of(given, network="net-1"):
     spec, record = with_defaults(spec_of(given), None), Record(cluster="shop")
     planned = plan(spec, record)
     where = {"address": "", "private": "", "network": network, "running": True, "region": "r"}
-    nodes = [node_of(x, registry.provider(x.provider).machine(x.name, "a/" * 9, **where), spec) for x in planned.leases]
+    nodes = []
+    for lease in planned.leases:
+        name = lease.name if details(spec, lease.pool).get("sameName") else f"shop-{lease.name}"
+        nodes.append(node_of(lease, registry.provider(lease.provider).machine(lease.name, f"{name}/" * 9, **where), spec))
     return Cluster(spec=spec, record=record, plan=planned, nodes=tuple(nodes))
 
 
@@ -64,7 +69,7 @@ def of(objects, *kinds):
     return [each for each in objects if each["kind"] in kinds]
 
 
-@pytest.mark.parametrize("ccm", ["hcloud", "aws", "digitalocean"])
+@pytest.mark.parametrize("ccm", VALUES)
 def test_each_stays_at_its_cloud_and_none_can_touch_a_node(ccm):
     names = [f"{ccm}-ccm", *(f"{cloud}-csi" for cloud in VALUES)]
     cluster = cluster_of(text(*map(wish, names)))
@@ -88,7 +93,14 @@ def test_each_stays_at_its_cloud_and_none_can_touch_a_node(ccm):
             assert term["values"] == [plugin.example["location"]]
     assert '"--controllers=service-lb-controller"' in json.dumps(addons[names[0]])
     targets = [x.name for x in cluster.workers if "node.kubernetes.io/exclude-from-external-load-balancers" not in x.labels]
-    assert targets == [f"{ccm}-1"]
+    assert targets == [f"shop-{ccm}-1"]
+
+
+@pytest.mark.parametrize("cloud", ["gcp", "azure"])
+def test_a_machine_without_its_nodes_name_is_no_target(cloud):
+    cluster = cluster_of(text(wish(f"{cloud}-ccm"), clouds=[cloud], prefixes=("shop-", "old-")))
+    excluded = [x.name for x in cluster.workers if "node.kubernetes.io/exclude-from-external-load-balancers" in x.labels]
+    assert excluded == [f"old-{cloud}-1"]
 
 
 @pytest.mark.parametrize(
@@ -111,6 +123,8 @@ def test_one_class_is_the_default(addons, default):
     [
         ([wish("aws-ccm"), wish("hcloud-ccm")], {}, "do the same"),
         ([wish("aws-csi", default=True), wish("gcp-csi", default=True)], {}, "would each have the default"),
+        ([wish("gcp-ccm")], {"prefixes": [""]}, "name begins with `shop-`"),
+        ([wish("azure-ccm")], {"prefixes": ["", "shop-"]}, "would have the same names"),
         (["azure-csi"], {}, "has no clientSecret, clientId, tenantId, subscriptionId"),
         ([wish("hcloud-csi", token="plain")], {}, "token"),
         ([wish("hcloud-ccm")], {"clouds": ["aws"]}, "needs a worker that stays at hcloud"),

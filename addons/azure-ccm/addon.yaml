@@ -1,0 +1,33 @@
+name: azure-ccm
+summary: Load balancers of Azure for Services
+stage: cloud
+namespace: azure-ccm
+tested: rendered
+provides: [load-balancer]
+versions:
+  - {version: v1.36.5, kubernetes: ["1.36", "1.36"]}
+  - {version: v1.35.8, kubernetes: ["1.35", "1.35"]}
+images:
+  - {name: azure-ccm, ref: "mcr.microsoft.com/oss/v2/kubernetes/azure-cloud-controller-manager:{version}"}
+values:
+  type: object
+  additionalProperties: false
+  properties:
+    clientSecret:
+      description: Password of a service principal.
+      secret: true
+    clientId:
+      type: string
+      description: Application id of the service principal.
+      pattern: ^([0-9a-fA-F-]{36})?$
+      default: ""
+    tenantId:
+      type: string
+      description: Id of the Entra tenant.
+      pattern: ^([0-9a-fA-F-]{36})?$
+      default: ""
+    subscriptionId:
+      type: string
+      description: Id of the cluster's subscription.
+      pattern: ^([0-9a-fA-F-]{36})?$
+      default: ""
