@@ -25,7 +25,7 @@ def remove(name: str, kinds: Collection[str], client: Client, say: Say) -> bool:
 
     Raises UsageError for a kind that it does not have, KubernetesError, ApiError.
     """
-    staying = _delete_kinds(name, kinds, client)  # first, while their controller runs
+    staying = _delete_kinds(name, kinds, client, say)  # first, while their controller runs
     plan = client.manifests.plan(set_name=set_name(name), namespace=SPACE, prune=True)
     going = [each.entry for each in plan.changes if each.action == "delete"]
     groups = {item["spec"]["group"] for item in staying.values()}
@@ -54,10 +54,12 @@ def _delete_webhooks(services: Collection[tuple[str, str]], client: Client) -> N
                 _delete(client, kind, item["metadata"]["name"], None)
 
 
-def _delete_kinds(name: str, kinds: Collection[str], client: Client) -> dict[str, Any]:
+def _delete_kinds(name: str, kinds: Collection[str], client: Client, say: Say) -> dict[str, Any]:
     """Returns the definitions of its other kinds."""
     own = {item["metadata"]["name"]: item for item in client.list(_KINDS, labels=f"{LABEL}={name}")}
-    strange = sorted(set(kinds) - own.keys())
+    others = sorted(set(kinds) - own.keys())
+    found = client.look_up([(client.resource(_KINDS), "", each) for each in others])
+    strange = [each for each, item in zip(others, found, strict=True) if item or "." not in each]
     if strange:
         raise UsageError(
             "addons/unknown-kind",
@@ -65,6 +67,8 @@ def _delete_kinds(name: str, kinds: Collection[str], client: Client) -> dict[str
             detail=f"its kinds: {', '.join(sorted(own)) or 'none'}",
             hint=f"sloth kube get {_KINDS} -l {LABEL}={name}",
         )
+    if others:  # an interrupted removal may have deleted them
+        say(f"not found, so not deleted: {', '.join(others)}")
     for each in kinds:
         _delete(client, _KINDS, each, None)
     if kinds:

@@ -1,11 +1,16 @@
-"""An installation or a removal that is cut off after any request is finished by the next one."""
+"""An installation, an upgrade or a removal that is cut off after any request is finished by the next one."""
+
+from functools import partial
 
 import pytest
 
 from sloth.catalogue.live import Installation, compare, install, settled
 from sloth.catalogue.removal import remove
+from sloth.catalogue.render import labelled
+from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.kube.wire import Request
+from tests.kube.addons.test_catalogue import definition
 
 NAME = "hello"
 OBJECTS = [
@@ -86,6 +91,40 @@ def test_a_removal(fake):
             assert is_gone(client)
             put(client)
     assert changes > len(OBJECTS)
+
+
+def test_an_upgrade(fake):
+    newer = made([{**OBJECTS[1], "data": {"a": "c"}}, {**OBJECTS[2], "metadata": {"name": "hello-2"}}])
+
+    def upgrade(client):
+        install([newer], None, True, client, [].append)
+
+    changes = 0
+    with Client(fake.connection) as client:
+        put(client)
+        while cut_off(fake.connection, changes, upgrade):
+            changes += 1
+            upgrade(client)
+            assert client.get("configmaps", "hello", "kube-system")["data"] == {"a": "c"}
+            assert [each["metadata"]["name"] for each in client.list("clusterroles")] == ["hello-2"]
+            assert "hello" not in {each["metadata"]["name"] for each in client.list("serviceaccounts", "kube-system")}
+            take(client)
+            put(client)
+    assert changes > len(OBJECTS)
+
+
+def test_a_removal_that_has_deleted_its_kind_already(fake, fake_client):
+    own, foreign = (definition("example.com", "v1", kind, namespaced=True) for kind in ("Source", "Other"))
+    fake_client.create(foreign)
+    fake_client.manifests.apply(compare([made([*OBJECTS, labelled(own, NAME)])], fake_client, print)[NAME])
+    for wrong in ("others.example.com", "sources"):
+        with pytest.raises(UsageError, match="has no custom kind"):
+            remove(NAME, [wrong], fake_client, print)
+    work = partial(remove, NAME, ["sources.example.com"], say=print)
+    assert cut_off(fake.connection, 1, work)
+    work(fake_client)
+    assert is_gone(fake_client)
+    assert [each["metadata"]["name"] for each in fake_client.list("customresourcedefinitions")] == ["others.example.com"]
 
 
 @pytest.mark.parametrize("others", [True, False])
