@@ -6,12 +6,13 @@ import json
 from collections.abc import Sequence
 from typing import cast
 
-from sloth.model.step import Ask, Do, Result, Script
+from sloth.model.step import Ask, Do, Result, Retry, Script
 
 HELD = "sloth.dev/cordoned"  # annotation: sloth has cordoned the node for a while; the value says for what
 # `null` takes a field away (RFC 7386).
 _FREE = json.dumps({"metadata": {"annotations": {HELD: None}}, "spec": {"unschedulable": None}})
 HELD_PATH = HELD.replace(".", "\\.")  # its key, as kubectl's JSONPath wants it
+_PATIENT = Retry(attempts=6, delay=5.0, reason="the API server may be restarting")
 
 
 def release(name: str, kubectl: str) -> Do:
@@ -23,6 +24,7 @@ def release(name: str, kubectl: str) -> Do:
         unless=f'{ask} && [ -z "$held" ]',
         run=f"{ask} && {{ [ -z \"$held\" ] || {kubectl} patch node {name} --type merge -p '{_FREE}' >/dev/null; }}",
         hint=f"sloth nodes uncordon {name}",
+        retry=_PATIENT,
     )
 
 
@@ -33,7 +35,8 @@ def release_all(names: Sequence[str], kubectl: str) -> Script[None]:
     if mine:
         listed = " ".join(mine)
         forget = f"{kubectl} annotate nodes {listed} {HELD}- >/dev/null"
-        yield Do(title=f"uncordon {few(mine)}", run=f"{kubectl} uncordon {listed} >/dev/null && {forget}", hint="sloth status")
+        run = f"{kubectl} uncordon {listed} >/dev/null && {forget}"
+        yield Do(title=f"uncordon {few(mine)}", run=run, hint="sloth status", retry=_PATIENT)
 
 
 def few(names: Sequence[str]) -> str:
@@ -45,7 +48,7 @@ def _look(names: Sequence[str], kubectl: str) -> Script[dict[str, str]]:
     """Node -> reason of the cordon, `somebody` if it is not by sloth, "" if not cordoned."""
     columns = f"NAME:.metadata.name,CORDONED:.spec.unschedulable,BY:.metadata.annotations.{HELD_PATH}"
     what = f"get nodes {' '.join(names)} --no-headers -o custom-columns='{columns}'"
-    answer = cast(Result, (yield Ask(title=f"check who cordoned {few(names)}", run=f"{kubectl} {what}")))
+    answer = cast(Result, (yield Ask(title=f"check who cordoned {few(names)}", run=f"{kubectl} {what}", retry=_PATIENT)))
     found = dict.fromkeys(names, "")
     for line in answer.out.splitlines():
         name, cordoned, why, *_ = [*line.split(), "<none>", "<none>"]
