@@ -10,7 +10,7 @@ from sloth.api import API_PORT, Cluster, JoinInfo, Node, Put, Secret, merged, no
 
 from .kubelet import registration
 from .layout import API_FILES, BALANCER, ENCRYPTION, NAMES, PATCHES, image_tag
-from .startup import CONTROLLER_FLAGS, LEADER_FLAGS
+from .startup import CONTROLLER_FLAGS, LEADER_FLAGS, key_type
 
 _API = "kubeadm.k8s.io/v1beta4"
 _OURS = {
@@ -57,6 +57,7 @@ def cluster_configuration(cluster: Cluster) -> dict[str, Any]:
         "scheduler": {"extraArgs": _args(LEADER_FLAGS | flags("scheduler", cluster))},
         "etcd": {"local": {**_tag(cluster, "etcd"), "extraArgs": _args(flags("etcd", cluster))}},
         "dns": _tag(cluster, "coredns"),
+        **key_type(cluster),
     }
 
 

@@ -38,6 +38,7 @@ from . import (
     server,
     settings,
     settle,
+    startup,
     upgrade,
 )
 from .layout import ENCRYPTION
@@ -68,6 +69,9 @@ class Kubeadm(Distribution):
 
     def first_server(self, node: Node, cluster: Cluster) -> Script[None]:
         return server.first_server(node, cluster)
+
+    def joins_together(self, cluster: Cluster) -> bool:
+        return startup.quick(cluster)
 
     def join_info(self, node: Node, cluster: Cluster) -> Script[JoinInfo]:
         return joining.join_info(node, cluster)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 
-from sloth.api import Put, Step
+from sloth.api import Cluster, Put, Step
 
 from .layout import PATCHES
 
@@ -18,6 +18,16 @@ CONTROLLER_FLAGS = {**LEADER_FLAGS, "kube-api-qps": "100", "kube-api-burst": "20
 # kubeadm probes after 10 s and then every 10 s, for 250 s in all (cmd/kubeadm/app/util/staticpod, StartupProbe).
 _PROBE = {"initialDelaySeconds": 0, "periodSeconds": 1, "failureThreshold": 250}
 _PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+
+
+def quick(cluster: Cluster) -> bool:
+    return all(node.machine.profile.quick_start for node in cluster.control_plane)
+
+
+def key_type(cluster: Cluster) -> dict[str, str]:
+    """Part of ClusterConfiguration. RSA keys take two seconds for each node, but a user's cipher suites may need them."""
+    suites = any(flag.endswith("cipher-suites") for flags in cluster.spec.kubernetes.args.values() for flag in flags)
+    return {"encryptionAlgorithm": "ECDSA-P256"} if quick(cluster) and not suites else {}
 
 
 def patches() -> list[Step]:

@@ -48,4 +48,5 @@ def profile(cgroup: str, *, baked: bool) -> Profile:
         containerd={"restrict_oom_score_adj": True, "tolerate_missing_hugetlb_controller": True},
         ignore_preflight=("SystemVerification", "Swap"),
         baked=baked,
+        quick_start=True,
     )

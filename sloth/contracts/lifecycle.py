@@ -41,6 +41,14 @@ class HasContainerd(Protocol):
 
 
 @runtime_checkable
+class JoinsTogether(Protocol):
+    """Joining control-plane nodes take turns at etcd by themselves."""
+
+    def joins_together(self, cluster: Cluster) -> bool:
+        """Whether all other nodes of this new cluster join at once, with one token."""
+
+
+@runtime_checkable
 class Upgrades(Protocol):
     """Nodes can be upgraded in place, one after the other."""
 

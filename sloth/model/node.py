@@ -36,6 +36,7 @@ class Profile:
     containerd: Mapping[str, Any] = field(default_factory=lambda: EMPTY)
     ignore_preflight: tuple[str, ...] = ()  # kubeadm checks that cannot hold there
     baked: bool = False  # packages, binaries and images are already in the machine's image
+    quick_start: bool = False  # for trials, where the wait matters most: docs/decisions/0028-quick-start.md
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -119,7 +119,8 @@ class Settling:
             return []
         scale = f"kubectl scale deployment {self.dns} -n kube-system --replicas={wanted} {self.admin.quick} >/dev/null"
         # A server that starts before its node's kube-proxy loses seconds on its first connection to the API.
-        proxies = f"kubectl rollout status -n kube-system --timeout=5s {self.admin.flags} daemonset/kube-proxy >/dev/null 2>&1"
+        ready = f"kubectl get daemonset kube-proxy -n kube-system -o jsonpath='{{.status.numberReady}}' {self.admin.quick}"
+        proxies = f'for _ in $(seq 12); do [ "$({ready})" -lt {wanted} ] || break; sleep 0.25; done 2>/dev/null'
         return [Do(title=f"scale DNS to {wanted} replicas", run=f"{proxies}; {scale}", hint="sloth up")]
 
     def _ready(self, cluster: Cluster) -> Wait:

@@ -6,7 +6,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from sloth.contracts.distribution import Distribution, JoinInfo
-from sloth.errors import KubernetesError
+from sloth.contracts.lifecycle import JoinsTogether
+from sloth.errors import KubernetesError, raise_all
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
@@ -38,6 +39,10 @@ class ControlPlane:
                 scripts={server.name: self.distribution.first_server(server, cluster)},
             )
             cluster = yield from joined(cluster, [server])
+            if missing and self._together(cluster):
+                others, missing = [*missing, *cluster.workers], []
+                cluster = yield from join_at_once(self.distribution, server, others, cluster, "nodes")
+                cluster = replace(cluster, facts=_member_facts(cluster, cluster.workers))
         for node in missing:
             cluster = yield from evict_predecessor(self.distribution, server, node, cluster)
             yield from clear_way(self.distribution, server, node, cluster)
@@ -49,7 +54,22 @@ class ControlPlane:
             own = cluster.at(node.name)
             yield Each(title=f"join {node.name}", scripts={node.name: self.distribution.join(node, own, info)})
             cluster = yield from joined(cluster, [node])
-        return replace(cluster, facts=_member_facts(cluster, server))
+        return replace(cluster, facts=_member_facts(cluster, [server]))
+
+    def _together(self, cluster: Cluster) -> bool:
+        """Only on hosts without data: what an earlier join has left is cleared node by node."""
+        bare = all(cluster.fact(node.name).get("kube.state") == "none" for node in cluster.nodes)
+        return bare and isinstance(self.distribution, JoinsTogether) and self.distribution.joins_together(cluster)
+
+
+def join_at_once(distribution: Distribution, server: Node, nodes: Sequence[Node], cluster: Cluster, what: str) -> PhaseRun:
+    """With one token. Those that have joined are recorded, also if others fail."""
+    made = yield Each(title="create a join token", scripts={server.name: distribution.join_info(server, cluster)})
+    scripts = {node.name: distribution.join(node, cluster.at(node.name), made[server.name]) for node in nodes}
+    answers = yield Each(title=f"join {what}", scripts=scripts, gather=True)
+    cluster = yield from joined(cluster, [node for node in nodes if not isinstance(answers[node.name], Exception)])
+    raise_all(f"{what} did not join", [answer for answer in answers.values() if isinstance(answer, Exception)])
+    return cluster
 
 
 def missing_members(cluster: Cluster, nodes: Sequence[Node]) -> list[Node]:
@@ -115,6 +135,6 @@ def _founder(distribution: Distribution, cluster: Cluster, newest_backup: Callab
     )
 
 
-def _member_facts(cluster: Cluster, server: Node) -> dict[str, Facts]:
-    fact = cluster.fact(server.name)
-    return {**cluster.facts, server.name: Facts(values={**fact.values, "kube.state": "joined"}, asked_at=fact.asked_at)}
+def _member_facts(cluster: Cluster, nodes: Sequence[Node]) -> dict[str, Facts]:
+    known = {node.name: cluster.fact(node.name) for node in nodes}
+    return {**cluster.facts, **{name: replace(x, values={**x.values, "kube.state": "joined"}) for name, x in known.items()}}

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.contracts.distribution import Distribution, JoinInfo
-from sloth.errors import raise_all
+from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, PhaseRun
-from sloth.phases.control_plane import evict_predecessor, joined, missing_members, remember_members
+from sloth.model.phase import PhaseRun
+from sloth.phases.control_plane import evict_predecessor, join_at_once, missing_members, remember_members
 from sloth.phases.server import working_server
 
 
@@ -28,17 +27,4 @@ class Workers:
             return cluster
         for node in missing:
             cluster = yield from evict_predecessor(self.distribution, server, node, cluster)
-        made = yield Each(
-            title="create a join token",
-            scripts={server.name: self.distribution.join_info(server, cluster)},
-        )
-        info: JoinInfo = made[server.name]
-        answers = yield Each(
-            title="join workers",
-            scripts={node.name: self.distribution.join(node, cluster.at(node.name), info) for node in missing},
-            gather=True,
-        )
-        failed = [answer for answer in answers.values() if isinstance(answer, Exception)]
-        cluster = yield from joined(cluster, [node for node in missing if not isinstance(answers[node.name], Exception)])
-        raise_all("workers did not join", failed)
-        return cluster
+        return (yield from join_at_once(self.distribution, server, missing, cluster, "workers"))

@@ -60,12 +60,13 @@ def main(wanted: list[str]) -> None:
             "fleet": _fleet,
             "clouds": clouds.run,
             "clusters": clusters.run,
+            "up": clusters.run_up,
             "streams": lambda: streams.run(sloth, python),
             "upgrade": upgrade.run,
         }
         for name in wanted or list(parts):
             work = parts[name]
-            if name in ("clusters", "streams", "upgrade"):
+            if name in ("clusters", "up", "streams", "upgrade"):
                 with_engine(lambda work=work: results.update(work()))  # type: ignore[misc]
             else:
                 results.update(work())

@@ -32,7 +32,7 @@ def node_image() -> str:
 
 
 def up_beside_by_hand(control: int, runs: int = 3) -> dict[str, object]:
-    """sloth without addons, the script, which installs none, and sloth with the default addons, in turn; medians."""
+    """sloth without addons, the script, which installs none, and the demo with its addons, in turn; medians."""
     bare, floor, whole = [], [], []
     image = node_image()
     for _ in range(runs):
@@ -42,9 +42,10 @@ def up_beside_by_hand(control: int, runs: int = 3) -> dict[str, object]:
             floor.append(once(["sh", str(HERE / "floor_up.sh"), image, name, network, str(control)]).wall)
         finally:
             once(["sh", str(HERE / "floor_down.sh"), name])
-        whole.append(_one_up(control))
-    wall, base, addons = map(statistics.median, (bare, floor, whole))
-    result = {"wall": wall, "floor": base, "ratio": wall / base, "with addons": addons, "all": [bare, floor, whole]}
+        whole += [_one_up(control)] if control == 1 else []
+    wall, base = map(statistics.median, (bare, floor))
+    addons = {"with addons": statistics.median(whole)} if whole else {}
+    result = {"wall": wall, "floor": base, "ratio": wall / base, **addons, "all": [bare, floor, whole]}
     return {f"up-{control + 2}": result}
 
 
@@ -125,8 +126,13 @@ def second_beside_first() -> dict[str, object]:
 
 
 def run() -> dict[str, object]:
-    """All three."""
+    """The second cluster, and the no-op."""
     os.environ.setdefault("PYTHONWARNINGS", "ignore")
-    first = second_beside_first()
-    _one_up(workers=0, extra=NO_ADDONS)  # builds the node image without addons
-    return {**first, **up_beside_by_hand(1), **up_beside_by_hand(3), **no_op_of_five()}
+    return {**second_beside_first(), **no_op_of_five()}
+
+
+def run_up() -> dict[str, object]:
+    """New clusters of 1 + 2 and of 3 + 2 nodes."""
+    for extra in (NO_ADDONS, ""):  # builds the node images
+        _one_up(workers=0, extra=extra)
+    return {**up_beside_by_hand(1), **up_beside_by_hand(3)}

@@ -20,7 +20,7 @@ from sloth import registry
 from sloth.model.artifact import Delivery
 plugin = registry.provider("ssh")
 local = sys.modules[type(registry.provider("local")).__module__ + ".profile"]
-profile = local.profile(sys.argv.pop(1), baked=False)
+profile = dataclasses.replace(local.profile(sys.argv.pop(1), baked=False), quick_start=False)
 original = type(plugin).machines
 
 def machines(self, spec, emit, delivery):

@@ -12,7 +12,9 @@ from tests.e2e.cluster import eventually
 from tests.e2e.questions import etcd_members
 from tests.e2e.two_nodes.test_health import stored
 
-OFF = "  kubernetes: {encryption: {enabled: false}}\n"
+# With cipher suites in the spec, local nodes have RSA keys like all others.
+RSA = "scheduler: {args: {tls-cipher-suites: TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}}"
+ON, OFF = (f"  kubernetes: {{{RSA}, encryption: {{enabled: {word}}}}}\n" for word in ("true", "false"))
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -28,7 +30,7 @@ def word(bed):
 
 def test_a_cluster_that_stored_plain_text_is_encrypted_by_the_next_up(bed):
     assert b"open-sesame" in stored(bed, "one")
-    bed.write(control=1, workers=1)
+    bed.write(control=1, workers=1, extra=ON)
     bed.up()
     assert stored(bed, "one").startswith(b"k8s:enc:secretbox:v1:key1:")
     assert word(bed) == b"open-sesame"

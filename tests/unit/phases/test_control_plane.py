@@ -25,6 +25,22 @@ def test_a_new_control_plane_is_founded_and_joined_in_order():
     assert end.changed == {"cp-1", "cp-2", "cp-3"}
 
 
+class Together(Named):
+    def joins_together(self, cluster):
+        return True
+
+
+@pytest.mark.parametrize(
+    ("state", "tokens", "joining"), [("none", 1, ["cp-2", "cp-3", "work-1"]), ("broken", 2, ["cp-2", "cp-3"])]
+)
+def test_only_hosts_without_data_join_at_once(state, tokens, joining):
+    names, player = ("cp-1", "cp-2", "cp-3", "work-1"), Player(dict(INFO))
+    end = player.play(ControlPlane(Together()), cluster(*names, states={**dict.fromkeys(names, "none"), "cp-3": state}))
+    assert player.scripts.count(("join_info", "cp-1")) == tokens
+    assert [each[1] for each in player.scripts if each[0] == "join"] == joining
+    assert end.record.node("work-1").joined is (end.fact("work-1").get("kube.state") == "joined") is ("work-1" in joining)
+
+
 def test_a_whole_control_plane_is_left_alone():
     names = ("cp-1", "cp-2", "cp-3")
     player = Player()
