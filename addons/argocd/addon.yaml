@@ -2,16 +2,16 @@ name: argocd
 summary: Keeps the cluster equal to Git repositories, with a web interface
 stage: apps
 namespace: argocd
-tested: rendered
 provides: [gitops]
 versions:
   - {version: v3.6.6, kubernetes: ["1.34", "1.36"]}
+  - {version: v3.6.5, kubernetes: ["1.34", "1.36"]}
 images:
   - {name: argocd, ref: "quay.io/argoproj/argocd:{version}"}
   - {name: argocd-dex, ref: "ghcr.io/dexidp/dex:{version}", version: v2.46.0}
   - {name: argocd-redis, ref: "public.ecr.aws/docker/library/redis:{version}", version: 8.10.1-alpine}
 files:
-  - {name: argocd-manifests, source: upstream, module: github.com/argoproj/argo-cd/v3, member: manifests/install.yaml}
+  - {name: argocd-manifests, source: argocd, module: github.com/argoproj/argo-cd/v3, member: manifests/install.yaml}
 values:
   type: object
   additionalProperties: false

@@ -2,16 +2,16 @@ name: flux
 summary: Keeps the cluster equal to manifests in a Git repository
 stage: apps
 namespace: flux-system
-tested: rendered
 provides: [gitops]
 versions:
   - {version: v1.10.3, kubernetes: ["1.34", "1.36"]}
+  - {version: v1.10.2, kubernetes: ["1.34", "1.36"]}
 images:
   - {name: source-controller, ref: "ghcr.io/fluxcd/source-controller:{version}"}
   - {name: kustomize-controller, ref: "ghcr.io/fluxcd/kustomize-controller:{version}"}
 files:
-  - {name: source-controller-kinds, source: upstream, module: github.com/fluxcd/source-controller, member: config/crd/bases}
-  - {name: kustomize-controller-kinds, source: upstream, module: github.com/fluxcd/kustomize-controller, member: config/crd/bases}
+  - {name: source-controller-kinds, source: flux, module: github.com/fluxcd/source-controller, member: config/crd/bases}
+  - {name: kustomize-controller-kinds, source: flux, module: github.com/fluxcd/kustomize-controller, member: config/crd/bases}
 values:
   type: object
   additionalProperties: false

@@ -5,15 +5,16 @@ namespace: monitoring
 provides: [monitoring]
 versions:
   - {version: v3.16.0, kubernetes: ["1.33", "1.36"]}
+  - {version: v3.15.1, kubernetes: ["1.33", "1.36"]}
 images:
   - name: prometheus
     ref: quay.io/prometheus/prometheus:{version}
     path: /bin/prometheus
     source: monitoring/prometheus
-    sourceVersion: v0.316.0  # Go's name for 3.16.0
+    sourceVersion: v0.316.0  # Go's name for 3.16.0. A build from source is always this version, and its tag says so.
     package: github.com/prometheus/prometheus/cmd/prometheus
     tags: remove_all_sd,enable_kubernetes_sd  # without the libraries of thirty clouds
-    ldflags: -s -w -X github.com/prometheus/common/version.Version={version}
+    ldflags: -s -w -X github.com/prometheus/common/version.Version=v3.16.0
   - name: alertmanager
     ref: quay.io/prometheus/alertmanager:{version}
     version: v0.35.1

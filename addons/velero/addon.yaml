@@ -2,16 +2,16 @@ name: velero
 summary: Backups of Kubernetes objects and volumes in an S3 bucket
 stage: apps
 namespace: velero
-tested: rendered
 provides: [backup]
 versions:
   - {version: v1.18.3, kubernetes: ["1.33", "1.36"]}
+  - {version: v1.18.1, kubernetes: ["1.33", "1.36"]}
 images:
   - {name: velero, ref: "docker.io/velero/velero:{version}"}
   - {name: velero-plugin-for-aws, ref: "docker.io/velero/velero-plugin-for-aws:{version}", version: v1.14.3}
 files:
-  - {name: velero-kinds, source: upstream, module: github.com/vmware-tanzu/velero, member: config/crd/v1/bases}
-  - {name: velero-data-kinds, source: upstream, module: github.com/vmware-tanzu/velero, member: config/crd/v2alpha1/bases}
+  - {name: velero-kinds, source: velero, module: github.com/vmware-tanzu/velero, member: config/crd/v1/bases}
+  - {name: velero-data-kinds, source: velero, module: github.com/vmware-tanzu/velero, member: config/crd/v2alpha1/bases}
 values:
   type: object
   additionalProperties: false

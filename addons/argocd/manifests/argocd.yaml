@@ -32,6 +32,19 @@ stringData:
   username: git
   password: "${values.token}"
 ---
+# Argo CD creates the project `default` too late for the set below, which would then wait for three minutes.
+apiVersion: argoproj.io/v1alpha1
+kind: AppProject
+metadata:
+  name: applications
+  namespace: argocd
+  annotations:
+    sloth.dev/if: ${values.applications}
+spec:
+  sourceRepos: ["*"]
+  destinations: [{server: https://kubernetes.default.svc, namespace: "*"}]
+  clusterResourceWhitelist: [{group: "*", kind: "*"}]
+---
 # One Application for each entry in the spec. Argo CD fills in what is in double braces.
 apiVersion: argoproj.io/v1alpha1
 kind: ApplicationSet
@@ -49,7 +62,7 @@ spec:
   template:
     metadata: {name: "{{.name}}"}
     spec:
-      project: default
+      project: applications
       source: {repoURL: "{{.url}}", targetRevision: '{{or .revision "HEAD"}}', path: '{{or .path "."}}'}
       destination: {server: https://kubernetes.default.svc, namespace: "{{or .namespace .name}}"}
       syncPolicy:

@@ -25,5 +25,7 @@ metadata:
 spec:
   schedule: "${values.schedule}"
   template:
+    metadata:  # else backups get the labels of this object, and would count as parts of the addon
+      labels: {app.kubernetes.io/managed-by: velero}
     ttl: ${values.keep}
     includedNamespaces: ["*"]

@@ -111,7 +111,7 @@ spec:
         effect: NoSchedule
       containers:
       - name: external-dns
-        image: registry.k8s.io/external-dns/external-dns:v0.22.0
+        image: registry.k8s.io/external-dns/external-dns:v0.24.0
         args:
         - --source=ingress
         - --source=service

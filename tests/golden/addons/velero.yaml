@@ -87,6 +87,9 @@ metadata:
 spec:
   schedule: 0 3 * * *
   template:
+    metadata:
+      labels:
+        app.kubernetes.io/managed-by: velero
     ttl: 720h
     includedNamespaces:
     - '*'

@@ -1,7 +1,7 @@
 """The rules and dashboards of the addon `monitoring`, run by a real Prometheus: Debian's, which takes seconds to get.
 
 `monitoring/healthy.txt` has the metrics of a healthy cluster. They are compared with
-those of a real one in tests/e2e/long/test_addon_monitoring.py.
+those of a real one in tests/e2e/long/addons/test_monitoring.py.
 """
 
 import json

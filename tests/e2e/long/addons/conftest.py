@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.e2e.long.addons import servers
 from tests.e2e.long.addons.lab import Lab
 from tests.kube.addons.helm import helm
 
@@ -25,3 +26,21 @@ def lab(tmp_path_factory):
         yield made
     finally:
         made.stop()
+
+
+@pytest.fixture(scope="module")
+def git(lab, tmp_path_factory):
+    made = servers.Git(tmp_path_factory.mktemp("git"), lab.address(servers.NODE))
+    lab.env["GIT_TOKEN"] = made.token
+    with servers.serving(lab, made.answer, (made.certificate, made.key)) as url:
+        made.url = f"{url}/cluster.git"
+        yield made
+
+
+@pytest.fixture(scope="module")
+def aws(lab):
+    from moto.server import DomainDispatcherApplication, create_backend_app
+
+    lab.env |= {"ACCESS_KEY": servers.Aws.access_key, "SECRET_KEY": servers.Aws.secret_key}
+    with servers.serving(lab, DomainDispatcherApplication(create_backend_app)) as url:
+        yield servers.Aws(url)

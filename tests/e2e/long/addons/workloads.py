@@ -20,6 +20,16 @@ def pod(namespace, name, container=None, **spec):
     )
 
 
+def note(name, text, **metadata):
+    return json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, **metadata}, "data": {"text": text}})
+
+
+def notes(lab, namespace):
+    """Name -> text of those in a namespace."""
+    items = lab.get("configmaps", "-n", namespace)["items"]
+    return {each["metadata"]["name"]: each["data"]["text"] for each in items if "text" in each["data"]}
+
+
 def reaches(lab, namespace, name, url):
     """Whether that pod gets the page."""
     return lab.run(namespace, name, "sh", "-c", f"timeout 5 wget -qO /dev/null {url} && echo yes || echo no") == "yes"

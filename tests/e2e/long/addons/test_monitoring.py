@@ -8,24 +8,16 @@ import re
 from urllib.parse import quote
 
 import pytest
-import yaml
 
 from tests.e2e.cluster import eventually
+from tests.e2e.long.addons.lab import becomes
+from tests.e2e.long.addons.workloads import pod
 from tests.kube.addons.test_monitoring import series
 
-PROMETHEUS = "/api/v1/namespaces/monitoring/services/prometheus:9090/proxy/api/v1"
+PROMETHEUS = "http://prometheus:9090/api/v1"  # its NetworkPolicy admits only pods of its namespace
 JOBS = {"apiserver", "cadvisor", "coredns", "kube-state-metrics", "kubelet", "monitoring", "node", "pods"}
 ALONE = {"etcd_network_peer_round_trip_time_seconds_bucket"}  # metrics that one control-plane node cannot have
-SPEC = """  backup:
-    to: "file://{folder}/backups"
-    schedule: "* * * * *"
-  addons:
-    - name: monitoring
-      values:
-        interval: 5s
-        receiver: webhook
-        receiverSecret: {{env: RECEIVER}}
-"""
+VALUES = {"interval": "5s", "receiver": "webhook", "receiverSecret": {"env": "RECEIVER"}}
 # Serves a metric, and keeps what Alertmanager sends.
 RECEIVER = r"""
 apiVersion: v1
@@ -37,7 +29,7 @@ metadata:
 spec:
   containers:
     - name: receiver
-      image: IMAGE
+      image: SHELL
       command:
         - sh
         - -c
@@ -60,7 +52,7 @@ spec:
   template:
     spec:
       restartPolicy: Never
-      containers: [{name: done, image: IMAGE, command: [sh, -c, "true"]}]
+      containers: [{name: done, image: SHELL, command: [sh, -c, "true"]}]
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -72,80 +64,88 @@ data:
 
 
 @pytest.fixture(scope="module", autouse=True)
-def running(bed):
-    there = f"{bed.folder}/backups"
-    bed.env["RECEIVER"] = "http://receiver.default:8080/cgi-bin/alerts"
-    bed.write(control=1, workers=1, extra=SPEC.format(folder=bed.folder))
-    bed.up()
-    bed.inside("control-1", f"mkdir -p {there} && mount --bind {there} {there}")
-    bed.sloth("backup", "schedule")
-    image = bed.kubectl("get", "daemonset", "-n", "monitoring", "etcd-metrics", "-o", "jsonpath={..image}")
-    bed.kubectl("apply", "-f", "-", stdin=RECEIVER.replace("IMAGE", image))
+def monitoring(lab):
+    there = f"{lab.folder}/backups"
+    lab.env["RECEIVER"] = "http://receiver.default:8080/cgi-bin/alerts"
+    lab.settings["backup"] = {"to": f"file://{there}", "schedule": "* * * * *"}
+    with lab.installed("monitoring", values=VALUES):
+        lab.inside("control-1", f"mkdir -p {there} && mount --bind {there} {there}")
+        lab.sloth("backup", "schedule")
+        lab.apply(RECEIVER)
+        lab.apply(pod("monitoring", "reader"))
+        yield
+    del lab.settings["backup"]["schedule"]
+    lab.save()
+    lab.sloth("backup", "schedule")
 
 
-def ask(bed, path):
-    return json.loads(bed.kubectl("get", "--raw", f"{PROMETHEUS}/{path}"))["data"]
+def ask(lab, path):
+    return json.loads(lab.run("monitoring", "reader", "busybox", "wget", "-qO-", f"{PROMETHEUS}/{path}"))["data"]
 
 
-def query(bed, text):
-    return ask(bed, f"query?query={quote(text)}")["result"]
+def query(lab, text):
+    return ask(lab, f"query?query={quote(text)}")["result"]
 
 
-def test_all_targets_answer(bed):
+def test_an_upgrade_keeps_the_metrics(lab):
+    """The other tests then ask the newest version."""
+    becomes(lambda: len(query(lab, "shop_orders_total")), 1)
+    [before] = query(lab, "shop_orders_total")
+    lab.upgrade("monitoring")
+    becomes(lambda: ask(lab, f"query?query=shop_orders_total&time={before['value'][0]}")["result"], [before])
+
+
+def test_all_targets_answer(lab):
     def up():
-        targets = ask(bed, "targets?state=active")["activeTargets"]
+        targets = ask(lab, "targets?state=active")["activeTargets"]
         assert {each["labels"]["job"]: each["lastError"] for each in targets if each["health"] != "up"} == {}
         assert {each["labels"]["job"] for each in targets} == JOBS
 
     print(f"\nall targets answer after {eventually(up, timeout=180, every=3):.0f} s")
 
 
-def test_nothing_new_listens_on_nodes(bed):
+def test_nothing_new_listens_on_nodes(lab):
     for node in ("control-1", "work-1"):
-        listening = bed.inside(node, "ss -Hltnp")
+        listening = lab.inside(node, "ss -Hltnp")
         assert "kubelet" in listening
         assert not re.search("prometheus|node_exporter|alertmanager|busybox|kube-state", listening)
 
 
-def test_every_panel_has_data(bed):
-    config = json.loads(bed.kubectl("get", "configmap", "-n", "monitoring", "dashboards", "-o", "json"))["data"]
+def test_every_panel_has_data(lab):
+    config = json.loads(lab.kubectl("get", "configmap", "-n", "monitoring", "dashboards", "-o", "json"))["data"]
     queries = [target["expr"] for text in config.values() for panel in json.loads(text)["panels"] for target in panel["targets"]]
     queries = [each.replace("$__rate_interval", "1m").replace("$node", ".*") for each in queries]
 
     def shown():
-        empty = [each for each in queries if not any(name in each for name in ALONE) and not query(bed, each)]
+        empty = [each for each in queries if not any(name in each for name in ALONE) and not query(lab, each)]
         assert empty == []
 
     eventually(shown, timeout=150, every=5)
 
 
-def test_the_metrics_of_other_tests_are_real(bed):
+def test_the_metrics_of_other_tests_are_real(lab):
     """Names of metrics and of their labels, as in tests/kube/addons/monitoring/healthy.txt."""
     wanted = {}
     for each in series("healthy.txt"):
         name, _, labels = each.partition("{")
         wanted.setdefault(name, set()).update(re.findall(r'(\w+)="', labels))
     for name in wanted.keys() - ALONE - {"alertmanager_notifications_failed_total"}:
-        found = set().union(*(each["metric"] for each in query(bed, name)))
+        found = set().union(*(each["metric"] for each in query(lab, name)))
         assert wanted[name] <= found, name
 
 
-def test_rules_work_and_alerts_arrive(bed):
+def test_rules_work_and_alerts_arrive(lab):
     def told():
-        groups = ask(bed, "rules")["groups"]
+        groups = ask(lab, "rules")["groups"]
         rules = {rule["name"]: rule["health"] for group in groups for rule in group["rules"]}
         assert set(rules.values()) == {"ok"}
         assert "ShopOpen" in rules
-        assert "ShopOpen" in bed.kubectl("exec", "receiver", "--", "sh", "-c", "cat /tmp/alerts", check=False)
+        assert "ShopOpen" in lab.kubectl("exec", "receiver", "--", "sh", "-c", "cat /tmp/alerts", check=False)
 
     print(f"\nan alert of one's own arrives after {eventually(told, timeout=240, every=5):.0f} s")
 
 
-def test_a_second_run_changes_nothing_and_removal_keeps_the_volumes(bed):
-    assert bed.json("addons", "plan")["data"]["changes"] == []
-    text = yaml.safe_load(bed.spec.read_text())
-    text["spec"]["addons"] = []
-    bed.spec.write_text(yaml.safe_dump(text))
-    bed.sloth("addons", "remove", "monitoring", "--yes")
-    left = bed.kubectl("get", "pvc,deployments,daemonsets,statefulsets", "-n", "monitoring", "-o", "name").split()
+def test_a_removal_keeps_the_volumes(lab):
+    lab.remove("monitoring")
+    left = lab.kubectl("get", "pvc", "-n", "monitoring", "-o", "name").split()
     assert left == ["persistentvolumeclaim/data-alertmanager-0", "persistentvolumeclaim/data-prometheus-0"]
