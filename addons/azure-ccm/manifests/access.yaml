@@ -39,3 +39,18 @@ metadata: {name: controller, namespace: azure-ccm}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: controller}
 subjects:
   - {kind: ServiceAccount, name: controller, namespace: azure-ccm}
+---
+# It holds this Lease while it changes a load balancer.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: "sloth:azure-ccm:controller", namespace: kube-system}
+rules:
+  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [aks-managed-resource-locker], verbs: [get, update]}
+  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: "sloth:azure-ccm:controller", namespace: kube-system}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: "sloth:azure-ccm:controller"}
+subjects:
+  - {kind: ServiceAccount, name: controller, namespace: azure-ccm}

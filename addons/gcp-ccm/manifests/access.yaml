@@ -38,13 +38,12 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: controller}
 subjects:
   - {kind: ServiceAccount, name: controller, namespace: gcp-ccm}
 ---
-# It keeps an id for the cluster in this ConfigMap, and names health checks after it.
+# It keeps an id for the cluster in the ConfigMap `ingress-uid`, and lists all to find it.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: "sloth:gcp-ccm:controller", namespace: kube-system}
 rules:
-  - {apiGroups: [""], resources: [configmaps], resourceNames: [ingress-uid], verbs: [get, list, watch]}
-  - {apiGroups: [""], resources: [configmaps], verbs: [create]}
+  - {apiGroups: [""], resources: [configmaps], verbs: [get, list, watch, create]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -125,6 +125,48 @@ subjects:
   name: controller
   namespace: azure-ccm
 ---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: sloth:azure-ccm:controller
+  namespace: kube-system
+  labels:
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: azure-ccm
+rules:
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  resourceNames:
+  - aks-managed-resource-locker
+  verbs:
+  - get
+  - update
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  verbs:
+  - create
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: sloth:azure-ccm:controller
+  namespace: kube-system
+  labels:
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: azure-ccm
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: sloth:azure-ccm:controller
+subjects:
+- kind: ServiceAccount
+  name: controller
+  namespace: azure-ccm
+---
 apiVersion: v1
 kind: Secret
 metadata:

@@ -124,17 +124,10 @@ rules:
   - ''
   resources:
   - configmaps
-  resourceNames:
-  - ingress-uid
   verbs:
   - get
   - list
   - watch
-- apiGroups:
-  - ''
-  resources:
-  - configmaps
-  verbs:
   - create
 ---
 apiVersion: rbac.authorization.k8s.io/v1
