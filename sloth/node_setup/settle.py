@@ -121,7 +121,8 @@ class Settling:
         # A server that starts before its node's kube-proxy loses seconds on its first connection to the API.
         ready = f"kubectl get daemonset kube-proxy -n kube-system -o jsonpath='{{.status.numberReady}}' {self.admin.quick}"
         proxies = f'for _ in $(seq 12); do [ "$({ready})" -lt {wanted} ] || break; sleep 0.25; done 2>/dev/null'
-        return [Do(title=f"scale DNS to {wanted} replicas", run=f"{proxies}; {scale}", hint="sloth up")]
+        run = f"{proxies}; {scale}" if "daemonset/kube-proxy" in self.rollouts else scale
+        return [Do(title=f"scale DNS to {wanted} replicas", run=run, hint="sloth up")]
 
     def _ready(self, cluster: Cluster) -> Wait:
         flags = self.admin.flags

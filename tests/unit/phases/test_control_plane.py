@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.errors import KubernetesError, StepError
-from sloth.model.phase import Keep
+from sloth.model.phase import Each, Keep
 from sloth.phases.control_plane import ControlPlane
 from tests.unit.phases.orders import Named, Player, cluster
 
@@ -37,7 +37,7 @@ def test_only_hosts_without_data_join_at_once(state, tokens, joining):
     names, player = ("cp-1", "cp-2", "cp-3", "work-1"), Player(dict(INFO))
     end = player.play(ControlPlane(Together()), cluster(*names, states={**dict.fromkeys(names, "none"), "cp-3": state}))
     assert player.scripts.count(("join_info", "cp-1")) == tokens
-    assert [each[1] for each in player.scripts if each[0] == "join"] == joining
+    assert [name for each in player.of(Each) if each.title.startswith("join") for name in each.scripts] == joining
     assert end.record.node("work-1").joined is (end.fact("work-1").get("kube.state") == "joined") is ("work-1" in joining)
 
 
