@@ -22,9 +22,10 @@ $(VENV)/installed: pyproject.toml requirements/runtime.txt
 	$(BIN)/python -m pip install --quiet --no-deps --no-build-isolation -e .
 	@touch $@
 
+# Without byte code: the tests import a small part of the clouds' SDKs, and compile that themselves.
 $(VENV)/ready: $(VENV)/installed requirements/dev.txt requirements/dev-sdist.txt
 	@echo "installing the tools for tests and checks, and the SDKs of all clouds"
-	$(BIN)/python -m pip install --quiet --require-hashes --only-binary :all: -r requirements/dev.txt
+	$(BIN)/python -m pip install --quiet --require-hashes --only-binary :all: --no-compile -r requirements/dev.txt
 	$(BIN)/python -m pip install --quiet --require-hashes --no-deps --no-build-isolation -r requirements/dev-sdist.txt
 	@touch $@
 
@@ -55,7 +56,7 @@ types: setup
 imports: setup
 	$(BIN)/lint-imports
 
-unit: setup ## unit tests only (about four minutes)
+unit: setup ## unit tests only (about six minutes)
 	$(BIN)/python -m tests.run unit
 
 coverage: setup ## unit tests with the coverage gate

@@ -23,6 +23,7 @@ PLAIN = [
 # What `make test` has no time for; `make deep` runs it, and CI both. `make long` has what CI has no time for.
 RUNS = "tests/clouds/runs"  # whole runs at two clouds, in processes of their own
 KILLS = "tests/clouds/runs/test_kills.py"
+LARGE = "tests/clouds/runs/test_large.py"  # CI has the same with small stacks, in adapter/test_life.py
 # Minutes of engine runs.
 ENGINE = [
     f"tests/clouds/{name}.py"
@@ -35,7 +36,7 @@ ENGINE = [
     )
 ]
 # Kills all along a run of the verbs that change much.
-MATRIX = [f"tests/unit/app/test_{name}.py" for name in ("upgrade_kill", "restore_kill", "recover_kill", "kill_nodes")]
+MATRIX = [f"tests/unit/app/test_{name}.py" for name in ("kill", "upgrade_kill", "restore_kill", "recover_kill", "kill_nodes")]
 EVENING = "tests/e2e/test_first_evening.py"  # the cluster of `make test`; the others are in `make deep`
 SLOWEST = [f"tests/e2e/{name}" for name in ("test_ha.py", "test_faults.py", "two_nodes", "test_clouds.py")]  # started first
 LONG = "tests/e2e/long"
@@ -102,7 +103,7 @@ def deep() -> None:
     """Runs that are killed; whole runs at clouds that are killed or searched for secrets; real clusters hurt."""
     timed("kills", lambda: _parallel("load", *MATRIX, place=memory()))
     _engine()
-    timed("engine", lambda: _parallel("loadfile", *ENGINE, RUNS, *_without(KILLS), place=memory()))
+    timed("engine", lambda: _parallel("loadfile", *ENGINE, RUNS, *_without(KILLS, LARGE), place=memory()))
     timed("engine kills", lambda: _parallel("load", KILLS, place=memory()))
     timed("nodes", lambda: with_engine(lambda: _real(*(path for path in _clusters() if path != EVENING))))
 
@@ -183,9 +184,9 @@ def real() -> None:
 def long() -> None:
     """Kills at every single moment; real clusters that are upgraded, lost and restored, whose keys rotate: minutes each."""
     os.environ["SLOTH_ALL_MOMENTS"] = "1"
-    timed("every kill", lambda: _parallel("load", "tests/unit/app/test_kill.py", *MATRIX))
+    timed("every kill", lambda: _parallel("load", *MATRIX))
     _engine()
-    timed("every engine kill", lambda: _parallel("load", KILLS, "tests/clouds/test_lost_answers.py"))
+    timed("every engine kill", lambda: _parallel("load", KILLS, LARGE, "tests/clouds/test_lost_answers.py"))
     timed("nodes", lambda: with_engine(lambda: _parallel("loadfile", LONG, "--ignore", STORY)))
 
 
