@@ -13,6 +13,7 @@ from sloth.kube.proxies import proxy_url
 from sloth.kube.wire import Answer, Broken, Request
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
+LAST = OK.replace(b"Content-Length", b"Connection: close\r\nContent-Length")  # else the next request races with the close
 
 
 class Server:
@@ -79,7 +80,7 @@ def test_a_connection_that_the_server_closed_meanwhile_is_not_used_again():
 
 
 def test_an_answer_that_says_so_ends_its_connection():
-    server = Server([OK.replace(b"Content-Length", b"Connection: close\r\nContent-Length"), b""], [OK])
+    server = Server([LAST, b""], [OK])
     with direct(server) as made:
         assert made.send(GET).status == made.send(GET).status == 200
     assert server.accepted == 2
@@ -166,6 +167,7 @@ def test_an_answer_is_the_same_however_it_comes(name):
     with direct(server) as made:
         assert [made.send(GET).body for _ in range(2)] == [BODY] * 2
         for _ in range(2):
+            assert server.closed.acquire(timeout=30)
             stream = made.open(GET, 30)
             assert b"".join(stream) == BODY
             stream.close()
@@ -241,7 +243,7 @@ def test_what_is_not_an_answer_is_told(text):
 
 
 def test_a_change_says_how_long_it_is_and_names_may_have_any_letters():
-    server = Server([OK], [OK], [OK])
+    server = Server([LAST], [LAST], [LAST])
     with direct(server) as made:
         made.send(Request("POST", "/api", headers={"Impersonate-User": "jürgen"}))
         made.send(Request("PATCH", "/api", body=b"{}"))
