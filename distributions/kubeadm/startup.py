@@ -11,7 +11,7 @@ from sloth.api import Cluster, Put, Step
 
 from .layout import PATCHES
 
-# The first try to lead fails, because the API server has no roles yet. By default the second comes up to 4.4 s later.
+# The first leader election fails, because the RBAC roles do not exist yet. By default the retry takes up to 4.4 s.
 LEADER_FLAGS = {"leader-elect-retry-period": "1s"}
 # The controller manager creates an account and a token for each of its 40 controllers: five seconds at the default rate of 20.
 CONTROLLER_FLAGS = {**LEADER_FLAGS, "kube-api-qps": "100", "kube-api-burst": "200"}

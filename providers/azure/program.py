@@ -127,7 +127,8 @@ def _rules(plan: CloudPlan) -> list[dict[str, Any]]:
         ("probe", "Tcp", "*" if plan.ccm else 6443, ["AzureLoadBalancer"]),
         # Azure itself would let in all of the network and of peered ones.
         ("deny", "*", "*", ["*"]),
-        # Packets for a Service keep the address of its load balancer, which is outside of the network.
+        # Only a Service's packets get this far: they keep its load balancer's address (floating IP). A node's public address
+        # is translated to its private one before any rule applies (Microsoft Learn, "Network security groups").
         ("services", "*", "*", ["*"] if plan.ccm else []),
     ]
     last, targets = {"deny": 4000, "services": 4010}, {"deny": plan.network} if plan.ccm else {}

@@ -101,7 +101,7 @@ class Lock:
             )
 
     def pin_source(self, source: str, sha256: str) -> None:
-        """Pins of earlier versions stay, for a way back."""
+        """Pins of earlier versions are kept for rollbacks."""
         self._write(self.entries, self.images, {**self.more, _SOURCES: {**self.more.get(_SOURCES, {}), source: sha256}})
 
     def _write(self, entries: Sequence[Entry], images: Images, more: Mapping[str, Any] | None = None) -> None:

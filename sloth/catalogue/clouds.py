@@ -40,7 +40,7 @@ def named_targets(spec: ClusterSpec) -> list[PoolSpec]:
 
 
 def balancer_labels(spec: ClusterSpec, provider: str, machine: Machine) -> dict[str, str]:
-    """A node is no target if the controller would not find its machine: some controllers fail on it."""
+    """Exclude a node whose machine the controller would not find: some controllers fail on it."""
     clouds = providers_with(spec, BALANCERS)
     found = provider in clouds and (not finds_by_name(provider) or machine.provider_id.endswith(f"/{machine.name}"))
     return {_EXCLUDED: ""} if clouds and not found else {}

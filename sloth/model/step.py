@@ -146,6 +146,6 @@ Script: TypeAlias = Generator[Step | list[Step], "Result | list[Result]", T]
 
 
 def once(steps: Step | list[Step]) -> Script[None]:
-    """A script of one round trip; of none, if there are no steps."""
+    """A script that sends these steps, if there are any, in one round trip."""
     if steps:
         yield steps

@@ -1,4 +1,7 @@
-"""Phase: create the control plane, or join missing members one at a time (etcd learners must not race)."""
+"""Phase: create the control plane, or join missing members one at a time (etcd accepts one learner).
+
+The nodes of a new local cluster join at once: docs/decisions/0028-quick-start.md.
+"""
 
 from __future__ import annotations
 

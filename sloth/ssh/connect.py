@@ -64,7 +64,7 @@ class Connector:
                 raise
             except Exception as cause:
                 trouble = explain(cause, login)
-                pause = _pause(tries, trouble, near=login.address == "127.0.0.1")
+                pause = _pause(tries, trouble, loopback=login.address == "127.0.0.1")
                 tries += 1
                 if time.monotonic() - start + pause > trouble.patience(
                     login.patience or self._patience.total, self._patience.auth
@@ -179,7 +179,7 @@ class Connector:
             return self._bastions.setdefault(bastion, _Shared())
 
 
-def _pause(tries: int, trouble: Trouble, *, near: bool = False) -> float:
+def _pause(tries: int, trouble: Trouble, *, loopback: bool = False) -> float:
     """Seconds until the next attempt.
 
     Booting machines are tried often at first. Refused logins are repeated slowly, because hosts ban frequent attempts (fail2ban:
@@ -187,4 +187,4 @@ def _pause(tries: int, trouble: Trouble, *, near: bool = False) -> float:
     """
     if trouble.kind == "auth":
         return float(min(8, 2**tries))
-    return float(min(3.0, 0.1 * (1.05 if near else 1.5) ** tries))  # a local container boots in two seconds
+    return float(min(3.0, 0.1 * (1.05 if loopback else 1.5) ** tries))  # a local container boots in two seconds
