@@ -7,7 +7,7 @@ DEMO := templates/specs/demo.yaml
 CODE := sloth providers distributions addons templates tests integrations
 export SLOTH_CHECKOUT := $(CURDIR)
 
-.PHONY: help install setup up down test check lint types imports unit coverage explore clouds deep lab e2e long integrations distributions bench docs picture sync descriptors kubelet lock release fmt clean
+.PHONY: help install setup up down test check lint types imports unit coverage explore clouds deep lab e2e long installs integrations distributions bench docs picture sync descriptors kubelet lock release fmt clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -80,7 +80,10 @@ e2e: setup ## tests with real clusters
 long: setup ## kills at every moment; upgrades, restores, rotations and addons on real clusters
 	$(BIN)/python -m tests.run long
 
-integrations: setup ## packages, the container image, Terraform, VS Code, the documentation site
+installs: setup ## build the packages and the container image of the last commit, and try them (CI runs it too)
+	$(BIN)/python -m tests.run installs
+
+integrations: setup ## Terraform, VS Code, the documentation site, arm64 programs, the clouds' controllers
 	$(BIN)/python -m tests.run integrations
 
 distributions: setup ## one scenario on kubeadm, K3s and RKE2 stand-ins (half an hour)

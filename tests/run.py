@@ -39,6 +39,7 @@ ENGINE = [
 MATRIX = [f"tests/unit/app/test_{name}.py" for name in ("kill", "upgrade_kill", "restore_kill", "recover_kill", "kill_nodes")]
 EVENING = "tests/e2e/test_first_evening.py"  # the cluster of `make test`; the others are in `make deep`
 SLOWEST = [f"tests/e2e/{name}" for name in ("test_ha.py", "test_faults.py", "two_nodes", "test_clouds.py")]  # started first
+INSTALLS = "tests/integrations/installs"
 LONG = "tests/e2e/long"
 STORY = "tests/e2e/long/test_distributions.py"
 STANDINS = ["tests/standins/test_refusals.py", "tests/standins/test_agree.py"]  # those that run no Kubernetes
@@ -195,9 +196,14 @@ def distributions() -> None:
     run(str(BIN / "pytest"), "-q", "--durations=15", "tests/standins", STORY)
 
 
+def installs() -> None:
+    """A dry run of a release, installed in every way; its container image runs the demo."""
+    _parallel("loadfile", INSTALLS, workers=1)
+
+
 def integrations() -> None:
-    """sloth in other tools: packages, the container image, Terraform, VS Code, the documentation site."""
-    _parallel("loadfile", "tests/integrations", workers=1)
+    """sloth in other tools: Terraform, VS Code, the documentation site; arm64 programs; the clouds' controllers."""
+    _parallel("loadfile", "tests/integrations", *_without(INSTALLS), workers=1)
 
 
 def timed(name: str, work: Callable[[], None]) -> None:
@@ -226,6 +232,7 @@ def main(stage: str) -> None:
         "lab": lambda: with_engine(lab),
         "e2e": lambda: with_engine(e2e),
         "long": long,
+        "installs": lambda: with_engine(installs),
         "integrations": lambda: with_engine(integrations),
         "distributions": lambda: with_engine(distributions),
     }

@@ -1,6 +1,7 @@
 """What sloth's builder cross-compiles for arm64 runs: under qemu-user, which refuses programs of any other architecture."""
 
 import json
+import re
 import subprocess
 import tarfile
 import time
@@ -74,6 +75,16 @@ def test_a_cni_plugin_hands_out_an_address(qemu, built, tmp_path):
 
 def test_etcd_starts(qemu, built):
     assert "linux/arm64" in output(qemu, built("etcd"), "--version")
+
+
+def test_kubeadm_knows_its_version(qemu, built):
+    about = json.loads(output(qemu, built("kubeadm"), "version", "--output", "json"))["clientVersion"]
+    assert (about["gitVersion"], about["platform"]) == (VERSION, "linux/arm64")
+
+
+@pytest.mark.parametrize("name", ["containerd", "kubelet", "kube-apiserver"])
+def test_a_program_of_the_nodes_starts(qemu, built, name):
+    assert re.search(r"\d+\.\d+\.\d+", output(qemu, built(name), "--version"))
 
 
 def test_the_packages_of_kube_proxys_image_find_their_libraries(qemu, tmp_path):

@@ -1,19 +1,28 @@
 """Package managers install the release; then sloth starts, completes its verbs, and has its man pages."""
 
+import json
 import os
 import sys
+import sysconfig
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
 from tests.integrations.installs.conftest import VERSION, debian, run, timed
+from tests.packaging.test_flake import ROOT, nix  # noqa: F401 - a fixture
 from tests.tools import cache, conda
 
 APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq --no-install-recommends install"
 GREETING = f"sloth {VERSION}\n"
 WHEEL, SDIST = f"sloth_kubernetes-{VERSION}-py3-none-any.whl", f"sloth_kubernetes-{VERSION}.tar.gz"
 COMPLETE = '. {}; COMP_WORDS=(sloth upg); COMP_CWORD=1; _sloth_completion sloth; echo "${{COMPREPLY[@]}}"'
+NIX_CONF = """experimental-features = nix-command flakes
+flake-registry = {home}/none.json
+substituters =
+build-users-group =
+sandbox = false
+"""
 pytestmark = pytest.mark.timeout(3600)
 
 
@@ -105,6 +114,20 @@ def test_the_formula(builder):
     with timed("formula"):
         builder(f"cd /tmp; tar -xf /dist/{SDIST}; cd sloth_*; ruby /tests/homebrew.rb /dist/sloth-kubernetes.rb /brew")
     has_manual(lambda text: builder(f"PATH=/brew/bin:$PATH; {text}"), "/brew/share", "../etc/bash_completion.d/sloth")
+
+
+@pytest.mark.usefixtures("nix")
+def test_the_flake(shell, tmp_path):
+    """The real Nix builds it, in a store of its own and without a network."""
+    shell(f"mkdir tree nixpkgs; git -C {ROOT} archive HEAD | tar -xC tree; {sys.executable} -m venv --without-pip python")
+    shell(f"cp {Path(__file__).with_name('nixpkgs.nix')} nixpkgs/flake.nix")
+    host = {"bin": f"{tmp_path}/python/bin", "libraries": sysconfig.get_path("purelib")}
+    (tmp_path / "nixpkgs/host.json").write_text(json.dumps(host))
+    (tmp_path / "nix.conf").write_text(NIX_CONF.format(home=tmp_path))
+    places = "NIX_STORE_DIR=~/store NIX_STATE_DIR=~/state NIX_LOG_DIR=~/log NIX_CONF_DIR=~"
+    shell(f"{places} nix build --offline -L --override-input nixpkgs path:$PWD/nixpkgs --out-link .local path:$PWD/tree")
+    assert shell("sloth --version") == run("sloth", "--version")
+    has_manual(shell, "~/.local/share")
 
 
 def krew():
