@@ -174,7 +174,8 @@ def _kubelets_reach_the_api(ha):
 
 
 def _all_ready(ha):
-    assert ha.json("status", code=None)["data"]["healthy"]
+    status = ha.json("status", code=None)["data"]
+    assert status["healthy"], str(status)
 
 
 def test_the_first_control_plane_node_is_replaced_with_the_sum_told_and_a_snapshot_kept(ha):
@@ -185,7 +186,9 @@ def test_the_first_control_plane_node_is_replaced_with_the_sum_told_and_a_snapsh
     assert "3 voting members, 3 healthy, 2 needed; without control-1: 2 voting, 2 healthy, 2 needed: quorum stays" in done.stderr
     assert ha.container("control-1") not in ("", before)
     assert etcd_members(ha, "control-2") == dict.fromkeys(NODES[:3], "false")
-    saved = ha.inside("control-2", "stat -c '%a %U' /var/lib/sloth/snapshots/*-before-removal.db").splitlines()
+    # Either member may take it: sloth passes over one that answers too slowly.
+    look = "stat -c '%a %U' /var/lib/sloth/snapshots/*-before-removal.db 2>/dev/null; true"
+    saved = [line for node in NODES[1:3] for line in ha.inside(node, look).splitlines()]
     assert saved == ["600 root"]
     ready = "-o=jsonpath={.items[*].status.conditions[?(@.type=='Ready')].status}"
     assert ha.kubectl("get", "nodes", ready).split() == ["True"] * len(NODES)
