@@ -27,7 +27,7 @@ def user_data(request: MachineRequest) -> dict[str, object]:
     """cloud-config (as JSON): the one-time host key and root's authorized key."""
     return {
         "hostname": request.name,
-        "locale": False,
+        "locale": "false",
         "disable_root": False,
         "ssh_pwauth": False,
         "users": [{"name": "root", "ssh_authorized_keys": [request.ssh_public_key]}],

@@ -51,8 +51,8 @@ def phases(tools: Tools) -> list[Phase]:
         Settings(tools.distribution),
         Workers(tools.distribution),
         EncryptSecrets(tools.distribution),
+        Kubeconfig(tools.distribution),
         StartAddons(tools),
         Settle(tools.distribution, network=PodNetwork(tools)),
-        Kubeconfig(tools.distribution),
         Addons(tools.seal, tools.render_external),
     ]

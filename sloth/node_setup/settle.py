@@ -20,6 +20,7 @@ _COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-schedu
 _OWNED = "sloth.dev/owned"  # annotation: label and taint keys that sloth gave, so that it can take them back
 _PATHS = (".metadata.name", ".metadata.labels", ".spec.taints", r".metadata.annotations.sloth\.dev/owned", ".spec.providerID")
 _COLUMNS = '{"\\t"}'.join(f"{{{path}}}" for path in _PATHS) + '{"\\n"}'
+_READINESS = '{range .items[*]}{.metadata.name}={.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}'
 _PATIENT = Retry(attempts=5, delay=3.0, reason="etcd may be electing a leader")
 
 
@@ -125,25 +126,28 @@ class Settling:
         return [Do(title=f"scale DNS to {wanted} replicas", run=run, hint="sloth up")]
 
     def _ready(self, cluster: Cluster) -> Wait:
-        flags = self.admin.flags
-        ready = f"kubectl wait --for=condition=Ready --timeout=20s {flags} >/dev/null "
-        rollout = f"kubectl rollout status -n kube-system --timeout=20s {flags} >/dev/null "
-        each = [ready + " ".join(f"node/{node.name}" for node in cluster.nodes)]
-        if self.static_pods:
-            each.append(ready + "-n kube-system " + " ".join(self._mirrors(cluster)))
+        rollout = f"kubectl rollout status -n kube-system --timeout=20s {self.admin.flags} >/dev/null "
+        nodes = self._all_ready("nodes", [node.name for node in cluster.nodes])
+        pods = [self._all_ready("pods -n kube-system", list(self._mirrors(cluster)))] if self.static_pods else []
         return Wait(
             title="wait until every node and service is ready",
-            until=" && ".join([*each, *(rollout + name for name in self.rollouts)]),
+            until=" && ".join([nodes, *pods, *(rollout + name for name in self.rollouts)]),
             timeout=300.0,
+            every=0.3,
             diagnose=WHY,
             hint="kubectl get pods -A -o wide",
         )
+
+    def _all_ready(self, kind: str, names: Sequence[str]) -> str:
+        """Shell condition, with one request. `kubectl wait` takes a tenth of a second for each object, even a Ready one."""
+        listed = f"kubectl get {kind} -o jsonpath='{_READINESS}' {self.admin.quick}"
+        return f'[ "$({listed} | grep -cxF {" ".join(f"-e {name}=True" for name in names)})" = {len(names)} ]'
 
     def _mirrors(self, cluster: Cluster) -> Iterator[str]:
         # By name: those of a node that left stay until the garbage collector has seen them.
         for node in cluster.nodes:
             if node.is_control_plane:
-                yield from (f"pod/{component}-{node.name}" for component in _COMPONENTS)
+                yield from (f"{component}-{node.name}" for component in _COMPONENTS)
 
 
 def read(lines: str) -> dict[str, Seen]:

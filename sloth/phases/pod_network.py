@@ -10,7 +10,6 @@ from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Script, Wait
 from sloth.phases.addons import Addons
-from sloth.phases.kubeconfig import Kubeconfig
 from sloth.phases.server import kubectl_of, server_of
 from sloth.phases.tools import Tools
 
@@ -22,13 +21,12 @@ _MISSING = (
 
 @dataclass(frozen=True)
 class PodNetwork:
-    """Saves the kubeconfig first, so that users can install or examine the network themselves."""
+    """The kubeconfig is saved already, so users can install or examine the network themselves."""
 
     tools: Tools
     title: str = "Pod network"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        cluster = yield from Kubeconfig(self.tools.distribution).run(cluster)
         names = [each.name for each in chosen(cluster.spec, cluster.version) if CNI in each.addon.provides]
         if names:
             return (yield from Addons(self.tools.seal, self.tools.render_external, names).run(cluster))
