@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from typing import TypeVar
 
 from sloth import registry
 from sloth.config.assemble import DEFAULT_PROVIDER
@@ -12,12 +13,13 @@ from sloth.config.problem import advice
 from sloth.config.templates import Answers
 from sloth.contracts.cloud import Cloud
 from sloth.errors import SlothError, UsageError
-from sloth.model.cloud import Catalogue, Size
+from sloth.model.cloud import Size
 from sloth.phases.host_requirements import LEAST_CPUS, LEAST_MEMORY
-from sloth.runtime.price_list import price_list
+from sloth.runtime.price_list import monthly_price, price_list
 from sloth.runtime.prompts import say
 
 _SHOWN = 8  # sizes
+T = TypeVar("T")
 
 
 def interview() -> Answers:
@@ -34,7 +36,8 @@ def interview() -> Answers:
     workers = int(_match("Workers", "2", r"[0-9]{1,2}", "a number from 0 to 99"))
     count = control + workers
     if price is not None:
-        say(f"\nPrice: {count} x {price:.2f} = {count * price:.2f} {currency} a month, without tax, addresses and traffic")
+        total = f"{count} x {price:.2f} = {count * price:.2f} {currency}"
+        say(f"\nPrice: {total} a month, without tax, volumes, addresses and traffic")
     else:
         say(f"\nPrice: see {provider}'s price list for {count} x {fields['size']}" if fields else "\nPrice: free")
     return Answers(provider=provider, fields=fields, control=control, workers=workers)
@@ -47,12 +50,12 @@ def agree(question: str, *, default: bool) -> bool:
 def _machine(cloud: Cloud) -> tuple[dict[str, str], float | None, str]:
     """Fields of a pool, and the monthly price of one machine with its currency."""
     fields = dict(cloud.example)
-    listed = _prices(cloud)
+    listed = _prices(lambda: price_list(cloud))
     sizes = [size for size in (listed.sizes or {}).values() if _fits(size)] if listed else []
     if not listed or not sizes:
         for key in ("location", "size"):
             fields[key] = _match(key.title(), fields[key], r"[A-Za-z0-9][-\w.]{0,62}", f"a name such as {fields[key]}")
-        return fields, None, ""
+        return fields, _prices(lambda: monthly_price(cloud, fields["location"], fields["size"])), "USD"
     places = sorted({place for size in sizes for place in size.prices})
     say(f"  {', '.join(places)}")
     place = fields["location"] = _choose("Location", fields["location"], places)
@@ -66,9 +69,9 @@ def _machine(cloud: Cloud) -> tuple[dict[str, str], float | None, str]:
     return fields, there[fields["size"]].prices[place], listed.currency
 
 
-def _prices(cloud: Cloud) -> Catalogue | None:
+def _prices(read: Callable[[], T]) -> T | None:
     try:
-        return price_list(cloud)
+        return read()
     except SlothError as error:
         say(f"  no prices: {error.summary} ({error.hint})")
         return None

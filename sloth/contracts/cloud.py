@@ -129,7 +129,14 @@ class Cloud(CloudSpec):
 
     def price_list(self, get: Callable[[str, str], Any]) -> Catalogue | None:
         """Sizes with prices, from the optional module `prices`. `get(URL, VARIABLE)` reads JSON, with that token or none."""
-        return self._part("prices").price_list(get) if find_spec(".prices", self._package()) else None
+        return self._part("prices").price_list(get) if self._prices_have("price_list") else None
+
+    def hourly(self, get: Callable[[str, str], Any], location: str, size: str) -> float | None:
+        """US dollars for an hour of one machine, at a cloud whose price list is too long to read."""
+        return self._part("prices").hourly(get, self.region(location), size) if self._prices_have("hourly") else None
+
+    def _prices_have(self, function: str) -> bool:
+        return bool(find_spec(".prices", self._package())) and hasattr(self._part("prices"), function)
 
     def lists_names(self) -> bool:
         """Whether a function of the SDK lists records of a DNS zone."""

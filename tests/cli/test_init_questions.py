@@ -8,6 +8,7 @@ import subprocess
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from urllib.parse import unquote_plus
 
 import pytest
 import yaml
@@ -27,7 +28,33 @@ def server_type(name, cores, net, architecture="x86", available=True):
     return {"name": name, "cores": cores, "memory": 4.0, "architecture": architecture, "prices": prices, "locations": places}
 
 
+def sku(description, region, nanos):
+    rates = {"tieredRates": [{"unitPrice": {"currencyCode": "USD", "units": "0", "nanos": nanos}}]}
+    return {"description": description, "serviceRegions": [region], "pricingInfo": [{"pricingExpression": rates}]}
+
+
+AWS = "/aws/pricing/2.0/meteredUnitMaps/ec2/USD/current/ec2-ondemand-without-sec-sel"
+AZURE = "/azure/retail/prices?$filter=serviceName eq 'Virtual Machines' and priceType eq 'Consumption'"
+GCP = "/gcp/services/6F81-5844-456A/skus?pageToken="
 LISTS = {
+    "/aws/locations/1.0/aws/current/locations.json": {"EU (Frankfurt)": {"name": "EU (Frankfurt)", "code": "eu-central-1"}},
+    f"{AWS}/EU (Frankfurt)/Linux/index.json": {"regions": {"EU (Frankfurt)": {
+        "m7i xlarge EU Frankfurt Linux": {"Instance Type": "m7i.xlarge", "price": "0.2000000000"},
+        "m7i large EU Frankfurt Linux": {"Instance Type": "m7i.large", "price": "0.1000000000"},
+    }}},
+    "/azure/retail/prices": {"Items": []},
+    f"{AZURE} and armRegionName eq 'westeurope' and armSkuName eq 'Standard_D2s_v5'": {"Items": [
+        {"productName": "Virtual Machines Dsv5 Series Windows", "skuName": "Standard_D2s_v5", "retailPrice": 0.3},
+        {"productName": "Virtual Machines Dsv5 Series", "skuName": "Standard_D2s_v5 Spot", "retailPrice": 0.02},
+        {"productName": "Virtual Machines Dsv5 Series", "skuName": "Standard_D2s_v5 Low Priority", "retailPrice": 0.03},
+        {"productName": "Virtual Machines Dsv5 Series", "skuName": "Standard_D2s_v5", "retailPrice": 0.2},
+    ]},
+    GCP: {"nextPageToken": "a+b=", "skus": [
+        sku("E2 Instance Core running in Frankfurt", "europe-west3", 30_000_000),
+        sku("Spot Preemptible E2 Instance Ram running in Frankfurt", "europe-west3", 1_000_000),
+        sku("E2 Instance Ram running in Americas", "us-east1", 2_000_000),
+    ]},
+    f"{GCP}a+b=": {"nextPageToken": "", "skus": [sku("E2 Instance Ram running in Frankfurt", "europe-west3", 4_000_000)]},
     "/hcloud/pricing": {"pricing": {"currency": "EUR"}},
     "/hcloud/server_types": {"server_types": [
         server_type("cx33", 4, "6.5000"), server_type("cx23", 2, "4.0000"), server_type("tiny", 1, "1.0000"),
@@ -51,10 +78,11 @@ LISTS = {
 
 class Prices(BaseHTTPRequestHandler):
     def do_GET(self):
-        wanted = f"Bearer {TOKEN}" if self.path.startswith(("/hcloud", "/digitalocean")) else None
+        wanted = f"Bearer {TOKEN}" if self.path.startswith(("/hcloud", "/digitalocean", "/gcp")) else None
         self.send_response(200 if self.headers["Authorization"] == wanted else 401)
         self.end_headers()
-        self.wfile.write(json.dumps(LISTS[self.path.partition("?")[0]]).encode())
+        path = unquote_plus(self.path)
+        self.wfile.write(json.dumps(LISTS.get(path) or LISTS[path.partition("?")[0]]).encode())
 
     def log_message(self, *words):
         pass
@@ -64,7 +92,7 @@ class Prices(BaseHTTPRequestHandler):
 def init(monkeypatch):
     monkeypatch.setattr("sloth.cli.init.interactive", lambda: True)
     monkeypatch.setenv("no_proxy", "127.0.0.1")
-    for name in ("HCLOUD_TOKEN", "DIGITALOCEAN_TOKEN"):
+    for name in ("HCLOUD_TOKEN", "DIGITALOCEAN_TOKEN", "GOOGLE_OAUTH_ACCESS_TOKEN"):
         monkeypatch.setenv(name, TOKEN)
     with HTTPServer(("127.0.0.1", 0), Prices) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
@@ -96,7 +124,12 @@ def test_every_cloud_gets_a_highly_available_spec(init, name):
         (["digitalocean"], "5 x 24.00 = 120.00 USD"),
         (["linode"], "5 x 33.00 = 165.00 USD"),
         (["vultr", "sao"], "5 x 30.00 = 150.00 USD"),
-        (["aws"], "see aws's price list for 5 x m7i.large"),
+        (["aws"], "5 x 73.00 = 365.00 USD"),
+        (["azure"], "5 x 146.00 = 730.00 USD"),
+        (["gcp"], "5 x 67.16 = 335.80 USD"),
+        (["gcp", "", "e2-highmem-4"], "5 x 181.04 = 905.20 USD"),
+        *(([name, "nowhere-1a"], f"see {name}'s price list") for name in ("aws", "azure", "gcp")),
+        *(([name, "", "huge"], f"see {name}'s price list for 5 x huge") for name in ("aws", "azure", "gcp", "openstack")),
     ],
 )
 def test_the_price_is_shown(init, answers, price):
@@ -111,6 +144,12 @@ def test_without_prices_it_says_why_and_continues(init, monkeypatch, token, reas
     done = init("hcloud")
     assert reason in done.stderr and "wrong-token" not in done.output
     assert pools(done.stdout)[0] == ("hcloud", "cx33", 3)
+
+
+def test_it_names_a_missing_token_that_only_the_price_list_needs(init, monkeypatch):
+    monkeypatch.delenv("GOOGLE_OAUTH_ACCESS_TOKEN")
+    done = init("gcp")
+    assert done.exit_code == 0 and "GOOGLE_OAUTH_ACCESS_TOKEN is not set" in done.stderr
 
 
 def test_a_changed_price_list_is_no_crash(init, monkeypatch):

@@ -22,13 +22,6 @@ uses one for its purpose, then remove `tested: rendered` from its `addon.yaml`. 
 
 {addons}
 
-## Show a cloud's prices in `sloth init`
-
-If the cloud publishes a price list, add a `prices.py` like [Vultr's](../../providers/vultr/prices.py), and a case in
-`tests/cli/test_init_questions.py`.
-
-{prices}
-
 ## Add a feature to a cloud
 
 Read the cloud's page first: some clouds do not offer the feature at all. Otherwise set it in `Abilities`, add its resources
@@ -47,7 +40,6 @@ def test_the_page_lists_the_gaps_of_the_tree(golden):
     gaps = {cloud.name: [words for key, words in ABILITIES.items() if not asdict(cloud.abilities)[key]] for cloud in clouds}
     text = PAGE.format(
         addons=listed(f"`addons/{addon.name}`: {addon.summary}" for addon in catalogue() if addon.tested == "rendered"),
-        prices=listed(f"`providers/{name}`" for name in gaps if not (ROOT / "providers" / name / "prices.py").exists()),
         features=listed(f"[{name}](../clouds/{name}.md): {', '.join(missing)}" for name, missing in gaps.items() if missing),
     )
     golden(ROOT / "docs/contributing/good-first-issues.md", text)
