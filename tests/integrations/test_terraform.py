@@ -13,10 +13,12 @@ from pathlib import Path
 
 import pytest
 
+from sloth import __version__
 from sloth.config.templates import first_spec
 from sloth.kube import Client
 from sloth.runtime.api_access import connection_in
 from sloth.testing import FakeMachines
+from tests.release import facts, terraform
 from tests.tools import conda
 from tests.unit.app.world import SPEC
 
@@ -71,8 +73,10 @@ class Project:
 
 @pytest.fixture(scope="module")
 def plugins(tmp_path_factory):
+    """The archives of a release, where the guide says to put them."""
     folder = tmp_path_factory.mktemp("plugins")
-    subprocess.run([ROOT / "integrations/terraform/install.sh", folder], check=True)
+    (folder / "sloth.dev/sloth/sloth").mkdir(parents=True)
+    terraform.build(ROOT, folder / "sloth.dev/sloth/sloth", facts.read(ROOT, __version__, "tests", int(time.time())))
     return folder
 
 

@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from sloth.config.templates import first_spec
+from tests.release import facts, vscode
 from tests.tools import conda
 
 ROOT = Path(__file__).parents[2]
@@ -38,12 +39,15 @@ SETTINGS = {
 
 
 @pytest.fixture(scope="module")
-def env():
-    """Packs the extension as the guide says, with the Node.js that comes with code-server."""
+def env(tmp_path_factory):
+    """Packs the extension as a release does, with the Node.js that comes with code-server."""
     path = os.pathsep.join([str(Path(sys.executable).parent), str(conda("code-server", "4.114.0")), os.environ["PATH"]])
-    env = {**os.environ, "PATH": path}
-    subprocess.run("npm ci && npm run package", shell=True, cwd=EXTENSION, env=env, check=True)
-    return env
+    out, version = tmp_path_factory.mktemp("dist"), "99.0.0"
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PATH", path)
+        assert not vscode.why_not()
+        vscode.build(ROOT, out, facts.read(ROOT, version, "tests", int(time.time())))
+    return {**os.environ, "PATH": path, "VSIX": str(out / f"sloth-{version}.vsix")}
 
 
 @pytest.fixture
@@ -89,7 +93,8 @@ def editor(env, workspace, tmp_path):
         "--user-data-dir",
         tmp_path / "user",
     ]
-    subprocess.run([*command, "--install-extension", EXTENSION / "build/sloth.vsix"], env=env, check=True)
+    subprocess.run([*command, "--install-extension", env["VSIX"]], env=env, check=True)
+    assert "@99.0.0" in subprocess.check_output([*command, "--list-extensions", "--show-versions"], env=env, text=True)
     log = tmp_path / "editor.log"
     with log.open("w") as out:
         server = subprocess.Popen([*command, "--bind-addr=127.0.0.1:0"], env=env, stdout=out, stderr=out, start_new_session=True)

@@ -12,14 +12,14 @@ import pytest
 import yaml
 
 from tests.release import __main__ as release
-from tests.release import changelog, debian, facts, image
+from tests.release import changelog, facts
 
 ROOT, VERSION = release.ROOT, "99.0.0"
 
 
 @pytest.fixture(scope="module")
 def made(tmp_path_factory):
-    """Everything but the Debian package and the image, which need a package index."""
+    """Everything that needs no package index."""
     folder = tmp_path_factory.mktemp("release")
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(folder / "key")], check=True)
     before = release.git(ROOT, "rev-parse", "HEAD"), release.git(ROOT, "tag")
@@ -27,7 +27,7 @@ def made(tmp_path_factory):
         for who in ("AUTHOR", "COMMITTER"):
             patch.setenv(f"GIT_{who}_NAME", "tests")
             patch.setenv(f"GIT_{who}_EMAIL", "tests@localhost")
-        for kind in (debian, image):
+        for kind in release.BUILT.values():
             patch.setattr(kind, "why_not", lambda: "tried in tests/integrations")
         words = [VERSION, "--dry-run", "--out", str(folder / "out"), "--key", str(folder / "key")]
         assert release.main(words) == 0

@@ -16,11 +16,12 @@ import tempfile
 from datetime import UTC, datetime
 from pathlib import Path
 
-from tests.release import changelog, client, debian, facts, image, papers
+from tests.release import changelog, client, debian, facts, image, papers, terraform, vscode
 
 ROOT = Path(__file__).resolve().parents[2]
 _SHARE = '\n[tool.hatch.build.targets.wheel.shared-data]\n"share" = "share"\n'
 PACKAGES = {"formula.rb": "sloth-kubernetes.rb", "PKGBUILD": "PKGBUILD", "krew.yaml": "sloth.yaml"}
+BUILT = {"Debian package": debian, "container image": image, "Terraform provider": terraform, "VS Code extension": vscode}
 
 
 def git(place: Path, *words: str) -> str:
@@ -56,14 +57,14 @@ def build(tree: Path, out: Path) -> Path:
 
 
 def packages(sdist: Path, out: Path, about: facts.Facts, work: Path) -> None:
-    """Files for package managers, all of them from the sdist."""
+    """Files for package managers and other tools, all of them from the sdist."""
     with tarfile.open(sdist) as archive:
         archive.extractall(work, filter="data")
     source = work / about.words["folder"]
     words = about.words | {"sha256": papers.digest(sdist)}
     for template, name in PACKAGES.items():
         (out / name).write_text(facts.fill((source / "templates/release" / template).read_text("utf-8"), words), "utf-8")
-    for title, kind in (("Debian package", debian), ("container image", image)):
+    for title, kind in BUILT.items():
         if why := kind.why_not():
             print(f"no {title}: {why}", file=sys.stderr)
         else:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.release import __main__ as release
-from tests.release import image
+from tests.release import image, terraform, vscode
 from tests.tools import cache
 
 VERSION = "99.0.0"
@@ -53,5 +53,7 @@ def dist(tmp_path_factory):
             patch.setenv(f"GIT_{who}_NAME", "tests")
             patch.setenv(f"GIT_{who}_EMAIL", "tests@localhost")
         patch.setattr(image, "base", debian)
+        for kind in (terraform, vscode):
+            patch.setattr(kind, "why_not", lambda: "tried in `make integrations`")
         assert release.main([VERSION, "--dry-run", "--out", str(out)]) == 0
     return out
