@@ -80,7 +80,9 @@ def _dockerfile(docker: Docker, tag: str, tell: Tell) -> None:
 def _mmdebstrap(docker: Docker, tag: str, cache: Path, tell: Tell) -> None:
     """Pipe a root file system from mmdebstrap into `docker import`."""
     with tempfile.TemporaryDirectory(prefix="mmdebstrap-", dir=cache) as folder:
-        command = ["mmdebstrap", "--variant=minbase", "--include=" + ",".join(package_names()), RELEASE, "-"]
+        # For an engine of another architecture the kernel needs an emulator. mmdebstrap's check for one needs more packages.
+        platform = [f"--architectures={docker.architecture()}", "--skip=check/qemu"]
+        command = ["mmdebstrap", "--variant=minbase", *platform, "--include=" + ",".join(package_names()), RELEASE, "-"]
         source = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
             env={**os.environ, "TMPDIR": folder},
@@ -95,7 +97,7 @@ def _mmdebstrap(docker: Docker, tag: str, cache: Path, tell: Tell) -> None:
 
 def _import(docker: Docker, tag: str, source: subprocess.Popen[bytes], tell: Tell) -> None:
     assert source.stdout and source.stderr  # noqa: S101 — pipes were asked for
-    command = ("import", "--change", 'CMD ["/sbin/init"]', "-", f"{tag}-part")
+    command = ("import", "--platform", f"linux/{docker.architecture()}", "--change", 'CMD ["/sbin/init"]', "-", f"{tag}-part")
     sink = subprocess.Popen([docker.program, *command], stdin=source.stdout, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
     source.stdout.close()  # now only the sink holds it, and the source notices when the sink ends
     said: list[str] = []

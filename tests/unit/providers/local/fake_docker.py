@@ -15,7 +15,7 @@ FLAGS = {"--privileged", "--interactive", "--rm", "--quiet", "--force", "--volum
 VALUES = {
     "--name", "--hostname", "--network", "--ip", "--publish", "--tmpfs", "--mount", "--label", "--cap-add", "--cap-drop",
     "--security-opt", "--device-cgroup-rule", "--device", "--stop-signal", "--entrypoint", "--user", "--filter", "--format",
-    "--change", "--driver", "--subnet", "--gateway", "--signal", "--tail", "--tag",
+    "--change", "--driver", "--subnet", "--gateway", "--signal", "--tail", "--tag", "--platform",
 }  # fmt: skip
 
 
@@ -161,7 +161,9 @@ def logs(state, options, rest):
 
 def info(state, options, rest):
     template = options["--format"][0]
-    return state["cgroup"] if "Cgroup" in template else state["mirrors"]
+    if "Mirrors" in template:
+        return state["mirrors"]
+    return template.replace("{{.NCPU}}", "8").replace("{{.CgroupVersion}}", state["cgroup"])
 
 
 def network(state, options, rest):
@@ -221,6 +223,7 @@ def build(state, options, rest):
 
 def import_(state, options, rest):
     state["imported"] = len(sys.stdin.buffer.read())
+    state["platform"] = options["--platform"][0]  # docs.docker.com/reference/cli/docker/image/import
     if state["import_fault"]:
         fail(state["import_fault"])
     state["images"][rest[1]] = {}

@@ -115,13 +115,14 @@ def debstrap(engine: Engine, text: str) -> None:
 
 
 def test_without_a_registry_mmdebstrap_makes_the_base(offline: Engine, delivery: Delivery) -> None:
-    debstrap(offline, 'echo "I: installing $2" >&2; test -d "$TMPDIR" && printf 0123456789')
+    debstrap(offline, 'echo "I: installing $4 $2" >&2; test -d "$TMPDIR" && printf 0123456789')
     cluster = Cluster(delivery)
     cluster.up("work-1")
     base = f"sloth-packages:{part('image').packages_key()}"
     assert offline.state["imported"] == 10 and base in offline.state["images"]
     assert f"{base}-part" not in offline.state["images"] and "build" not in offline.verbs()
     assert any("cloud-init,conntrack" in event.detail for event in cluster.events)
+    assert offline.state["platform"] == "linux/amd64"
 
 
 def test_a_failing_mmdebstrap_leaves_no_image(offline: Engine, delivery: Delivery) -> None:
