@@ -75,9 +75,13 @@ def cut_off(data):
 
 
 def wal_overwritten(data):
+    """From the body of a record on. etcd takes a damaged length for an interrupted write: it cuts the log there, and starts."""
     newest = max((data / "member/wal").glob("*.wal"))
     with newest.open("r+b") as stream:
-        stream.seek(400)
+        for _ in range(8):
+            frame = stream.read(8)  # length and padding: server/storage/wal/encoder.go, encodeFrameSize
+            stream.seek(int.from_bytes(frame[:7], "little") + (frame[7] & 7), os.SEEK_CUR)
+        stream.seek(8, os.SEEK_CUR)
         stream.write(b"\xa5" * 4096)
 
 
