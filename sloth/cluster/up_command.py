@@ -12,6 +12,7 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
+from sloth.model.words import counted
 from sloth.runtime.command import SummaryFile, Targets, verb
 
 if TYPE_CHECKING:
@@ -107,7 +108,7 @@ def bring_up(
         data, nodes, record = _run(options, loaded, targets, then, anew=anew, yes=yes, prepare=prepare)
         page.lines = up_lines(data, nodes)
     changed = data["changed"]
-    what = f"{data['cluster']}: {len(nodes)} nodes Ready, Kubernetes {data['kubernetes']}"
+    what = f"{data['cluster']}: {counted(len(nodes), 'node')} Ready, Kubernetes {data['kubernetes']}"
     news = f"changed: {', '.join(changed)}" if changed else "nothing to change"
     unscheduled = _without_schedule(loaded, record, nodes, changed)
     text = "\n".join([f"{what}; {news} ({data['seconds']} s)", *unscheduled, f"next: {next_step(options)}"])

@@ -14,6 +14,7 @@ from typing import Any
 from sloth.health.damage import damage
 from sloth.health.finding import Finding, critical, healthy, unknown, warning
 from sloth.health.view import MEMBERS, STATUS, WORDS, View
+from sloth.model.words import counted
 
 QUOTA = 2 << 30  # bytes: etcd's default --quota-backend-bytes, above which it takes no more writes
 FULL = 80  # percent of the quota in use
@@ -157,7 +158,7 @@ def _leader(found: tuple[Member, ...], name: str) -> Iterator[Finding]:
     elif len(leaders) > 1:
         yield critical("etcd", "", f"the members disagree about the leader: {len(leaders)} in one term", "sloth recover")
     else:
-        yield healthy("etcd", "", f"{name or 'an unnamed member'} leads {len(found)} members")
+        yield healthy("etcd", "", f"{name or 'an unnamed member'} leads {counted(len(found), 'member')}")
 
 
 def _majority(found: tuple[Member, ...]) -> Iterator[Finding]:
