@@ -10,7 +10,7 @@ from sloth.api import API_PORT, Cluster, JoinInfo, Node, Put, Secret, merged, no
 
 from .kubelet import registration
 from .layout import API_FILES, BALANCER, ENCRYPTION, NAMES, PATCHES, image_tag
-from .startup import CONTROLLER_FLAGS, LEADER_FLAGS, key_type
+from .startup import CONTROLLER_FLAGS, LEADER_FLAGS, etcd_flags, key_type
 
 _API = "kubeadm.k8s.io/v1beta4"
 _OURS = {
@@ -55,7 +55,7 @@ def cluster_configuration(cluster: Cluster) -> dict[str, Any]:
         "apiServer": _api_server(cluster),
         "controllerManager": {"extraArgs": _args(CONTROLLER_FLAGS | flags("controllerManager", cluster))},
         "scheduler": {"extraArgs": _args(LEADER_FLAGS | flags("scheduler", cluster))},
-        "etcd": {"local": {**_tag(cluster, "etcd"), "extraArgs": _args(flags("etcd", cluster))}},
+        "etcd": {"local": {**_tag(cluster, "etcd"), "extraArgs": _args(etcd_flags(cluster) | flags("etcd", cluster))}},
         "dns": _tag(cluster, "coredns"),
         **key_type(cluster),
     }

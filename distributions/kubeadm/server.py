@@ -7,7 +7,7 @@ from typing import cast
 
 from sloth.api import CONTROL_PLANE_PORTS, WHY, Ask, Cluster, Do, Node, Put, Result, Script, Step, Wait, listeners, taken_port
 
-from . import encryption
+from . import encryption, startup
 from .config import init_text
 from .failure import explained, kubeadm
 from .layout import CONFIG, MEMBER, OWN_API_ANSWERS, QUICK
@@ -44,7 +44,8 @@ def first_server(node: Node, cluster: Cluster) -> Script[None]:
             raise error
         # Nothing of value can be lost: no node but this one was ever a member, and its API never answered.
         before: list[Step] = [reset(node, cluster)] if "left" in seen else []
-        yield from explained([*before, config, *encryption.files(cluster), _init(), _done()], node.name)
+        steps = [*before, config, *encryption.files(cluster), _init(), _done(), *startup.learners(node, cluster)]
+        yield from explained(steps, node.name)
 
 
 def _init() -> Do:

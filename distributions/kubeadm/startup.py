@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import json
 
-from sloth.api import Cluster, Put, Step
+from sloth.api import Cluster, Do, Node, Put, Step
 
 from .layout import PATCHES
+from .leaving import ETCD
 
 # The first leader election fails, because the RBAC roles do not exist yet. By default the retry takes up to 4.4 s.
 LEADER_FLAGS = {"leader-elect-retry-period": "1s"}
@@ -17,6 +18,7 @@ LEADER_FLAGS = {"leader-elect-retry-period": "1s"}
 CONTROLLER_FLAGS = {**LEADER_FLAGS, "kube-api-qps": "100", "kube-api-burst": "200"}
 # kubeadm probes after 10 s and then every 10 s, for 250 s in all (cmd/kubeadm/app/util/staticpod, StartupProbe).
 _PROBE = {"initialDelaySeconds": 0, "periodSeconds": 1, "failureThreshold": 250}
+_LEARNERS = 2  # with four at once on two cores, their API servers give up waiting
 _PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
 
@@ -30,13 +32,33 @@ def key_type(cluster: Cluster) -> dict[str, str]:
     return {"encryptionAlgorithm": "ECDSA-P256"} if quick(cluster) and not suites else {}
 
 
-def patches() -> list[Step]:
+def etcd_flags(cluster: Cluster) -> dict[str, str]:
+    return {"max-learners": str(_LEARNERS)} if quick(cluster) else {}
+
+
+def learners(first: Node, cluster: Cluster) -> list[Step]:
+    """Add the other members of a new cluster now: after each promotion, etcd would refuse the next one for five seconds."""
+    others = [node for node in cluster.control_plane if node.name != first.name]
+    bare = all(cluster.fact(node.name).get("kube.state") == "none" for node in cluster.nodes)
+    allowed = len(others) <= _LEARNERS and "max-learners" not in cluster.spec.kubernetes.args.get("etcd", {})
+    if not (quick(cluster) and bare and allowed):
+        return []
+    add = f"etcdctl member add --learner {ETCD.flags(first.mesh_address)}"
+    return [
+        Do(title=f"add {node.name} to etcd", run=f"{add} --peer-urls={ETCD.peer(node.mesh_address)} {node.name}", hint="sloth up")
+        for node in others
+    ]
+
+
+def patches(node: Node) -> list[Step]:
     """Patches for kubeadm's manifests."""
     # CoreDNS becomes unready after 30 s of failures, as with the default period of 10 s.
     dns = {"name": "coredns", "readinessProbe": {"periodSeconds": 1, "failureThreshold": 30}}
+    share = node.machine.profile.cpu_share
+    threads = {"env": [{"name": "GOMAXPROCS", "value": str(share)}]} if share else {}
     specs = {
         # One pod at first: two would both land on the first node. Settling adds the others once there are other nodes.
         "corednsdeployment": {"replicas": 1, "template": {"spec": {"containers": [dns]}}},
-        **{f"{pod}3+strategic": {"containers": [{"name": pod, "startupProbe": _PROBE}]} for pod in _PODS},
+        **{f"{pod}3+strategic": {"containers": [{"name": pod, "startupProbe": _PROBE, **threads}]} for pod in _PODS},
     }
     return [Put(path=f"{PATCHES}/{name}.json", content=json.dumps({"spec": spec})) for name, spec in specs.items()]

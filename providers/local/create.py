@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Network
@@ -29,6 +30,7 @@ class Place:
     ports: tuple[tuple[int, int], ...]  # choices of (SSH, API) ports, in order of preference
     mode: str
     cgroup: str
+    cpu_share: int
 
 
 def places(
@@ -37,7 +39,8 @@ def places(
     """A free address and ports for each missing node, across all clusters."""
     used = {container.address for container in have}
     ports = {port for container in listing(docker, labels.CLUSTER) for port in container.ports}
-    cgroup = docker.call("info", "--format", "{{.CgroupVersion}}") or "1"
+    cpus, _, cgroup = docker.call("info", "--format", "{{.NCPU}} {{.CgroupVersion}}").partition(" ")
+    share = math.ceil(int(cpus) / (len(have) + len(missing)))
     found = {}
     for request in missing:
         address = next_address(subnet, used)
@@ -45,7 +48,7 @@ def places(
         choice = list(islice(free_ports(f"{request.cluster}/{request.name}", ports), 2 * _TRIES))
         ports.update(choice)
         pairs = tuple(zip(choice[::2], choice[1::2], strict=True))
-        found[request.name] = Place(address=address, ports=pairs, mode=mode, cgroup=cgroup)
+        found[request.name] = Place(address=address, ports=pairs, mode=mode, cgroup=cgroup or "1", cpu_share=share)
     return found
 
 
@@ -76,7 +79,7 @@ def _arguments(spec: ClusterSpec, request: MachineRequest, image: NodeImage, pla
         **{key: value for key, value in spec.labels.items() if not key.startswith("sloth.")},
         labels.CLUSTER: spec.name, labels.NODE: request.name, labels.ROLE: request.role, labels.POOL: request.pool,
         labels.ADDRESS: place.address, labels.SSH: str(ssh), labels.API: str(api) if server else "",
-        labels.IMAGE: image.key, labels.MODE: place.mode, labels.CGROUP: place.cgroup,
+        labels.IMAGE: image.key, labels.MODE: place.mode, labels.CGROUP: place.cgroup, labels.CPU_SHARE: str(place.cpu_share),
     }  # fmt: skip
     publish = [f"127.0.0.1:{ssh}:22"] + ([f"127.0.0.1:{api}:6443"] if server else [])
     return [
@@ -91,5 +94,5 @@ def _arguments(spec: ClusterSpec, request: MachineRequest, image: NodeImage, pla
             for word in ("--mount", f"type=volume,dst={folder},volume-label={labels.CLUSTER}={spec.name}")
         ),
         *(word for key, value in marks.items() for word in ("--label", f"{key}={value}")),
-        image.ref,
+        image.ref, f"systemd.setenv=GOMAXPROCS={place.cpu_share}",  # for all services: docs/decisions/0028-quick-start.md
     ]  # fmt: skip

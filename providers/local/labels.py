@@ -11,7 +11,7 @@ CLUSTER, NODE, BALANCER = "sloth.cluster", "sloth.node", "sloth.balancer"
 ROLE, POOL, ADDRESS, SSH, API, IMAGE, MODE, CGROUP = (
     "sloth.role", "sloth.pool", "sloth.address", "sloth.ssh", "sloth.api", "sloth.image", "sloth.mode", "sloth.cgroup",
 )  # fmt: skip
-HTTP, HTTPS = "sloth.http", "sloth.https"
+HTTP, HTTPS, CPU_SHARE = "sloth.http", "sloth.https", "sloth.cpu-share"
 GONE = ("dead", "removing")  # states of containers that Docker has begun to remove and that never start again
 
 
@@ -32,6 +32,7 @@ class Container:
     https: int = 0
     image: str = ""  # key of the node image
     cgroup: str = ""  # `1` or `2`, the engine's when this was made
+    cpu_share: int = 0  # 0 = made by a version without shares
 
     @property
     def name(self) -> str:
@@ -52,11 +53,11 @@ def listing(docker: Docker, label: str) -> list[Container]:
     """All containers with this label (`key` or `key=value`) by name, in one call."""
     fields = {"cluster": CLUSTER, "node": NODE, "balancer": BALANCER, "role": ROLE, "address": ADDRESS}
     fields |= {"image": IMAGE, "cgroup": CGROUP}
-    ports = {"ssh": SSH, "api": API, "http": HTTP, "https": HTTPS}
+    numeric = {"ssh": SSH, "api": API, "http": HTTP, "https": HTTPS, "cpu_share": CPU_SHARE}
     rows = docker.rows(
         "ps", "--all", "--no-trunc", "--filter", f"label={label}",
-        id=".ID", state=".State", **{key: f'(.Label "{name}")' for key, name in {**fields, **ports}.items()},
+        id=".ID", state=".State", **{key: f'(.Label "{name}")' for key, name in {**fields, **numeric}.items()},
     )  # fmt: skip
-    numbers = [{key: int(row[key] or 0) for key in ports} for row in rows]
+    numbers = [{key: int(row[key] or 0) for key in numeric} for row in rows]
     found = [Container(**{**row, **number}) for row, number in zip(rows, numbers, strict=True)]
     return sorted(found, key=lambda container: container.name)

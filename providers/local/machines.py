@@ -152,6 +152,7 @@ class LocalMachines(Machines):
         return self.docker.call(kind, "ls", "--filter", f"label={CLUSTER}={self.spec.name}", "--format", "{{.Name}}").split()
 
     def _machine(self, container: Container, host_key: str = "") -> Machine:
+        baked = bool(self.image.delivery.artifacts) and container.image == self.image.key
         return Machine(
             name=container.node,
             id=container.id,
@@ -161,6 +162,6 @@ class LocalMachines(Machines):
             network=f"docker/{network.network_name(self.spec.name)}",
             host_key=host_key,
             running=container.state == "running",
-            profile=profile(container.cgroup, baked=bool(self.image.delivery.artifacts) and container.image == self.image.key),
+            profile=profile(container.cgroup, baked=baked, cpu_share=container.cpu_share),
             sans=("127.0.0.1", container.address),
         )

@@ -39,7 +39,7 @@ def run_options(mode: str) -> list[str]:
     ]  # fmt: skip
 
 
-def profile(cgroup: str, *, baked: bool) -> Profile:
+def profile(cgroup: str, *, baked: bool, cpu_share: int = 0) -> Profile:
     """The profile for an engine with this cgroup version (`1` or `2`)."""
     kubelet = {**_KUBELET, **(_KUBELET_CGROUP_V1 if cgroup == "1" else {})}
     return Profile(
@@ -49,4 +49,5 @@ def profile(cgroup: str, *, baked: bool) -> Profile:
         ignore_preflight=("SystemVerification", "Swap"),
         baked=baked,
         quick_start=True,
+        cpu_share=cpu_share,
     )

@@ -37,6 +37,7 @@ class Profile:
     ignore_preflight: tuple[str, ...] = ()  # kubeadm checks that cannot hold there
     baked: bool = False  # packages, binaries and images are already in the machine's image
     quick_start: bool = False  # for trials, where the wait matters most: docs/decisions/0028-quick-start.md
+    cpu_share: int = 0  # of the processors that it shares with other nodes; 0 = it has its own
 
 
 @dataclass(frozen=True, kw_only=True)

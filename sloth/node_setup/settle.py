@@ -21,6 +21,7 @@ _OWNED = "sloth.dev/owned"  # annotation: label and taint keys that sloth gave, 
 _PATHS = (".metadata.name", ".metadata.labels", ".spec.taints", r".metadata.annotations.sloth\.dev/owned", ".spec.providerID")
 _COLUMNS = '{"\\t"}'.join(f"{{{path}}}" for path in _PATHS) + '{"\\n"}'
 _READINESS = '{range .items[*]}{.metadata.name}={.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}'
+_TAINTS = '{range .items[*]}{.spec.taints[*].key}{"\\n"}{end}'
 _PATIENT = Retry(attempts=5, delay=3.0, reason="etcd may be electing a leader")
 
 
@@ -49,7 +50,8 @@ class Settling:
         results = cast(list[Result], (yield self._questions(cluster)))
         seen = read(results[1].out)
         replicas = results[2].out if self.dns else ""
-        yield [*self.changes(cluster, seen), *self._dns(cluster, replicas), self._ready(cluster)]
+        changes = [*self._dns(cluster, replicas), *self.changes(cluster, seen)]
+        yield [*changes, self._ready(cluster)]
 
     def _questions(self, cluster: Cluster) -> list[Step]:
         names, quick = _names(cluster), self.admin.quick
@@ -119,10 +121,9 @@ class Settling:
         if not replicas.isdigit() or int(replicas) >= wanted:
             return []
         scale = f"kubectl scale deployment {self.dns} -n kube-system --replicas={wanted} {self.admin.quick} >/dev/null"
-        # A server that starts before its node's kube-proxy loses seconds on its first connection to the API.
-        ready = f"kubectl get daemonset kube-proxy -n kube-system -o jsonpath='{{.status.numberReady}}' {self.admin.quick}"
-        proxies = f'for _ in $(seq 12); do [ "$({ready})" -lt {wanted} ] || break; sleep 0.25; done 2>/dev/null'
-        run = f"{proxies}; {scale}" if "daemonset/kube-proxy" in self.rollouts else scale
+        # Or all would land on the first node.
+        usable = f"kubectl get nodes -o jsonpath='{_TAINTS}' {self.admin.quick} | grep -vc node.kubernetes.io/not-ready"
+        run = f'for _ in $(seq 25); do [ "$({usable})" -lt {wanted} ] || break; sleep 0.15; done; {scale}'
         return [Do(title=f"scale DNS to {wanted} replicas", run=run, hint="sloth up")]
 
     def _ready(self, cluster: Cluster) -> Wait:

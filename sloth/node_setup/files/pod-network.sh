@@ -17,6 +17,8 @@ delete table ip sloth_pods
 table ip sloth_pods {
   chain postrouting {
     type nat hook postrouting priority srcnat; policy accept;
+    # kube-proxy has no rule for it yet. Once let out, the connection would stay untranslated; dropped, its next try works.
+    ip saddr @NODE_PODS@ ip daddr @SERVICES@ drop
     ip saddr @NODE_PODS@ ip daddr != { @PODS@, @SERVICES@, @MESH@, 224.0.0.0/4 } masquerade
   }
 }

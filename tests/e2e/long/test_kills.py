@@ -37,7 +37,7 @@ def test_killed_twelve_times_it_still_converges(bed):
 
 
 def test_joins_that_run_at_once_are_killed_on_the_nodes_too(bed):
-    """One new etcd member is announced by then, and the other node waits for its turn."""
+    """Both new etcd members are learners by then."""
     bed.write(control=3, workers=0)
     joining = ("control-2", "control-3")
 

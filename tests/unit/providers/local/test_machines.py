@@ -32,6 +32,13 @@ def test_new_nodes_have_address_ports_labels_and_seed(baked: Engine, delivery: D
     assert config["users"] == [{"name": "root", "ssh_authorized_keys": ["ssh-ed25519 AAAAuser"]}]
 
 
+def test_nodes_share_the_engines_processors_and_keep_their_share(baked: Engine, delivery: Delivery) -> None:
+    cluster = Cluster(delivery)
+    cluster.up("control-1", "work-1")
+    assert [machine.profile.cpu_share for machine in cluster.up("control-1", "work-1", "work-2")] == [4, 4, 3]
+    assert baked.container("sloth-demo-work-2")["command"] == ["systemd.setenv=GOMAXPROCS=3"]
+
+
 def test_no_secret_is_in_any_argument(baked: Engine, delivery: Delivery) -> None:
     Cluster(delivery).up("control-1", "work-1")
     assert "BOOT-KEY-TEXT" not in json.dumps(baked.state["calls"])
