@@ -38,7 +38,8 @@ ENGINE = [
 # Kills all along a run of the verbs that change much.
 MATRIX = [f"tests/unit/app/test_{name}.py" for name in ("kill", "upgrade_kill", "restore_kill", "recover_kill", "kill_nodes")]
 EVENING = "tests/e2e/test_first_evening.py"  # the cluster of `make test`; the others are in `make deep`
-SLOWEST = [f"tests/e2e/{name}" for name in ("test_ha.py", "test_faults.py", "two_nodes", "test_clouds.py")]  # started first
+HA = "tests/e2e/test_ha.py"  # runs alone: beside another cluster, its five nodes starve on two cores
+SLOWEST = [f"tests/e2e/{name}" for name in ("test_faults.py", "two_nodes", "test_clouds.py")]  # started first
 INSTALLS = "tests/integrations/installs"
 LONG = "tests/e2e/long"
 STORY = "tests/e2e/long/test_distributions.py"
@@ -106,7 +107,7 @@ def deep() -> None:
     _engine()
     timed("engine", lambda: _parallel("loadfile", *ENGINE, RUNS, *_without(KILLS, LARGE), place=memory()))
     timed("engine kills", lambda: _parallel("load", KILLS, place=memory()))
-    timed("nodes", lambda: with_engine(lambda: _real(*(path for path in _clusters() if path != EVENING))))
+    timed("nodes", lambda: with_engine(lambda: e2e(without=EVENING)))
 
 
 def _without(*paths: str) -> list[str]:
@@ -166,9 +167,10 @@ def lab() -> None:
     _real("tests/lab")
 
 
-def e2e() -> None:
+def e2e(without: str = "") -> None:
     """Real clusters."""
-    _real(*_clusters())
+    _parallel("loadfile", HA, workers=1)
+    _real(*(path for path in _clusters() if path not in (HA, without)))
 
 
 def kube() -> None:

@@ -13,7 +13,7 @@ EMPTY: Mapping[str, str] = MappingProxyType({})
 class Facts:
     """`key=value` lines of the inspection, with typed readers for what every phase needs.
 
-    Known keys: os, arch, kernel, cpus, memory (MiB), disk_free (MiB on /var), clock (Unix seconds), hostname,
+    Known keys: os, arch, kernel, cpus, memory (MiB), disk_free (MiB on /var), clock (Unix seconds), booted (RFC 3339), hostname,
     wireguard (`kernel`, `userspace` or `none`), mesh.public_key, mesh.address, `stamp.NAME` (`DIGEST ok` or
     `DIGEST drift`), `unit.NAME` (`active`, `inactive`, …), `ip.N`, and what the distribution's own probe adds.
     """

@@ -14,6 +14,7 @@ from sloth.model.node import Node
 from sloth.model.step import Ask, Do, Result, Retry, Script, Step, Wait
 from sloth.node_setup.admin import WHY, Admin
 from sloth.node_setup.nodes import CONTROL_PLANE_TAINT, labels, taint_text, taints
+from sloth.node_setup.restarted import until_reported
 
 # Kubernetes, "Create static Pods": a mirror pod is named after its manifest's pod and its node.
 _COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
@@ -51,7 +52,7 @@ class Settling:
         seen = read(results[1].out)
         replicas = results[2].out if self.dns else ""
         changes = [*self._dns(cluster, replicas), *self.changes(cluster, seen)]
-        yield [*changes, self._ready(cluster)]
+        yield [*changes, *until_reported(cluster, self.admin), self._ready(cluster)]
 
     def _questions(self, cluster: Cluster) -> list[Step]:
         names, quick = _names(cluster), self.admin.quick

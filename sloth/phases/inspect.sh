@@ -56,7 +56,9 @@ firewall() { # what one of the host's own does not let in of all that mesh and p
   fi
 }
 case $seen in
-*kube.state=joined*) ;;
+*kube.state=joined*) # when the first process began, a little early: a container has the uptime of its host
+  read -r up _ </proc/uptime
+  echo "booted=$(date -u -d "$((${up%.*} - $(cut -d' ' -f22 /proc/1/stat) / 100 + 1)) seconds ago" +%FT%TZ)" ;;
 *) firewall
   ss -Hltunp 2>/dev/null | while read -r proto _ _ _ socket _ who; do
     for port in @PORTS@; do

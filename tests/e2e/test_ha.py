@@ -163,7 +163,11 @@ def test_a_killed_control_plane_node_is_survived_and_brought_back(ha):
     print(f"the API answered {took:.1f} s after control-1 was killed; kubelets {kubelets:.1f} s")
     eventually(lambda: ha.kubectl("create", "configmap", "written-without-control-1", timeout=5), timeout=15, every=0.2)
     assert ha.up()["nodes"] == NODES
-    eventually(lambda: _all_ready(ha), timeout=60)
+    # Kubernetes may still call the node and its pods Ready from before the kill: `up` must not believe that.
+    started = json.loads(docker("inspect", ha.container("control-1")))[0]["State"]["StartedAt"]
+    status = json.loads(ha.kubectl("get", "pod", "kube-apiserver-control-1", "-n", "kube-system", "-o", "json"))["status"]
+    assert status["containerStatuses"][0]["state"]["running"]["startedAt"] > started
+    eventually(lambda: _all_ready(ha), timeout=240, every=3)  # a pod that started too early waits 10, 20, 40 and 80 s
 
 
 def _kubelets_reach_the_api(ha):
@@ -175,7 +179,7 @@ def _kubelets_reach_the_api(ha):
 
 def _all_ready(ha):
     status = ha.json("status", code=None)["data"]
-    assert status["healthy"], str(status)
+    assert status["healthy"], str([each for each in status["findings"] if each["severity"] != "healthy"])
 
 
 def test_the_first_control_plane_node_is_replaced_with_the_sum_told_and_a_snapshot_kept(ha):

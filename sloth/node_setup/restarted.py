@@ -1,0 +1,32 @@
+"""Waits until Kubernetes has news of restarted nodes. For 50 s after a node stopped, it and its pods still count as Ready."""
+
+from __future__ import annotations
+
+from shlex import quote
+
+from sloth.model.cluster import Cluster
+from sloth.model.step import Ask, Step
+from sloth.node_setup.admin import Admin
+
+_SECONDS = 120
+# A line for each node (its last heartbeat) and each pod (its node, and the starts of its containers), by the nodes' clocks.
+_TIMES = (
+    '{range .items[*]}{.metadata.name} {.spec.nodeName} {.status.conditions[?(@.type=="Ready")].lastHeartbeatTime} '
+    '{.status.containerStatuses[*].state.running.startedAt}{"\\n"}{end}'
+)
+_NONE_BEFORE_BOOT = (
+    "{ node = ($1 in boot) ? $1 : $2; for (i = 2; i <= NF; i++) if ($i ~ /Z$/ && $i < boot[node]) old = 1 } "
+    "END { exit old || !NR }"
+)
+
+
+def until_reported(cluster: Cluster, admin: Admin) -> list[Step]:
+    """Never fails: a clock that was set meanwhile is no fault, and the wait for readiness reports a node that stays silent."""
+    booted = {name: time for name in sorted(cluster.fresh) if (time := cluster.fact(name).get("booted"))}
+    if not booted:
+        return []
+    table = " ".join(f'boot["{name}"] = "{time}";' for name, time in booted.items())
+    listed = f"kubectl get nodes,pods -n kube-system -o jsonpath='{_TIMES}' {admin.quick}"
+    news = f"{listed} | awk {quote(f'BEGIN {{ {table} }} {_NONE_BEFORE_BOOT}')}"
+    run = f'set -- $(($(date +%s) + {_SECONDS})); until {news} || [ "$(date +%s)" -ge "$1" ]; do sleep 1; done'
+    return [Ask(title="wait for news of restarted nodes", run=run, timeout=2.0 * _SECONDS)]
