@@ -4,8 +4,9 @@
 set -eu
 # The collector drops the last import's layers only some time later.
 ctr -n k8s.io content prune references >/dev/null
-kill "$(pidof containerd)"
-while pidof containerd >/dev/null; do sleep 0.1; done
+# By the kernel's name of the process: under an emulator, pidof sees only the emulator. Zombies do not count.
+pkill -x containerd
+while pgrep -x -r R,S,D containerd >/dev/null; do sleep 0.1; done
 
 store=/bake/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots
 kept=/usr/share/sloth/snapshots
