@@ -1,4 +1,4 @@
-"""Waits until Kubernetes has news of restarted nodes. For 50 s after a node stopped, it and its pods still count as Ready."""
+"""Waits until restarted nodes report their status. For 50 s after a node stopped, it and its pods still count as Ready."""
 
 from __future__ import annotations
 
@@ -27,6 +27,6 @@ def until_reported(cluster: Cluster, admin: Admin) -> list[Step]:
         return []
     table = " ".join(f'boot["{name}"] = "{time}";' for name, time in booted.items())
     listed = f"kubectl get nodes,pods -n kube-system -o jsonpath='{_TIMES}' {admin.quick}"
-    news = f"{listed} | awk {quote(f'BEGIN {{ {table} }} {_NONE_BEFORE_BOOT}')}"
-    run = f'set -- $(($(date +%s) + {_SECONDS})); until {news} || [ "$(date +%s)" -ge "$1" ]; do sleep 1; done'
-    return [Ask(title="wait for news of restarted nodes", run=run, timeout=2.0 * _SECONDS)]
+    current = f"{listed} | awk {quote(f'BEGIN {{ {table} }} {_NONE_BEFORE_BOOT}')}"
+    run = f'set -- $(($(date +%s) + {_SECONDS})); until {current} || [ "$(date +%s)" -ge "$1" ]; do sleep 1; done'
+    return [Ask(title="wait for restarted nodes to report", run=run, timeout=2.0 * _SECONDS)]

@@ -122,7 +122,7 @@ class Settling:
         if not replicas.isdigit() or int(replicas) >= wanted:
             return []
         scale = f"kubectl scale deployment {self.dns} -n kube-system --replicas={wanted} {self.admin.quick} >/dev/null"
-        # Or all would land on the first node.
+        # Wait briefly for more schedulable nodes, so that the replicas spread.
         usable = f"kubectl get nodes -o jsonpath='{_TAINTS}' {self.admin.quick} | grep -vc node.kubernetes.io/not-ready"
         run = f'for _ in $(seq 25); do [ "$({usable})" -lt {wanted} ] || break; sleep 0.15; done; {scale}'
         return [Do(title=f"scale DNS to {wanted} replicas", run=run, hint="sloth up")]

@@ -4,7 +4,7 @@
 set -eu
 # The collector drops the last import's layers only some time later.
 ctr -n k8s.io content prune references >/dev/null
-# By the kernel's name of the process: under an emulator, pidof sees only the emulator. Zombies do not count.
+# By the kernel's name of the process: under an emulator, the command line may name the emulator. Zombies do not count.
 pkill -x containerd
 while pgrep -x -r R,S,D containerd >/dev/null; do sleep 0.1; done
 
