@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from shlex import quote
 
-from sloth.model.cluster import Cluster
 from sloth.model.step import Ask, Step
-from sloth.node_setup.admin import Admin
 
 _SECONDS = 120
 # A line for each node (its last heartbeat) and each pod (its node, and the starts of its containers), by the nodes' clocks.
@@ -20,13 +19,15 @@ _NONE_BEFORE_BOOT = (
 )
 
 
-def until_reported(cluster: Cluster, admin: Admin) -> list[Step]:
-    """Never fails: a clock that was set meanwhile is no fault, and the wait for readiness reports a node that stays silent."""
-    booted = {name: time for name in sorted(cluster.fresh) if (time := cluster.fact(name).get("booted"))}
+def until_reported(booted: Mapping[str, str], kubectl: str) -> list[Step]:
+    """`booted`: for each node, the time of its restart by its own clock.
+
+    Never fails: a clock that was set meanwhile is no fault, and the wait for readiness reports a node that stays silent.
+    """
     if not booted:
         return []
     table = " ".join(f'boot["{name}"] = "{time}";' for name, time in booted.items())
-    listed = f"kubectl get nodes,pods -n kube-system -o jsonpath='{_TIMES}' {admin.quick}"
+    listed = f"{kubectl} get nodes,pods -n kube-system -o jsonpath='{_TIMES}'"
     current = f"{listed} | awk {quote(f'BEGIN {{ {table} }} {_NONE_BEFORE_BOOT}')}"
     run = f'set -- $(($(date +%s) + {_SECONDS})); until {current} || [ "$(date +%s)" -ge "$1" ]; do sleep 1; done'
     return [Ask(title="wait for restarted nodes to report", run=run, timeout=2.0 * _SECONDS)]

@@ -52,7 +52,8 @@ class Settling:
         seen = read(results[1].out)
         replicas = results[2].out if self.dns else ""
         changes = [*self._dns(cluster, replicas), *self.changes(cluster, seen)]
-        yield [*changes, *until_reported(cluster, self.admin), self._ready(cluster)]
+        booted = {name: time for name in sorted(cluster.fresh) if (time := cluster.fact(name).get("booted"))}
+        yield [*changes, *until_reported(booted, f"kubectl {self.admin.quick}"), self._ready(cluster)]
 
     def _questions(self, cluster: Cluster) -> list[Step]:
         names, quick = _names(cluster), self.admin.quick

@@ -17,6 +17,7 @@ from sloth.model.node import Login, Machine, Node
 from sloth.model.phase import Connect, Each, MakeMachines, Order, PhaseRun, Say, SurveyMachines, Together
 from sloth.model.record import Record
 from sloth.model.step import Ask, Do, Result, Script, Step, Wait
+from sloth.node_setup.restarted import until_reported
 from sloth.phases.connect import accepted
 from sloth.phases.drain import emptied
 from sloth.phases.machines import node_of, request
@@ -60,11 +61,12 @@ class Reboot:
             hint, accept = "bring the others back first, or add --accept-outage", self.accept_outage
             yield from guard_pause(self.distribution, server, [node.name], cluster, accept=accept, hint=hint)
         yield from self._empty(node.name, server, cluster)
-        before = yield Each(title=f"reboot {node.name}", scripts={node.name: _begin()})
-        node, boot = yield from self._returned(node, cluster, before[node.name])
+        begun = yield Each(title=f"reboot {node.name}", scripts={node.name: _begin()})
+        before, time = begun[node.name]
+        node, boot = yield from self._returned(node, cluster, before)
         nodes = tuple(node if each.name == node.name else each for each in cluster.nodes)
         cluster = replace(cluster, nodes=nodes, changed=cluster.changed | {node.name})
-        yield Each(title=f"wait for {node.name}", scripts={server.name: self._back(node, boot, kubectl)})
+        yield Each(title=f"wait for {node.name}", scripts={server.name: self._back(node, boot, time, kubectl)})
         yield Say(text=f"{node.name} was rebooted")
         return cluster
 
@@ -96,20 +98,22 @@ class Reboot:
         login = self.login_for(node, cluster.record)
         return replace(login, host_keys=accepted(cluster.record.node(node.name)) or login.host_keys)
 
-    def _back(self, node: Node, boot: str, kubectl: str) -> Script[None]:
+    def _back(self, node: Node, boot: str, time: str, kubectl: str) -> Script[None]:
         steps: list[Step] = [wait_api(kubectl, 180.0)]
         if node.is_control_plane and isinstance(self.distribution, HasEtcd):
             steps.append(wait_healthy(self.distribution.etcd_access(), node.mesh_address, node.name))
+        steps += until_reported({node.name: time}, kubectl)  # a container keeps its boot id
         unit = self.distribution.kubelet_unit(node.role)
         yield [*steps, wait_ready(node.name, kubectl, unit=unit, boot=boot), release(node.name, kubectl)]
 
 
-def _begin() -> Script[str]:
-    """Read the boot id, then reboot a second later, so that the answer still arrives."""
-    boot = cast(Result, (yield Ask(title="read the boot id", run=_BOOT))).out
+def _begin() -> Script[tuple[str, str]]:
+    """Reboot a second later, so that the answer still arrives. Returns the boot id and the node's time before it."""
+    questions: list[Step] = [Ask(title="read the boot id", run=_BOOT), Ask(title="read the clock", run="date -u +%FT%TZ")]
+    boot, time = (result.out for result in cast(list[Result], (yield questions)))
     # A batch whose connection was lost is sent again: by then the node may have done it.
     yield Do(title="reboot", unless=f"[ \"$({_BOOT})\" != '{boot}' ]", run=_GO, hint="systemctl reboot")
-    return boot
+    return boot, time
 
 
 def _booted(node: Node, before: str, unit: str) -> Script[str]:

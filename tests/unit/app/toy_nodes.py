@@ -72,6 +72,8 @@ HANDLERS = [
     (r"curl -sk -m 3 -o /dev/null https://\S+:10250/healthz", lambda *_: None),
     (r"cat /proc/sys/kernel/random/boot_id; cut [^)]* /proc/1/stat", _boot),
     (r"\[ \"\$\(cat /proc\S+; cut .*\)\" != '(?P<before>[^']*)' \](?: && curl .*)?", _other_boot),
+    (r"date -u \+%FT%TZ", lambda *_: "2030-01-01T10:00:00Z"),
+    (rf"set -- .* until {_K} get nodes,pods .*", lambda *_: None),  # toy nodes report at once
     (r"systemd-run .* systemctl reboot", _reboot),
     (rf"case \"\$\({_K} get node (?P<name>\S+) .*", _ready),
     (r"\(eval hostname\)\n.*", lambda host, _: f"{host.name}\n\nsloth-exit 0"),

@@ -117,9 +117,9 @@ def test_from_cordon_to_uncordon_in_this_order():
     end = hands.play(reboot("work-1"), START)
     assert hands.titles == [
         "wait for the Kubernetes API", "read node work-1", "check whether the kubelet of work-1 is alive", "drain work-1",
-        "read the boot id", "reboot",
+        "read the boot id", "read the clock", "reboot",
         "wait for the reboot", "read the boot id",
-        "wait for the Kubernetes API", "wait until work-1 is Ready", "uncordon work-1",
+        "wait for the Kubernetes API", "wait for restarted nodes to report", "wait until work-1 is Ready", "uncordon work-1",
     ]  # fmt: skip
     assert end.changed == {"work-1"}
     (drain,) = hands.of(Api)
