@@ -5,6 +5,8 @@ Typer takes longer to load than `sloth kube get pods` takes in all.
 
 from __future__ import annotations
 
+import atexit
+import gc
 import os
 import sys
 
@@ -18,6 +20,9 @@ def run() -> None:
 
         ready_streams()
         sys.exit(run_kube(sys.argv[2:]))
+    # Nearly all objects are modules' own and stay. Searching them for garbage, at the start and at the exit, takes 0.2 s.
+    gc.set_threshold(20_000)
+    atexit.register(gc.freeze)
     from sloth.cli.main import run as run_typer
 
     run_typer()
