@@ -10,6 +10,7 @@ from importlib.resources import files
 from sloth.mesh.wireguard import FOLDER, INCOMING, PEERS, PRIVATE_KEY, SETTINGS, Bundle, peer_path
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Step
+from sloth.node_setup.unit import enable
 
 SCRIPT = "/usr/local/sbin/sloth-mesh"
 UNIT = "/etc/systemd/system/sloth-mesh.service"
@@ -37,7 +38,7 @@ def setup(settings: str) -> list[Step]:
         Put(path=SETTINGS, content=settings, mode=0o600),
         Do(
             title="enable the mesh at boot",
-            run="systemctl daemon-reload && systemctl enable -q sloth-mesh",
+            run=enable("sloth-mesh"),
             unless='systemctl is-enabled -q sloth-mesh && [ "$(systemctl show -P NeedDaemonReload sloth-mesh)" = no ]',
         ),
     ]

@@ -57,14 +57,18 @@ class Unit:
             start = f"if {self.when}; then {start}; fi"
         enabled = f"systemctl is-enabled -q {self.name} 2>/dev/null"
         current = f"{{ ! {{ {self.when}; }} || {{ {self.current()}; }}; }}" if self.when else self.current()
-        # A unit that systemd knows as it is on disk needs no reload of all units, which costs a quarter of a second.
-        known = f"systemctl show -p NeedDaemonReload,LoadState {self.name} | sort | tr '\\n' ' '"
-        reload = f'[ "$({known})" = "LoadState=loaded NeedDaemonReload=no " ] || systemctl daemon-reload'
         why = f"journalctl -u {self.name} -n 15 --no-pager -o cat >&2"
         return Do(
             title=f"start {self.name}",
             unless=f"{enabled} && {current}",
-            run=f"{reload}; systemctl enable -q --no-reload {self.name} && {{ {start}; }} || {{ {why}; false; }}",
+            run=f"{enable(self.name)} && {{ {start}; }} || {{ {why}; false; }}",
             timeout=self.timeout,
             hint=f"journalctl -u {self.name} -n 50",
         )
+
+
+def enable(name: str) -> str:
+    """Shell text. A unit that systemd knows as it is on disk needs no reload of all units, which costs a quarter of a second."""
+    known = f"systemctl show -p NeedDaemonReload,LoadState {name} | sort | tr '\\n' ' '"
+    reload = f'[ "$({known})" = "LoadState=loaded NeedDaemonReload=no " ] || systemctl daemon-reload'
+    return f"{reload}; systemctl enable -q --no-reload {name}"

@@ -280,7 +280,7 @@ HANDLERS = [
     (rf"\[ -s {PRIVATE_KEY} \].*", lambda host, _: 0 if host.has(PUBLIC_KEY) else 1),
     (rf"umask 077; mkdir -p {PEERS} .*", _mesh_key),
     (r"systemctl is-enabled -q sloth-mesh .*", lambda host, _: 0 if host.facts.get("enabled") else 1),
-    (r"systemctl daemon-reload && systemctl enable -q sloth-mesh", lambda host, _: host.facts.update(enabled=True)),
+    (r".*; systemctl enable -q --no-reload sloth-mesh", lambda host, _: host.facts.update(enabled=True)),
     (r"sha256sum \S+/\*\.conf", lambda host, _: "\n".join(f"{digest}  {path}" for path, digest in _sums(host).items())),
     (r"if systemctl is-active -q sloth-mesh .*", _apply),
     (r"PATIENCE=\d+ \S+/sloth-mesh check.*", _check),
