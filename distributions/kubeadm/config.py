@@ -10,7 +10,7 @@ from sloth.api import API_PORT, Cluster, JoinInfo, Node, Put, Secret, merged, no
 
 from .kubelet import registration
 from .layout import API_FILES, BALANCER, ENCRYPTION, NAMES, PATCHES, image_tag
-from .startup import CONTROLLER_FLAGS, LEADER_FLAGS, etcd_flags, key_type
+from .startup import LEADER_FLAGS, controller_flags, etcd_flags, key_type
 
 _API = "kubeadm.k8s.io/v1beta4"
 _OURS = {
@@ -53,7 +53,7 @@ def cluster_configuration(cluster: Cluster) -> dict[str, Any]:
             "dnsDomain": network.dns_domain,
         },
         "apiServer": _api_server(cluster),
-        "controllerManager": {"extraArgs": _args(CONTROLLER_FLAGS | flags("controllerManager", cluster))},
+        "controllerManager": {"extraArgs": _args(controller_flags(cluster) | flags("controllerManager", cluster))},
         "scheduler": {"extraArgs": _args(LEADER_FLAGS | flags("scheduler", cluster))},
         "etcd": {"local": {**_tag(cluster, "etcd"), "extraArgs": _args(etcd_flags(cluster) | flags("etcd", cluster))}},
         "dns": _tag(cluster, "coredns"),

@@ -42,7 +42,7 @@ def _deliver(node: Node, cluster: Cluster, kind: str) -> list[Step]:
 def _control_plane_files(node: Node, cluster: Cluster) -> list[Step]:
     return [
         Put(path=f"{API_FILES}/authentication.yaml", content=HOSTING.text("authentication.yaml"), mode=0o600),
-        *startup.patches(node),
+        *startup.patches(node, cluster),
         *settings.patches(cluster),
         Put(path=CONFIG, content=init_text(node, cluster), mode=0o600),
         Do(

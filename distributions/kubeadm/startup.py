@@ -15,7 +15,7 @@ from .leaving import ETCD
 # The first leader election fails, because the RBAC roles do not exist yet. By default the retry takes up to 4.4 s.
 LEADER_FLAGS = {"leader-elect-retry-period": "1s"}
 # The controller manager creates an account and a token for each of its 40 controllers: five seconds at the default rate of 20.
-CONTROLLER_FLAGS = {**LEADER_FLAGS, "kube-api-qps": "100", "kube-api-burst": "200"}
+_CONTROLLER_FLAGS = {**LEADER_FLAGS, "kube-api-qps": "100", "kube-api-burst": "200"}
 # kubeadm probes after 10 s and then every 10 s, for 250 s in all (cmd/kubeadm/app/util/staticpod, StartupProbe).
 _PROBE = {"initialDelaySeconds": 0, "periodSeconds": 1, "failureThreshold": 250}
 _LEARNERS = 2  # with four at once on two cores, their API servers give up waiting
@@ -24,6 +24,11 @@ _PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
 def quick(cluster: Cluster) -> bool:
     return all(node.machine.profile.quick_start for node in cluster.control_plane)
+
+
+def controller_flags(cluster: Cluster) -> dict[str, str]:
+    """Joining nodes wait for the controller manager. A shorter period also renews its lease more often."""
+    return _CONTROLLER_FLAGS | ({"leader-elect-retry-period": "300ms"} if quick(cluster) else {})
 
 
 def key_type(cluster: Cluster) -> dict[str, str]:
@@ -50,15 +55,22 @@ def learners(first: Node, cluster: Cluster) -> list[Step]:
     ]
 
 
-def patches(node: Node) -> list[Step]:
+def patches(node: Node, cluster: Cluster) -> list[Step]:
     """Patches for kubeadm's manifests."""
     # CoreDNS becomes unready after 30 s of failures, as with the default period of 10 s.
     dns = {"name": "coredns", "readinessProbe": {"periodSeconds": 1, "failureThreshold": 30}}
-    share = node.machine.profile.cpu_share
-    threads = {"env": [{"name": "GOMAXPROCS", "value": str(share)}]} if share else {}
+    own = {pod: {"name": pod, "startupProbe": _PROBE, **_threads(pod, node, cluster)} for pod in _PODS}
     specs = {
         # One pod at first: two would both land on the first node. Settling adds the others once there are other nodes.
         "corednsdeployment": {"replicas": 1, "template": {"spec": {"containers": [dns]}}},
-        **{f"{pod}3+strategic": {"containers": [{"name": pod, "startupProbe": _PROBE, **threads}]} for pod in _PODS},
+        **{f"{pod}3+strategic": {"containers": [container]} for pod, container in own.items()},
     }
     return [Put(path=f"{PATCHES}/{name}.json", content=json.dumps({"spec": spec})) for name, spec in specs.items()]
+
+
+def _threads(pod: str, node: Node, cluster: Cluster) -> dict[str, object]:
+    """The node's share of the processors. Everything else waits for an only API server, so that may use them all."""
+    share = node.machine.profile.cpu_share
+    if not share or (pod == "kube-apiserver" and len(cluster.control_plane) == 1):
+        return {}
+    return {"env": [{"name": "GOMAXPROCS", "value": str(share)}]}

@@ -46,7 +46,7 @@ def phases(tools: Tools) -> list[Phase]:
         Mesh(),
         Latency(),
         EncryptionKey(tools.distribution, tools.make_seed),
-        Prepare(tools.distribution),
+        Prepare(tools.distribution, founder_first=True),
         ControlPlane(tools.distribution, tools.newest_backup),
         Settings(tools.distribution),
         Workers(tools.distribution),

@@ -1,6 +1,7 @@
 """Phase: create the control plane, or join missing members one at a time (etcd accepts one learner).
 
-The nodes of a new local cluster join at once: docs/decisions/0028-quick-start.md.
+The other nodes of a new local cluster are prepared while the first one starts, and join at once:
+docs/decisions/0028-quick-start.md.
 """
 
 from __future__ import annotations
@@ -9,7 +10,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from sloth.contracts.distribution import Distribution, JoinInfo
-from sloth.contracts.lifecycle import JoinsTogether
 from sloth.errors import KubernetesError, raise_all
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
@@ -17,6 +17,7 @@ from sloth.model.node import Node
 from sloth.model.phase import Each, Keep, PhaseRun
 from sloth.model.record import Record
 from sloth.phases.drain import emptied
+from sloth.phases.prepare import preparations, start_together
 from sloth.phases.quorum import clear_way, guard
 from sloth.phases.server import working_server
 
@@ -37,13 +38,14 @@ class ControlPlane:
         if server is None:
             server = _founder(self.distribution, cluster, self.newest_backup)
             missing = [node for node in missing if node.name != server.name]
+            others = [*missing, *cluster.workers] if start_together(self.distribution, cluster) else []
+            start = {server.name: self.distribution.first_server(server, cluster)}
             yield Each(
-                title=f"start Kubernetes on {server.name}",
-                scripts={server.name: self.distribution.first_server(server, cluster)},
+                title=f"start Kubernetes on {server.name}", scripts=start | preparations(self.distribution, others, cluster)
             )
             cluster = yield from joined(cluster, [server])
-            if missing and self._together(cluster):
-                others, missing = [*missing, *cluster.workers], []
+            if missing and others:
+                missing = []
                 cluster = yield from join_at_once(self.distribution, server, others, cluster, "nodes")
                 cluster = replace(cluster, facts=_member_facts(cluster, cluster.workers))
         for node in missing:
@@ -58,11 +60,6 @@ class ControlPlane:
             yield Each(title=f"join {node.name}", scripts={node.name: self.distribution.join(node, own, info)})
             cluster = yield from joined(cluster, [node])
         return replace(cluster, facts=_member_facts(cluster, [server]))
-
-    def _together(self, cluster: Cluster) -> bool:
-        """Only on hosts without data: what an earlier join has left is cleared node by node."""
-        bare = all(cluster.fact(node.name).get("kube.state") == "none" for node in cluster.nodes)
-        return bare and isinstance(self.distribution, JoinsTogether) and self.distribution.joins_together(cluster)
 
 
 def join_at_once(distribution: Distribution, server: Node, nodes: Sequence[Node], cluster: Cluster, what: str) -> PhaseRun:

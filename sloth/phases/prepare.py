@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from sloth.contracts.distribution import Distribution
+from sloth.contracts.lifecycle import JoinsTogether
 from sloth.model.cluster import Cluster
+from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Put, Step, Upload, once
+from sloth.model.step import Put, Script, Step, Upload, once
 from sloth.phases.architectures import recorded
 from sloth.phases.stamp import digest, stamped
 
@@ -20,17 +23,31 @@ class Prepare:
 
     distribution: Distribution
     title: str = "Prepare hosts"
+    founder_first: bool = False  # `ControlPlane` follows: if nodes start together, it prepares the others while the first starts
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Run the distribution's preparation on nodes whose stamp is outdated."""
         cluster = yield from recorded(cluster)
-        scripts = {}
-        for node in cluster.nodes:
-            steps = list(self.distribution.prepare(node, cluster.at(node.name)))
-            if not cluster.fact(node.name).stamped(STAMP, digest(steps)):
-                scripts[node.name] = once(stamped(STAMP, steps, managed_paths(steps)))
+        only_founder = self.founder_first and start_together(self.distribution, cluster)
+        scripts = preparations(self.distribution, cluster.control_plane[:1] if only_founder else cluster.nodes, cluster)
         yield Each(title=self.title, scripts=scripts)
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
+
+
+def start_together(distribution: Distribution, cluster: Cluster) -> bool:
+    """Only on hosts without data: what an earlier join has left is cleared node by node."""
+    bare = all(cluster.fact(node.name).get("kube.state") == "none" for node in cluster.nodes)
+    return bare and isinstance(distribution, JoinsTogether) and distribution.joins_together(cluster)
+
+
+def preparations(distribution: Distribution, nodes: Sequence[Node], cluster: Cluster) -> dict[str, Script[None]]:
+    """A script for each of `nodes` whose stamp is outdated."""
+    scripts = {}
+    for node in nodes:
+        steps = list(distribution.prepare(node, cluster.at(node.name)))
+        if not cluster.fact(node.name).stamped(STAMP, digest(steps)):
+            scripts[node.name] = once(stamped(STAMP, steps, managed_paths(steps)))
+    return scripts
 
 
 def managed_paths(steps: list[Step]) -> list[str]:

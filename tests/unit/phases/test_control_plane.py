@@ -4,7 +4,9 @@ import pytest
 
 from sloth.errors import KubernetesError, StepError
 from sloth.model.phase import Each, Keep
+from sloth.model.step import Do
 from sloth.phases.control_plane import ControlPlane
+from sloth.phases.prepare import Prepare
 from tests.unit.phases.orders import Named, Player, cluster
 
 PHASE = ControlPlane(Named())
@@ -29,6 +31,9 @@ class Together(Named):
     def joins_together(self, cluster):
         return True
 
+    def prepare(self, node, cluster):
+        return [Do(title="prepare", run="true")]
+
 
 @pytest.mark.parametrize(
     ("state", "tokens", "joining"), [("none", 1, ["cp-2", "cp-3", "work-1"]), ("broken", 2, ["cp-2", "cp-3"])]
@@ -39,6 +44,15 @@ def test_only_hosts_without_data_join_at_once(state, tokens, joining):
     assert player.scripts.count(("join_info", "cp-1")) == tokens
     assert [name for each in player.of(Each) if each.title.startswith("join") for name in each.scripts] == joining
     assert end.record.node("work-1").joined is (end.fact("work-1").get("kube.state") == "joined") is ("work-1" in joining)
+
+
+@pytest.mark.parametrize(
+    ("state", "before", "starting"), [("none", ["cp-1"], ["cp-1", "work-1"]), ("broken", ["cp-1", "work-1"], ["cp-1"])]
+)
+def test_nodes_that_start_together_are_prepared_while_the_first_one_starts(state, before, starting):
+    start, player = cluster("cp-1", "work-1", states={"cp-1": state, "work-1": "none"}), Player()
+    player.play(ControlPlane(Together()), player.play(Prepare(Together(), founder_first=True), start))
+    assert [list(each.scripts) for each in player.of(Each)] == [before, starting]
 
 
 def test_a_whole_control_plane_is_left_alone():

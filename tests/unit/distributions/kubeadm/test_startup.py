@@ -45,3 +45,13 @@ def test_elsewhere_members_add_themselves(shop):
 def test_the_control_plane_keeps_to_its_share_of_processors(profile, env):
     patch = json.loads(files(cluster(profile=profile))["etcd3+strategic.json"])
     assert patch["spec"]["containers"][0].get("env") == env
+
+
+@pytest.mark.parametrize(("servers", "limited"), [(1, False), (3, True)])
+def test_an_only_api_server_may_use_all_processors(servers, limited):
+    assert ("GOMAXPROCS" in files(cluster(servers, 2, QUICK))["kube-apiserver3+strategic.json"]) is limited
+
+
+@pytest.mark.parametrize(("profile", "quick"), [(QUICK, True), (CONTAINER, False)])
+def test_only_a_local_controller_manager_asks_for_its_lease_more_often(profile, quick):
+    assert ("300ms" in files(cluster(profile=profile))["sloth-kubeadm.yaml"]) is quick
