@@ -26,12 +26,16 @@ def qemu():
     return unpacked("qemu-user-static") / "usr/bin/qemu-aarch64-static"
 
 
+def compiled(names, mirror):
+    where = {"cache": cache_dir() / "test-arm64", "source_dirs": source_dirs(KUBEADM), "directory": mirror}
+    return ensure([NEEDS[name] for name in names], source="build", arch="arm64", emit=lambda event: None, **where)
+
+
 @pytest.fixture
 def built(tmp_path):
     def program(name):
         """The binary, or the entry point of the image."""
-        where = {"cache": cache_dir() / "test-arm64", "source_dirs": source_dirs(KUBEADM), "directory": tmp_path / "mirror"}
-        [artifact] = ensure([NEEDS[name]], source="build", arch="arm64", emit=lambda event: None, **where)
+        [artifact] = compiled([name], tmp_path / "mirror")
         path = tmp_path / name
         data = (tmp_path / "mirror" / artifact.file).read_bytes
         path.write_bytes(data() if artifact.kind == "binary" else entry_point(tmp_path / "mirror" / artifact.file))
