@@ -66,7 +66,9 @@ def test_pip(dist, shell, tmp_path):
         shell(f"{sys.executable} -m venv --without-pip .local; {sys.executable} -m pip --python .local install {dist / WHEEL}")
         assert shell("sloth --version") == GREETING
     has_manual(shell, "~/.local/share")
-    print(f"installed: {sum(path.lstat().st_size for path in (tmp_path / '.local').rglob('*') if path.is_file()) / 1e6:.1f} MB")
+    size = sum(path.lstat().st_size for path in (tmp_path / ".local/lib").rglob("*") if path.is_file())
+    print(f"installed: {size / 1e6:.1f} MB")
+    assert size <= 60 * 2**20
 
 
 def test_uv_tool(dist, shell):
