@@ -69,7 +69,7 @@ def patches(node: Node, cluster: Cluster) -> list[Step]:
 
 
 def _threads(pod: str, node: Node, cluster: Cluster) -> dict[str, object]:
-    """The node's share of the processors. Everything else waits for an only API server, so that may use them all."""
+    """The node's share of the processors. A single API server is not limited, because everything else waits for it."""
     share = node.machine.profile.cpu_share
     if not share or (pod == "kube-apiserver" and len(cluster.control_plane) == 1):
         return {}

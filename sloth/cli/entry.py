@@ -20,7 +20,7 @@ def run() -> None:
 
         ready_streams()
         sys.exit(run_kube(sys.argv[2:]))
-    # Nearly all objects are modules' own and stay. Searching them for garbage, at the start and at the exit, takes 0.2 s.
+    # Most objects belong to modules and live until exit. Scanning them for garbage during imports and at exit takes 0.2 s.
     gc.set_threshold(20_000)
     atexit.register(gc.freeze)
     from sloth.cli.main import run as run_typer

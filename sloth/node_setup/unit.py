@@ -68,7 +68,7 @@ class Unit:
 
 
 def enable(name: str) -> str:
-    """Shell text. A unit that systemd knows as it is on disk needs no reload of all units, which costs a quarter of a second."""
+    """Shell command that enables a unit. It runs `daemon-reload`, a quarter of a second, only if systemd's copy is stale."""
     known = f"systemctl show -p NeedDaemonReload,LoadState {name} | sort | tr '\\n' ' '"
     reload = f'[ "$({known})" = "LoadState=loaded NeedDaemonReload=no " ] || systemctl daemon-reload'
     return f"{reload}; systemctl enable -q --no-reload {name}"

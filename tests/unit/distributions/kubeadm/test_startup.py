@@ -48,7 +48,7 @@ def test_the_control_plane_keeps_to_its_share_of_processors(profile, env):
 
 
 @pytest.mark.parametrize(("servers", "limited"), [(1, False), (3, True)])
-def test_an_only_api_server_may_use_all_processors(servers, limited):
+def test_a_single_api_server_may_use_all_processors(servers, limited):
     assert ("GOMAXPROCS" in files(cluster(servers, 2, QUICK))["kube-apiserver3+strategic.json"]) is limited
 
 
