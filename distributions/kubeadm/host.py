@@ -19,4 +19,7 @@ def packages(node: Node) -> list[Step]:
 def kernel(node: Node, cluster: Cluster) -> list[Step]:
     """Modules and settings for pods; swap off unless this kubelet is configured for it."""
     swap = not settings(node, cluster).get("failSwapOn", True)
-    return [Put(path=WHY, content=text("kube-why.sh"), mode=0o755), *host_kernel(swap=swap)]
+    return [
+        Put(path=WHY, content=text("kube-why.sh"), mode=0o755),
+        *host_kernel(swap=swap, shared=node.machine.profile.shared_kernel),
+    ]

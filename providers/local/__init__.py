@@ -9,6 +9,7 @@ from typing import Any
 from sloth.api import ClusterSpec, ConfigError, Delivery, Emit, Machines, PoolSpec, Provider, SlothError
 
 from .docker import Docker
+from .engine import unsupported
 from .image import NodeImage
 from .machines import LocalMachines
 
@@ -53,6 +54,9 @@ class LocalProvider(Provider):
         if len(delivery.by_architecture or ()) > 1:
             delivery = delivery.on(docker.architecture())
         return LocalMachines(spec, emit, NodeImage(docker, emit, delivery), docker)
+
+    def engine_problem(self) -> SlothError | None:
+        return unsupported(Docker())
 
     def work_ahead(self) -> None:
         """Install the packages of the node image, which waits for the network while the compiler works."""

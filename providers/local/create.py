@@ -29,12 +29,19 @@ class Place:
     address: str
     ports: tuple[tuple[int, int], ...]  # choices of (SSH, API) ports, in order of preference
     mode: str
+    proxy_mode: str
     cgroup: str
     cpu_share: int
 
 
 def places(
-    docker: Docker, missing: Sequence[MachineRequest], subnet: IPv4Network, have: Sequence[Container], mode: str
+    docker: Docker,
+    missing: Sequence[MachineRequest],
+    subnet: IPv4Network,
+    have: Sequence[Container],
+    *,
+    mode: str,
+    proxy_mode: str,
 ) -> dict[str, Place]:
     """A free address and ports for each missing node, across all clusters."""
     used = {container.address for container in have}
@@ -48,7 +55,9 @@ def places(
         choice = list(islice(free_ports(f"{request.cluster}/{request.name}", ports), 2 * _TRIES))
         ports.update(choice)
         pairs = tuple(zip(choice[::2], choice[1::2], strict=True))
-        found[request.name] = Place(address=address, ports=pairs, mode=mode, cgroup=cgroup or "1", cpu_share=share)
+        found[request.name] = Place(
+            address=address, ports=pairs, mode=mode, proxy_mode=proxy_mode, cgroup=cgroup or "1", cpu_share=share
+        )
     return found
 
 
@@ -80,6 +89,7 @@ def _arguments(spec: ClusterSpec, request: MachineRequest, image: NodeImage, pla
         labels.CLUSTER: spec.name, labels.NODE: request.name, labels.ROLE: request.role, labels.POOL: request.pool,
         labels.ADDRESS: place.address, labels.SSH: str(ssh), labels.API: str(api) if server else "",
         labels.IMAGE: image.key, labels.MODE: place.mode, labels.CGROUP: place.cgroup, labels.CPU_SHARE: str(place.cpu_share),
+        labels.PROXY_MODE: place.proxy_mode,
     }  # fmt: skip
     publish = [f"127.0.0.1:{ssh}:22"] + ([f"127.0.0.1:{api}:6443"] if server else [])
     return [

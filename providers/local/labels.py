@@ -11,7 +11,7 @@ CLUSTER, NODE, BALANCER = "sloth.cluster", "sloth.node", "sloth.balancer"
 ROLE, POOL, ADDRESS, SSH, API, IMAGE, MODE, CGROUP = (
     "sloth.role", "sloth.pool", "sloth.address", "sloth.ssh", "sloth.api", "sloth.image", "sloth.mode", "sloth.cgroup",
 )  # fmt: skip
-HTTP, HTTPS, CPU_SHARE = "sloth.http", "sloth.https", "sloth.cpu-share"
+HTTP, HTTPS, CPU_SHARE, PROXY_MODE = "sloth.http", "sloth.https", "sloth.cpu-share", "sloth.proxy-mode"
 GONE = ("dead", "removing")  # states of containers that Docker has begun to remove and that never start again
 
 
@@ -31,6 +31,9 @@ class Container:
     http: int = 0  # the cluster's ingress
     https: int = 0
     image: str = ""  # key of the node image
+    image_ref: str = ""  # its tag, or its id once the tag is removed
+    mode: str = ""  # `privileged` or `capabilities`
+    proxy_mode: str = ""  # of kube-proxy; "" = made by a version that knew only nftables
     cgroup: str = ""  # `1` or `2`, the engine's when this was made
     cpu_share: int = 0  # 0 = made by a version without shares
 
@@ -52,11 +55,12 @@ def container_name(cluster: str, node: str) -> str:
 def listing(docker: Docker, label: str) -> list[Container]:
     """All containers with this label (`key` or `key=value`) by name, in one call."""
     fields = {"cluster": CLUSTER, "node": NODE, "balancer": BALANCER, "role": ROLE, "address": ADDRESS}
-    fields |= {"image": IMAGE, "cgroup": CGROUP}
+    fields |= {"image": IMAGE, "cgroup": CGROUP, "mode": MODE, "proxy_mode": PROXY_MODE}
     numeric = {"ssh": SSH, "api": API, "http": HTTP, "https": HTTPS, "cpu_share": CPU_SHARE}
     rows = docker.rows(
         "ps", "--all", "--no-trunc", "--filter", f"label={label}",
-        id=".ID", state=".State", **{key: f'(.Label "{name}")' for key, name in {**fields, **numeric}.items()},
+        id=".ID", state=".State", image_ref=".Image",
+        **{key: f'(.Label "{name}")' for key, name in {**fields, **numeric}.items()},
     )  # fmt: skip
     numbers = [{key: int(row[key] or 0) for key in numeric} for row in rows]
     found = [Container(**{**row, **number}) for row, number in zip(rows, numbers, strict=True)]

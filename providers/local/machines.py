@@ -12,8 +12,9 @@ from . import balancer, ingress, network
 from .create import Place, create, places, seed_and_start
 from .docker import Docker
 from .image import NodeImage
+from .kernel import prepare_kernel
 from .labels import CLUSTER, GONE, Container, container_name, listing
-from .profile import profile
+from .profile import NFTABLES, profile
 
 _WIDTH = 8  # containers started at once; the engine does not get faster with more
 
@@ -79,8 +80,12 @@ class LocalMachines(Machines):
         if missing:
             self._remove([c for c in self._containers() if c.state in GONE])
             mode = self.image.ensure()
+            proxy_mode = prepare_kernel(self.docker, self.image.ref, mode)
             subnet = network.ensure(self.docker, self.spec)
-            where = places(self.docker, missing, subnet, list(have.values()), mode)
+            where = places(self.docker, missing, subnet, list(have.values()), mode=mode, proxy_mode=proxy_mode)
+        else:
+            stopped = have[todo[0].name]
+            prepare_kernel(self.docker, stopped.image_ref, stopped.mode)
         jobs = [lambda r=request: self._bring_one(r, have.get(r.name), where) for request in todo]
         with ThreadPoolExecutor(_WIDTH) as pool:
             futures = [pool.submit(job) for job in jobs]
@@ -162,6 +167,8 @@ class LocalMachines(Machines):
             network=f"docker/{network.network_name(self.spec.name)}",
             host_key=host_key,
             running=container.state == "running",
-            profile=profile(container.cgroup, baked=baked, cpu_share=container.cpu_share),
+            profile=profile(
+                container.cgroup, baked=baked, cpu_share=container.cpu_share, proxy_mode=container.proxy_mode or NFTABLES
+            ),
             sans=("127.0.0.1", container.address),
         )

@@ -15,6 +15,7 @@ from .labels import CLUSTER
 
 # 172.16.0.0/12 is where Docker itself looks for networks; a /22 holds 1000 nodes.
 _POOL, _PREFIX = IPv4Network("172.16.0.0/12"), 22
+_MTU = "com.docker.network.driver.mtu"
 _FIRST_NODE = 10  # host numbers below are for the gateway and for what forwards to nodes
 
 
@@ -30,10 +31,11 @@ def ensure(docker: Docker, spec: ClusterSpec) -> IPv4Network:
     options = spec.providers.get("local", {})
     taken = [*subnets(docker), *host_routes(), *_networks_of(spec)]
     fixed = options.get("network")
+    mtu = _mtu_options(docker)
     for subnet in [IPv4Network(fixed)] if fixed else candidates(spec.name, taken):
         done = docker.attempt(
             "network", "create", "--driver", "bridge", "--subnet", str(subnet), "--gateway", str(subnet[1]),
-            "--label", f"{CLUSTER}={spec.name}", network_name(spec.name),
+            *mtu, "--label", f"{CLUSTER}={spec.name}", network_name(spec.name),
         )  # fmt: skip
         if done.returncode == 0:
             return subnet
@@ -89,6 +91,13 @@ def host_routes() -> list[IPv4Network]:
     except (OSError, ValueError, subprocess.TimeoutExpired):
         return []
     return [net for net in _ipv4(route.get("dst", "") for route in routes) if net.prefixlen > 0]
+
+
+def _mtu_options(docker: Docker) -> tuple[str, ...]:
+    """The engine's `mtu`, which users lower for a VPN. Docker applies it only to its default network."""
+    done = docker.attempt("network", "inspect", "--format", f'{{{{index .Options "{_MTU}"}}}}', "bridge")
+    mtu = done.stdout.decode(errors="replace").strip()
+    return ("--opt", f"{_MTU}={mtu}") if mtu.isdigit() else ()
 
 
 def _networks_of(spec: ClusterSpec) -> list[IPv4Network]:

@@ -7,6 +7,7 @@ from typing import Any
 from sloth.api import Profile
 
 PRIVILEGED, CAPABILITIES = "privileged", "capabilities"
+NFTABLES, IPTABLES = "nftables", "iptables"  # modes of kube-proxy
 
 # The host's disk is shared with everything else on it: its fill level must evict no pod and no image. The file
 # names the relay to Docker's resolver (templates/node).
@@ -30,24 +31,27 @@ def run_options(mode: str) -> list[str]:
 
     Some engines lack CAP_SYS_RESOURCE and cannot grant it; there all other capabilities are listed individually.
     """
+    # Against other defaults in daemon.json: systemd must be the first process, and root must be the machine's.
+    common = ["--cgroupns=private", "--init=false", "--userns=host"]
     if mode == PRIVILEGED:
-        return ["--privileged", "--cgroupns=private"]
+        return ["--privileged", *common]
     return [
-        "--cgroupns=private", "--cap-add", "ALL", "--cap-drop", "SYS_RESOURCE",
+        *common, "--cap-add", "ALL", "--cap-drop", "SYS_RESOURCE",
         "--security-opt", "seccomp=unconfined", "--security-opt", "apparmor=unconfined",
         "--security-opt", "systempaths=unconfined", "--device-cgroup-rule", "a *:* rwm", "--device", "/dev/net/tun",
     ]  # fmt: skip
 
 
-def profile(cgroup: str, *, baked: bool, cpu_share: int = 0) -> Profile:
+def profile(cgroup: str, *, baked: bool, cpu_share: int = 0, proxy_mode: str = NFTABLES) -> Profile:
     """The profile for an engine with this cgroup version (`1` or `2`)."""
     kubelet = {**_KUBELET, **(_KUBELET_CGROUP_V1 if cgroup == "1" else {})}
     return Profile(
         kubelet=kubelet,
-        kube_proxy={"mode": "nftables", "conntrack": {"maxPerCore": 0}},
+        kube_proxy={"mode": proxy_mode, "conntrack": {"maxPerCore": 0}},
         containerd={"restrict_oom_score_adj": True, "tolerate_missing_hugetlb_controller": True},
         ignore_preflight=("SystemVerification", "Swap"),
         baked=baked,
         quick_start=True,
+        shared_kernel=True,
         cpu_share=cpu_share,
     )

@@ -133,6 +133,14 @@ class WorksAhead(Protocol):
 
 
 @runtime_checkable
+class NeedsEngine(Protocol):
+    """Optional with MakesMachines: its machines need a program on this machine, which can be of an unsupported kind."""
+
+    def engine_problem(self) -> SlothError | None:
+        """Why the installed one cannot work. Only reads; `doctor` shows it, and `up` raises it before any download."""
+
+
+@runtime_checkable
 class LoginOptions(Protocol):
     """Optional: login settings for existing hosts, which do not use the cluster's own key."""
 

@@ -38,6 +38,7 @@ class Profile:
     baked: bool = False  # packages, binaries and images are already in the machine's image
     quick_start: bool = False  # for trials, where the wait matters most: docs/decisions/0028-quick-start.md
     cpu_share: int = 0  # of the processors that it shares with other nodes; 0 = it has its own
+    shared_kernel: bool = False  # a container: modules are loaded outside of it
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -60,7 +60,7 @@ def host_packages(node: Node, tools: Mapping[str, str]) -> list[Step]:
     ]
 
 
-def host_kernel(*, swap: bool, more: Mapping[str, str] | None = None) -> list[Step]:
+def host_kernel(*, swap: bool, more: Mapping[str, str] | None = None, shared: bool = False) -> list[Step]:
     """Kernel modules and settings for pods, now and after a reboot; `more` settings; swap off unless it should stay on."""
     values = {**_SYSCTL, **(more or {})}
     now = " && ".join(f'[ "$(sysctl -n {key} 2>/dev/null)" = {value} ]' for key, value in values.items())
@@ -72,7 +72,9 @@ def host_kernel(*, swap: bool, more: Mapping[str, str] | None = None) -> list[St
             # Built into some kernels: then there is nothing to load, and in a container no modprobe could.
             unless="grep -qw overlay /proc/filesystems && [ -e /proc/sys/net/bridge/bridge-nf-call-iptables ]",
             run="modprobe overlay && modprobe br_netfilter",
-            hint="this kernel lacks overlay or br_netfilter: install the system's standard kernel",
+            hint="on the machine that runs Docker: sudo modprobe -a overlay br_netfilter"
+            if shared
+            else "this kernel lacks overlay or br_netfilter: install the system's standard kernel",
         ),
         Put(path="/etc/sysctl.d/90-sloth.conf", content=lines),
         Do(title="apply kernel settings", unless=now, run="sysctl -q -p /etc/sysctl.d/90-sloth.conf"),

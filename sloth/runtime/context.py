@@ -46,6 +46,7 @@ from sloth.phases.plan import plan
 from sloth.phases.tools import Tools
 from sloth.runtime.artifacts import NEEDING, deliver, lock_path, pin_images, pinned_images, spec_folder, version_of
 from sloth.runtime.cloud_engine import cloud_machines, forget_engine
+from sloth.runtime.local_engine import refuse_unsupported_engines
 from sloth.runtime.logins import login_for, make_key, make_seed
 from sloth.runtime.spec import data_root, state_of
 
@@ -284,6 +285,7 @@ def run_context(
         context = RunContext(options, with_addons(loaded, record), adapters, record, Delivery(), transport)
         stack.callback(context.end)
         try:
+            refuse_unsupported_engines(spec, record, verb)
             context.supplied(supplies(context.loaded, verb, bus.emit, record))
             if rehearse:
                 context.adapters, context.rehearsal = rehearsing(adapters)

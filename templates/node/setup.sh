@@ -25,6 +25,16 @@ done
 systemctl add-wants --quiet multi-user.target cloud-init.target
 systemctl set-default --quiet multi-user.target
 
+# Debian's settings are for the whole kernel: a node would apply them to the user's machine.
+for settings in /usr/lib/sysctl.d/*.conf; do
+    ln -sf /dev/null "/etc/sysctl.d/${settings##*/}"
+done
+
+# AppArmor attaches the machine's profiles by path, also in containers. Ubuntu's for /usr/bin/wg is not made for a node's files.
+mkdir -p /usr/lib/sloth-node
+mv /usr/bin/wg /usr/lib/sloth-node/wg
+ln -s /usr/lib/sloth-node/wg /usr/bin/wg
+
 mkdir -p /var/lib/cloud/seed/nocloud /usr/share/sloth/snapshots
 chmod 0700 /var/lib/cloud/seed/nocloud
 chmod 0755 /usr/local/sbin/sloth-node

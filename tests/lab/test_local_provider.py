@@ -122,6 +122,8 @@ def test_nodes_boot_answer_ssh_survive_a_stop_and_go(lab: Lab) -> None:
     cgroup = "(mkdir /sys/fs/cgroup/memory/lab || mkdir /sys/fs/cgroup/lab) 2>/dev/null"
     writable = f"{cgroup} && sysctl -q -w net.ipv4.ip_forward=1 && echo w"
     assert lab.ssh(one, writable) == "w"
+    assert lab.ssh(one, "readlink -f $(command -v wg) && wg show interfaces") == "/usr/lib/sloth-node/wg"  # outside of AppArmor's
+    assert lab.ssh(one, "/lib/systemd/systemd-sysctl --cat-config | grep -c '^[a-z]'") == "0"
 
     docker("stop", "--time", "10", one.id)
     docker("kill", two.id)

@@ -46,5 +46,21 @@ def overlay(context: Context) -> Finding:
     )  # fmt: skip
 
 
+def bridge_netfilter(context: Context) -> Finding:
+    """Check br_netfilter, which pods need to reach Services on their own node."""
+    loaded = not context.linux or context.path("proc/sys/net/bridge/bridge-nf-call-iptables").exists()
+    ok = loaded or context.ask(context.which("modinfo") or "modinfo", "br_netfilter")[0] == 0
+    state = "loaded" if loaded else "sloth loads it when nodes start" if ok else "not found; after a kernel update, reboot"
+    return Finding(
+        id="br-netfilter",
+        title="br_netfilter is available",
+        ok=ok,
+        detail=_where(context, state),
+        fix="load the kernel module br_netfilter",
+        hint="sudo modprobe br_netfilter",
+        commands=(("modprobe", "br_netfilter"),),
+    )
+
+
 def _where(context: Context, text: str) -> str:
     return text if context.linux else "determined by Docker's virtual machine"

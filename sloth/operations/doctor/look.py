@@ -22,8 +22,8 @@ __all__ = [
 Check = Callable[[Context], Finding]
 _ALWAYS: tuple[Check, ...] = (host.python, host.data_dir, host.disk, host.memory, host.clock)
 _LOCAL: tuple[Check, ...] = (
-    tools.docker_cli, tools.docker_engine, tools.docker_socket, kernel.overlay, kernel.tun, kernel.wireguard,
-    kernel.forwarding, tools.base_image,
+    tools.docker_cli, tools.docker_engine, tools.docker_socket, tools.docker_kind, kernel.overlay, kernel.bridge_netfilter,
+    kernel.tun, kernel.wireguard, kernel.forwarding, tools.base_image,
 )  # fmt: skip
 _LAST: tuple[Check, ...] = (tools.go,)
 

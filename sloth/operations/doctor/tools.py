@@ -6,6 +6,9 @@ import getpass
 import os
 import re
 
+from sloth import registry
+from sloth.config.assemble import DEFAULT_PROVIDER
+from sloth.contracts.provider import NeedsEngine
 from sloth.operations.doctor.finding import Context, Finding
 
 _REGISTRY, _UPSTREAM = "registry-1.docker.io", "dl.k8s.io"
@@ -46,6 +49,19 @@ def docker_socket(context: Context) -> Finding:
         detail=text.splitlines()[-1] if refused else "", fix=f"add user {user} to the group docker (log in again afterwards)",
         hint=f"sudo usermod -aG docker {user}, then log in again", commands=(("usermod", "-aG", "docker", user),),
     )  # fmt: skip
+
+
+def docker_kind(context: Context) -> Finding:
+    """Check that the engine is of a kind that can run nodes."""
+    provider = registry.provider(DEFAULT_PROVIDER)
+    problem = provider.engine_problem() if isinstance(provider, NeedsEngine) and context.which("docker") else None
+    return Finding(
+        id="docker-kind",
+        title="the engine can run nodes",
+        ok=problem is None,
+        detail=f"{problem.summary}: {problem.detail}" if problem else "",
+        hint=problem.hint if problem else "",
+    )
 
 
 def base_image(context: Context) -> Finding:

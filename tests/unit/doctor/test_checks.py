@@ -54,6 +54,7 @@ def well(root: Path) -> Machine:
     put(root, "proc/filesystems", "nodev\tproc\nnodev\toverlay\n")
     put(root, "proc/sys/net/ipv4/ip_forward", "1\n")
     put(root, "dev/net/tun")
+    put(root, "proc/sys/net/bridge/bridge-nf-call-iptables", "1\n")
     (root / "sys/module/wireguard").mkdir(parents=True)
     commands = {
         "docker version": (0, "28.0.0"), "go env": (0, "go1.24.1"),
@@ -66,7 +67,7 @@ def test_all_is_well(tmp_path: Path) -> None:
     findings = doctor.checks(well(tmp_path))
     disk = [finding for finding in findings if finding.id == "disk"]
     assert [finding.id for finding in findings if not finding.ok and finding not in disk] == []
-    assert len({finding.id for finding in findings}) == len(findings) == 14
+    assert len({finding.id for finding in findings}) == len(findings) == 16
 
 
 def test_nothing_is_well(tmp_path: Path) -> None:
@@ -76,7 +77,7 @@ def test_nothing_is_well(tmp_path: Path) -> None:
     findings = {finding.id: finding for finding in doctor.checks(context)}
     bad = {name for name, finding in findings.items() if not finding.ok}
     expected = {
-        "data-dir", "memory", "clock", "docker-cli", "docker-engine", "overlay",
+        "data-dir", "memory", "clock", "docker-cli", "docker-engine", "overlay", "br-netfilter",
         "tun", "wireguard", "ip-forward", "base-image", "go",
     }  # fmt: skip
     assert bad - {"disk"} == expected
@@ -92,10 +93,15 @@ def test_without_local_nodes_docker_is_nobodys_business(tmp_path: Path) -> None:
 
 def test_elsewhere_the_kernel_is_dockers_own(tmp_path: Path) -> None:
     context = machine(tmp_path, platform="darwin")
-    for check in (kernel.tun, kernel.wireguard, kernel.forwarding, kernel.overlay):
+    for check in (kernel.tun, kernel.wireguard, kernel.forwarding, kernel.overlay, kernel.bridge_netfilter):
         assert check(context).ok
     assert tools.docker_engine(context).hint == "start Docker Desktop, OrbStack or Colima"
     assert not context.debian
+
+
+def test_br_netfilter_may_be_unloaded_if_it_is_installed(tmp_path: Path) -> None:
+    finding = kernel.bridge_netfilter(machine(tmp_path, commands={"modinfo br_netfilter": (0, "filename: br_netfilter.ko")}))
+    assert finding.ok and "sloth loads it" in finding.detail
 
 
 def test_a_refused_user_is_not_a_stopped_engine(tmp_path: Path) -> None:

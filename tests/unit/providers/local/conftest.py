@@ -25,7 +25,9 @@ from sloth.model.spec import ClusterSpec, PoolSpec
 EMPTY: dict[str, Any] = {
     "calls": [], "unexpected": [], "containers": [], "networks": [], "volumes": [], "images": {}, "busy_ports": [],
     "stillborn": [], "foreign": [], "network_fault": "", "build_fault": "", "import_fault": "", "oven_fault": "",
-    "engine_fault": "", "privileged": False, "cgroup": "1", "mirrors": "mirror.example.com",
+    "engine_fault": "", "privileged": False, "cgroup": "1", "mirrors": "mirror.example.com", "mtu": "1500", "security": [],
+    "kernel": ["overlay", "br_netfilter", "nft_nat", "nft_fib_ipv4", "nft_numgen"], "loaders": [],
+    "version": "Client:\n Context: default\n\nServer: Docker Engine - Community",
 }  # fmt: skip
 
 

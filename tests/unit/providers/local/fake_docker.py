@@ -15,7 +15,7 @@ FLAGS = {"--privileged", "--interactive", "--rm", "--quiet", "--force", "--volum
 VALUES = {
     "--name", "--hostname", "--network", "--ip", "--publish", "--tmpfs", "--mount", "--label", "--cap-add", "--cap-drop",
     "--security-opt", "--device-cgroup-rule", "--device", "--stop-signal", "--entrypoint", "--user", "--filter", "--format",
-    "--change", "--driver", "--subnet", "--gateway", "--signal", "--tail", "--tag", "--platform",
+    "--change", "--driver", "--subnet", "--gateway", "--signal", "--tail", "--tag", "--platform", "--opt",
 }  # fmt: skip
 
 
@@ -59,7 +59,9 @@ def render(template, item):
     def value(match):
         expression = match[1]
         label = re.fullmatch(r'\(\.Label "(.+)"\)', expression)
-        return json.dumps(item["labels"].get(label[1], "") if label else item[{".ID": "id", ".State": "state"}[expression]])
+        return json.dumps(
+            item["labels"].get(label[1], "") if label else item[{".ID": "id", ".State": "state", ".Image": "image"}[expression]]
+        )
 
     return re.sub(r"{{json (.+?)}}", value, template)
 
@@ -163,6 +165,8 @@ def info(state, options, rest):
     template = options["--format"][0]
     if "Mirrors" in template:
         return state["mirrors"]
+    if "SecurityOptions" in template:  # moby: daemon/info.go, fillSecurityOptions
+        return json.dumps(["name=seccomp,profile=builtin", *state["security"]])
     return template.replace("{{.NCPU}}", "8").replace("{{.CgroupVersion}}", state["cgroup"])
 
 
@@ -170,7 +174,13 @@ def network(state, options, rest):
     verb, *rest = rest
     options, rest = parse(rest)
     nets = state["networks"]
-    if verb == "create":
+    if verb == "create" and options.get("--opt") == ["com.docker.network.bridge.enable_icc=false"]:
+        if "engine" in state["loaders"]:  # moby: libnetwork/drivers/bridge, enableBrNfCallIptables
+            state["kernel"].append("br_netfilter")
+        nets.append({"name": rest[0], "subnet": "192.168.0.0/20", "labels": {}})
+    elif verb == "inspect" and rest == ["bridge"]:
+        return state["mtu"]
+    elif verb == "create":
         if options["--subnet"][0] in state["foreign"]:
             fail("Pool overlaps with other one on this address space")
         if state["network_fault"]:
@@ -240,7 +250,18 @@ def run(state, options, rest):
         if "--privileged" in options and not state["privileged"]:
             fail("unable to apply caps: operation not permitted", 125)
         return ""
+    if options["--entrypoint"] == ["sh"]:
+        return "\n".join(state["kernel"])
+    if options["--entrypoint"] == ["modprobe"]:
+        if "modprobe" not in state["loaders"]:
+            fail("bind source path does not exist: /lib/modules", 125)
+        state["kernel"] += rest[2:]
+        return ""
     raise Unexpected("run")
+
+
+def version(state, options, rest):
+    return state.get("arch", "amd64") if "--format" in options else state["version"]
 
 
 def exec_(state, options, rest):
@@ -270,7 +291,7 @@ def commit(state, options, rest):
 VERBS = {
     "ps": ps, "create": create, "cp": cp, "start": start, "rm": rm, "unpause": unpause, "kill": kill, "logs": logs,
     "info": info, "network": network, "volume": volume, "image": image, "build": build, "import": import_, "tag": tag,
-    "run": run, "exec": exec_, "commit": commit, "version": lambda state, options, rest: state.get("arch", "amd64"),
+    "run": run, "exec": exec_, "commit": commit, "version": version,
 }  # fmt: skip
 
 
@@ -308,7 +329,7 @@ def oven(options, rest):
 def main():
     verb, *words = sys.argv[1:]
     options, rest = parse(words)
-    if verb == "run" and "--interactive" in options:
+    if verb == "run" and options["--entrypoint"] == ["cat"]:
         return oven(options, rest)
 
     def act(state):

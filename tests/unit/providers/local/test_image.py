@@ -32,7 +32,7 @@ def test_first_up_builds_and_bakes_second_does_not(engine: Engine, delivery: Del
     assert progress[-1].done == progress[-1].total > 0
     engine.set(calls=[])
     Cluster(delivery, name="second").up("work-1")
-    assert not {"build", "commit", "run", "exec"} & set(engine.verbs())
+    assert not {"build", "commit", "exec"} & set(engine.verbs())
 
 
 def test_the_packages_can_be_had_before_it_is_known_what_else_is_needed(engine: Engine, delivery: Delivery) -> None:

@@ -60,7 +60,7 @@ def test_a_stopped_node_runs_again_where_it_was(baked: Engine, delivery: Deliver
     assert [machine.running for machine in cluster.machines.survey()] == [False]
     baked.set(calls=[])
     assert cluster.up("work-1") == [before]
-    assert baked.verbs() == ["ps", verb, "ps"]
+    assert baked.verbs() == ["ps", "run", verb, "ps"]
 
 
 def test_a_node_that_was_never_started_gets_its_seed_again(baked: Engine, delivery: Delivery) -> None:

@@ -1,0 +1,67 @@
+"""The engine's kernel, which all nodes share: loads the modules that they need, and finds out what kube-proxy can use."""
+
+from __future__ import annotations
+
+from importlib.resources import files
+
+from sloth.api import MachinesError
+
+from .docker import Docker
+from .profile import IPTABLES, NFTABLES, run_options
+
+_MODULES = ("overlay", "br_netfilter")
+_NETWORK = "sloth-br-netfilter"
+
+
+def prepare_kernel(docker: Docker, image: str, mode: str) -> str:
+    """Load missing modules and return kube-proxy's mode. A reboot unloads them, so every start of nodes needs this.
+
+    Raises MachinesError.
+    """
+    features = _probe(docker, image, mode)
+    if not features.issuperset(_MODULES):
+        _load_by_engine(docker)
+        _load_by_modprobe(docker, image, mode)
+        features = _probe(docker, image, mode)
+    missing = [name for name in _MODULES if name not in features]
+    if missing:
+        raise MachinesError(
+            "local/kernel-module",
+            f"cannot load {' and '.join(missing)} into the kernel that Docker runs on",
+            detail="nodes share the kernel of this machine, or of Docker's virtual machine; after a kernel update, reboot first",
+            hint=f"sudo modprobe -a {' '.join(missing)}",
+        )
+    return _proxy_mode(features)
+
+
+def _proxy_mode(features: set[str]) -> str:
+    if features >= {"nft_nat", "nft_fib_ipv4", "nft_numgen"}:
+        return NFTABLES
+    if features >= {"nft_nat", "xt_statistic"}:
+        return IPTABLES
+    missing = [name for name in ("nft_nat", "nft_fib_ipv4", "nft_numgen", "xt_statistic") if name not in features]
+    raise MachinesError(
+        "local/kernel-netfilter",
+        f"the kernel that Docker runs on lacks {', '.join(missing)}",
+        detail="pods need nft_nat; Services need nft_fib_ipv4 and nft_numgen, or else xt_statistic",
+        hint="update Docker Desktop or this machine's kernel, and restart it; in WSL 2: wsl.exe --update",
+    )
+
+
+def _probe(docker: Docker, image: str, mode: str) -> set[str]:
+    script = (files("sloth.templates") / "local" / "kernel.sh").read_bytes()
+    options = ("--rm", "--interactive", *run_options(mode), "--network", "none", "--entrypoint", "sh")
+    return set(docker.call("run", *options, image, "-s", stdin=script).split())
+
+
+def _load_by_engine(docker: Docker) -> None:
+    """Since 27.3, Docker loads br_netfilter only for a network like this one (moby: libnetwork/drivers/bridge)."""
+    docker.attempt("network", "create", "--opt", "com.docker.network.bridge.enable_icc=false", _NETWORK)
+    docker.attempt("network", "rm", _NETWORK)
+
+
+def _load_by_modprobe(docker: Docker, image: str, mode: str) -> None:
+    """For older engines, and those that leave the firewall alone. Fails where modules are elsewhere, as on NixOS."""
+    modules = "type=bind,src=/lib/modules,dst=/lib/modules,readonly"
+    options = ("--rm", *run_options(mode), "--network", "none", "--mount", modules, "--entrypoint", "modprobe")
+    docker.attempt("run", *options, image, "-a", *_MODULES)

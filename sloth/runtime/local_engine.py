@@ -1,0 +1,19 @@
+"""Stops a run before its downloads if a provider cannot work with the container engine of this machine."""
+
+from __future__ import annotations
+
+from sloth import registry
+from sloth.contracts.provider import NeedsEngine
+from sloth.model.record import Record
+from sloth.model.spec import ClusterSpec
+
+
+def refuse_unsupported_engines(spec: ClusterSpec, record: Record, verb: str) -> None:
+    """Raise the problem of a provider that is to create its first nodes. One that has members is known to work."""
+    if verb not in ("up", "plan", "restore"):
+        return
+    proven = {lease.provider for lease in record.leases if record.node(lease.name).joined}
+    for name in dict.fromkeys(pool.provider for pool in spec.pools if pool.provider not in proven):
+        provider = registry.provider(name)
+        if isinstance(provider, NeedsEngine) and (problem := provider.engine_problem()):
+            raise problem
