@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.api import Cluster, Node, Put, Step, Unit
+from sloth.api import Cluster, Node, Step, Unit, file_with_logins, logins_toml, runtime_settings, runtime_unit_lines
 
 from .kubelet import settings
 from .layout import image
@@ -28,4 +28,9 @@ def steps(node: Node, cluster: Cluster) -> list[Step]:
     unit = Unit(name="containerd", reads=[_CONFIG], binary="/usr/local/bin/containerd", texts=TEXTS)
     # Where no process may lower its OOM score (a container without that right), asking for it would stop the unit.
     oom = "0" if node.machine.profile.containerd.get("restrict_oom_score_adj") else "-999"
-    return [Put(path=_CONFIG, content=config(node, cluster)), *unit.steps(OOM=oom)]
+    spec = cluster.spec
+    return [
+        *runtime_settings(node, spec, unit),
+        file_with_logins(_CONFIG, config(node, cluster) + logins_toml(spec), spec, mode=0o644),
+        *unit.steps(OOM=oom, OUTBOUND=runtime_unit_lines(spec)),
+    ]

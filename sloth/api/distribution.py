@@ -17,9 +17,10 @@ from sloth.node_setup.cni import cni_needs
 from sloth.node_setup.host import HOST_FILES, HOST_TOOLS, KUBELET_SYSCTL, host_kernel, host_packages
 from sloth.node_setup.network import POD_NETWORK_UNITS, cni_path, mesh_mtu, pod_network_steps
 from sloth.node_setup.nodes import RESOLVER, kubelet_file, kubelet_settings, node_port_networks, own_labels, taint_text, taints
+from sloth.node_setup.outbound import runtime_settings, runtime_unit_lines
 from sloth.node_setup.own_flags import OWN_FLAGS
 from sloth.node_setup.ports import CONTROL_PLANE_PORTS, listeners, taken_port
-from sloth.node_setup.registries import registries_steps, registries_text
+from sloth.node_setup.registries import file_with_logins, logins_toml, registries_steps, registries_text
 from sloth.node_setup.settle import Settling
 from sloth.node_setup.sweep import forget_rules
 from sloth.node_setup.text import HOSTING, Texts, merged, plain
@@ -55,6 +56,7 @@ __all__ = [
     "balancer_steps",
     "cni_needs",
     "cni_path",
+    "file_with_logins",
     "forget_rules",
     "host_kernel",
     "host_packages",
@@ -62,6 +64,7 @@ __all__ = [
     "kubelet_settings",
     "leave",
     "listeners",
+    "logins_toml",
     "merged",
     "mesh_mtu",
     "node_port_networks",
@@ -73,6 +76,8 @@ __all__ = [
     "registries_steps",
     "registries_text",
     "restart_workloads",
+    "runtime_settings",
+    "runtime_unit_lines",
     "taint_text",
     "taints",
     "taken_port",

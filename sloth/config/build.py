@@ -8,7 +8,10 @@ from typing import Any
 
 from sloth.config.assemble import Schema, core, own_pool_fields
 from sloth.config.formats import host_key
+from sloth.config.references import read_certificates, read_proxy_url
+from sloth.contracts.secret_ref import resolve
 from sloth.model.durations import seconds
+from sloth.model.secret import Reference
 from sloth.model.spec import (
     AccessSpec,
     AddonSpec,
@@ -23,10 +26,13 @@ from sloth.model.spec import (
     MeshSpec,
     NetworkSpec,
     PoolSpec,
+    ProxySpec,
+    RegistryLogin,
     UpgradeSpec,
 )
 
 COMPONENTS = ("apiServer", "controllerManager", "scheduler", "etcd")
+_DOCKER_HUB = ("index.docker.io", "registry-1.docker.io")  # other names of docker.io
 
 
 def build(document: Schema, given: Mapping[str, Any]) -> ClusterSpec:
@@ -60,9 +66,19 @@ def _kubernetes(given: Mapping[str, Any]) -> KubernetesSpec:
         encryption=given["encryption"]["enabled"],
         kubelet=copy.deepcopy(given["kubelet"]["config"]),
         registries={name: tuple(urls) for name, urls in given["registries"]["mirrors"].items()},
+        logins=_logins(given["registries"].get("logins", {})),
         args={name: {flag: _flag(value) for flag, value in given[name]["args"].items()} for name in COMPONENTS},
         options={name: copy.deepcopy(value) for name, value in given.items() if name not in common},
     )
+
+
+def _logins(given: Mapping[str, Any]) -> dict[str, RegistryLogin]:
+    return {
+        "docker.io" if host in _DOCKER_HUB else host: RegistryLogin(
+            username=login["username"], password=Reference(login["password"], resolve)
+        )
+        for host, login in given.items()
+    }
 
 
 def _flag(value: str | int | bool) -> str:
@@ -115,8 +131,18 @@ def _mesh(given: Mapping[str, Any]) -> MeshSpec:
 
 def _network(given: Mapping[str, Any]) -> NetworkSpec:
     return NetworkSpec(
-        pods=given["pods"], services=given["services"], cni=given["cni"], dns_domain=given["dnsDomain"], dns=_dns(given)
+        pods=given["pods"],
+        services=given["services"],
+        cni=given["cni"],
+        dns_domain=given["dnsDomain"],
+        dns=_dns(given),
+        proxy=_proxy(given["proxy"]) if "proxy" in given else None,
+        certificate_authorities=tuple(Reference(each, read_certificates) for each in given.get("certificateAuthorities", ())),
     )
+
+
+def _proxy(given: Mapping[str, Any]) -> ProxySpec:
+    return ProxySpec(url=Reference(given["url"], read_proxy_url), no_proxy=tuple(given.get("noProxy", ())))
 
 
 def _dns(network: Mapping[str, Any]) -> DnsSpec:

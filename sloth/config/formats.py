@@ -47,10 +47,32 @@ def host_key(text: str) -> str:
     return (found["fingerprint"] or found["key"]) if found else ""
 
 
+def is_proxy_exception(text: str) -> bool:
+    """Whether it is a name, a domain (`.example.com`, `*.example.com`), an address or a network."""
+    address, slash, length = text.partition("/")
+    if slash:
+        return is_address(address) and length in map(str, range(129 if ":" in address else 33))
+    return is_address(text) or is_name(re.sub(r"^\*?\.", "", text))
+
+
+def certificates(text: str) -> str:
+    """Only the PEM certificates of a text, so that a key in the same file goes nowhere; "" if there is none or one is damaged."""
+    from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding
+
+    try:
+        found = x509.load_pem_x509_certificates(text.encode())
+    except (ValueError, x509.InvalidVersion):
+        return ""
+    return "".join(each.public_bytes(Encoding.PEM).decode() for each in found)
+
+
 FORMATS: Mapping[str, Callable[[str], bool]] = {
     "host": lambda text: _is_one(text) or is_name(text),
     "certificate-name": lambda text: is_address(text) or is_name(text.removeprefix("*.")),
     "dns-name": is_name,
     "ipv4": lambda text: is_address(text) and ":" not in text,
     "host-key": lambda text: bool(host_key(text)),
+    "no-proxy": is_proxy_exception,
+    "certificates": lambda text: bool(certificates(text)),
 }

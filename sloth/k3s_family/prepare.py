@@ -25,12 +25,16 @@ from sloth.node_setup.admin import WHY
 from sloth.node_setup.balancer import balancer_steps
 from sloth.node_setup.host import HOST_TOOLS, host_kernel, host_packages
 from sloth.node_setup.network import pod_network_steps
-from sloth.node_setup.registries import registries_text
+from sloth.node_setup.outbound import runtime_settings, runtime_unit_lines
+from sloth.node_setup.registries import file_with_logins, registries_text
 from sloth.node_setup.text import HOSTING, Texts
 from sloth.node_setup.unit import Unit
 
 TEXTS = Texts(__package__)
 RESTART = "/usr/local/lib/sloth/restart-server"
+# Variables with this prefix go only to containerd, without it (k3s-io/k3s pkg/agent/containerd/containerd.go, which RKE2 uses,
+# too). So the API server, etcd and the kubelet never see the proxy.
+_ONLY_CONTAINERD = "CONTAINERD_"
 _INGRESS = "-ingress-nginx"
 _MEMBER = """\
 # etcd leaves this file where its member was taken out. Started again, the node would join anew by itself.
@@ -46,6 +50,7 @@ def prepare_steps(
     `own`: the flavour's keys of config.yaml; `host`, `sysctl`: its additional requirements for the host.
     """
     swap = not kubelet(node, cluster).get("failSwapOn", True)
+    unit = supervisor(node, cluster, flavour)
     return [
         *host_packages(node, HOST_TOOLS),
         *delivered(node, cluster),
@@ -57,7 +62,8 @@ def prepare_steps(
         *pod_network_steps(node, cluster),
         *balancer_steps(cluster, flavour.fronts),
         *_files(node, cluster, flavour, own),
-        *supervisor(node, cluster, flavour).steps(**_places(node, flavour)),
+        *runtime_settings(node, cluster.spec, unit, prefix=_ONLY_CONTAINERD),
+        *unit.steps(**_places(node, flavour), OUTBOUND=runtime_unit_lines(cluster.spec)),
         note_version(flavour),
     ]
 
@@ -167,7 +173,7 @@ def _containerd_file(flavour: K3sVariant) -> str:
 def _files(node: Node, cluster: Cluster, flavour: K3sVariant, own: Mapping[str, Any]) -> list[Step]:
     containerd = containerd_text(node)
     steps: list[Step] = [
-        Put(path=f"{flavour.etc}/registries.yaml", content=registries_text(cluster.spec), mode=0o600),
+        file_with_logins(f"{flavour.etc}/registries.yaml", registries_text(cluster.spec), cluster.spec),
         Put(path=_kubelet_file(flavour), content=kubelet_text(node, cluster)),
         _cache(cluster.version, flavour),
         Put(path=flavour.config, content=config_text(node, cluster, flavour, own), mode=0o600),

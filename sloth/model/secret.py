@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import re
-from functools import lru_cache
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from functools import cached_property, lru_cache
+from typing import Any
 
 MASK = "***"
 _SHORTEST_MASKED = 6  # characters; masking shorter values would eat ordinary words
@@ -40,6 +43,19 @@ class Secret:
 
     def __hash__(self) -> int:
         return hash(self._value)
+
+
+@dataclass(frozen=True)
+class Reference:
+    """A value that the spec contains or refers to. It is read at its first use and only once, so `down` needs no password."""
+
+    source: str | Mapping[str, Any]
+    read: Callable[[Any], Secret] = field(compare=False, repr=False)
+
+    @cached_property
+    def value(self) -> Secret:
+        """Raises CredentialsError."""
+        return self.read(self.source)
 
 
 def learn(value: str) -> None:

@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any, Literal
 
+from sloth.model.secret import Reference
+
 EMPTY: Mapping[str, Any] = MappingProxyType({})
 Role = Literal["control-plane", "worker"]
 
@@ -62,6 +64,14 @@ class PoolSpec:
 
 
 @dataclass(frozen=True, kw_only=True)
+class RegistryLogin:
+    """One entry of `spec.kubernetes.registries.logins`."""
+
+    username: str
+    password: Reference
+
+
+@dataclass(frozen=True, kw_only=True)
 class KubernetesSpec:
     """`spec.kubernetes`."""
 
@@ -76,6 +86,8 @@ class KubernetesSpec:
     args: Mapping[str, Mapping[str, str]] = field(default_factory=lambda: EMPTY)
     # registry -> addresses of its mirrors, tried in this order before the registry itself
     registries: Mapping[str, tuple[str, ...]] = field(default_factory=lambda: EMPTY)
+    # host of a registry or mirror -> its login; Docker Hub is `docker.io`
+    logins: Mapping[str, RegistryLogin] = field(default_factory=lambda: EMPTY)
     # fields that only the distribution knows (its `options_schema`)
     options: Mapping[str, Any] = field(default_factory=lambda: EMPTY)
 
@@ -99,6 +111,14 @@ class DnsSpec:
 
 
 @dataclass(frozen=True, kw_only=True)
+class ProxySpec:
+    """`spec.network.proxy`."""
+
+    url: Reference  # `SCHEME://[USER:PASSWORD@]HOST:PORT`, percent-encoded
+    no_proxy: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, kw_only=True)
 class NetworkSpec:
     """`spec.network`."""
 
@@ -107,6 +127,12 @@ class NetworkSpec:
     cni: str = "mesh"
     dns_domain: str = "cluster.local"
     dns: DnsSpec = field(default_factory=DnsSpec)
+    proxy: ProxySpec | None = None
+    certificate_authorities: tuple[Reference, ...] = ()
+
+    def authorities_pem(self) -> str:
+        """All further certificate authorities as one PEM text; "" if there are none. Raises CredentialsError."""
+        return "".join(each.value.reveal() for each in self.certificate_authorities)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -197,6 +223,11 @@ class ClusterSpec:
     backup: BackupSpec = field(default_factory=BackupSpec)
     upgrade: UpgradeSpec = field(default_factory=UpgradeSpec)
     addons: tuple[AddonSpec, ...] = ()
+
+    def node_references(self) -> list[Reference]:
+        """The references whose values go to nodes."""
+        proxy = [self.network.proxy.url] if self.network.proxy else []
+        return [*proxy, *self.network.certificate_authorities, *(login.password for login in self.kubernetes.logins.values())]
 
     def pool(self, name: str) -> PoolSpec:
         """Return a pool. Raises KeyError."""

@@ -1,28 +1,61 @@
-"""Mirrors of image registries (`spec.kubernetes.registries`) in the formats of the container runtimes.
+"""Mirrors and logins of image registries (`spec.kubernetes.registries`) in the formats of the container runtimes.
 
-Sources: containerd docs/hosts.md (hosts.toml below config_path); docs.k3s.io and docs.rke2.io "Private Registry Configuration".
+Sources: containerd docs/hosts.md (hosts.toml below config_path) and docs/cri/registry.md (logins); docs.k3s.io and docs.rke2.io
+"Private Registry Configuration".
 """
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
 from shlex import quote
 from urllib.parse import urlsplit
 
 from sloth.files.yaml_text import yaml_text
+from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Do, Put, Step
 
 _LIST = "/etc/sloth/registries"  # those that sloth wrote, so that it can take them back
 _FOLDER = "/etc/containerd/certs.d"
 # Where a registry is reached that is not called after its server.
-_SERVERS = {"docker.io": "https://registry-1.docker.io"}
+_SERVERS = {"docker.io": "registry-1.docker.io"}
 
 
 def registries_text(spec: ClusterSpec) -> str:
-    """registries.yaml of K3s and RKE2."""
+    """registries.yaml of K3s and RKE2. It may contain passwords: write it with `file_with_logins`."""
     mirrors = {name: {"endpoint": _addresses(urls)} for name, urls in spec.kubernetes.registries.items()}
-    return yaml_text({"mirrors": mirrors})
+    configs = {host: {"auth": login} for host, login in _logins(spec).items()}
+    return yaml_text({"mirrors": mirrors, **({"configs": configs} if configs else {})})
+
+
+def logins_toml(spec: ClusterSpec) -> str:
+    """Tables for containerd's config.toml; hosts.toml has no place for a login. Write it with `file_with_logins`."""
+    return "".join(
+        f"\n[plugins.'io.containerd.cri.v1.images'.registry.configs.{_toml(host)}.auth]\n"
+        + "".join(f"  {key} = {_toml(value)}\n" for key, value in login.items())
+        for host, login in _logins(spec).items()
+    )
+
+
+def file_with_logins(path: str, text: str, spec: ClusterSpec, *, mode: int = 0o600) -> Put:
+    """Write a text as a secret if the spec has logins, else with `mode`."""
+    if spec.kubernetes.logins:
+        return Put(path=path, content=Secret(text, known=False), mode=0o600)
+    return Put(path=path, content=text, mode=mode)
+
+
+def _logins(spec: ClusterSpec) -> dict[str, dict[str, str]]:
+    """By the host that containerd connects to: it looks logins up under that name, not under the image's."""
+    return {
+        _SERVERS.get(host, host): {"username": login.username, "password": login.password.value.reveal()}
+        for host, login in sorted(spec.kubernetes.logins.items())
+    }
+
+
+def _toml(text: str) -> str:
+    """A TOML string: like JSON's, but DEL must be escaped, too."""
+    return json.dumps(text, ensure_ascii=False).replace("\x7f", "\\u007f")
 
 
 def registries_steps(spec: ClusterSpec) -> list[Step]:
@@ -43,7 +76,7 @@ def registries_steps(spec: ClusterSpec) -> list[Step]:
 
 def _hosts(name: str, urls: Sequence[str]) -> str:
     hosts = "".join(f'\n[host."{url}"]\n  capabilities = ["pull", "resolve"]\n{_own_path(url)}' for url in _addresses(urls))
-    return f'# Written by sloth.\nserver = "{_SERVERS.get(name, f"https://{name}")}"\n{hosts}'
+    return f'# Written by sloth.\nserver = "https://{_SERVERS.get(name, name)}"\n{hosts}'
 
 
 def _addresses(urls: Sequence[str]) -> list[str]:

@@ -29,13 +29,14 @@ class Unit:
         return f"/etc/systemd/system/{self.name}.service"
 
     @property
-    def _loaded(self) -> str:
+    def loaded(self) -> str:
+        """The note of what the running service has read. Without it, the service is restarted."""
         return f"/run/sloth/{self.name}.loaded"
 
     def steps(self, **values: str) -> list[Step]:
         """Write the unit file and ensure that the service runs with the current files."""
         files = " ".join([self.path, *self.reads])
-        note = f"/bin/sh -c 'mkdir -p /run/sloth && sha256sum {files} >{self._loaded}'"
+        note = f"/bin/sh -c 'mkdir -p /run/sloth && sha256sum {files} >{self.loaded}'"
         lines = [f"ExecStartPost={note}"] + ([f"ExecReload={note}"] if self.reload else [])
         content = self.texts.text(self.template or f"{self.name}.service", LOADED="\n".join(lines), **values)
         return [Put(path=self.path, content=content), self._run()]
@@ -43,15 +44,15 @@ class Unit:
     def current(self) -> str:
         """Shell condition: it runs with the current files and binary."""
         return (
-            f"systemctl is-active -q {self.name} && sha256sum -c --status {self._loaded} 2>/dev/null"
-            f" && ! [ {self.binary} -nt {self._loaded} ]"
+            f"systemctl is-active -q {self.name} && sha256sum -c --status {self.loaded} 2>/dev/null"
+            f" && ! [ {self.binary} -nt {self.loaded} ]"
         )
 
     def _run(self) -> Do:
         """Start, restart or reload the service as needed; prints its last log lines if it fails."""
         start = self.restart or f"systemctl restart {self.name}"
         if self.reload:
-            same_unit = f"grep -F {quote(self.path)} {self._loaded} 2>/dev/null | sha256sum -c --status"
+            same_unit = f"grep -F {quote(self.path)} {self.loaded} 2>/dev/null | sha256sum -c --status"
             start = f"if systemctl is-active -q {self.name} && {same_unit}; then systemctl reload {self.name}; else {start}; fi"
         if self.when:
             start = f"if {self.when}; then {start}; fi"

@@ -16,6 +16,7 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Script
 from sloth.phases.mesh_check import check
+from sloth.phases.outbound import update_outbound
 from sloth.phases.stamp import digest, stamped
 
 STAMP = "mesh"
@@ -44,6 +45,7 @@ class Mesh:
 
     def set_up(self, cluster: Cluster) -> Generator[Order, Any, tuple[Cluster, frozenset[str]]]:
         """Install tools, key, script and unit if the stamp is outdated. Nodes report their own public keys."""
+        yield from update_outbound(cluster)
         keys = {node.name: cluster.fact(node.name).get("mesh.public_key") for node in cluster.nodes}
         view, scripts = view_of(cluster), {}
         for node in cluster.nodes:

@@ -142,6 +142,8 @@ def _user_data(cloud: Cloud, spec: ClusterSpec, request: MachineRequest) -> Secr
 
     volumes = server(request.name, request.placement, None).volumes if request.placement else ()
     packages = (*PACKAGES, *registry.distribution(spec.kubernetes.distribution).packages)
+    if spec.network.proxy:  # its password must not be in user data, which pods can read: packages come later, over SSH
+        packages = ()
     return user_data(request, packages, volumes, cloud.user, files=cloud.files, way_out=cloud.way_out(spec))
 
 

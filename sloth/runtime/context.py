@@ -57,6 +57,7 @@ if TYPE_CHECKING:
     from sloth.contracts.state import Kept
 
 LOGS_KEPT = 50  # of each cluster
+_PREPARING = ("up", "upgrade", "restore", "recover", "autoscaler")  # verbs that write the spec's settings to nodes
 
 _log = logging.getLogger(__name__)
 
@@ -168,6 +169,7 @@ class RunContext:
     def cluster(self, *, as_recorded: bool = False) -> Cluster:
         """The cluster before any phase has run. `as_recorded` = ignore changes in the spec."""
         spec = self.loaded.spec
+        _read_references(self.loaded, self.adapters.verb)
         wish = Plan(leases=self.record.leases) if as_recorded else plan(spec, self.record)
         return Cluster(
             spec=spec,
@@ -297,6 +299,12 @@ def run_context(
                 each.hint = at_cluster(each.hint, spec.name)
             error.log_path = "" if log.trouble else str(log.path)  # type: ignore[union-attr]
             raise
+
+
+def _read_references(loaded: Loaded, verb: str) -> None:
+    """A missing password must end the run before a machine is created. Raises CredentialsError."""
+    for reference in loaded.spec.node_references() if verb in _PREPARING else ():
+        _ = reference.value
 
 
 def _calm(event: Event) -> Event:

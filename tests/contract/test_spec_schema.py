@@ -42,6 +42,9 @@ ATTRIBUTES = {
     "spec.kubernetes.kubelet.config": "kubelet",
     "spec.kubernetes.registries.mirrors": "registries",
     "spec.kubernetes.api.loadBalancer": "load_balancer",
+    "spec.network.proxy.url": "proxy.url",
+    "spec.network.proxy.noProxy": "proxy.no_proxy",
+    "spec.network.certificateAuthorities": "authorities_pem",
     "spec.network.dnsDomain": "dns_domain",
     **{f"spec.network.dns.{name}": f"dns.{name}" for name in ("provider", "zone", "ttl")},
     **{f"spec.kubernetes.{name}.args": "args" for name in ("apiServer", "controllerManager", "scheduler", "etcd")},
@@ -212,6 +215,10 @@ ELSEWHERE = {  # a change that is valid by itself, where an example of the field
         }
         for name, value in (("min", 2), ("max", 3), ("resources", {"cpu": 2}))
     },
+    **{
+        ("spec", "network", "proxy", name): {("spec", "network", "proxy"): {"url": "http://proxy.example.com", **more}}
+        for name, more in (("url", {}), ("noProxy", {"noProxy": [".example.com"]}))
+    },
     ("spec", "kubernetes", "version"): {("spec", "kubernetes", "version"): registry.distribution("kubeadm").versions()[0]},
 }
 
@@ -299,4 +306,4 @@ def test_every_attribute_of_the_model_has_a_field():
     targets = {ATTRIBUTES.get(title(path)) or re.sub(r"([A-Z])", r"_\1", str(path[-1])).lower() for path, _ in LEAVES}
     kinds = (model.KubernetesSpec, model.MeshSpec, model.NetworkSpec, model.ArtifactsSpec, model.PoolSpec, model.HostSpec)
     names = {field.name for kind in kinds for field in dataclasses.fields(kind)}
-    assert names - targets - {"hosts", "options", "dns"} == set()
+    assert names - targets - {"hosts", "options", "dns", "proxy", "certificate_authorities"} == set()

@@ -17,6 +17,8 @@ _TOKEN = re.compile(
 )
 _PRIVATE_KEY = re.compile(r"-----BEGIN ([A-Z0-9]+ )*PRIVATE KEY-----")
 _IN_ADDRESS = re.compile(r"https?://(?:[^/\s:@]*:)?([^/\s@]+)@")
+_PROXY = ("spec", "network", "proxy", "url")
+_IN_PROXY = re.compile(r"(.+)@", re.DOTALL)  # it has no path, so this is a login, whatever characters it contains
 _NAMES = re.compile(r"(token|passw(or)?d|passphrase|secret|credential|api_?-?key|private_?-?key|access_?-?key)", re.IGNORECASE)
 _RANDOM = re.compile(r"(?=\S*[0-9])(?=\S*[A-Za-z])[-A-Za-z0-9_+=]{20,}\Z")
 _REFERENCE = {"env", "file", "command", "vault", "sops"}
@@ -33,7 +35,7 @@ def literals(tree: Tree) -> Iterator[Finding]:
     for path, node in tree.walk():
         if not isinstance(node.value, str) or _is_reference(path):
             continue
-        found = _IN_ADDRESS.search(node.value)
+        found = (_IN_PROXY if path == _PROXY else _IN_ADDRESS).search(node.value)
         if found:
             learn(found[1])
             yield _finding(path, node, "password in a URL")

@@ -20,6 +20,7 @@ from sloth.model.drift import Drifted, Layer
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, SurveyMachines, Together
 from sloth.model.step import Do, Put, Result, Script, Step, Upload
+from sloth.node_setup.outbound import apt_settings
 from sloth.phases.mesh import in_force, view_of, with_mtu
 from sloth.phases.server import working_server
 from sloth.phases.survey import providers
@@ -59,7 +60,7 @@ class MeshDrift:
         scripts = {}
         for node in seen(cluster):
             fact = cluster.fact(node.name)
-            scripts[node.name] = collect(_list(setup(settings(node, view))))
+            scripts[node.name] = collect(_list([*apt_settings(cluster.spec), *setup(settings(node, view))]))
             key = cluster.record.node(node.name).mesh_public_key
             if fact.get("mesh.public_key") != key:
                 self.tell(Drifted(layer="mesh", node=node.name, what="its mesh key differs from the record"))

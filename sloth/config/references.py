@@ -1,0 +1,53 @@
+"""Reads and checks values that the spec may contain or refer to: the proxy's address and certificate authorities."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping
+from typing import Any
+from urllib.parse import quote, unquote, unquote_to_bytes
+
+from sloth.config.formats import certificates
+from sloth.contracts.secret_ref import resolve
+from sloth.errors import CredentialsError
+from sloth.model.secret import Secret, learn
+
+_PROXY = re.compile(r"(https?)://(?:(.*)@)?([A-Za-z0-9][-A-Za-z0-9_.]*|\[[0-9a-fA-F:]+\])(?::([0-9]{1,5}))?/?")
+_PORTS = {"http": "80", "https": "443"}
+
+
+def read_proxy_url(source: str | Mapping[str, Any]) -> Secret:
+    """The address in a form that containerd and apt read alike: with a port, and percent-encoded. Raises CredentialsError."""
+    found = _PROXY.fullmatch(_text(source).strip())
+    if not found or not 0 < int(found[4] or 1) < 1 << 16:
+        raise CredentialsError(
+            "credentials/proxy-url",
+            f"`spec.network.proxy.url`: {json.dumps(source)} is not the address of a proxy",
+            hint="use http://HOST:PORT or http://USER:PASSWORD@HOST:PORT",
+        )
+    scheme, login, host, port = found.groups("")
+    user, colon, password = login.partition(":")
+    for form in (password, unquote(password), _encode(password)):
+        learn(form)
+    login = f"{_encode(user)}{colon}{_encode(password)}@" if login else ""
+    return Secret(f"{scheme}://{login}{host}:{port or _PORTS[scheme]}", known=False)
+
+
+def read_certificates(source: str | Mapping[str, Any]) -> Secret:
+    """The PEM certificates of one entry. Raises CredentialsError."""
+    if found := certificates(_text(source)):
+        return Secret(found, known=False)
+    raise CredentialsError(
+        "credentials/certificate",
+        f"`spec.network.certificateAuthorities`: {json.dumps(source)} is not a PEM certificate",
+        hint="openssl x509 -in FILE -out company-ca.pem",
+    )
+
+
+def _text(source: str | Mapping[str, Any]) -> str:
+    return source if isinstance(source, str) else resolve(source).reveal()
+
+
+def _encode(text: str) -> str:
+    return quote(unquote_to_bytes(text), safe="")

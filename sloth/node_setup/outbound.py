@@ -1,0 +1,121 @@
+"""How a node reaches the outside: `spec.network.proxy` and `spec.network.certificateAuthorities`.
+
+Only apt and containerd get the proxy, so no traffic of Kubernetes can go there. Sources: apt-transport-http(1),
+update-ca-certificates(8), and golang.org/x/net/http/httpproxy for the meaning of NO_PROXY.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Sequence
+from contextlib import suppress
+from ipaddress import IPv4Network
+
+from sloth.model.node import Node
+from sloth.model.secret import Secret
+from sloth.model.spec import ClusterSpec
+from sloth.model.step import Do, Put, Step
+from sloth.node_setup.text import HOSTING
+from sloth.node_setup.unit import Unit
+
+_APT = "/etc/apt/apt.conf.d/99sloth-proxy"
+_APT_EXCEPTIONS = "/usr/local/lib/sloth/apt-no-proxy"
+_ENVIRONMENT = "/etc/sloth/proxy.env"
+_AUTHORITIES = "/usr/local/share/ca-certificates/sloth.crt"
+_TRUSTED = "/etc/ssl/certs/sloth.pem"  # the link that update-ca-certificates makes
+# It leaves the links of removed certificates behind.
+_UPDATE_TRUST = (
+    "command -v update-ca-certificates >/dev/null || { echo 'the package ca-certificates is not installed' >&2; exit 1; }; "
+    f"find /etc/ssl/certs -maxdepth 1 -lname sloth.pem -delete; rm -f {_TRUSTED}; update-ca-certificates >/dev/null"
+)
+_REMOVE_PROXY = Do(
+    title="remove the proxy's settings",
+    unless=f"! ls {_APT} {_APT_EXCEPTIONS} {_ENVIRONMENT} 2>/dev/null | grep -q .",
+    run=f"rm -f {_APT} {_APT_EXCEPTIONS} {_ENVIRONMENT}",
+)
+_REMOVE_AUTHORITIES = Do(
+    title="remove the spec's certificate authorities",
+    unless=f"[ ! -e {_AUTHORITIES} ] && [ ! -L {_TRUSTED} ]",
+    run=f"rm -f {_AUTHORITIES}; ! command -v update-ca-certificates >/dev/null || {{ {_UPDATE_TRUST}; }}",
+    hint="update-ca-certificates",
+)
+
+
+def apt_settings(spec: ClusterSpec) -> list[Step]:
+    """What must precede the first call of apt. If the spec has only one of the two fields, the other one is removed."""
+    proxy, authorities = _apt_proxy(spec), _authorities(spec)
+    if not proxy and not authorities:
+        return []
+    return [*(proxy or [_REMOVE_PROXY]), *(authorities or [_REMOVE_AUTHORITIES])]
+
+
+def outbound_removal() -> list[Step]:
+    """Take proxy and authorities off a node."""
+    return [_REMOVE_PROXY, _REMOVE_AUTHORITIES]
+
+
+def runtime_settings(node: Node, spec: ClusterSpec, unit: Unit, *, prefix: str = "") -> list[Step]:
+    """Files that containerd reads at its start. They precede `unit`, whose text has `runtime_unit_lines`."""
+    if not spec.network.proxy:
+        return _authorities(spec)
+    url = spec.network.proxy.url.value.reveal()
+    # Not the other nodes' names: every new node would restart all runtimes. Kubernetes knows them by their mesh addresses.
+    direct = no_proxy(spec, [node.name, node.machine.address, node.machine.private_address])
+    values = {"HTTP_PROXY": url, "HTTPS_PROXY": url, "NO_PROXY": ",".join(direct)}
+    text = "".join(f"{prefix}{name}={value}\n" for name, value in values.items())
+    # Not one of the unit's `reads`, with which it could not start between the file's removal and its own new text.
+    environment = Put(path=_ENVIRONMENT, content=Secret(text, known=False), mode=0o600, then=f"rm -f {unit.loaded}")
+    return [*_authorities(spec), environment]
+
+
+def runtime_unit_lines(spec: ClusterSpec) -> str:
+    """Lines for `[Service]`. The proxy is in a file, because `systemctl show` prints `Environment=` to every user."""
+    lines = f"EnvironmentFile=-{_ENVIRONMENT}\n" if spec.network.proxy else ""
+    if authorities := spec.network.authorities_pem():  # they are read once, so other ones must change the unit
+        lines += f"# Certificate authorities: {hashlib.sha256(authorities.encode()).hexdigest()}\n"
+    return lines
+
+
+def no_proxy(spec: ClusterSpec, own: Sequence[str] = ()) -> list[str]:
+    """Names and networks that are reached directly: the cluster's, the node's `own`, and those of the spec."""
+    network = spec.network
+    private = [str(options.get("network", "")) for options in spec.providers.values()]
+    ranges = [spec.mesh.cidr, network.pods, network.services, *filter(_ipv4, private)]
+    names = [".svc", f".{network.dns_domain}", spec.kubernetes.hostname]
+    given = spec.network.proxy.no_proxy if spec.network.proxy else ()
+    found = ["localhost", "127.0.0.0/8", "::1", *ranges, *names, *own, *given]
+    return list(dict.fromkeys(each.removeprefix("*").lower() for each in found if each))
+
+
+def _apt_proxy(spec: ClusterSpec) -> list[Step]:
+    if not spec.network.proxy:
+        return []
+    url = spec.network.proxy.url.value.reveal()
+    text = "// Written by sloth.\n" + "".join(
+        f'Acquire::{scheme}::Proxy "{url}";\nAcquire::{scheme}::Proxy-Auto-Detect "{_APT_EXCEPTIONS}";\n'
+        for scheme in ("http", "https")
+    )
+    settings = Put(path=_APT, content=Secret(text, known=False), mode=0o600) if "@" in url else Put(path=_APT, content=text)
+    return [Put(path=_APT_EXCEPTIONS, content=_apt_exceptions(no_proxy(spec)), mode=0o755), settings]
+
+
+def _apt_exceptions(entries: Sequence[str]) -> str:
+    """A program that apt asks for each server, because its settings know neither domains nor networks."""
+    networks = [network for entry in entries if (network := _ipv4(entry))]
+    names = [entry for entry in entries if "/" not in entry and not _ipv4(entry)]
+    return HOSTING.text(
+        "apt-no-proxy.sh",
+        NAMES="|".join(f"*{name}" if name.startswith(".") else f"{name}|*.{name}" for name in names),
+        RANGES=" ".join(f"{int(network[0])}-{int(network[-1])}" for network in networks),
+    )
+
+
+def _authorities(spec: ClusterSpec) -> list[Step]:
+    text = spec.network.authorities_pem()
+    return [Put(path=_AUTHORITIES, content=text, then=_UPDATE_TRUST)] if text else []
+
+
+def _ipv4(text: str) -> IPv4Network | None:
+    with suppress(ValueError):
+        return IPv4Network(text, strict=False)
+    return None

@@ -1,0 +1,33 @@
+"""Gives nodes the spec's proxy and certificate authorities before apt is first called, and takes them off again."""
+
+from __future__ import annotations
+
+from collections.abc import Generator
+from typing import Any
+
+from sloth.model.cluster import Cluster
+from sloth.model.phase import Each, Order
+from sloth.model.step import Do, Put, Step, once
+from sloth.node_setup.outbound import apt_settings, outbound_removal
+from sloth.phases.stamp import FOLDER, digest, stamped
+
+STAMP = "outbound"  # a node that has this stamp, valid or not, may have such settings
+
+
+def update_outbound(cluster: Cluster) -> Generator[Order, Any, None]:
+    """Update the nodes whose stamp is outdated. Orders nothing for clusters that never had these fields."""
+    wanted = apt_settings(cluster.spec)
+    facts = {node.name: cluster.fact(node.name) for node in cluster.nodes}
+    if wanted:
+        scripts = {name: once(_install(wanted)) for name, fact in facts.items() if not fact.stamped(STAMP, digest(wanted))}
+    else:
+        removal = [*outbound_removal(), Do(title=f"remove stamp {STAMP}", run=f"rm -f {FOLDER}/{STAMP}")]
+        scripts = {name: once(removal) for name, fact in facts.items() if fact.get(f"stamp.{STAMP}")}
+    if scripts:
+        yield Each(title="update proxy and certificate authorities", scripts=scripts)
+
+
+def _install(steps: list[Step]) -> list[Step]:
+    """The stamp is spoilt instead of removed, so that the files of an interrupted run are found, too."""
+    _, *rest = stamped(STAMP, steps, [step.path for step in steps if isinstance(step, Put)])
+    return [Do(title=f"begin {STAMP}", run=f"mkdir -p -m 0700 {FOLDER} && echo unfinished >{FOLDER}/{STAMP}"), *rest]
