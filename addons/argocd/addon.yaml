@@ -6,12 +6,15 @@ provides: [gitops]
 versions:
   - {version: v3.6.6, kubernetes: ["1.34", "1.36"]}
   - {version: v3.6.5, kubernetes: ["1.34", "1.36"]}
+  - {version: v3.5.1, kubernetes: ["1.33", "1.36"]}
 images:
   - {name: argocd, ref: "quay.io/argoproj/argocd:{version}"}
   - {name: argocd-dex, ref: "ghcr.io/dexidp/dex:{version}", version: v2.46.0}
   - {name: argocd-redis, ref: "public.ecr.aws/docker/library/redis:{version}", version: 8.10.1-alpine}
 files:
-  - {name: argocd-manifests, source: argocd, module: github.com/argoproj/argo-cd/v3, member: manifests/install.yaml}
+  - name: argocd-manifests
+    url: https://raw.githubusercontent.com/argoproj/argo-cd/{version}/manifests/install.yaml
+    sha256: {v3.5.1: 795a3a972224da6a7f9d32c3e946445f062b60fb46028476715affeb688236e3}
 values:
   type: object
   additionalProperties: false

@@ -32,7 +32,9 @@ images:
     package: github.com/cert-manager/cert-manager/sloth/acmesolver
     ldflags: -s -w -X github.com/cert-manager/cert-manager/pkg/util.AppVersion={version}
 files:
-  - {name: cert-manager-crds, source: "cert-manager-{version}", module: github.com/cert-manager/cert-manager, member: deploy/crds}
+  - name: cert-manager-crds
+    url: https://github.com/cert-manager/cert-manager/releases/download/{version}/cert-manager.crds.yaml
+    revision: 1
 ready:
   - {dryRun: probe.yaml}
 values:

@@ -10,7 +10,9 @@ images:
   - {name: cilium-operator, ref: "quay.io/cilium/operator-generic:{version}"}
   - {name: cilium-envoy, ref: "quay.io/cilium/cilium-envoy:{version}", version: v1.39.6-1794557904-dee711ff0e84b106edd0abcdd71961af1b870359}
 files:
-  - {name: cilium-chart, source: upstream, module: github.com/cilium/cilium, member: install/kubernetes/cilium}
+  - name: cilium-chart
+    url: https://helm.cilium.io/cilium-{number}.tgz
+    revision: 1
 chart:
   # WireGuard carries only addresses of a node's own pod CIDR, and the mesh has the routes to them.
   ipam: {mode: kubernetes}

@@ -8,5 +8,10 @@ versions:
 images:
   - {name: descheduler, ref: "registry.k8s.io/descheduler/descheduler:{version}"}
 files:
-  - {name: descheduler-base, source: upstream, module: sigs.k8s.io/descheduler, member: kubernetes/base}
-  - {name: descheduler-deployment, source: upstream, module: sigs.k8s.io/descheduler, member: kubernetes/deployment}
+  - name: descheduler-base
+    url: https://raw.githubusercontent.com/kubernetes-sigs/descheduler/{version}/kubernetes/base/
+    members: [configmap.yaml, rbac.yaml]
+    sha256: {v0.36.0: c5fda5cf31ad3ef6955d407d1b636a4290233b6df99ba7a1b9a6a76c4e36da7c}
+  - name: descheduler-deployment
+    url: https://raw.githubusercontent.com/kubernetes-sigs/descheduler/{version}/kubernetes/deployment/deployment.yaml
+    sha256: {v0.36.0: fdbd5f67e7ba899e6e82b8ecadfac06728d0a0fbd522e3d31ea0642f58173066}

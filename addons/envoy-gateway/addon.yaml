@@ -11,7 +11,9 @@ images:
   - {name: envoy, ref: "docker.io/envoyproxy/envoy:{version}", version: distroless-v1.39.1}
   - {name: envoy-ratelimit, ref: "docker.io/envoyproxy/ratelimit:{version}", version: 8fe6ea42}
 files:
-  - {name: envoy-gateway-chart, source: upstream, module: github.com/envoyproxy/gateway, member: charts/gateway-helm}
+  - name: envoy-gateway-chart
+    url: oci://docker.io/envoyproxy/gateway-helm:{version}
+    revision: 1
 chart:
   global:
     images:

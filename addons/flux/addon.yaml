@@ -10,8 +10,12 @@ images:
   - {name: source-controller, ref: "ghcr.io/fluxcd/source-controller:{version}"}
   - {name: kustomize-controller, ref: "ghcr.io/fluxcd/kustomize-controller:{version}"}
 files:
-  - {name: source-controller-kinds, source: flux, module: github.com/fluxcd/source-controller, member: config/crd/bases}
-  - {name: kustomize-controller-kinds, source: flux, module: github.com/fluxcd/kustomize-controller, member: config/crd/bases}
+  - name: source-controller-kinds
+    url: https://github.com/fluxcd/source-controller/releases/download/{version}/source-controller.crds.yaml
+    revision: 1
+  - name: kustomize-controller-kinds
+    url: https://github.com/fluxcd/kustomize-controller/releases/download/{version}/kustomize-controller.crds.yaml
+    revision: 1
 values:
   type: object
   additionalProperties: false

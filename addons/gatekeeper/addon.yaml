@@ -6,7 +6,10 @@ tested: rendered
 provides: [policies]
 versions:
   - {version: v3.23.1, kubernetes: ["1.33", "1.36"]}
+  - {version: v3.23.0, kubernetes: ["1.33", "1.36"]}
 images:
   - {name: gatekeeper, ref: "docker.io/openpolicyagent/gatekeeper:{version}"}
 files:
-  - {name: gatekeeper-manifests, source: upstream, module: github.com/open-policy-agent/gatekeeper/v3, member: deploy/gatekeeper.yaml}
+  - name: gatekeeper-manifests
+    url: https://raw.githubusercontent.com/open-policy-agent/gatekeeper/{version}/deploy/gatekeeper.yaml
+    sha256: {v3.23.0: a040ef68f2227c748ab282cd041c474894727520682a41454a232f6a1914b0a6}

@@ -6,6 +6,7 @@ tested: rendered
 provides: [policies]
 versions:
   - {version: v1.19.1, kubernetes: ["1.33", "1.35"]}
+  - {version: v1.19.0, kubernetes: ["1.33", "1.35"]}
 images:
   - {name: kyverno, ref: "reg.kyverno.io/kyverno/kyverno:{version}"}
   - {name: kyverno-init, ref: "reg.kyverno.io/kyverno/kyvernopre:{version}"}
@@ -13,12 +14,28 @@ images:
   - {name: kyverno-cleanup, ref: "reg.kyverno.io/kyverno/cleanup-controller:{version}"}
   - {name: kyverno-reports, ref: "reg.kyverno.io/kyverno/reports-controller:{version}"}
 files:
-  - {name: kyverno-kinds, source: upstream, module: github.com/kyverno/kyverno, member: config/crds/kyverno}
-  - {name: kyverno-policy-kinds, source: upstream, module: github.com/kyverno/kyverno, member: config/crds/policies.kyverno.io}
-  - {name: kyverno-report-kinds, source: upstream, module: github.com/kyverno/kyverno, member: config/crds/policyreport}
-  - {name: kyverno-chart, source: upstream, module: github.com/kyverno/kyverno, member: charts/kyverno}
+  - name: kyverno-policy-kinds  # the released chart has them too, but not the chart in mirrors of earlier releases of sloth
+    url: https://raw.githubusercontent.com/kyverno/kyverno/{version}/config/crds/policies.kyverno.io/
+    members:
+      - policies.kyverno.io_deletingpolicies.yaml
+      - policies.kyverno.io_generatingpolicies.yaml
+      - policies.kyverno.io_imagevalidatingpolicies.yaml
+      - policies.kyverno.io_mutatingpolicies.yaml
+      - policies.kyverno.io_namespaceddeletingpolicies.yaml
+      - policies.kyverno.io_namespacedgeneratingpolicies.yaml
+      - policies.kyverno.io_namespacedimagevalidatingpolicies.yaml
+      - policies.kyverno.io_namespacedmutatingpolicies.yaml
+      - policies.kyverno.io_namespacedvalidatingpolicies.yaml
+      - policies.kyverno.io_policyexceptions.yaml
+      - policies.kyverno.io_validatingpolicies.yaml
+    sha256: {v1.19.0: e4026070644a272109f0aafebab404a20988ab3e31b19bf3557c9b9ac609c601}
+  - name: kyverno-chart
+    url:
+      v1.19.1: https://kyverno.github.io/kyverno/kyverno-3.9.1.tgz
+      v1.19.0: https://kyverno.github.io/kyverno/kyverno-3.9.0.tgz
+    sha256: {v1.19.0: 9663e8d3d15b070e5925b4f26b3f9a8824872a42ac7bf27ca105c897cb5aba51}
+    revision: 1
 chart:
-  crds: {install: false}
   admissionController: {replicas: "${values.replicas}"}
 values:
   type: object

@@ -6,11 +6,14 @@ tested: rendered
 provides: [load-balancer]
 versions:
   - {version: v0.16.2, kubernetes: ["1.33", "1.36"]}
+  - {version: v0.16.1, kubernetes: ["1.33", "1.36"]}
 images:
   - {name: metallb-controller, ref: "quay.io/metallb/controller:{version}"}
   - {name: metallb-speaker, ref: "quay.io/metallb/speaker:{version}"}
 files:
-  - {name: metallb-manifests, source: upstream, module: go.universe.tf/metallb, member: config/manifests/metallb-native.yaml}
+  - name: metallb-manifests
+    url: https://raw.githubusercontent.com/metallb/metallb/{version}/config/manifests/metallb-native.yaml
+    sha256: {v0.16.1: bf25feebb7582ca7df845efd52ffbc2960d6cbf4cfc972f47fded9f788b67f0b}
 values:
   type: object
   additionalProperties: false

@@ -8,7 +8,12 @@ versions:
 images:
   - {name: sealed-secrets-controller, ref: "docker.io/bitnami/sealed-secrets-controller:{number}"}
 files:
-  - {name: sealed-secrets-chart, source: sealed-secrets, module: github.com/bitnami/sealed-secrets, member: helm/sealed-secrets}
+  - name: sealed-secrets-chart  # charts have versions of their own, and not every release gets one
+    url:
+      v0.40.0: https://github.com/bitnami/sealed-secrets/releases/download/helm-v2.19.3/sealed-secrets-2.19.3.tgz
+      v0.39.0: https://github.com/bitnami/sealed-secrets/releases/download/helm-v2.19.1/sealed-secrets-2.19.1.tgz
+    sha256: {v0.39.0: f2a3aa61638f1e23ef963be311e8d5ea75878d8e01ae3846285965b6dd985337}
+    revision: 1
 chart:
   fullnameOverride: sealed-secrets-controller  # where kubeseal looks for it
   resources:

@@ -13,14 +13,22 @@ images:
     ref: docker.io/library/traefik:{version}  # not built from source: it would take 12 minutes of CPU time
 files:
   - name: traefik-crds
-    source: traefik
-    module: github.com/traefik/traefik/v3
-    member: docs/content/reference/dynamic-configuration/kubernetes-crd-definition-v1.yml
-    version: v3.7.9  # the newest one in Go's module proxy
+    url: https://raw.githubusercontent.com/traefik/traefik/{version}/docs/content/reference/dynamic-configuration/kubernetes-crd-definition-v1.yml
+    sha256: {v3.7.9: 1d5e8558803804562238b0d4a57174aadd6d87c36e3c4c55199ebcc356a9406c}
+    version: v3.7.9  # for all of 3.7: existing mirrors have this one
   - name: gateway-api-crds
-    source: traefik
-    module: sigs.k8s.io/gateway-api
-    member: config/crd/standard
+    url: https://raw.githubusercontent.com/kubernetes-sigs/gateway-api/{version}/config/crd/standard/
+    members:
+      - gateway.networking.k8s.io_backendtlspolicies.yaml
+      - gateway.networking.k8s.io_gatewayclasses.yaml
+      - gateway.networking.k8s.io_gateways.yaml
+      - gateway.networking.k8s.io_grpcroutes.yaml
+      - gateway.networking.k8s.io_httproutes.yaml
+      - gateway.networking.k8s.io_listenersets.yaml
+      - gateway.networking.k8s.io_referencegrants.yaml
+      - gateway.networking.k8s.io_tlsroutes.yaml
+      - gateway.networking.k8s.io_vap_safeupgrades.yaml
+    sha256: {v1.5.1: 9a05d3fb57a51a9646ee4ebe3e522621bd31640135de2d011b7c1c7dce690318}
     version: v1.5.1  # the one that Traefik is made for
 values:
   type: object

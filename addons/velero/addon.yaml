@@ -10,8 +10,25 @@ images:
   - {name: velero, ref: "docker.io/velero/velero:{version}"}
   - {name: velero-plugin-for-aws, ref: "docker.io/velero/velero-plugin-for-aws:{version}", version: v1.14.3}
 files:
-  - {name: velero-kinds, source: velero, module: github.com/vmware-tanzu/velero, member: config/crd/v1/bases}
-  - {name: velero-data-kinds, source: velero, module: github.com/vmware-tanzu/velero, member: config/crd/v2alpha1/bases}
+  - name: velero-kinds
+    url: https://raw.githubusercontent.com/vmware-tanzu/velero/{version}/config/crd/v1/bases/
+    members:
+      - velero.io_backuprepositories.yaml
+      - velero.io_backups.yaml
+      - velero.io_backupstoragelocations.yaml
+      - velero.io_deletebackuprequests.yaml
+      - velero.io_downloadrequests.yaml
+      - velero.io_podvolumebackups.yaml
+      - velero.io_podvolumerestores.yaml
+      - velero.io_restores.yaml
+      - velero.io_schedules.yaml
+      - velero.io_serverstatusrequests.yaml
+      - velero.io_volumesnapshotlocations.yaml
+    sha256: {v1.18.1: 5025dc1d09f0e9eaf0edc1235c457aff27231cfb2279164c7e530d487574afbd}
+  - name: velero-data-kinds
+    url: https://raw.githubusercontent.com/vmware-tanzu/velero/{version}/config/crd/v2alpha1/bases/
+    members: [velero.io_datadownloads.yaml, velero.io_datauploads.yaml]
+    sha256: {v1.18.1: 7696db87532e9a2163838d245847bb92904d6b67fe638c64a42e2e1339924f74}
 values:
   type: object
   additionalProperties: false

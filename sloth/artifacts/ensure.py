@@ -127,7 +127,7 @@ class _Work:
             return self._build("") if origins[0] == "source" else self._download()
         if Upstream(self.store, self.emit, arch=self.arch).reachable(self.needs):
             return self._download()
-        if not all(need.source or need.packages for need in self.needs):
+        if not all(need.source or need.packages or need.kind == "file" for need in self.needs):
             return self._download(Http(attempts=2))  # there is no other way: its error says what is wrong with this one
         self._have_toolchain()
         return self._build("the release servers cannot be reached: ")
@@ -178,7 +178,8 @@ class _Work:
 
     def _as_listed(self, variant: Variant, listed: Mapping[tuple[str, str], Entry]) -> tuple[Artifact, Stored] | None:
         entry = listed.get((variant.file, variant.origin))
-        if entry is None or (variant.origin == "source" and entry.recipe != self._builder().recipe(variant.need)):
+        built = variant.origin == "source" and variant.need.kind != "file"
+        if entry is None or (built and entry.recipe != self._builder().recipe(variant.need)):
             return None
         return self._stored(variant, entry)
 
@@ -191,8 +192,7 @@ class _Work:
 
     def _download(self, http: Http | None = None) -> Found:
         found = Upstream(self.store, self.emit, http=http, arch=self.arch).fetch(self.needs)
-        for artifact, _ in found:
-            self.lock.check(artifact)
+        self._renew([artifact for artifact, _ in found])
         return found
 
     def _build(self, why: str) -> Found:
@@ -204,9 +204,9 @@ class _Work:
         return [kept.get(need) or built[need] for need in self.needs]
 
     def _renew(self, built: Sequence[Artifact]) -> None:
-        """Replace pins of builds with an older recipe, and report it. Raises StateError.
+        """Replace pins with an older recipe, and report it. Raises StateError.
 
-        Only for what was built here: a mirror may claim any recipe.
+        Only for what was built or downloaded here: a mirror may claim any recipe.
         """
         renewed = [artifact.name for artifact in built if self.lock.outdated(artifact)]
         for artifact in built:
@@ -214,7 +214,7 @@ class _Work:
                 self.lock.check(artifact)
         if renewed:
             text = (
-                f"{self.lock.path}: updated the pins of artifacts that this version of sloth builds differently: "
+                f"{self.lock.path}: updated the pins of artifacts that this version of sloth builds or packs differently: "
                 f"{', '.join(renewed)}"
             )
             self.emit(Event(kind="note", title=text))

@@ -49,9 +49,11 @@ class Lock:
         return artifact
 
     def outdated(self, built: Artifact) -> bool:
-        """Whether the pin is from a build with another recipe, whose bytes must differ."""
+        """Whether the pin is from a build with another recipe, or of another revision of a file, whose bytes must differ."""
         pins = [pin for pin in self.entries if (pin.name, pin.kind, pin.file) == (built.name, built.kind, built.file)]
-        return any(pin.origin == "source" and pin.recipe != built.recipe for pin in pins)
+        if built.kind == "file":
+            return bool(built.recipe) and any(pin.recipe != built.recipe for pin in pins)
+        return any(pin.origin == built.origin == "source" and pin.recipe != built.recipe for pin in pins)
 
     def write(self, artifacts: Sequence[Artifact], beside: Iterable[Variant] = ()) -> None:
         """Pin exactly these artifacts, and keep the pins of the variants `beside` (those of another version).

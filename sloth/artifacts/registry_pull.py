@@ -61,6 +61,11 @@ def pull_folder(ref: str, target: Path, *, http: Http) -> None:
     _Pull(ref, http, None).unpack(target)
 
 
+def pull_layer(ref: str, media_type: str, target: Path, *, http: Http) -> None:
+    """Write an artifact's layer of that media type to `target`, and verify its digest. Raises Refused or MachinesError."""
+    _Pull(ref, http, None).write_layer(media_type, target)
+
+
 def tags(repository: str, *, http: Http) -> list[str]:
     """All tags of `HOST/NAME`. Raises Refused, MachinesError, or ValueError for a list that does not end in that registry."""
     return _Pull(f"{repository}:latest", http, None).tags()
@@ -98,6 +103,13 @@ class _Pull:
                     archive.extractall(target, filter="data")  # nothing outside of the folder, no devices
             except tarfile.TarError as error:
                 raise self._damaged(str(layer["digest"]), f"not an archive of files: {error}") from None
+
+    def write_layer(self, media_type: str, target: Path) -> None:
+        tag = parse(self.ref).tag
+        layer = next((each for each in self._manifest(tag).get("layers", ()) if each.get("mediaType") == media_type), None)
+        if layer is None:
+            raise self._damaged(tag, f"it has no layer of the type {media_type}")
+        self._blob(layer, target)
 
     def tags(self) -> list[str]:
         found: list[str] = []

@@ -11,9 +11,9 @@ from pathlib import PurePosixPath
 from typing import IO
 from urllib.parse import urlsplit
 
+from sloth.artifacts.addon_file import fetch_file, file_recipe, probe_url
 from sloth.artifacts.fetch import LIMIT, Http, Refused, reachable
 from sloth.artifacts.layout import ARCH, Variant
-from sloth.artifacts.module_file import address, fetch_files
 from sloth.artifacts.registry_pull import pull, registry_url
 from sloth.artifacts.store import Store, Stored
 from sloth.contracts.provider import Emit
@@ -56,17 +56,17 @@ class Upstream:
         try:
             blob = self._file(variant)
         except Refused as error:
-            address = variant.ref or need.module or variant.fill(need.url)
+            address = variant.ref or variant.fill(need.url)
             raise MachinesError(
                 "artifacts/not-upstream",
                 f"cannot download {need.name} {variant.version} from {address}: {error}",
                 hint="set spec.artifacts.source to build, or spec.artifacts.mirror",
             ) from None
-        return variant.artifact(sha256=blob.sha256, size=blob.size), blob
+        return variant.artifact(sha256=blob.sha256, size=blob.size, recipe=file_recipe(need)), blob
 
     def _file(self, variant: Variant) -> Stored:
         if variant.need.kind == "file":
-            return fetch_files(variant, self._store)
+            return fetch_file(variant, self._store, self._http)
         return self._image(variant) if variant.need.kind == "image" else self._binary(variant)
 
     def _image(self, variant: Variant) -> Stored:
@@ -172,5 +172,5 @@ def _server(variant: Variant, http: Http) -> str:
     if variant.need.kind == "image":
         return f"{registry_url(variant.ref, http)}/v2/"
     if variant.need.kind == "file":
-        return address(variant)
+        return probe_url(variant, http)
     return variant.fill(variant.need.checksum_url)

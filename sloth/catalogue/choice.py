@@ -72,7 +72,7 @@ class Chosen:
         hidden = {name: self._secret(name, reveal=secrets) for name in self.addon.secrets()}
         cluster = {**cloud_facts(self.wish), **self.cluster, **connection(self.wish, key if secrets else "")}
         scope = scope_of(self.addon, self.release, {**self.wish.values, **hidden}, images, cluster)
-        upstream = [item for file in self._files(delivery) for item in self._upstream(file, scope, chart)]
+        upstream = _unique(item for file in self._files(delivery) for item in self._upstream(file, scope, chart))
         theirs = [value for value in self.wish.values.values() if isinstance(value, str)]
         found = with_images([*upstream, *render(self.addon, scope)], images, self.name, theirs)
         patches = (*filled(list(self.addon.patches), scope), *self.wish.patches)
@@ -113,6 +113,12 @@ class Chosen:
             file = chart(wish) if chart else []
         own = [item for item in file if (item["kind"], item["metadata"]["name"]) != ("Namespace", SPACE)]
         return [labelled(in_namespace(item, self.addon.namespace), self.name) for item in own]
+
+
+def _unique(objects: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Each object once, from the last file that has it: a chart may repeat the definitions of another file."""
+    found = {(each["kind"], each["metadata"].get("namespace"), each["metadata"]["name"]): each for each in objects}
+    return list(found.values())
 
 
 def chosen(spec: ClusterSpec, version: str) -> list[Chosen]:

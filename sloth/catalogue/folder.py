@@ -122,11 +122,20 @@ class Addon:
             yield f"{self.folder.name}/manifests/{path.name}", path.read_text(encoding="utf-8")
 
 
-def _file(file: Mapping[str, Any], version: str) -> Need:
-    need = Need(name=file["name"], version=file.get("version", version), kind="file", roles=())
-    if "url" in file:
-        return replace(need, url=file["url"], sha256=file["sha256"][need.version])
-    return replace(need, source=_source(file["source"], version), module=file["module"], member=file["member"])
+def _file(file: Mapping[str, Any], addon_version: str) -> Need:
+    """A file without an address fails only when it must be downloaded: its cluster can still use a mirror, or be deleted."""
+    version, url = file.get("version", addon_version), file.get("url", "")
+    return Need(
+        name=file["name"],
+        version=version,
+        kind="file",
+        url=url if isinstance(url, str) else url.get(version, ""),
+        members=tuple(file.get("members", ())),
+        sha256=file.get("sha256", {}).get(version, ""),
+        revision=file.get("revision", 0),
+        module=file.get("module", ""),
+        roles=(),
+    )
 
 
 def _source(name: str, version: str) -> str:

@@ -42,8 +42,7 @@ def _artifacts(addon: Addon) -> Iterator[str]:
         if names:
             yield f"- {title}: {', '.join(names)}"
     for need in addon.needs(addon.releases[0]):
-        ref = need.ref.replace("{version}", need.version).replace("{number}", need.version.removeprefix("v"))
-        yield f"- {need.kind.capitalize()}: `{ref or origin(need)}`"
+        yield f"- {need.kind.capitalize()}: `{_with_version(need.ref, need) or origin(need)}`"
 
 
 def _tables(addon: Addon) -> Iterator[str]:
@@ -66,4 +65,8 @@ def _default(value: Mapping[str, Any]) -> str:
 
 def origin(file: Need) -> str:
     """Where one of upstream's files comes from."""
-    return file.url.replace("{version}", file.version) or f"{file.module} {file.version}: {file.member}"
+    return _with_version(file.url, file) or f"{file.name} {file.version}"
+
+
+def _with_version(text: str, need: Need) -> str:
+    return text.replace("{version}", need.version).replace("{number}", need.version.removeprefix("v"))

@@ -22,7 +22,7 @@ class Need:
     below the distribution's `source/` unless it is absolute, `package` the main package in it. A build from source can have
     another version than the release (`source_version`), which is part of its name.
 
-    Files are for this machine, not for nodes: objects of an addon from a Go module, whose checksum is in `source`.
+    Files are for this machine, not for nodes: manifests or a chart of an addon. They come from `url` for every origin.
     """
 
     name: str  # `kubelet`, `kube-apiserver`
@@ -30,14 +30,16 @@ class Need:
     kind: Kind
     path: str = ""  # binary: where it goes on a node; image: where its binary is in the image
     ref: str = ""  # image: `registry.k8s.io/kube-apiserver:v1.36.3`, the name under which it is imported
-    url: str = ""  # binary: upstream address
+    url: str = ""  # binary, file: upstream address
     checksum_url: str = ""  # the digests that upstream publishes of what `url` gives: SHA-256
     sha1: bool = False  # whether SHA-1 will do where upstream has nothing better; then a pin has to say the rest
-    sha256: str = ""  # file: digest of what `url` gives, in place of a module
+    sha256: str = ""  # file: digest of what `url` gives, or of all `members` in a row; "" = pinned at first use
+    members: tuple[str, ...] = ()  # file: names below `url`, if it is a folder
+    revision: int = 0  # file: raised when the same version gets other content
     member: str = ""
     source: str = ""
     package: str = ""
-    module: str = ""  # file: the Go module that has `member`
+    module: str = ""  # file: the Go module that an outdated addon.yaml names in place of `url`
     source_version: str = ""  # version that `source` gives; "" = `version`
     tags: str = ""  # Go build tags, comma-separated
     ldflags: str = "-s -w"  # Go linker flags
@@ -59,7 +61,7 @@ class Artifact:
     path: str = ""
     ref: str = ""
     origin: str = ""  # `upstream` or `source`: how it first came to be, whichever mirrors it went through
-    recipe: str = ""  # of what was built from source: digest of its module files and flags
+    recipe: str = ""  # of what was built from source: digest of its module files and flags; of a file: its revision
     roles: tuple[str, ...] = ("control-plane", "worker")
     architecture: str = AMD64
 

@@ -58,24 +58,30 @@ def curl(url, *words):
 
 
 @pytest.fixture(scope="module")
-def evening(bed, probe_image, tmp_path_factory):
-    """The cluster with the page. Its ingress comes when it is needed, with a second `up`."""
+def evening(bed, probe_image):
+    """The cluster with the page."""
     bed.write(control=1, workers=1)
     bed.up()
     assert bed.json("status")["data"]["ingress"] is None
+    bed.sloth("images", "load", str(probe_image))
+    (bed.folder / "shop.yaml").write_text(PAGE)
+    bed.sloth("kube", "apply", "-f", "shop.yaml")
+    return bed
+
+
+@pytest.fixture(scope="module")
+def ingress(evening, tmp_path_factory):
+    """It comes when it is needed, with a second `up`."""
     folder = traefik.mirror(tmp_path_factory.mktemp("traefik"))
-    bed.write(control=1, workers=1, extra=f"  addons: [traefik]\n  artifacts: {{mirror: {folder}}}\n")
+    evening.write(control=1, workers=1, extra=f"  addons: [traefik]\n  artifacts: {{mirror: {folder}}}\n")
     try:
-        bed.up()
-        bed.sloth("images", "load", str(probe_image))
-        (bed.folder / "shop.yaml").write_text(PAGE)
-        bed.sloth("kube", "apply", "-f", "shop.yaml")
-        yield bed
+        evening.up()
+        yield
     finally:
         traefik.forget()
 
 
-def test_curl_gets_the_page_from_this_machine_where_status_says(evening):
+def test_curl_gets_the_page_from_this_machine_where_status_says(evening, ingress):
     doors = evening.json("status", code=None)["data"]["ingress"]
     assert f"ingress: http://{doors['http']}, https://{doors['https']}\n" in evening.sloth("status", code=None).stdout
     port = doors["http"].rpartition(":")[2]

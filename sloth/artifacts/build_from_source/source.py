@@ -10,13 +10,13 @@ from itertools import groupby
 from pathlib import Path
 
 from sloth.artifacts import oci
+from sloth.artifacts.addon_file import fetch_file, file_recipe
 from sloth.artifacts.build_from_source import debian
 from sloth.artifacts.build_from_source.batch import Batch
 from sloth.artifacts.build_from_source.go_build import Build
 from sloth.artifacts.build_from_source.toolchain import Toolchain, find_toolchain
-from sloth.artifacts.fetch import Refused
+from sloth.artifacts.fetch import Http
 from sloth.artifacts.layout import ARCH, Variant
-from sloth.artifacts.module_file import address, fetch_files, pinned_sum
 from sloth.artifacts.store import Store, Stored
 from sloth.contracts.provider import Emit
 from sloth.errors import MachinesError
@@ -44,7 +44,13 @@ class GoBuilder:
     def build(self, needs: Sequence[Need], why: str = "") -> list[tuple[Artifact, Stored]]:
         """Return all needs in order; builds only what the store lacks. `why` is shown with the estimate. Raises MachinesError."""
         programs = [need for need in needs if not _without_program(need)]
-        toolchain = find_toolchain([self._folder(need) for need in programs])
+        toolchain = find_toolchain([self._folder(need) for need in programs]) if programs else None
+        # Files of addons cannot be built. If one cannot be downloaded either, say so before minutes of compiling.
+        files = {need: fetch_file(self._variant(need), self._store, Http(attempts=2)) for need in needs if need.kind == "file"}
+        binaries = self._binaries(programs, toolchain, why) if toolchain else {}
+        return [self._finish(need, files.get(need) or binaries.get(need.package)) for need in needs]
+
+    def _binaries(self, programs: Sequence[Need], toolchain: Toolchain, why: str) -> dict[str, Stored]:
         keys = {need.package: _key(self.recipe(_bare(need)), toolchain.version) for need in programs}
         binaries = self._recall(keys)
         if len(binaries) < len(keys):
@@ -53,12 +59,12 @@ class GoBuilder:
                 missing = [need for need in programs if need.package not in binaries]
                 if missing:
                     binaries |= self._build(missing, keys, toolchain, why)
-        return [self._finish(need, binaries.get(need.package)) for need in needs]
+        return binaries
 
     def recipe(self, need: Need) -> str:
         """Digest of everything except the toolchain that affects the result: module files, own sources, flags, packages."""
         if need.kind == "file":
-            return _key(_REVISION, pinned_sum(self._variant(need)), need.member)
+            return file_recipe(need)
         found = () if _without_program(need) else self._folder(need).rglob("*")
         files = sorted(path for path in found if path.suffix in {".go", ".mod", ".sum"})
         platform = self._arch if need.system == "linux" else f"{need.system}-{self._arch}"
@@ -113,26 +119,13 @@ class GoBuilder:
             system=first.system,
         )
 
-    def _finish(self, need: Need, binary: Stored | None) -> tuple[Artifact, Stored]:
+    def _finish(self, need: Need, content: Stored | None) -> tuple[Artifact, Stored]:
         variant = self._variant(need)
-        if need.kind == "file":
-            blob = self._file(variant)
-        else:
-            blob = binary if binary and need.kind == "binary" else self._image(variant, binary)
+        blob = content if content and need.kind != "image" else self._image(variant, content)
         return variant.artifact(sha256=blob.sha256, size=blob.size, recipe=self.recipe(need)), blob
 
     def _variant(self, need: Need) -> Variant:
         return Variant(need=need, origin="source", arch=self._arch)
-
-    def _file(self, variant: Variant) -> Stored:
-        try:
-            return fetch_files(variant, self._store)
-        except Refused as error:
-            raise MachinesError(
-                "artifacts/unreachable",
-                f"cannot download {address(variant)}: {error}",
-                hint="set GOPROXY to a Go module proxy that this machine can reach",
-            ) from None
 
     def _image(self, variant: Variant, binary: Stored | None) -> Stored:
         """An image of the program, of Debian packages, or of both."""

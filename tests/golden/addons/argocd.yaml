@@ -7,6 +7,7 @@ metadata:
     sloth.dev/addon: argocd
 ---
 files:
-  'github.com/argoproj/argo-cd/v3 v3.6.6: manifests/install.yaml': h1:vXM+SoQu8oEFyhjbldvVN/xq5/Zqaquc0B1uWySEkxw=
+  https://raw.githubusercontent.com/argoproj/argo-cd/v3.6.6/manifests/install.yaml: at
+    first use
 chart: {}
 patches: []

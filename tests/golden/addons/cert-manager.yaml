@@ -820,6 +820,7 @@ webhooks:
     scope: '*'
 ---
 files:
-  'github.com/cert-manager/cert-manager v1.21.3: deploy/crds': h1:s5xNJPfWSiBWLAxMmXw8runfcXMVVWM4kcMpZ1OODbY=
+  https://github.com/cert-manager/cert-manager/releases/download/v1.21.3/cert-manager.crds.yaml: at
+    first use
 chart: {}
 patches: []

@@ -1,5 +1,5 @@
 files:
-  'github.com/cilium/cilium v1.20.5: install/kubernetes/cilium': h1:kqhMiKzzcSm6rScvoNW4E6Ev3qoXR9xsxiBhNGucNn4=
+  https://helm.cilium.io/cilium-1.20.5.tgz: at first use
 chart:
   ipam:
     mode: kubernetes

@@ -96,7 +96,7 @@ spec:
   controllerName: gateway.envoyproxy.io/gatewayclass-controller
 ---
 files:
-  'github.com/envoyproxy/gateway v1.9.1: charts/gateway-helm': h1:vAVp6/AlBXJ1aOhp1mxL7fNEzVEfjADUguUhm2wzxQY=
+  oci://docker.io/envoyproxy/gateway-helm:v1.9.1: at first use
 chart:
   global:
     images:

@@ -210,7 +210,9 @@ spec:
         emptyDir: {}
 ---
 files:
-  'github.com/fluxcd/source-controller v1.10.3: config/crd/bases': h1:xXG+oQZ26rhviClH+F3mNl6LZJn4o7ly8vNpsjCNNUQ=
-  'github.com/fluxcd/kustomize-controller v1.10.3: config/crd/bases': h1:fim8R1+MotzZUl55qOku8DXIWaslIS1W4Yjfm33E6TM=
+  https://github.com/fluxcd/source-controller/releases/download/v1.10.3/source-controller.crds.yaml: at
+    first use
+  https://github.com/fluxcd/kustomize-controller/releases/download/v1.10.3/kustomize-controller.crds.yaml: at
+    first use
 chart: {}
 patches: []

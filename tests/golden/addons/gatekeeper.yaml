@@ -1,4 +1,5 @@
 files:
-  'github.com/open-policy-agent/gatekeeper/v3 v3.23.1: deploy/gatekeeper.yaml': h1:njHTm0SJ6ZEhhEgmQTpJKTGQbc99fSs4hGiEp1OIKck=
+  https://raw.githubusercontent.com/open-policy-agent/gatekeeper/v3.23.1/deploy/gatekeeper.yaml: at
+    first use
 chart: {}
 patches: []

@@ -1,4 +1,5 @@
 files:
-  'go.universe.tf/metallb v0.16.2: config/manifests/metallb-native.yaml': h1:RCSAGoZmqcvTg0e56+Okbwz8iTuQVX30JpKX5mYEPUM=
+  https://raw.githubusercontent.com/metallb/metallb/v0.16.2/config/manifests/metallb-native.yaml: at
+    first use
 chart: {}
 patches: []

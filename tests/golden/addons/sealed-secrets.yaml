@@ -1,5 +1,6 @@
 files:
-  'github.com/bitnami/sealed-secrets v0.40.0: helm/sealed-secrets': h1:FBK3OLCdEtZ5nlh41BKFQcUPu9kkkO0QYaGjHrpF7Tg=
+  https://github.com/bitnami/sealed-secrets/releases/download/helm-v2.19.3/sealed-secrets-2.19.3.tgz: at
+    first use
 chart:
   fullnameOverride: sealed-secrets-controller
   resources:

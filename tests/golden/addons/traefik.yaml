@@ -192,7 +192,8 @@ spec:
             type: RuntimeDefault
 ---
 files:
-  'github.com/traefik/traefik/v3 v3.7.9: docs/content/reference/dynamic-configuration/kubernetes-crd-definition-v1.yml': h1:RxOqG3Wtvl1F5yCDr2ZxAg21YU3QCh/m0tae3Su4BZ8=
-  'sigs.k8s.io/gateway-api v1.5.1: config/crd/standard': h1:RqVRIlkhLhUO8wOHKTLnTJA6o/1un4po4/6M1nRzdd0=
+  ? https://raw.githubusercontent.com/traefik/traefik/v3.7.9/docs/content/reference/dynamic-configuration/kubernetes-crd-definition-v1.yml
+  : 1d5e8558803804562238b0d4a57174aadd6d87c36e3c4c55199ebcc356a9406c
+  https://raw.githubusercontent.com/kubernetes-sigs/gateway-api/v1.5.1/config/crd/standard/: 9a05d3fb57a51a9646ee4ebe3e522621bd31640135de2d011b7c1c7dce690318
 chart: {}
 patches: []

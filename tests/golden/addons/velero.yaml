@@ -239,7 +239,9 @@ spec:
           secretName: cloud-credentials
 ---
 files:
-  'github.com/vmware-tanzu/velero v1.18.3: config/crd/v1/bases': h1:9uwN5yxTWQl9PsF5ljX4xiG+7VIq3I9mxOQ0DyyZ31A=
-  'github.com/vmware-tanzu/velero v1.18.3: config/crd/v2alpha1/bases': h1:9uwN5yxTWQl9PsF5ljX4xiG+7VIq3I9mxOQ0DyyZ31A=
+  https://raw.githubusercontent.com/vmware-tanzu/velero/v1.18.3/config/crd/v1/bases/: at
+    first use
+  https://raw.githubusercontent.com/vmware-tanzu/velero/v1.18.3/config/crd/v2alpha1/bases/: at
+    first use
 chart: {}
 patches: []

@@ -1,16 +1,12 @@
 """What every addon must do on a real API server, with upstream's files and charts."""
 
 import json
-import os
 import re
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
 from sloth.artifacts.layout import Variant
-from sloth.artifacts.module_file import fetch_files
-from sloth.artifacts.store import Store
 from sloth.catalogue.choice import Chosen, facts
 from sloth.catalogue.folder import addon
 from sloth.catalogue.live import compare
@@ -19,36 +15,28 @@ from sloth.catalogue.render import KEEP
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.artifact import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec
-from tests.tools import cache
+from tests import release_files
 
-RELEASE_FILES = os.environ.get("SLOTH_TEST_RELEASE_FILES", "")  # folder with the files that addons name by `url`
 IMAGE = re.compile(r"(?<![\w./-])[a-z0-9.-]+\.(?:io|com|aws)/[\w./-]+:[\w.-]*\d[\w.-]*(?:@sha256:\w+)?")
 KIND = "CustomResourceDefinition"
 
 
 def delivery(chosen, folder):
-    """Its images by upstream's names, and upstream's files, which are downloaded once on each machine."""
-    store, images, files = Store(cache("addon-files", Path.mkdir)), [], []
-    for need in chosen.needs():
-        variant = Variant(need=need, origin="upstream")
-        if need.kind == "image":
-            images.append(variant.artifact(sha256="", size=0))
-            continue
-        if need.url:
-            if not RELEASE_FILES:
-                pytest.skip(f"download {variant.fill(need.url)}, and name its folder in SLOTH_TEST_RELEASE_FILES")
-            store.put([Path(RELEASE_FILES, Path(need.url).name).read_bytes()], expect=need.sha256)
-        blob = fetch_files(variant, store)
-        files.append(variant.artifact(sha256=blob.sha256, size=blob.size))
-        (folder / variant.file).parent.mkdir(parents=True)
-        (folder / variant.file).symlink_to(blob.path)
+    """Its images by upstream's names, and upstream's files. Skips the test if this machine cannot have them."""
+    needs, files = chosen.needs(), []
+    images = [Variant(need=need, origin="upstream").artifact(sha256="", size=0) for need in needs if need.kind == "image"]
+    for artifact, blob in release_files.fetch(needs):
+        files.append(artifact)
+        (folder / artifact.file).parent.mkdir(parents=True)
+        (folder / artifact.file).symlink_to(blob.path)
     return Delivery(artifacts=tuple(images), files=tuple(files), store=str(folder))
 
 
 def installation(name, minor, folder, values, spec=None):
-    """The addon for that Kubernetes minor, else its newest release; and the images that it lists."""
+    """The newest release whose files this machine can have, for that minor if there is one; and the images that it lists."""
     made, cluster = addon(name), facts(spec or ClusterSpec(name="demo"))
-    release = made.release(minor) or made.releases[0]
+    releases = [each for each in made.releases if each.supports(minor)] or made.releases
+    release = next((each for each in releases if release_files.available(made.needs(each))), releases[0])
     chosen = Chosen(addon=made, release=release, wish=AddonSpec(name=name, values=values), cluster=cluster)
     given = delivery(chosen, folder)
     return chosen.installation(given, "key", ExternalAddons(None)), {each.ref for each in given.artifacts}

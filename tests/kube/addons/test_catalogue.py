@@ -11,7 +11,6 @@ from jsonschema import Draft202012Validator
 
 from sloth import registry
 from sloth.artifacts.layout import Variant
-from sloth.artifacts.module_file import pinned_sum
 from sloth.catalogue.choice import Chosen, facts
 from sloth.catalogue.folder import addon, catalogue, sources
 from sloth.catalogue.live import Installation, compare, set_name, settled
@@ -98,7 +97,7 @@ def test_it_is_rendered_as_reviewed(name, golden):
     made, variants = chosen.addon, [Variant(need=need, origin="upstream") for need in chosen.needs()]
     images = {each.need.name: each.ref for each in variants}
     scope = scope_of(made, chosen.release, dict.fromkeys(made.secrets(), ""), images, chosen.cluster)
-    pins = {origin(each.need): pinned_sum(each) for each in variants if each.need.kind == "file"}
+    pins = {origin(each.need): each.need.sha256 or "at first use" for each in variants if each.need.kind == "file"}
     upstream = {"files": pins, "chart": filled(made.chart, scope), "patches": filled(list(made.patches), scope)}
     golden(GOLDEN / f"{name}.yaml", yaml_text(*objects, *([upstream] if pins else [])))
 
@@ -117,10 +116,7 @@ def test_every_image_is_an_artifact(name):
 def test_images_are_built_in_the_version_that_they_say(name):
     chosen, _ = newest(name)
     for need in chosen.needs():
-        if need.kind == "file":
-            assert pinned_sum(Variant(need=need, origin="source")).startswith("h1:")
-            continue
-        if not need.package:  # of Debian packages, or only from its registry
+        if not need.package:  # a file, an image of Debian packages, or one only from its registry
             continue
         folder = sources() / need.source
         module = (folder / "go.mod").read_text()

@@ -7,7 +7,7 @@ import pytest
 from sloth import registry
 from sloth.kube import Client
 from sloth.model.spec import ClusterSpec, MeshSpec, NetworkSpec
-from tests.kube.addons.contract import holds, installation
+from tests.kube.addons.contract import KIND, holds, installation
 from tests.kube.addons.helm import helm
 from tests.kube.real import MINORS, RealKube, archive
 
@@ -54,3 +54,11 @@ def test_cilium_takes_addresses_and_mtu_from_the_mesh(client, tmp_path):
         "cni-chaining-mode": "portmap",
     }
     assert {key: config.get(key) for key in expected} == expected
+
+
+def test_kyverno_has_the_kinds_that_its_controllers_require(client, tmp_path):
+    """Without the first two, the reports controller exits (kyverno v1.19.0, cmd/reports-controller/main.go)."""
+    wanted, _ = installation("kyverno", MINORS[0], tmp_path, {})
+    kinds = [each["spec"]["names"]["kind"] for each in wanted.objects(client) if each["kind"] == KIND]
+    required = ["EphemeralReport", "ClusterEphemeralReport", "PolicyReport", "ClusterPolicy", "ValidatingPolicy"]
+    assert [kinds.count(kind) for kind in required] == [1] * len(required)

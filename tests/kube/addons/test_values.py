@@ -5,6 +5,7 @@ import json
 import pytest
 import yaml
 
+from sloth.artifacts.ensure import ensure
 from sloth.catalogue import folder
 from sloth.catalogue.choice import chosen
 from sloth.catalogue.render import CONFIG, restarting
@@ -80,15 +81,38 @@ def test_pods_restart_when_what_they_read_changes():
     assert "metadata" not in pods("a")[2]["spec"]["template"]
 
 
-def test_objects_of_upstreams_files_belong_to_the_addon(world, hello, tmp_path):
+def with_files(world, hello, *files):
     given = yaml.safe_load((hello / "addon.yaml").read_text())
-    file = {"name": "kinds", "source": "x", "module": "example.com/kinds", "member": "crds"}
-    (hello / "addon.yaml").write_text(yaml.safe_dump({**given, "files": [file]}))
+    (hello / "addon.yaml").write_text(yaml.safe_dump({**given, "files": list(files)}))
     folder.addon.cache_clear()
     world.addons("[hello]")
     (made,) = chosen(load(world.options).spec, "v1.36.3")
+    return made
+
+
+@pytest.mark.parametrize("source", ["auto", "upstream", "build"])
+def test_file_of_a_go_module_asks_for_a_url(world, hello, tmp_path, source):
+    made = with_files(world, hello, {"name": "kinds", "source": "x", "module": "example.com/kinds", "member": "crds"})
+    with pytest.raises(ConfigError, match=r"kinds v1\.2\.0 has no `url` in its addon\.yaml") as caught:
+        ensure(made.needs(), source=source, cache=tmp_path / "empty", source_dirs=tmp_path, emit=print)
+    assert "example.com/kinds" in caught.value.detail
+    assert show_addon(world.options, "hello", manifests=False).data["files"] == ["kinds v1.2.0"]
+
+
+def test_chart_replaces_an_object_of_an_earlier_file(world, hello, tmp_path):
+    made = with_files(world, hello, *({"name": name, "url": f"https://example.com/{name}"} for name in ("kinds", "chart")))
+    kind = {"kind": "CustomResourceDefinition", "metadata": {"name": "a"}}
+    (tmp_path / "kinds").write_text(json.dumps([kind]))
+    (tmp_path / "chart").write_text(json.dumps({"Chart.yaml": ""}))
+    files = tuple(Artifact(name=name, version="", kind="file", sha256="", size=1, file=name) for name in ("kinds", "chart"))
+    found = made.objects(Delivery(files=files, store=str(tmp_path)), chart=lambda _: [{**kind, "spec": "of the chart"}])
+    assert [each.get("spec") for each in found if each["kind"] == kind["kind"]] == ["of the chart"]
+
+
+def test_objects_of_upstreams_files_belong_to_the_addon(world, hello, tmp_path):
+    made = with_files(world, hello, {"name": "kinds", "url": {"v1.2.0": "https://example.com/kinds-7.yaml"}})
     (need,) = made.needs()
-    assert (need.kind, need.module, need.version, need.roles) == ("file", "example.com/kinds", "v1.2.0", ())
+    assert (need.kind, need.url, need.version, need.roles) == ("file", "https://example.com/kinds-7.yaml", "v1.2.0", ())
     (tmp_path / "kinds.json").write_text(json.dumps([{"kind": "CustomResourceDefinition", "metadata": {"name": "a"}}]))
     stored = Artifact(name="kinds", version="v1.2.0", kind="file", sha256="", size=1, file="kinds.json")
     first, *_ = made.objects(Delivery(files=(stored,), store=str(tmp_path)))

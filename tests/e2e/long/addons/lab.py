@@ -12,6 +12,7 @@ from sloth.artifacts.store import Store
 from sloth.catalogue.folder import addon, sources
 from sloth.catalogue.render import LABEL
 from sloth.files.paths import cache_dir
+from tests import release_files
 from tests.e2e.cluster import Bed, docker, eventually
 from tests.e2e.long.addons.images import IMAGES, Image
 
@@ -133,10 +134,10 @@ class Lab(Bed):
 
     def remove(self, name):
         """Afterwards nothing of it is left but data."""
-        del self.addons[name]
+        release = addon(name).exactly(self.addons.pop(name).get("version", "")) or addon(name).releases[0]
         self.save()
         self.sloth("addons", "remove", name, "--yes")
-        eventually(lambda: self._stopped(name, addon(name).releases[0]), timeout=180, every=2)
+        eventually(lambda: self._stopped(name, release), timeout=180, every=2)
         kinds = [each["metadata"]["name"] for each in self.get("crds", "-l", f"{LABEL}={name}")["items"]]
         ours = f"{LABEL}={name},applyset.kubernetes.io/part-of"
         assert self.kubectl("get", ",".join([GOING, *kinds]), "-A", "-l", ours, "-o", "name") == ""
@@ -152,10 +153,11 @@ class Lab(Bed):
         return {each["image"] for pod in pods for each in pod["spec"]["containers"]}
 
     def _publish(self, name, release):
-        """Put what that release needs into the mirror."""
+        """Put what that release needs into the mirror. Skips the test if this machine cannot have its files."""
         needs = addon(name).needs(release)
+        self.mirror.publish(release_files.fetch(needs))
         builder = GoBuilder(Store(cache_dir()), sources(), lambda _event: None)
-        self.mirror.publish(builder.build([need for need in needs if need.name not in IMAGES]))
+        self.mirror.publish(builder.build([need for need in needs if need.kind != "file" and need.name not in IMAGES]))
         for variant in (Variant(need=need, origin="upstream") for need in needs if need.name in IMAGES):
             if not (self.mirror.root / variant.file).exists():
                 with self.store.scratch() as folder:

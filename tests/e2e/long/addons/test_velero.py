@@ -50,9 +50,13 @@ def test_the_scheduled_backup_has_objects_and_volumes(lab, stored):
     assert {"backups/night/night.tar.gz", f"kopia/{SPACE}/kopia.repository"} <= stored()
 
 
-def test_after_an_upgrade_a_deleted_namespace_is_restored(lab):
-    lab.kubectl("delete", "namespace", SPACE)
+def test_an_upgrade_keeps_the_backup(lab):
     lab.upgrade("velero")
+    assert lab.get("backups.velero.io", "night", "-n", "velero")["status"]["phase"] == "Completed"
+
+
+def test_a_deleted_namespace_is_restored(lab):
+    lab.kubectl("delete", "namespace", SPACE)
     completes(lab, "restore", "morning", "--from-backup", "night", "--include-namespaces", SPACE)
     lab.wait(SPACE, "pod/db")
     assert lab.run(SPACE, "db", "sh", "-c", "cat /data/orders") == "42"
