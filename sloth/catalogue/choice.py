@@ -74,7 +74,8 @@ class Chosen:
         scope = scope_of(self.addon, self.release, {**self.wish.values, **hidden}, images, cluster)
         upstream = _unique(item for file in self._files(delivery) for item in self._upstream(file, scope, chart))
         theirs = [value for value in self.wish.values.values() if isinstance(value, str)]
-        found = with_images([*upstream, *render(self.addon, scope)], images, self.name, theirs)
+        strict = not self.wish.values.get("chart")  # these values can switch on sub-charts, whose images nodes then pull
+        found = with_images([*upstream, *render(self.addon, scope)], images, self.name, theirs, strict=strict)
         patches = (*filled(list(self.addon.patches), scope), *self.wish.patches)
         whole = bool(upstream and chart) or not self.addon.files
         return restarting(patched(found, replace(self.wish, patches=patches), whole=whole), key)

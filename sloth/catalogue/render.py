@@ -134,12 +134,12 @@ def in_namespace(item: dict[str, Any], namespace: str) -> dict[str, Any]:
 
 
 def with_images(
-    objects: Sequence[dict[str, Any]], images: Mapping[str, str], addon: str, theirs: Collection[str] = ()
+    objects: Sequence[dict[str, Any]], images: Mapping[str, str], addon: str, theirs: Collection[str] = (), *, strict: bool = True
 ) -> list[dict[str, Any]]:
     """The objects with images as they are on the nodes, found by their repositories: upstream's files name tags of their own.
 
     `theirs`: texts of the user's values. An image that the user names stays as it is, and nodes pull it.
-    Raises ConfigError for another image that is not listed: nodes would not have it.
+    If `strict`, raises ConfigError for another image that is not listed: nodes would not have it.
     """
     known = {_repository(ref): ref for ref in images.values()}
 
@@ -153,7 +153,7 @@ def with_images(
         return {key: image(item) if key == "image" and isinstance(item, str) else replaced(item) for key, item in value.items()}
 
     def image(given: str) -> str:
-        if given in theirs:
+        if given in theirs or not (strict or _repository(given) in known):
             return given
         if _repository(given) not in known:
             raise ConfigError(

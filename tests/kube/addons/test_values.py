@@ -1,6 +1,7 @@
 """Values, secrets and upstream files in an addon's objects."""
 
 import json
+from dataclasses import replace
 
 import pytest
 import yaml
@@ -107,6 +108,21 @@ def test_chart_replaces_an_object_of_an_earlier_file(world, hello, tmp_path):
     files = tuple(Artifact(name=name, version="", kind="file", sha256="", size=1, file=name) for name in ("kinds", "chart"))
     found = made.objects(Delivery(files=files, store=str(tmp_path)), chart=lambda _: [{**kind, "spec": "of the chart"}])
     assert [each.get("spec") for each in found if each["kind"] == kind["kind"]] == ["of the chart"]
+
+
+def test_chart_values_can_switch_on_an_unlisted_image(world, hello, tmp_path):
+    made = with_files(world, hello, {"name": "chart", "url": "https://example.com/hello.tgz"})
+    (tmp_path / "chart").write_text(json.dumps({"Chart.yaml": ""}))
+    stored = Artifact(name="chart", version="", kind="file", sha256="", size=1, file="chart")
+    listed = Artifact(name="web", version="", kind="image", sha256="", size=1, file="", ref="example.com/web:2")
+    delivery = Delivery(artifacts=(listed,), files=(stored,), store=str(tmp_path))
+    containers = [{"image": "example.com/web:1"}, {"image": "example.com/db:1"}]
+    pod = {"kind": "Pod", "metadata": {"name": "a"}, "spec": {"containers": containers}}
+    with pytest.raises(ConfigError, match="does not list"):
+        made.objects(delivery, chart=lambda _: [pod])
+    made = replace(made, wish=replace(made.wish, values={"chart": {"db": {"enabled": True}}}))
+    first, *_ = made.objects(delivery, chart=lambda _: [pod])
+    assert [each["image"] for each in first["spec"]["containers"]] == ["example.com/web:2", "example.com/db:1"]
 
 
 def test_objects_of_upstreams_files_belong_to_the_addon(world, hello, tmp_path):
