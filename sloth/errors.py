@@ -7,6 +7,7 @@
     ├── MachinesError      12     a machine could not be created, found or deleted
     ├── ConnectError       13     a node does not answer, or its host key is wrong
     ├── StepError          14     a step on a node failed
+    │   └── TooSlow        14     … because its machine is starved
     ├── KubernetesError    15     a problem in Kubernetes
     ├── StateError         16     the state cannot be used or is locked
     ├── Interrupted       130     Ctrl-C
@@ -95,6 +96,10 @@ class StepError(SlothError):
     """A step on a node failed."""
 
     exit = 14
+
+
+class TooSlow(StepError):
+    """A time limit passed on a starved machine: nothing says that anything is broken."""
 
 
 class KubernetesError(SlothError):

@@ -14,6 +14,7 @@ from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
 
+from sloth.model import limits
 from sloth.model.options import Options
 
 _GROUPS = "nodes|state|certs|backup|upgrade|providers|mirror|config|audit|tenants"
@@ -31,7 +32,7 @@ def led(hint: str, options: Options) -> str:
     found = _VERB.match(hint)
     if not found or _NAMED.search(f"{hint} "):
         return hint
-    return " ".join([found[0], *_asked(options)]) + hint[found.end() :]
+    return " ".join([found[0], *_asked(options, hint)]) + hint[found.end() :]
 
 
 def with_next(text: str, options: Options) -> str:
@@ -59,7 +60,7 @@ def _program(called: str) -> str:
     return shlex.quote(called)
 
 
-def _asked(options: Options) -> Iterator[str]:
+def _asked(options: Options, hint: str) -> Iterator[str]:
     """The options as typed. Environment variables still apply to the next command."""
     for path in options.files:
         yield from ("-f", shlex.quote(str(path)))
@@ -68,6 +69,7 @@ def _asked(options: Options) -> Iterator[str]:
         ("--cluster", options.cluster, ""),
         ("--state-dir", str(options.state_dir or ""), "SLOTH_DATA_DIR"),
         ("--state", options.state, "SLOTH_STATE"),
+        (limits.OPTION, "" if f" {limits.OPTION} " in hint else options.timeout_factor, limits.VARIABLE),
     )
     for name, value, variable in pairs:
         if value and value != os.environ.get(variable):

@@ -19,6 +19,17 @@ _OURS = {
     "controllerManager": {"allocate-node-cidrs": "false", "profiling": "false"},
     "scheduler": {"profiling": "false"},
 }
+# kubeadm's limits are fixed times, of which the one for API calls is a minute. Here they are longer than any step can last, so
+# the step's limit decides, which the user's factor and progress stretch. This file is the same for every factor.
+_WAITS = (
+    "controlPlaneComponentHealthCheck",
+    "kubeletHealthCheck",
+    "kubernetesAPICall",
+    "etcdAPICall",
+    "tlsBootstrap",
+    "discovery",
+)
+_TIMEOUTS = dict.fromkeys(_WAITS, "168h0m0s")
 _OWN_AUTHENTICATION = ("anonymous-auth", "authentication-config", "oidc-")
 
 
@@ -35,6 +46,7 @@ def _init(node: Node, cluster: Cluster) -> dict[str, Any]:
         "localAPIEndpoint": _endpoint(node),
         "nodeRegistration": registration(node, cluster),
         "patches": {"directory": PATCHES},
+        "timeouts": _TIMEOUTS,
     }
 
 
@@ -107,6 +119,7 @@ def join_text(node: Node, cluster: Cluster, info: JoinInfo) -> Secret:
             }
         },
         "nodeRegistration": registration(node, cluster),
+        "timeouts": _TIMEOUTS,
     }
     if node.is_control_plane:
         document["patches"] = {"directory": PATCHES}

@@ -1,9 +1,10 @@
-"""Finds the cause of a failed `kubeadm init` or `kubeadm join`.
+"""Runs `kubeadm init` or `kubeadm join`, and finds the cause of a failure.
 
 kubeadm ends with `error: error execution phase PHASE: CAUSE` and a line about stack traces; before it, on the same stream, are
-the warnings of its etcd client as JSON, one per attempt. Sources: kubernetes v1.36, cmd/kubeadm/app: util/errors/errors.go and
-cmd/phases/workflow/runner.go; for CAUSE preflight/checks.go, cmd/phases/join, phases/etcd/local.go and util/etcd/etcd.go, and
-etcd's api/v3rpc/rpctypes/error.go.
+the warnings of its etcd client as JSON, one per attempt. Where the step's limit ends it, its last line of progress says what it
+was waiting for. Sources: kubernetes v1.36, cmd/kubeadm/app: util/errors/errors.go and cmd/phases/workflow/runner.go; for CAUSE
+preflight/checks.go, cmd/phases/join, phases/etcd/local.go, util/apiclient/wait.go and util/etcd/etcd.go, and etcd's
+api/v3rpc/rpctypes/error.go.
 """
 
 from __future__ import annotations
@@ -11,30 +12,33 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from sloth.api import WHY, Do, Script, Step, StepError
+from sloth.api import WHY, Do, Script, Step, StepError, TooSlow, with_larger_factor
 
-_SECONDS = 420  # for kubeadm; then it is ended, and the node asked why
+_LOG = "/run/sloth/kubeadm.log"
 _LAST = re.compile(r"^error: (?:error execution phase (?P<phase>[\w/-]+): )?(?P<cause>.+)", re.M | re.S)
-_SLOW = "the machine is too slow or overloaded"
+_WAITING = re.compile(r"^kubeadm was at: (.+)", re.M | re.S)
+_SLOW = re.compile(r"context deadline exceeded|Client\.Timeout exceeded|TLS handshake timeout|etcdserver: request timed out")
+_NO_KUBELET = "the kubelet does not start"
 _MEANING = (
-    ("in sync with leader", f"the new etcd member was still a learner after two minutes: {_SLOW}"),
-    ("the etcd member .* is not started", f"the new etcd member did not start within two minutes: {_SLOW}"),
     ("too many learner members", "another new etcd member is still a learner, and only one is allowed at a time"),
-    ("while waiting for TLS bootstrap", f"the kubelet got no certificate within five minutes: {_SLOW}, or no controller signs"),
-    ("while waiting for the kubelet to start", "the kubelet does not start"),
-    ("while waiting for the control plane to start", f"the control plane was not healthy after four minutes: {_SLOW}"),
-    ("^not done", f"kubeadm timed out after {_SECONDS} s: {_SLOW}"),
+    ("TLS [Bb]ootstrap", "the kubelet got no certificate"),
+    (r"waiting for the kubelet to start|\[kubelet-check\] Waiting", _NO_KUBELET),
+    (r"\[(control-plane|api)-check\]", "the control plane did not become healthy"),
+    ("in sync with leader", "the new etcd member is still a learner"),
+    ("could not bootstrap the admin user", "the API server did not answer in time"),
 )
 
 
 def kubeadm(title: str, command: str, *, before: str = "", after: str = "", hint: str = "sloth up") -> Do:
     """A step that runs kubeadm within shell text. After a failure, kubeadm's error comes last."""
-    words = """printf '%s\\n' "$said" | grep -v -e '^{' -e 'stack trace of this error' | tail -n 12"""
+    words = f"grep -v -e '^{{' -e 'stack trace of this error' {_LOG} | tail -n 12"
+    waiting = f"grep '^\\[' {_LOG} | tail -n 1 | sed 's/^/kubeadm was at: /'; tail -n 1 {_LOG} | grep -o 'etcdserver: [^\"]*'"
     return Do(
         title=title,
-        run=f"{before}said=$(timeout {_SECONDS} {command} 2>&1 >/dev/null); code=$?; {after}"
-        f"[ $code != 124 ] || said='error: not done'; [ $code = 0 ] || {{ {WHY}; {words}; false; }} >&2",
-        timeout=_SECONDS + 60.0,
+        run=f"{before}mkdir -p /run/sloth; {command} >{_LOG} 2>&1; code=$?; {after}"
+        f"[ $code = 0 ] || {{ {WHY}; {words}; false; }} >&2",
+        timeout=420.0,
+        diagnose=f"{WHY}; {waiting}",
         hint=hint,
     )
 
@@ -44,17 +48,40 @@ def explained(steps: Sequence[Step], node: str) -> Script[None]:
     try:
         yield list(steps)
     except StepError as error:
-        last = _LAST.search(error.detail)
-        if last is None:
-            raise
-        checks = re.findall(r"\[ERROR [^\]]+\]: (.+)", error.detail)  # of the phase `preflight`, before the last words
-        words = "; ".join(checks) or last["cause"].strip()
-        means = next((text for pattern, text in _MEANING if re.search(pattern, words)), "")
-        phase = f" ({last['phase']})" if last["phase"] else ""
-        raise StepError(
-            error.code,
-            f"{node}: {means or f'kubeadm{phase}: {words.splitlines()[0]}'}",
-            detail=last[0].strip() if means else error.detail.partition("\n")[2],  # without the command
-            where=node,
-            hint=f"sloth ssh {node} -- journalctl -u kubelet -n 50" if "kubelet does not" in means else error.hint,
-        ) from error
+        if last := _LAST.search(error.detail):
+            raise _failed(error, last, node) from error
+        if waiting := _WAITING.search(error.detail):
+            raise _timed_out(error, waiting[1], node) from error
+        raise
+
+
+def _failed(error: StepError, last: re.Match[str], node: str) -> StepError:
+    checks = re.findall(r"\[ERROR [^\]]+\]: (.+)", error.detail)  # of the phase `preflight`, before the last words
+    words = "; ".join(checks) or last["cause"].strip()
+    means = _meaning(words)
+    phase = f" ({last['phase']})" if last["phase"] else ""
+    what = means or f"kubeadm{phase}: {words.splitlines()[0]}"
+    detail = last[0].strip() if means else _without_command(error)
+    if _SLOW.search(words) and not checks:
+        hint = with_larger_factor("sloth up")
+        return TooSlow(error.code, f"{node}: the machine is too slow: {what}", detail=detail, where=node, hint=hint)
+    return StepError(error.code, f"{node}: {what}", detail=detail, where=node, hint=_hint(error, means, node))
+
+
+def _timed_out(error: StepError, waiting: str, node: str) -> StepError:
+    means = _meaning(waiting)
+    summary = f"{error.summary}: {means}" if means else error.summary
+    hint = error.hint if isinstance(error, TooSlow) else _hint(error, means, node)
+    return type(error)(error.code, summary, detail=_without_command(error), where=node, hint=hint)
+
+
+def _meaning(words: str) -> str:
+    return next((text for pattern, text in _MEANING if re.search(pattern, words)), "")
+
+
+def _hint(error: StepError, means: str, node: str) -> str:
+    return f"sloth ssh {node} -- journalctl -u kubelet -n 50" if means == _NO_KUBELET else error.hint
+
+
+def _without_command(error: StepError) -> str:
+    return error.detail.partition("\n")[2]

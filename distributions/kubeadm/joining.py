@@ -5,18 +5,38 @@ from __future__ import annotations
 import re
 from typing import cast
 
-from sloth.api import WHY, Ask, Cluster, Do, JoinInfo, KubernetesError, Node, Put, Result, Script, Secret, Step, Wait, taken_port
+from sloth.api import (
+    WHY,
+    Ask,
+    Cluster,
+    Do,
+    JoinInfo,
+    KubernetesError,
+    Node,
+    Put,
+    Result,
+    Script,
+    Secret,
+    Step,
+    StepError,
+    TooSlow,
+    Wait,
+    taken_port,
+)
 
 from . import encryption
 from .config import init_text, join_text
 from .failure import explained, kubeadm
-from .layout import API_ANSWERS, CONFIG, JOIN_CONFIG, OWN_API_ANSWERS, QUICK
+from .layout import API_ANSWERS, CONFIG, JOIN_CONFIG, JOINING, OWN_API_ANSWERS, QUICK
+from .leaving import ETCD
 from .reset import reset
-from .server import look, member
+from .resume import API_ANSWERS_EVENTUALLY, read_state, refuse_reset_if_slow
+from .server import member
 
 _JOIN_COMMAND = re.compile(r"--token\s+(\S+)\s.*--discovery-token-ca-cert-hash\s+(\S+)")
 _CERTIFICATE_KEY = re.compile(r"^([0-9a-f]{64})$", re.M)
 _END_NUDGE = '[ -z "$nudge" ] || kill $nudge 2>/dev/null; '
+_KUBELET_CERTIFICATE = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 AS_KUBELET = "--kubeconfig /etc/kubernetes/kubelet.conf --cache-dir /run/sloth/kubectl --request-timeout=3s"
 
 
@@ -34,7 +54,8 @@ def join_info(node: Node, cluster: Cluster) -> Script[JoinInfo]:
         Wait(title="wait for the Kubernetes API", until=API_ANSWERS, diagnose=WHY, hint="sloth status"),
         Do(
             title="create a join token",
-            run="kubeadm token create --ttl 30m --description 'made by sloth' --print-join-command",
+            run="kubeadm token create --ttl $((30 * ${SLOTH_TIMEOUT_FACTOR:-1}))m --description 'made by sloth' "
+            "--print-join-command",
             secret=True,
             expected="kubeadm join --token predicted.token0000000000 --discovery-token-ca-cert-hash sha256:predicted",
             hint="sloth status",
@@ -90,8 +111,8 @@ def _read(node: Node, command: str, certificates: str) -> JoinInfo:
 
 
 def join(node: Node, cluster: Cluster, info: JoinInfo) -> Script[None]:
-    """Join this node. Completes an interrupted attempt if it works, else undoes and repeats it."""
-    seen = cast(Result, (yield look())).out.splitlines()
+    """Join this node. Continues an interrupted attempt; if that is broken, undoes and repeats it."""
+    seen = yield from read_state()
     if "member" in seen:
         yield _revive(node)
         return
@@ -99,14 +120,51 @@ def join(node: Node, cluster: Cluster, info: JoinInfo) -> Script[None]:
         error = taken_port(node, seen)
         if error:
             raise error
-        yield from explained(_join(node, cluster, info), node.name)
+        yield from explained([*_join(node, cluster, info), member("joined")], node.name)
         return
-    works = cast(Result, (yield _works(node))).ok
-    steps = [member("joined")] if works else [_until_unready(node), reset(node, cluster), *_join(node, cluster, info)]
-    yield from explained(steps, node.name)
+    unfinished = "started" in seen and f"joining {info.ca_hash}" in seen
+    if (unfinished and (yield from _continue(node, cluster, info))) or cast(Result, (yield _works(node))).ok:
+        yield member("joined")
+        return
+    if node.is_control_plane:
+        yield from refuse_reset_if_slow(node)
+    yield from explained([_until_unready(node), reset(node, cluster), *_join(node, cluster, info), member("joined")], node.name)
 
 
-def _join(node: Node, cluster: Cluster, info: JoinInfo) -> list[Step]:
+def _continue(node: Node, cluster: Cluster, info: JoinInfo) -> Script[bool]:
+    """Run the join again over what is there; false if that does not work. Raises TooSlow.
+
+    Left out are the checks that refuse a half-joined node, and the start of a kubelet that has its certificate. The other phases
+    keep what they find: certificates, manifests and the etcd member.
+    """
+    if node.is_control_plane and cast(Result, (yield _ask_removed(node, cluster))).out == "removed":
+        return False
+    skip = f" --skip-phases=preflight,check-etcd$([ ! -s {_KUBELET_CERTIFICATE} ] || echo ,kubelet-start)"
+    registered = Wait(
+        title="wait until the node is registered", until=f"kubectl get node {node.name} {AS_KUBELET} >/dev/null", hint="sloth up"
+    )
+    try:
+        yield from explained([*_join(node, cluster, info, title="continue kubeadm join", flags=skip), registered], node.name)
+    except TooSlow:
+        raise
+    except StepError:
+        return False
+    return True
+
+
+def _ask_removed(node: Node, cluster: Cluster) -> Ask:
+    """Prints `removed` if the node has data of an etcd member that the others no longer know: etcd cannot start with it."""
+    others = [each.mesh_address for each in cluster.control_plane if each.name != node.name]
+    return Ask(
+        title="check whether the etcd member was removed",
+        run=f"test -e /var/lib/etcd/member && "
+        f"listed=$(etcdctl member list {ETCD.flags(*others)}) && "
+        f"case $listed in *' {ETCD.peer(node.mesh_address)},'*) ;; *) echo removed ;; esac",
+        check=False,
+    )
+
+
+def _join(node: Node, cluster: Cluster, info: JoinInfo, *, title: str = "kubeadm join", flags: str = "") -> list[Step]:
     return [
         Wait(
             title="wait for the Kubernetes API",
@@ -115,15 +173,15 @@ def _join(node: Node, cluster: Cluster, info: JoinInfo) -> list[Step]:
             hint="sloth status",
         ),
         *(encryption.files(cluster) if node.is_control_plane else []),
+        Put(path=JOINING, content=f"{info.ca_hash}\n"),
         Put(path=JOIN_CONFIG, content=join_text(node, cluster, info), mode=0o600),
         kubeadm(
-            "kubeadm join",
-            f"kubeadm join --config {JOIN_CONFIG}",
-            before=_nudge(node),
+            title,
+            f"kubeadm join --config {JOIN_CONFIG}{flags}",
+            before=f"trap 'rm -f {JOIN_CONFIG}; exit 143' TERM; {_nudge(node)}",
             after=f"{_END_NUDGE}[ $code = 0 ] || rm -f {JOIN_CONFIG}; ",
         ),
         Do(title="delete the join secrets", unless=f"! [ -e {JOIN_CONFIG} ]", run=f"rm -f {JOIN_CONFIG}"),
-        member("joined"),
     ]
 
 
@@ -132,16 +190,19 @@ def _nudge(node: Node) -> str:
     # waits up to seven seconds between tries. Restarted when the API server is ready, it tries at once.
     if not node.is_control_plane:
         return "nudge=''; "
+    # On a starved machine a try can cost more than the pause, so the pause grows.
+    pause = "sleep 0.5; tries=$((tries + 1)); [ $tries -lt 120 ] || sleep 5"
     ask_again = f"kubectl get node {node.name} {AS_KUBELET} >/dev/null 2>&1 || systemctl restart kubelet"
-    return f"(until {OWN_API_ANSWERS}; do sleep 0.5; done; {ask_again}) & nudge=$!; "
+    return f"(tries=0; until {OWN_API_ANSWERS}; do {pause}; done; {ask_again}) & nudge=$!; "
 
 
 def _works(node: Node) -> Ask:
     """Whether an interrupted join is complete after all: the node is Ready, and its API server (if any) answers."""
-    api = f" && {OWN_API_ANSWERS}" if node.is_control_plane else ""
+    api = f" && {API_ANSWERS_EVENTUALLY}" if node.is_control_plane else ""
     return Ask(
         title="check whether the membership works",
         run=f"test -s /etc/kubernetes/kubelet.conf && systemctl is-active -q kubelet && {_ready(node)}{api}",
+        timeout=120.0,
         check=False,
     )
 

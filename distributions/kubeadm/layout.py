@@ -10,6 +10,7 @@ BALANCER = f"127.0.0.1:{FRONT.listen}"
 CONFIG = "/etc/kubernetes/sloth-kubeadm.yaml"
 JOIN_CONFIG = "/etc/kubernetes/sloth-join.yaml"
 MEMBER = "/etc/sloth/kubeadm/member"  # written as the last step of init and join: this node is a member for good
+JOINING = "/etc/sloth/kubeadm/joining"  # the hash of the cluster's CA, from the start of a join until it has finished
 NAMES = "/etc/sloth/kubeadm/names"  # what the API server's certificate on this node is made out to
 WHY = KUBE_WHY
 PATCHES = "/etc/sloth/kubeadm/patches"

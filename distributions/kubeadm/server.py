@@ -2,41 +2,30 @@
 
 from __future__ import annotations
 
+import hashlib
 from dataclasses import replace
-from typing import cast
 
-from sloth.api import CONTROL_PLANE_PORTS, WHY, Ask, Cluster, Do, Node, Put, Result, Script, Step, Wait, listeners, taken_port
+from sloth.api import WHY, Cluster, Do, Node, Put, Script, Step, StepError, TooSlow, Wait, taken_port
 
 from . import encryption, startup
 from .config import init_text
 from .failure import explained, kubeadm
-from .layout import CONFIG, MEMBER, OWN_API_ANSWERS, QUICK
+from .layout import CONFIG, JOINING, MEMBER, OWN_API_ANSWERS, QUICK
 from .reset import reset
+from .resume import API_ANSWERS_EVENTUALLY, read_state, refuse_reset_if_slow
 
 # What `kubeadm init` does after the API server answers. Each is safe to repeat.
 _LAST_PHASES = ("upload-config all", "mark-control-plane", "bootstrap-token", "kubelet-finalize all", "addon kube-proxy")
 
 
-def look() -> Ask:
-    """The node's state: `member`, `answers` (its API server does), `left` (incomplete data), `port N NAME`."""
-    return Ask(
-        title="read the node's state",
-        run=f"test -s {MEMBER} && echo member; {OWN_API_ANSWERS} && echo answers; "
-        "ls -d /etc/kubernetes/manifests/*.yaml /etc/kubernetes/pki /etc/kubernetes/*.conf /var/lib/etcd/member "
-        "/var/lib/kubelet/config.yaml 2>/dev/null | grep -q . && echo left; "
-        f"{listeners(CONTROL_PLANE_PORTS)}",
-        check=False,
-        expected="",
-    )
-
-
 def first_server(node: Node, cluster: Cluster) -> Script[None]:
-    """Create the cluster here. Skips a finished node, completes one that answers, and repeats other interrupted attempts."""
-    seen = cast(Result, (yield look())).out.splitlines()
-    config = Put(path=CONFIG, content=init_text(node, cluster), mode=0o600)
+    """Create the cluster here. Skips a finished node, completes one that is coming up, and repeats other interrupted attempts."""
+    seen = yield from read_state()
+    text = init_text(node, cluster)
+    config = Put(path=CONFIG, content=text, mode=0o600)
     if "member" in seen:
         yield [_revive()]
-    elif "answers" in seen:
+    elif "answers" in seen or (_is_starting(seen, text) and (yield from _comes_up(node))):
         yield [config, *[_phase(phase) for phase in _LAST_PHASES], _dns(), _done()]
     else:
         error = None if "left" in seen else taken_port(node, seen)
@@ -46,6 +35,30 @@ def first_server(node: Node, cluster: Cluster) -> Script[None]:
         before: list[Step] = [reset(node, cluster)] if "left" in seen else []
         steps = [*before, config, *encryption.files(cluster), _init(), _done(), *startup.learners(node, cluster)]
         yield from explained(steps, node.name)
+
+
+def _is_starting(seen: list[str], text: str) -> bool:
+    """Whether an earlier attempt is worth waiting for. One with another spec is not: the user may have corrected its cause."""
+    same = f"config {hashlib.sha256(text.encode()).hexdigest()}" in seen
+    return "started" in seen and (same or "slow" in seen)
+
+
+def _comes_up(node: Node) -> Script[bool]:
+    """Wait for the API server of an earlier attempt; false if it is broken. Raises TooSlow."""
+    try:
+        yield Wait(
+            title="wait for the control plane of the last run",
+            until=API_ANSWERS_EVENTUALLY,
+            timeout=240.0,
+            diagnose=WHY,
+            hint="sloth up",
+        )
+    except TooSlow:
+        raise
+    except StepError:
+        yield from refuse_reset_if_slow(node)
+        return False
+    return True
 
 
 def _init() -> Do:
@@ -71,7 +84,8 @@ def member(how: str) -> Do:
     return Do(
         title="record the membership",
         unless=f"[ -s {MEMBER} ]",
-        run=f"mkdir -p {MEMBER.rpartition('/')[0]} && echo {how} >{MEMBER}.new && sync {MEMBER}.new && mv {MEMBER}.new {MEMBER}",
+        run=f"mkdir -p {MEMBER.rpartition('/')[0]} && echo {how} >{MEMBER}.new && sync {MEMBER}.new && mv {MEMBER}.new {MEMBER}"
+        f" && rm -f {JOINING}",
     )
 
 

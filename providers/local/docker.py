@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import IO, Any
 
-from sloth.api import MachinesError, hardware
+from sloth.api import MachinesError, hardware, stretched
 
 log = logging.getLogger(__name__)
 
@@ -52,7 +52,7 @@ class Docker:
                 [self.program, *args],
                 capture_output=True,
                 check=False,
-                timeout=timeout,
+                timeout=stretched(timeout),
                 start_new_session=True,
                 env=_native(),
                 **feed,
@@ -62,7 +62,7 @@ class Docker:
         except subprocess.TimeoutExpired:
             raise MachinesError(
                 "local/docker-timeout",
-                f"`docker {args[0]}` timed out after {timeout:.0f} s",
+                f"`docker {args[0]}` timed out after {stretched(timeout):.0f} s",
                 detail=shlex.join(["docker", *args]),
                 hint="docker info",
             ) from None

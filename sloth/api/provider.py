@@ -7,12 +7,13 @@ from sloth.contracts.jump import reached
 from sloth.contracts.parallel import answers, one, together
 from sloth.contracts.provider import Balancer, Emit, LoginOptions, Machines, MakesMachines, Provider
 from sloth.contracts.secret_ref import resolve as resolve_secret
-from sloth.errors import ConfigError, CredentialsError, KubernetesError, MachinesError, SlothError, StepError
+from sloth.errors import ConfigError, CredentialsError, KubernetesError, MachinesError, SlothError, StepError, TooSlow
 from sloth.files.folders import private
 from sloth.model.artifact import Artifact, Delivery, Need
 from sloth.model.cluster import Cluster
 from sloth.model.event import Event
 from sloth.model.facts import Facts
+from sloth.model.limits import stretched, with_larger_factor
 from sloth.model.node import Lease, Login, Machine, Node, Profile
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret, mask
@@ -55,6 +56,7 @@ __all__ = [
     "SlothError",
     "Step",
     "StepError",
+    "TooSlow",
     "Upload",
     "Wait",
     "answers",
@@ -66,5 +68,7 @@ __all__ = [
     "private",
     "reached",
     "resolve_secret",
+    "stretched",
     "together",
+    "with_larger_factor",
 ]

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from sloth.catalogue.probes import answers
 from sloth.catalogue.render import LABEL
 from sloth.errors import KubernetesError, ManyErrors, SlothError, flat, raise_all
+from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -133,7 +134,7 @@ def install(wanted: Sequence[Installation], seal: Seal | None, insist: bool, cli
     """
     from sloth.kube.threads import outcomes
 
-    seconds = INSISTING if insist else PATIENCE
+    seconds = stretched(INSISTING if insist else PATIENCE)
     entries = _all_applied(wanted, seal, client, say)
     waits = [partial(_ready, entry, seconds, client) for entry in entries]
     waits += [partial(_probed, each.name, probe, seconds, client) for each in wanted for probe in each.probes]
@@ -147,7 +148,7 @@ def install(wanted: Sequence[Installation], seal: Seal | None, insist: bool, cli
 
 def _applied(wanted: Installation, plan: Proposal | None, seal: Seal | None, client: Client, say: Say) -> Sequence[Entry]:
     """Apply. Objects that the addon's own webhooks check have to wait until its pods run."""
-    end = time.monotonic() + INSISTING
+    end = time.monotonic() + stretched(INSISTING)
     while True:
         try:
             return client.manifests.apply(plan or _compared(wanted, client, say), seal=seal)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from sloth.catalogue.live import SPACE, Say, set_name
 from sloth.catalogue.render import LABEL
 from sloth.errors import KubernetesError, UsageError
+from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -72,7 +73,7 @@ def _delete_kinds(name: str, kinds: Collection[str], client: Client, say: Say) -
     for each in kinds:
         _delete(client, _KINDS, each, None)
     if kinds:
-        client.wait(_KINDS, list(kinds), until="delete", seconds=_GONE)
+        client.wait(_KINDS, list(kinds), until="delete", seconds=stretched(_GONE))
     return {each: item for each, item in own.items() if each not in kinds}
 
 
@@ -83,7 +84,7 @@ def _delete_finalized(entries: Collection[Entry], client: Client, say: Say) -> N
         if item and item["metadata"].get("finalizers"):
             try:
                 _delete(client, each.resource, each.name, each.namespace or None)
-                client.wait(each.resource, each.name, each.namespace or None, until="delete", seconds=_FINALIZED)
+                client.wait(each.resource, each.name, each.namespace or None, until="delete", seconds=stretched(_FINALIZED))
             except KubernetesError as error:
                 say(f"{each.kind} {each.name} stays until its finalizers are removed: {error.summary}")
 

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.errors import KubernetesError, ManyErrors, SlothError
 from sloth.model.cluster import Cluster
+from sloth.model.limits import stretched
 from sloth.model.phase import Api, PhaseRun
 
 if TYPE_CHECKING:
@@ -163,7 +164,7 @@ def release(made: Made, client: Client, _say: object = None, *, seconds: float =
 
 def _gone(client: Client, kind: str, names: list[str], namespace: str | None, seconds: float) -> None:
     try:
-        client.wait(kind, names, namespace, until="delete", seconds=seconds)
+        client.wait(kind, names, namespace, until="delete", seconds=stretched(seconds))
     except KubernetesError as error:
         if error.code != "kube/still-there":
             raise

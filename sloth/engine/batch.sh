@@ -1,5 +1,5 @@
 # The outer half of every batch: runs the steps in a session of their own, watches the clock, sends the outcome.
-# Sent on stdin to a root shell by sloth.engine.shell, which puts @MARK@, @COUNT@, @TICK@, @LIMIT@, @LOCK@ and @STEPS@ in;
+# Sent on stdin to a root shell by sloth.engine.shell, which puts progress.sh before it and fills in the @NAMES@;
 # comments and indentation are not sent. Names begin with _s_ because the steps' own text is evaluated beside them.
 # Every process costs a node about a millisecond: a batch has six of its own, a step none.
 
@@ -7,7 +7,8 @@
 #   log   `b STEP TICKS KIND SECONDS` when a step begins, `r STEP STATUS CHANGED` when it is over
 #   No Ne what step N wrote to stdout and stderr
 #   kept  the last words of a try of a wait
-#   over  the steps' session came to its end; late: it was ended; gone: nobody listens any more
+#   over  the steps' session came to its end; late: it was ended, after so many ticks; gone: nobody listens any more
+#   slow  not empty while the machine is starved (progress.sh)
 _s_clean() {
   trap - EXIT
   [ -z "$_s_dog" ] || kill "$_s_dog" 2>/dev/null
@@ -16,7 +17,7 @@ _s_clean() {
 
 # By name: a shell that looks for them reads all of /run, where there may be thousands of others.
 _s_wipe() {
-  set -- "$_s_f.log" "$_s_f.noise" "$_s_f.over" "$_s_f.late" "$_s_f.gone" "$_s_f.mark" "$_s_f.kept" ${_s_lock:+"$_s_lock"}
+  set -- "$_s_f.log" "$_s_f.noise" "$_s_f.over" "$_s_f.late" "$_s_f.gone" "$_s_f.mark" "$_s_f.kept" "$_s_f.slow" ${_s_lock:+"$_s_lock"}
   k=0
   while [ "$k" -lt @COUNT@ ]; do
     k=$((k + 1))
@@ -27,6 +28,7 @@ _s_wipe() {
 
 # Once per tick: tell the listener which step is being done (if that fails, no other is begun), and end an overdue one
 # with all that it started: TERM to its session, KILL five seconds later. Where the outer shell ($$) was killed, tidy up.
+# A window of @WINDOW@ ticks in which the step made progress does not count, up to @EXTENSION@ times its limit.
 _s_watch() {
   exec 2>/dev/null </dev/null 9>&-
   trap 'kill $!; exit' TERM
@@ -35,18 +37,21 @@ _s_watch() {
   while :; do
     sleep @TICK@ >/dev/null & wait $!
     kill -s 0 "$1" || break
-    while read -r what k t _; do [ "$what" = r ] || step=$k ticks=$t; done <"$_s_f.log"
+    while read -r what k t kd _; do [ "$what" = r ] || step=$k ticks=$t kind=$kd; done <"$_s_f.log"
     [ -n "$step" ] || continue
     echo "@MARK@ b $step" || : >"$_s_f.gone"
-    [ "$step" = "$last" ] || { last=$step seen=0; }
+    [ "$step" = "$last" ] || { last=$step seen=0 extra=0; }
     seen=$((seen + 1))
-    [ "$seen" -le "$ticks" ] || _s_stop "$1" >/dev/null
+    if [ $((seen % @WINDOW@)) = 0 ] && [ "$kind" != exact ] && _s_progress "$1" "$step" "$kind" && [ "$seen" != @WINDOW@ ]; then
+      extra=$((extra + @WINDOW@))
+    fi
+    [ "$seen" -le $((ticks + extra)) ] && [ "$seen" -le $((ticks * @EXTENSION@)) ] || _s_stop "$1" $((seen - 1)) >/dev/null
   done
   [ -e "/proc/$$/exe" ] || _s_wipe
 }
 
 _s_stop() {
-  : >"$_s_f.late"
+  echo "$2" >"$_s_f.late"
   kill -s TERM -- "-$1"
   for _ in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25; do
     kill -s 0 -- "-$1" || break
@@ -75,8 +80,8 @@ _s_@MARK@
 _s_settle() {
   [ ! -e "$_s_f.over" ] || return 1
   step=0 last=0
-  while read -r what k _ kd lm; do
-    if [ "$what" = r ]; then last=$k; else step=$k kind=$kd limit=$lm; fi
+  while read -r what k t kd lm; do
+    if [ "$what" = r ]; then last=$k; else step=$k ticks=$t kind=$kd limit=$lm; fi
   done <"$_s_f.log"
   _s_from=$((step + 1))
   if [ ! -e "$_s_f.late" ]; then
@@ -85,14 +90,16 @@ _s_settle() {
     [ "$last" = "$step" ] || echo "r $step 137 1" >>"$_s_f.log"
     return 1
   fi
+  read -r seen <"$_s_f.late"
   rm -f "$_s_f.late"
   [ "$last" != "$step" ] || return 0
+  [ "$seen" -le "$ticks" ] || limit=$((seen * @TICK_MS@ / 1000))
   if [ "$kind" = wait ]; then
     [ -s "$_s_f.${step}e" ] || [ ! -s "$_s_f.kept" ] || mv -f "$_s_f.kept" "$_s_f.${step}e"
-    _s_session 999999 "$step"
   fi
+  case $kind in wait | do) _s_session 999999 "$step" ;; esac
   echo "timed out after $limit s" >>"$_s_f.${step}e"
-  if [ "$kind" = do ]; then last=1; else last=0; fi
+  case $kind in do | exact) last=1 ;; *) last=0 ;; esac
   echo "r $step 124 $last" >>"$_s_f.log"
   [ "$kind" = may ]
 }
@@ -109,16 +116,23 @@ _s_send() {
     [ ! -s "$_s_f.${k}e" ] || set -- "$@" "$_s_f.${k}e"
     set -- "$@" "$_s_f.mark"
   done <"$_s_f.log"
+  [ ! -s "$_s_f.slow" ] || { read -r _ evidence <"$_s_f.slow"; echo "@MARK@ s $evidence"; }
   echo '@MARK@ d'
   [ $# = 0 ] || tail -q -c @LIMIT@ -- "$@"
   echo '@MARK@ end'
 }
 
 # The lock file is removed by its holder, so it may be another file by the time that it is ours: then once more.
+# On a starved machine the holder gets more time, and so does the wait for it.
 _s_alone() {
+  tries=1
   while :; do
     exec 9>"$1"
-    flock -w 300 9 || return
+    until flock -w @LOCK_WAIT@ 9; do
+      [ "$tries" -lt @EXTENSION@ ] && _s_starved 0 || return
+      tries=$((tries + 1))
+      echo '@MARK@ b 0'
+    done
     [ ! "/proc/$$/fd/9" -ef "$1" ] || break
   done
   _s_lock=$1
@@ -127,6 +141,7 @@ _s_alone() {
 _s_batch() {
   echo 'sloth-batch @MARK@ @COUNT@'
   export LC_ALL=C PATH="${PATH:-/usr/bin:/bin}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+  export SLOTH_TIMEOUT_FACTOR=@FACTOR@
   umask 077
   _s_dog='' _s_pid='' _s_lock='' _s_home=/run
   [ -w /run ] || _s_home=${TMPDIR:-/tmp}
@@ -140,6 +155,7 @@ _s_batch() {
     _s_send
     exit
   fi
+  _s_starved 0
   _s_from=1
   _s_session 1
   while _s_settle; do [ "$_s_from" -le @COUNT@ ] || break; _s_session "$_s_from"; done

@@ -5,6 +5,7 @@ The connection is kept for the whole run, and opened again once if it is lost.
 
 from __future__ import annotations
 
+import re
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
@@ -13,11 +14,12 @@ from typing import TypeVar
 from sloth.contracts.delivery import delivery_error
 from sloth.contracts.transport import Session, Transport
 from sloth.engine.journal import Recorder
-from sloth.engine.shell import failed
+from sloth.engine.shell import failed, seconds_for
 from sloth.engine.stop import Stop
-from sloth.errors import ConnectError, InternalError, ManyErrors, SlothError, StepError
+from sloth.errors import ConnectError, InternalError, ManyErrors, SlothError, StepError, TooSlow
 from sloth.hints import on_node
 from sloth.model.event import Event
+from sloth.model.limits import with_larger_factor
 from sloth.model.node import Login
 from sloth.model.secret import learn
 from sloth.model.step import Ask, Do, Put, Result, Script, Step, Upload, Wait
@@ -170,6 +172,8 @@ class _Trip:
 
 
 _NO_SPACE = "no space left on device"  # ENOSPC, as Go words it (syscall); the C library in LC_ALL=C begins with a capital
+_TIMED_OUT = re.compile(r"^timed out after \S+ s\Z", re.MULTILINE)  # batch.sh: the time that the step really had
+_INNER_LIMIT = re.compile(r"deadline exceeded|timed out|i/o timeout|handshake timeout|Timeout exceeded|\(Timeout\)")  # Go, curl
 
 
 def _reads(step: Step) -> bool:
@@ -188,21 +192,23 @@ def _failure(step: Step, result: Result, node: str) -> StepError:
             where=node,
             hint=f"sloth ssh {node} -- df -h",
         )
+    code, what = "step/failed", f"“{step.title}” failed with status {result.exit}"
     if result.exit == 124:
-        return StepError(
-            "step/timed-out",
-            f"{node}: “{step.title}” timed out after {step.timeout:g} s",
-            detail=_evidence(step, result),
-            where=node,
-            hint=hint,
+        reported = _TIMED_OUT.search(result.err)
+        code, what = "step/timed-out", f"“{step.title}” {reported[0] if reported else f'timed out after {seconds_for(step):g} s'}"
+    if _too_slow(step, result):
+        detail = f"{_evidence(step, result)}\n{node} is starved: {result.starved}"
+        return TooSlow(
+            code, f"{node}: the machine is too slow: {what}", detail=detail, where=node, hint=with_larger_factor("sloth up")
         )
-    return StepError(
-        "step/failed",
-        f"{node}: “{step.title}” failed with status {result.exit}",
-        detail=_evidence(step, result),
-        where=node,
-        hint=hint,
-    )
+    return StepError(code, f"{node}: {what}", detail=_evidence(step, result), where=node, hint=hint)
+
+
+def _too_slow(step: Step, result: Result) -> bool:
+    """Whether a limit that the factor stretches has passed on a starved machine."""
+    if not result.starved or (isinstance(step, Do) and step.exact):
+        return False
+    return result.exit == 124 or bool(_INNER_LIMIT.search(result.err))
 
 
 def _evidence(step: Step, result: Result) -> str:

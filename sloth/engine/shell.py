@@ -1,8 +1,9 @@
-"""Converts steps to a shell program, and its output to results. Pure functions.
+"""Converts steps to a shell program, and its output to results.
 
 `render` returns the text that a transport sends on stdin to a root shell (`sh -s`), so that nothing appears in a process's
 arguments; `parse` reads the results from the shell's output. The constant parts are `batch.sh` (runs the steps in their own
-session, enforces timeouts, sends everything at the end) and `steps.sh` (one function per kind of step).
+session, enforces timeouts, sends everything at the end), `progress.sh` (whether a step deserves more time) and `steps.sh` (one
+function per kind of step).
 """
 
 from __future__ import annotations
@@ -13,17 +14,23 @@ import math
 import re
 import secrets
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from functools import cache
 from importlib.resources import files
 from itertools import groupby
 from pathlib import PurePosixPath
 from shlex import quote
 
+from sloth.model.limits import EXTENSION, factor, stretched
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Result, Step, Upload, Wait
 
 LIMIT = 1 << 20  # bytes kept of each output stream of a step: the last ones
-_DIAGNOSIS = 30.0  # seconds that the diagnosis after a `Wait` may take
+_DIAGNOSIS = 30.0  # seconds that the diagnosis after a timeout may take
+_LOCK_WAIT = 300.0  # seconds that a batch may wait for an earlier one
+_WINDOW = 10.0  # seconds over which progress is measured
+_BUSY = 0.5  # processors that a step must use to count as working
+_CGROUP, _LOADAVG = "/sys/fs/cgroup", "/proc/loadavg"
 _HEAD = re.compile(rb"^sloth-batch ([0-9a-f]{32}) \d+\n", re.MULTILINE)
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*\Z")
 
@@ -47,12 +54,31 @@ def render(steps: Sequence[Step], *, lock: str = "") -> bytes:
         "MARK": secrets.token_hex(16),
         "COUNT": str(len(steps)),
         "TICK": f"{tick:g}",
+        "TICK_MS": str(round(tick * 1000)),
         "LIMIT": str(LIMIT),
         "LOCK": _short(lock) if lock else "",
+        "LOCK_WAIT": f"{stretched(_LOCK_WAIT):g}",
+        "FACTOR": str(math.ceil(factor())),
+        "EXTENSION": str(EXTENSION),
+        "WINDOW": str(math.ceil(_WINDOW / tick)),
+        "BUSY": str(math.ceil(_WINDOW * _BUSY * 100)),
+        "CGROUP": _CGROUP,
+        "LOADAVG": _LOADAVG,
     }
-    before, after = (_fill(part, values) for part in _text("batch.sh").split("@STEPS@\n"))
+    before, after = (_fill(part, values) for part in (_text("progress.sh") + _text("batch.sh")).split("@STEPS@\n"))
     body = [_fill(_text("steps.sh"), values), *_calls(steps, tick), "_s_over\n"]
     return before.encode() + "\n".join(body).encode("utf-8", "surrogateescape") + after.encode()
+
+
+def seconds_for(step: Step) -> float:
+    """The step's time limit with the factor, before any extension for progress."""
+    return step.timeout if isinstance(step, Do) and step.exact else stretched(step.timeout)
+
+
+def longest_silence(steps: Sequence[Step], *, locked: bool) -> float:
+    """Seconds after which a batch that sends nothing has certainly hung."""
+    diagnoses = sum(_DIAGNOSIS for step in steps if isinstance(step, (Do, Wait)) and step.diagnose)
+    return sum(map(seconds_for, steps)) + stretched(diagnoses + (_LOCK_WAIT if locked else 0.0))
 
 
 def upload_check(step: Upload) -> Ask:
@@ -87,7 +113,7 @@ def parse(steps: Sequence[Step], stdout: bytes) -> list[Result]:
         raise Truncated([], 0)
     mark = head[1]
     rest = stdout[head.end() :]
-    begun = 0
+    begun, starved = 0, ""
     outcomes: list[tuple[int, bool]] = []
     while not rest.startswith(mark + b" d\n"):
         line, newline, rest = rest.partition(b"\n")
@@ -96,6 +122,8 @@ def parse(steps: Sequence[Step], stdout: bytes) -> list[Result]:
             raise Truncated([], begun)
         if words[1] == b"b":
             begun = int(words[2])
+        elif words[1] == b"s":
+            starved = _read(b" ".join(words[2:]))
         else:
             outcomes.append((int(words[3]), words[4] == b"1"))
     streams = rest[len(mark) + 3 :].split(b"\n" + mark + b"\n")
@@ -104,7 +132,7 @@ def parse(steps: Sequence[Step], stdout: bytes) -> list[Result]:
     results = [Result(exit=code, out=_read(out), err=_read(err), changed=new) for (code, new), out, err in pairs]
     if not whole or len(results) < len(outcomes) or _missing(steps, results):
         raise Truncated(results, max(begun, len(outcomes)))
-    return results
+    return [replace(result, starved=starved) for result in results]
 
 
 def failed(step: Step, result: Result) -> bool:
@@ -161,7 +189,7 @@ def _call(function: str, *words: object) -> str:
 
 
 def _clock(step: Step, tick: float) -> tuple[int, str]:
-    return math.ceil(step.timeout / tick), f"{step.timeout:g}"
+    return math.ceil(seconds_for(step) / tick), f"{seconds_for(step):g}"
 
 
 def _plain(number: int, step: Step, tick: float) -> Iterator[str]:
@@ -170,13 +198,13 @@ def _plain(number: int, step: Step, tick: float) -> Iterator[str]:
         case Ask():
             yield _call("_s_ask", number, ticks, "ask" if step.check else "may", limit, step.run)
         case Do():
-            yield _call("_s_do", number, ticks, limit, step.run, step.unless, _exports(step))
+            yield _call("_s_do", number, ticks, "exact" if step.exact else "do", limit, step.run, step.unless, _exports(step))
         case Wait():
             yield _call("_s_wait", number, ticks, limit, f"{step.every:g}", step.until)
-            if step.diagnose:
-                yield _call("_s_diagnose", number, math.ceil(_DIAGNOSIS / tick), step.diagnose)
         case _:
             raise ValueError(f"{step.title}: a transport streams this step itself")
+    if isinstance(step, (Do, Wait)) and step.diagnose:
+        yield _call("_s_diagnose", number, math.ceil(stretched(_DIAGNOSIS) / tick), step.diagnose)
 
 
 def _exports(step: Do) -> str:

@@ -8,7 +8,7 @@ _s_begin() {
   [ "$1" -ge "$_s_from" ] || return 1
   [ ! -e "$_s_f.gone" ] || exit
   echo "b $*" >>"$_s_f.log"
-  _s_k=$1
+  _s_k=$1 _s_kind=$3
 }
 
 # _s_done STATUS CHANGED [KIND]: note the outcome; a failure ends the batch.
@@ -22,10 +22,40 @@ _s_over() {
   exit 0
 }
 
+# In the subshell of a step: multiply the limits that its text gives to curl, kubectl and etcdctl. The text itself stays the same
+# for every factor, and so do the stamps. A starved machine gets four times as long without being asked.
+_s_stretch() {
+  _s_times=$SLOTH_TIMEOUT_FACTOR
+  [ ! -s "$_s_f.slow" ] || _s_times=$((4 * _s_times))
+  [ "$_s_times" != 1 ] && [ "$_s_kind" != exact ] || return 0
+  for _s_name in curl kubectl etcdctl; do
+    ! command -v "$_s_name" >/dev/null || eval "$_s_name() { _s_call $_s_name \"\$@\"; }"
+  done
+}
+
+# _s_call PROGRAM ARGUMENTS...
+_s_call() {
+  _s_previous=''
+  for _s_word; do
+    shift
+    case $_s_previous in
+      -m | --max-time | --connect-timeout | --speed-time) _s_head='' _s_unit='' _s_number=$_s_word ;;
+      *) _s_head=${_s_word%%=*}= _s_unit=s _s_number=${_s_word#*=} ;;
+    esac
+    _s_number=${_s_number%"$_s_unit"} _s_previous=$_s_word
+    case $_s_head in '' | --timeout= | --request-timeout= | --dial-timeout= | --command-timeout=)
+      case $_s_number in '' | 0* | *[!0-9]*) ;; *) _s_word=$_s_head$((_s_number * _s_times))$_s_unit ;; esac
+    esac
+    set -- "$@" "$_s_word"
+  done
+  command "$@"
+}
+
 # _s_eval TEXT [EXPORTS]: run a text, captured.
 _s_eval() {
   (
     umask 022
+    _s_stretch
     eval "$2"
     _s_text=$1
     set --
@@ -35,7 +65,7 @@ _s_eval() {
 
 # _s_test TEXT: whether a condition holds.
 _s_test() {
-  ( umask 022; _s_text=$1; set --; eval "$_s_text" ) >/dev/null 2>&1 </dev/null 9>&-
+  ( umask 022; _s_stretch; _s_text=$1; set --; eval "$_s_text" ) >/dev/null 2>&1 </dev/null 9>&-
 }
 
 # _s_ask STEP TICKS KIND SECONDS TEXT
@@ -45,11 +75,11 @@ _s_ask() {
   _s_done $? 0 "$3"
 }
 
-# _s_do STEP TICKS SECONDS TEXT GUARD EXPORTS
+# _s_do STEP TICKS KIND SECONDS TEXT GUARD EXPORTS
 _s_do() {
-  _s_begin "$1" "$2" do "$3" || return 0
-  if [ -n "$5" ] && _s_test "$5"; then _s_done 0 0; return 0; fi
-  _s_eval "$4" "$6"
+  _s_begin "$1" "$2" "$3" "$4" || return 0
+  if [ -n "$6" ] && _s_test "$6"; then _s_done 0 0; return 0; fi
+  _s_eval "$5" "$7"
   _s_done $? 1
 }
 
@@ -61,6 +91,9 @@ _s_wait() {
   until _s_eval "$5"; do
     [ ! -s "$_s_f.${1}e" ] || mv -f "$_s_f.${1}e" "$_s_f.kept" 9>&-
     sleep "$4" 9>&-
+    # Polling must not take what little a starved machine has.
+    read -r _s_during _ <"$_s_f.slow"
+    [ "$_s_during" != "$1" ] || sleep 4 9>&-
   done
   _s_done 0 0
 }
@@ -69,7 +102,7 @@ _s_wait() {
 _s_diagnose() {
   [ "$1" = "$_s_diag" ] || return 0
   echo "b $1 $2 wait $2" >>"$_s_f.log"
-  ( umask 022; _s_text=$3; set --; eval "$_s_text" ) >>"$_s_f.${1}e" 2>&1 </dev/null 9>&-
+  ( umask 022; _s_stretch; _s_text=$3; set --; eval "$_s_text" ) >>"$_s_f.${1}e" 2>&1 </dev/null 9>&-
 }
 
 # _s_equal SUMS MODES PATHS...: whether all these files have the wanted content, type, mode and owner.

@@ -24,6 +24,7 @@ class Options:
     debug: bool = False
     state_dir: Path | None = None  # sloth's directory on this machine
     state: str = ""  # address of the records, if they are elsewhere
+    timeout_factor: str = ""  # as typed; empty = that of the environment
 
     @property
     def colorless(self) -> bool:

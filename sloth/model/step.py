@@ -2,6 +2,10 @@
 
 A step's shell text is POSIX `sh`, run as root with `LC_ALL=C` and without `set -e` (so write `a && b`). A list of steps is one
 SSH round trip: they run in order and stop at the first failure.
+
+Write time limits for an ordinary machine. The engine multiplies `timeout` by the user's factor (`sloth.model.limits`), extends it
+while the step makes progress, and stretches the limits that the text itself gives to `curl`, `kubectl` and `etcdctl`. Other
+limits, and scripts that run in a shell of their own, multiply by `${SLOTH_TIMEOUT_FACTOR:-1}`, an integer.
 """
 
 from __future__ import annotations
@@ -50,7 +54,8 @@ class Ask:
 class Do:
     """Change something. If the shell condition `unless` succeeds on the node, nothing runs and nothing changes.
 
-    `env` is passed as environment variables over stdin, never in arguments. `hint` goes into the error.
+    `env` is passed as environment variables over stdin, never in arguments. `hint` goes into the error, and after a
+    timeout so does the output of `diagnose`.
     """
 
     title: str
@@ -62,6 +67,8 @@ class Do:
     timeout: float = 300.0  # seconds
     retry: Retry = ONCE
     hint: str = ""
+    diagnose: str = ""
+    exact: bool = False  # text and timeout are the user's own: no limit is stretched
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
@@ -134,6 +141,7 @@ class Result:
     err: str = ""  # stderr, without the trailing newline
     changed: bool = False
     predicted: bool = False
+    starved: str = field(default="", compare=False)  # evidence, if the machine had far more work than processors
 
     @property
     def ok(self) -> bool:

@@ -52,7 +52,7 @@ def _try(node: str, names: Iterable[str], nodes: int, patience: int) -> Script[R
     words = " ".join(quote(name) for name in sorted(names))
     result = yield Do(
         title="test mesh peers",
-        run=f"PATIENCE={patience} {SCRIPT} check {words}".strip(),
+        run=f"PATIENCE=$(({patience} * ${{SLOTH_TIMEOUT_FACTOR:-1}})) {SCRIPT} check {words}".strip(),
         timeout=waves * (patience + 30.0) + 15.0,
         hint=f"sloth ssh {node} -- {SCRIPT} check",
     )

@@ -49,7 +49,7 @@ class RunCommand:
     def _script(self) -> Script[Result]:
         # In a shell of its own, so that `exit` and a syntax error are its own; its status is told in place of this step's.
         run = f"(eval {quote(self.command)})\ncode=$?\nprintf '\\nsloth-exit %s\\n' $code"
-        return cast(Result, (yield Do(title="run a command", run=run, timeout=self.seconds)))
+        return cast(Result, (yield Do(title="run a command", run=run, timeout=self.seconds, exact=True)))
 
 
 def _said(name: str, answer: Result | Exception) -> Said:

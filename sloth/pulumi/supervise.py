@@ -10,6 +10,7 @@ from typing import Protocol, TypeVar
 from sloth.engine.fan_out import fan_out
 from sloth.engine.stop import Stop
 from sloth.errors import MachinesError
+from sloth.model.limits import stretched
 
 T = TypeVar("T")
 STALL = 1800.0  # seconds without any sign of life; a load balancer takes some clouds ten minutes
@@ -58,6 +59,7 @@ def supervise(
     stopped, then killed. Raises the jobs' errors, Interrupted, or MachinesError for a stopped engine.
     """
     pulse.beat()  # an engine that had nothing to do until now was not silent
+    stall = stretched(stall)
     guard = _Guard(command, stop, pulse, stall)
     guard.start()
     try:

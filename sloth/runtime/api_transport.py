@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth.contracts.api import ApiEndpoint, ApiSession
+from sloth.model.limits import stretched
 from sloth.model.secret import Secret
 
 if TYPE_CHECKING:
@@ -58,12 +59,13 @@ class KubeTransport:
     ) -> ApiSession:  # fmt: skip
         """A session that connects with its first request. Raises KubernetesError: the kubeconfig is not usable."""
         from sloth.kube import Client
+        from sloth.kube.http_sync import READ
         from sloth.kube.kubeconfig import merge, read
         from sloth.kube.retry import Policy
         from sloth.ssh.route import SshRoute
 
         document = read(kubeconfig.reveal().encode(), "of the record")
         route = SshRoute(lambda: endpoints)
-        connection = replace(merge([(document, Path())]).connection(), route=route)
-        made = Client(connection, policy=Policy(attempts=ATTEMPTS), observers=(_Check(check),), dry_run=dry_run)
+        connection = replace(merge([(document, Path())]).connection(), route=route, patience=stretched(READ))
+        made = Client(connection, policy=Policy(attempts=round(stretched(ATTEMPTS))), observers=(_Check(check),), dry_run=dry_run)
         return KubeSession(made, route)

@@ -15,6 +15,7 @@ import typer
 from typer._click.exceptions import UsageError
 from typer.core import TyperCommand
 
+from sloth.model import limits
 from sloth.model.options import Options, Outcome
 from sloth.runtime.run_command import execute
 
@@ -49,6 +50,27 @@ StateUrl = Annotated[
         show_default=False,
     ),
 ]
+
+
+def _valid_factor(text: str) -> str:
+    try:
+        limits.parse_factor(text)
+    except ValueError as error:
+        raise typer.BadParameter(str(error)) from None
+    return text.strip()
+
+
+TimeoutFactor = Annotated[
+    str,
+    typer.Option(
+        limits.OPTION,
+        envvar=limits.VARIABLE,
+        metavar="NUMBER",
+        callback=_valid_factor,
+        help=f"Multiply all time limits, for slow machines: 1 to {limits.LARGEST}.",
+        show_default=False,
+    ),
+]
 SummaryFile = Annotated[
     Path | None,
     typer.Option("--summary", help="Append a Markdown summary to this file ($GITHUB_STEP_SUMMARY).", show_default=False),
@@ -71,6 +93,7 @@ def _shared(panel: str = PANEL, output: Any = Output) -> list[inspect.Parameter]
         "debug": (Debug, False),
         "state_dir": (StateDir, None),
         "state": (StateUrl, ""),
+        "timeout_factor": (TimeoutFactor, ""),
     }
     parameters = []
     for name, (hint, default) in hints.items():
@@ -105,10 +128,15 @@ def verb(
                 adapt(values)
             shared = {
                 key: values.pop(key)
-                for key in ("env", "cluster", "output", "no_color", "log_format", "debug", "state_dir", "state")
+                for key in ("env", "cluster", "output", "no_color", "log_format", "debug", "state_dir", "state", "timeout_factor")
             }
             options = Options(files=tuple(values.pop("files") or ()), **shared)
-            code = execute(options, lambda: function(options, **values))
+
+            def work() -> Outcome:
+                with limits.factor_of(options.timeout_factor):
+                    return function(options, **values)
+
+            code = execute(options, work)
             if code:
                 raise typer.Exit(code)
 

@@ -13,6 +13,7 @@ from shlex import quote
 from typing import TYPE_CHECKING
 
 from sloth.errors import ConnectError
+from sloth.model.limits import stretched
 from sloth.model.node import Login
 from sloth.model.secret import Secret
 from sloth.ssh.keys import Encrypted, KeyFile, bare, fingerprint, parse
@@ -31,7 +32,7 @@ def authenticate(wire: Wire, login: Login) -> None:
     """Log in with the first accepted key. Raises paramiko.AuthenticationException, ConnectError if there is no key."""
     import paramiko
 
-    wire.auth_timeout = _AUTH_TIMEOUT
+    wire.auth_timeout = stretched(_AUTH_TIMEOUT)
     refused: paramiko.AuthenticationException | None = None
     with contextlib.closing(_identities(login)) as identities:
         for key in identities:

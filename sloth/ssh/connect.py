@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from sloth.errors import ConnectError
+from sloth.model.limits import stretched
 from sloth.model.node import Login
 from sloth.ssh.auth import Trust, authenticate
 from sloth.ssh.errors import Trouble, explain
@@ -66,8 +67,8 @@ class Connector:
                 trouble = explain(cause, login)
                 pause = _pause(tries, trouble, loopback=login.address == "127.0.0.1")
                 tries += 1
-                if time.monotonic() - start + pause > trouble.patience(
-                    login.patience or self._patience.total, self._patience.auth
+                if time.monotonic() - start + pause > stretched(
+                    trouble.patience(login.patience or self._patience.total, self._patience.auth)
                 ):
                     raise trouble.final(tries, time.monotonic() - start) from cause
                 log.debug("%s: %s; trying again in %.1f s", login.node, cause, pause)
@@ -125,7 +126,7 @@ class Connector:
         from sloth.ssh.transport import Wire
 
         sock = self._dial(login)
-        wire = Wire(sock, key_types, self._patience.banner)
+        wire = Wire(sock, key_types, stretched(self._patience.banner))
         try:
             wire.handshake()
         except BaseException:
@@ -140,11 +141,11 @@ class Connector:
     def _dial(self, login: Login) -> Any:
         if login.bastion is not None:
             return self._through(login.bastion, login)
-        sock = socket.create_connection((login.address, login.port), timeout=self._patience.dial)
+        sock = socket.create_connection((login.address, login.port), timeout=stretched(self._patience.dial))
         # Without it, small packets of ours wait for the peer's delayed acknowledgement: 40 ms for each exchange.
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if hasattr(socket, "TCP_USER_TIMEOUT"):
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _USER_TIMEOUT)
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(stretched(_USER_TIMEOUT)))
         return sock
 
     def _through(self, bastion: Login, login: Login) -> Any:
@@ -156,7 +157,9 @@ class Connector:
             wire = self._bastion_wire(bastion, shared)
             shared.users += 1
         try:
-            return wire.open_channel("direct-tcpip", (login.address, login.port), ("127.0.0.1", 0), timeout=self._patience.dial)
+            return wire.open_channel(
+                "direct-tcpip", (login.address, login.port), ("127.0.0.1", 0), timeout=stretched(self._patience.dial)
+            )
         except BaseException:
             self.release(login)
             raise

@@ -9,6 +9,7 @@ from shlex import quote
 from typing import TYPE_CHECKING, Any, BinaryIO
 
 from sloth.errors import ConnectError, StepError
+from sloth.model.limits import stretched
 from sloth.model.node import Login
 from sloth.ssh.connect import Connector, Patience
 from sloth.ssh.errors import flooded, lost, overdue
@@ -26,7 +27,7 @@ class _Download(Exchange):
     """Writes output to a file instead of keeping it in memory."""
 
     def __init__(self, wire: Wire, sink: BinaryIO) -> None:
-        super().__init__(wire, timeout=_SECONDS, limit=_SAID)
+        super().__init__(wire, timeout=stretched(_SECONDS), limit=_SAID)
         self._sink = sink
         self.digest = hashlib.sha256()
 

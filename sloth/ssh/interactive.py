@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, BinaryIO
 
+from sloth.model.limits import stretched
 from sloth.model.node import Login
 from sloth.ssh.errors import lost
 
@@ -29,7 +30,7 @@ def interact(wire: Wire, login: Login, command: str) -> int:
 
     text = _text(login, command)
     try:
-        channel = wire.open_session(timeout=30)
+        channel = wire.open_session(timeout=stretched(30))
         with _terminal(channel) if _is_terminal() else contextlib.nullcontext(_nothing) as look:
             if text:
                 channel.exec_command(text)

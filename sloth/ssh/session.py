@@ -1,6 +1,6 @@
 """Sessions on nodes: a batch of steps is one shell program, sent and answered in one round trip.
 
-A program runs within a time limit and an output limit, and a dead peer is noticed while it runs.
+A program may be silent and may print only within limits, and a dead peer is noticed while it runs.
 """
 
 from __future__ import annotations
@@ -20,15 +20,14 @@ import shlex
 from collections.abc import Sequence
 
 from sloth.engine import shell
+from sloth.model.limits import stretched
 from sloth.model.node import Login
 from sloth.model.step import Ask, Result, Step, Upload, Wait
 from sloth.ssh.connect import Connector, Patience
 from sloth.ssh.errors import flooded, lost, overdue, refused_sudo
 from sloth.ssh.upload import as_step, is_absent, pieces, receiver
 
-_GRACE = 90.0  # seconds for a batch beyond the sum of its steps' own times: the node ends overdue steps, this ends a hung node
-_LOCK = 300.0  # seconds that a batch may wait for an earlier one
-_DIAGNOSIS = 30.0  # seconds for the diagnosis after a `Wait`
+_GRACE = 90.0  # seconds of silence beyond the steps' own times: the node ends overdue steps, this ends a hung node
 
 
 class SshSession:
@@ -71,7 +70,7 @@ class SshSession:
         program = shell.render(steps, lock=self._login.node if changes else "")
         doing = ", ".join(step.title for step in steps[:3]) + (" …" if len(steps) > 3 else "")
         limit = (2 * len(steps) + 1) * shell.LIMIT
-        seconds = sum(map(_seconds, steps)) + (_LOCK if changes else 0.0)
+        seconds = shell.longest_silence(steps, locked=changes)
         outcome = self._exchange("sh", iter((program,)), seconds, limit, doing)
         try:
             return shell.parse(steps, outcome.out)
@@ -90,18 +89,19 @@ class SshSession:
         if not os.access(step.source, os.R_OK):
             return Result(exit=66, err=f"cannot read the local file {step.source}")
         command = f"sh -c {shlex.quote(receiver(step))}"
-        outcome = self._exchange(command, pieces(step.source), step.timeout, shell.LIMIT, step.title)
+        outcome = self._exchange(command, pieces(step.source), shell.seconds_for(step), shell.LIMIT, step.title)
         return Result(exit=outcome.exit, err=outcome.err.decode(errors="replace").rstrip("\n"), changed=True)
 
     def _exchange(self, command: str, source: Iterator[bytes], seconds: float, limit: int, doing: str) -> Outcome:
-        exchange = Exchange(self._wire, timeout=seconds + _GRACE, limit=limit)
+        seconds += stretched(_GRACE)
+        exchange = Exchange(self._wire, timeout=seconds, limit=limit)
         self.round_trips += 1
         try:
             return exchange.run(f"sudo -n {command}" if self._login.sudo else command, source)
         except Lost as cause:
             raise lost(self._login, doing, str(cause), exchange.err) from cause
         except Overdue as cause:
-            raise overdue(self._login, doing, seconds + _GRACE, exchange.err) from cause
+            raise overdue(self._login, doing, seconds, exchange.err) from cause
         except Flood as cause:
             raise flooded(self._login, doing, limit) from cause
 
@@ -128,10 +128,6 @@ def interactive(login: Login, command: str = "", patience: Patience | None = Non
     finally:
         wire.end()
         connector.release(login)
-
-
-def _seconds(step: Step) -> float:
-    return step.timeout + (_DIAGNOSIS if isinstance(step, Wait) else 0.0)
 
 
 _CHUNK = 32 * 1024  # bytes; paramiko's largest packet
@@ -205,9 +201,10 @@ class Exchange:
     """Runs one command; use once."""
 
     def __init__(self, wire: Wire, *, timeout: float, limit: int) -> None:
-        """`timeout` in seconds for the whole command; `limit` in bytes for each output."""
+        """`timeout` in seconds without a byte in either direction; `limit` in bytes for each output."""
         self._wire = wire
-        self._until = time.monotonic() + timeout
+        self._timeout = timeout
+        self._renew()
         self._limit = limit
         self._out = bytearray()
         self._err = bytearray()
@@ -218,7 +215,7 @@ class Exchange:
         import paramiko
 
         try:
-            channel = self._wire.open_session(timeout=_OPEN_TIMEOUT)
+            channel = self._wire.open_session(timeout=stretched(_OPEN_TIMEOUT))
         except (paramiko.SSHException, EOFError, OSError) as cause:
             raise Lost(f"cannot open a channel: {cause or type(cause).__name__}") from cause
         try:
@@ -246,6 +243,7 @@ class Exchange:
             while view and not channel.closed and not channel.eof_received:
                 if channel.send_ready():
                     view = view[channel.send(view[:_CHUNK].tobytes()) :]
+                    self._renew()
                 else:
                     self._bell.next(_WINDOW_POLL)
                     self._look(channel)
@@ -265,17 +263,22 @@ class Exchange:
             raise Lost("the connection ended")
         return Outcome(exit=channel.exit_status, out=bytes(self._out), err=bytes(self._err))
 
+    def _renew(self) -> None:
+        self._until = time.monotonic() + self._timeout
+
     def _tick(self) -> float:
         return max(0.01, min(_TICK, self._until - time.monotonic()))
 
     def _look(self, channel: Any) -> None:
+        if channel.recv_ready():
+            self._renew()
         self._drain(channel)
         now = time.monotonic()
         if not self._wire.is_active():
             raise Lost("the connection ended")
         if now > self._until:
             raise Overdue
-        if self._wire.silence > _DEAF_AFTER:
+        if self._wire.silence > stretched(_DEAF_AFTER):
             raise Lost(f"no data for {self._wire.silence:.0f} s")
         if self._wire.silence > _PROBE_AFTER and now - self._probed > _PROBE_AFTER:
             self._probed = now

@@ -19,6 +19,8 @@ import paramiko
 from paramiko.common import cMSG_CHANNEL_REQUEST, cMSG_GLOBAL_REQUEST
 from paramiko.packet import Packetizer
 
+from sloth.model.limits import stretched
+
 _log = logging.getLogger(__name__)
 
 _BANNER_TIMEOUT = 15.0  # seconds
@@ -79,7 +81,7 @@ class Wire(paramiko.Transport):
     def __init__(self, sock: Any, key_types: Sequence[str], banner_timeout: float = _BANNER_TIMEOUT) -> None:
         """`key_types`: host key algorithms to negotiate; empty = all that paramiko supports."""
         super().__init__(sock, packetizer_class=Packets)
-        self.banner_timeout = banner_timeout
+        self.banner_timeout = self.handshake_timeout = banner_timeout
         if key_types:
             self._preferred_keys = tuple(key_types)
 
@@ -100,9 +102,10 @@ class Wire(paramiko.Transport):
 
     def handshake(self) -> None:
         """Exchange keys. Raises paramiko's errors, EOFError and socket errors."""
-        self.start_client(timeout=self.banner_timeout + _HANDSHAKE_TIMEOUT)
+        seconds = self.banner_timeout + stretched(_HANDSHAKE_TIMEOUT)
+        self.start_client(timeout=seconds)
         if not self.initial_kex_done:
-            raise HandshakeTimeout(f"the key exchange timed out after {self.banner_timeout + _HANDSHAKE_TIMEOUT:.0f} s")
+            raise HandshakeTimeout(f"the key exchange timed out after {seconds:.0f} s")
 
     def probe(self) -> None:
         """Send a keep-alive request. Any answer ends `silence`, also a refusal (RFC 4254, 4)."""

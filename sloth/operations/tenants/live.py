@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sloth.errors import KubernetesError, UsageError
+from sloth.model.limits import stretched
 from sloth.operations.tenants.objects import LABEL, QUOTA, ROLES, Object, objects
 from sloth.operations.tenants.wish import Tenant
 
@@ -144,7 +145,7 @@ def delete(client: Client, name: str) -> None:
     for each in (*_histories(client, name), set_name(name)):
         _delete(client, "configmaps", each, SPACE)
     _delete(client, "namespaces", name, None)
-    client.wait("namespaces", name, until="delete", seconds=PATIENCE)
+    client.wait("namespaces", name, until="delete", seconds=stretched(PATIENCE))
 
 
 def _histories(client: Client, name: str) -> Iterator[str]:

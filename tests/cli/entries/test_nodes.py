@@ -103,7 +103,7 @@ def test_host_keys_that_were_not_made(joining, monkeypatch):
     [("mesh/no-report", ""), ("mesh/pair-unreachable", "self key 51820\npeer cp-1 silent 0 never 0 0 none\nend")],
 )
 def test_the_mesh_does_not_come_up(joining, monkeypatch, code, answer):
-    heals(joining, ill(joining.world, monkeypatch, r"PATIENCE=\d+ \S+/sloth-mesh check.*", answer), code)
+    heals(joining, ill(joining.world, monkeypatch, r"PATIENCE=\$\(\(.*\)\) \S+/sloth-mesh check.*", answer), code)
 
 
 def test_a_machine_that_does_not_answer(joining):

@@ -283,7 +283,7 @@ HANDLERS = [
     (r".*; systemctl enable -q --no-reload sloth-mesh", lambda host, _: host.facts.update(enabled=True)),
     (r"sha256sum \S+/\*\.conf", lambda host, _: "\n".join(f"{digest}  {path}" for path, digest in _sums(host).items())),
     (r"if systemctl is-active -q sloth-mesh .*", _apply),
-    (r"PATIENCE=\d+ \S+/sloth-mesh check.*", _check),
+    (r"PATIENCE=\$\(\(.*\)\) \S+/sloth-mesh check.*", _check),
     (r": \w+", _yes),
     (r"toy restart", _yes),
     (r"toy install", lambda host, _: host.write("/usr/bin/toy", "program")),

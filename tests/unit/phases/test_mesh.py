@@ -166,7 +166,9 @@ def test_an_unproven_pair_is_tried_although_nothing_changed():
 def test_a_peer_that_was_silent_in_the_inspection_is_tried_again():
     fleet = Fleet("n-1", "n-2", "n-3")
     fleet.up("n-1", "n-2", "n-3", facts={"n-1": {"mesh.silent.n-3": "yes", "mesh.silent.gone-1": "yes"}})
-    assert [steps[0].run for name, steps in fleet.driver.trips] == ["PATIENCE=20 /usr/local/sbin/sloth-mesh check n-3"]
+    assert [steps[0].run for name, steps in fleet.driver.trips] == [
+        "PATIENCE=$((20 * ${SLOTH_TIMEOUT_FACTOR:-1})) /usr/local/sbin/sloth-mesh check n-3"
+    ]
 
 
 def test_a_blocked_pair_is_one_error_with_the_evidence_of_both_ends():
@@ -192,7 +194,8 @@ def test_where_only_one_end_tried_both_try_again():
     fleet.hosts["n-1"].passed.clear()
     with pytest.raises(ConnectError) as caught:
         fleet.up("n-1", "n-2", "n-3")
-    assert [steps[0].run.partition("PATIENCE=")[2] for _, steps in fleet.driver.trips] == [
+    runs = [steps[0].run.replace(" * ${SLOTH_TIMEOUT_FACTOR:-1}))", "") for _, steps in fleet.driver.trips]
+    assert [run.partition("PATIENCE=$((")[2] for run in runs] == [
         "20 /usr/local/sbin/sloth-mesh check", "8 /usr/local/sbin/sloth-mesh check n-2", "8 /usr/local/sbin/sloth-mesh check n-1",
     ]  # fmt: skip
     assert "from n-1 to n-2 is blocked" in caught.value.summary

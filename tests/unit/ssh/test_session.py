@@ -212,6 +212,7 @@ def test_a_peer_that_goes_deaf_is_noticed(server, session, tmp_path, monkeypatch
 
 def test_a_node_that_does_not_end_its_steps_is_given_up(session, monkeypatch) -> None:
     monkeypatch.setattr(ssh, "_GRACE", -4.0)
+    monkeypatch.setattr(ssh.shell, "_tick", lambda steps: 4.0)  # the node gives no sign of life
     with pytest.raises(StepError) as caught:
         session.run([Ask(title="hang", run="sleep 3", timeout=5)])
     assert caught.value.code == "step/overdue"

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import os
 import re
 import stat
-import subprocess
+from dataclasses import replace
 
 import pytest
 
@@ -15,6 +14,7 @@ from sloth.engine.journal import NoJournal
 from sloth.errors import StepError
 from sloth.model.secret import Secret
 from sloth.model.step import Result
+from tests.unit.engine.shells import execute
 
 from .clusters import KUBEADM, cluster
 
@@ -54,24 +54,32 @@ NODE_THERE = (
 class Here:
     """A node on which all goes well but kubeadm, which a shell of this machine runs, with programs of the test's own."""
 
-    def __init__(self, path):
-        self.env = {**os.environ, "PATH": f"{path}:{os.environ['PATH']}"}
+    def __init__(self, path, timeout, starved):
+        self.path, self.timeout, self.starved = path, timeout, starved
 
     def run(self, steps):
         titles = [step.title for step in steps]
         if "kubeadm join" not in titles:
             return [Result() for _ in steps]
         before = titles.index("kubeadm join")
-        run = steps[before].run.replace("/usr/local/lib/sloth/kube-why", "kube-why")
-        run = run[run.index("said=") :].replace("[ -z ", "nudge=; [ -z ")  # without what waits for the node's API server
-        done = subprocess.run(["sh", "-c", run], env=self.env, capture_output=True, text=True, check=False, timeout=20)
-        told = Result(exit=done.returncode, out=done.stdout.rstrip("\n"), err=done.stderr.rstrip("\n"))
-        return [*(Result() for _ in range(before)), told]
+        step = steps[before]
+        run = step.run[step.run.index("mkdir -p") :]  # without what waits for the node's API server
+        local = replace(step, run=self._local(run), diagnose=self._local(step.diagnose), timeout=self.timeout or step.timeout)
+        (result,) = execute([local])
+        return [*(Result() for _ in range(before)), replace(result, starved=self.starved)]
+
+    def _local(self, text):
+        for there, here in (("/usr/local/lib/sloth/", ""), ("/run/sloth", self.path), ("/etc/kubernetes", self.path)):
+            text = text.replace(there, str(here))
+        return f"PATH={self.path}:$PATH; {text}"
 
 
-def failing(tmp_path, said, code=1):
+def failing(tmp_path, said, *, hangs=False, starved=""):
     (tmp_path / "said").write_text(said)
-    programs = {"kubeadm": f"cat {tmp_path}/said >&2; exit {code}", "kube-why": "seq -f 'E1224 line %g of the kubelet' 60"}
+    programs = {
+        "kubeadm": f"cat {tmp_path}/said >&2; {'sleep 300' if hangs else 'exit 1'}",
+        "kube-why": "seq -f 'E1224 line %g of the kubelet' 60",
+    }
     for name, text in programs.items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
         (tmp_path / name).chmod(stat.S_IRWXU)
@@ -79,16 +87,21 @@ def failing(tmp_path, said, code=1):
     info = JoinInfo(token=Secret("abcdef.0123456789abcdef"), ca_hash="sha256:cafe", certificate_key=Secret("c" * 64))
     script = KUBEADM.join(of.nodes[1], of, info)
     with pytest.raises(StepError) as caught:
-        drive(script, Here(tmp_path), node="control-2", phase="", emit=lambda event: None, journal=NoJournal())
-    assert caught.value.code == "step/failed"
+        drive(
+            script,
+            Here(tmp_path, 4.0 if hangs else 0.0, starved),
+            node="control-2",
+            phase="",
+            emit=lambda event: None,
+            journal=NoJournal(),
+        )
+    assert caught.value.code == ("step/timed-out" if hangs else "step/failed")
     return caught.value
 
 
 def test_a_member_that_was_still_a_learner(tmp_path):
     error = failing(tmp_path, WARNING * 60 + LEARNER + STACK)
-    assert error.summary == (
-        "control-2: the new etcd member was still a learner after two minutes: the machine is too slow or overloaded"
-    )
+    assert error.summary == "control-2: the new etcd member is still a learner"
     assert error.detail == LEARNER.strip()
     assert error.hint == "sloth up"
 
@@ -114,9 +127,32 @@ def test_what_has_no_words_of_its_own_is_told_in_those_of_kubeadm(tmp_path):
     assert not re.search(r'[{$]|"level"', error.detail)
 
 
-def test_kubeadm_that_never_ends_is_ended_and_said_to_be_slow(tmp_path):
-    error = failing(tmp_path, "", code=124)  # timeout(1)
-    assert error.summary == "control-2: kubeadm timed out after 420 s: the machine is too slow or overloaded"
+def test_timeout_names_what_kubeadm_waited_for(tmp_path):
+    waiting = "[kubelet-check] Waiting for a healthy kubelet at http://127.0.0.1:10248/healthz. This can take up to 168h0m0s\n"
+    error = failing(tmp_path, waiting, hangs=True)
+    assert error.summary == "control-2: “kubeadm join” timed out after 4 s: the kubelet does not start"
+    assert "line 60" in error.detail
+    assert error.hint == "sloth ssh control-2 -- journalctl -u kubelet -n 50"
+
+
+def test_timeout_on_a_starved_machine_says_too_slow(tmp_path):
+    said = "[etcd] Announced new etcd member joining to the existing etcd cluster\n" + WARNING
+    error = failing(tmp_path, said, hangs=True, starved="its load is 90.00 on 2 processors")
+    assert error.summary == (
+        "control-2: the machine is too slow: “kubeadm join” timed out after 4 s: the new etcd member is still a learner"
+    )
+    assert "its load is 90.00 on 2 processors" in error.detail
+    assert error.hint == "sloth up --timeout-factor 3"
+
+
+def test_request_that_timed_out_says_too_slow(tmp_path):
+    said = (
+        "error: error execution phase upload-config/kubeadm: could not bootstrap the admin user in file admin.conf: "
+        "unable to create ClusterRoleBinding: client rate limiter Wait returned an error: context deadline exceeded\n"
+    )
+    error = failing(tmp_path, said + STACK)
+    assert error.summary == "control-2: the machine is too slow: the API server did not answer in time"
+    assert error.hint == "sloth up --timeout-factor 3"
 
 
 def test_another_step_fails_in_its_own_words(tmp_path):

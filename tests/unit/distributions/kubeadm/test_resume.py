@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 
 import pytest
 import yaml
 
 from sloth.contracts.distribution import JoinInfo
-from sloth.errors import KubernetesError
+from sloth.errors import KubernetesError, StepError, TooSlow
 from sloth.model.secret import Secret
 from sloth.model.step import Put, Result
 
@@ -47,6 +48,40 @@ def test_a_half_made_node_is_made_anew() -> None:
     assert titles.index(RESET) < titles.index("kubeadm init")
 
 
+def starting(text: str | None = None) -> str:
+    """The state of a node on which `kubeadm init` started the kubelet, with this configuration or that of the spec."""
+    (put,) = [step for step in init("").steps if isinstance(step, Put)]
+    return f"left\nstarted\nconfig {hashlib.sha256((text or str(put.content)).encode()).hexdigest()}"
+
+
+WAIT, SLOW = "wait for the control plane of the last run", "check whether the API server is slow"
+TIMED_OUT = StepError("step/timed-out", "timed out", hint="sloth up")
+TOO_SLOW = TooSlow("step/timed-out", "too slow", hint="sloth up --timeout-factor 3")
+
+
+@pytest.mark.parametrize("seen", [starting(), starting("another spec") + "\nslow"], ids=["not listening yet", "slow"])
+def test_init_continues_a_control_plane_that_is_coming_up(seen: str) -> None:
+    titles = init(seen).titles
+    assert RESET not in titles and "kubeadm init" not in titles
+    assert titles.index(WAIT) < titles.index("kubeadm init phase addon kube-proxy") < titles.index("record the membership")
+
+
+def test_init_repeats_an_attempt_with_another_spec_without_waiting() -> None:
+    titles = init(starting("another spec")).titles
+    assert WAIT not in titles and RESET in titles
+
+
+def test_init_repeats_an_attempt_whose_control_plane_is_broken() -> None:
+    done = run(KUBEADM.first_server(FIRST, OF), {LOOK: starting(), WAIT: TIMED_OUT, SLOW: Result(exit=7)})
+    assert done.error is None and done.titles.index(RESET) < done.titles.index("kubeadm init")
+
+
+@pytest.mark.parametrize("answers", [{WAIT: TOO_SLOW}, {WAIT: TIMED_OUT, SLOW: Result(exit=28)}], ids=["starved", "slow readyz"])
+def test_init_never_resets_a_slow_control_plane(answers: dict[str, Result | StepError]) -> None:
+    done = run(KUBEADM.first_server(FIRST, OF), {LOOK: starting(), **answers})
+    assert isinstance(done.error, TooSlow) and RESET not in done.titles
+
+
 def test_a_taken_port_is_named_with_its_process_before_anything_is_changed() -> None:
     done = init("port 2379 my etcd 4711")
     assert isinstance(done.error, KubernetesError) and done.error.code == "kubernetes/port-taken"
@@ -68,10 +103,40 @@ def test_join(node: object) -> None:
     fresh = join(node, "")
     assert "kubeadm join" in fresh.titles and RESET not in fresh.titles and fresh.titles[-1] == "record the membership"
     assert join(node, "member\nleft").titles == [LOOK, "wait for the node to be a working member again"]
-    assert join(node, "left", Result()).titles[2:] == ["record the membership"]
+    assert join(node, "left", Result()).titles[4:] == ["record the membership"]
     again = join(node, "left").titles
     assert again.index("wait until Kubernetes sees the old node as NotReady") < again.index(RESET) < again.index("kubeadm join")
     assert isinstance(join(node, "port 10250 other 5").error, KubernetesError)
+
+
+CONTINUE = "continue kubeadm join"
+
+
+def rejoin(node: object, answers: dict[str, Result | str | StepError], ca_hash: str = "sha256:cafe") -> Run:
+    given = {LOOK: f"left\nstarted\njoining {ca_hash}", "check whether the membership works": Result(exit=1), **answers}
+    return run(KUBEADM.join(node, OF, INFO), given)  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize("node", [SECOND, WORKER], ids=["server", "worker"])
+def test_join_continues_an_unfinished_attempt(node: object) -> None:
+    done = rejoin(node, {})
+    assert "--skip-phases=preflight" in done.text(CONTINUE)
+    assert RESET not in done.titles and done.titles[-1] == "record the membership"
+
+
+def test_join_repeats_an_attempt_that_cannot_be_continued() -> None:
+    other_cluster = rejoin(SECOND, {}, "sha256:other")
+    removed = rejoin(SECOND, {"check whether the etcd member was removed": "removed"})
+    for done in (other_cluster, removed):
+        assert CONTINUE not in done.titles and RESET in done.titles
+    broken = rejoin(SECOND, {CONTINUE: TIMED_OUT})
+    assert broken.error is None and broken.titles.index(CONTINUE) < broken.titles.index(RESET)
+
+
+@pytest.mark.parametrize("answers", [{CONTINUE: TOO_SLOW}, {CONTINUE: TIMED_OUT, SLOW: Result(exit=28)}], ids=["starved", "slow"])
+def test_join_never_resets_a_slow_control_plane(answers: dict[str, Result | str | StepError]) -> None:
+    done = rejoin(SECOND, answers)
+    assert isinstance(done.error, TooSlow) and RESET not in done.titles
 
 
 def test_a_joining_servers_reset_takes_only_its_own_etcd_member_out() -> None:
@@ -82,7 +147,7 @@ def test_a_joining_servers_reset_takes_only_its_own_etcd_member_out() -> None:
 
 def test_join_secrets_are_in_a_private_file_only_and_deleted() -> None:
     done = join(SECOND, "")
-    (put,) = [step for step in done.steps if isinstance(step, Put)]
+    (put,) = [step for step in done.steps if isinstance(step, Put) and step.path.endswith(".yaml")]
     assert put.mode == 0o600 and isinstance(put.content, Secret)
     document = json.loads(put.content.reveal())
     assert document["discovery"]["bootstrapToken"]["token"] == "abcdef.0123456789abcdef"
