@@ -29,10 +29,30 @@ _THERE = re.compile(rf"(/|({_PROGRAMS})( |\Z))")
 def led(hint: str, options: Options) -> str:
     """Add the options that select the spec, cluster and state to a sloth command; keep other hints but `pip install`."""
     hint = installing(hint)
+    if hint.startswith(f"sloth up {limits.OPTION} ") and _is_repeatable(options.command):
+        return _with_factor(options.command, hint.rpartition(" ")[2])
     found = _VERB.match(hint)
     if not found or _NAMED.search(f"{hint} "):
         return hint
     return " ".join([found[0], *_asked(options, hint)]) + hint[found.end() :]
+
+
+def _is_repeatable(command: tuple[str, ...]) -> bool:
+    """Whether the same command continues a run. After those that change the spec or apply a saved plan, `sloth up` does."""
+    return (
+        bool(command) and command[0] != "up" and command[:2] not in (("nodes", "add"), ("nodes", "remove"), ("nodes", "replace"))
+    )
+
+
+def _with_factor(command: tuple[str, ...], factor: str) -> str:
+    """The command with this factor in place of its own. What follows `--` is the user's."""
+    end = command.index("--") if "--" in command else len(command)
+    kept = [
+        word
+        for before, word in zip(("", *command), command[:end], strict=False)
+        if limits.OPTION not in (before, word.partition("=")[0])
+    ]
+    return shlex.join(["sloth", *kept, limits.OPTION, factor, *command[end:]])
 
 
 def with_next(text: str, options: Options) -> str:

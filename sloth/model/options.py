@@ -25,6 +25,7 @@ class Options:
     state_dir: Path | None = None  # sloth's directory on this machine
     state: str = ""  # address of the records, if they are elsewhere
     timeout_factor: str = ""  # as typed; empty = that of the environment
+    command: tuple[str, ...] = ()  # the words after `sloth`, as typed
 
     @property
     def colorless(self) -> bool:

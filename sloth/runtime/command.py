@@ -8,6 +8,7 @@ from __future__ import annotations
 import functools
 import inspect
 from collections.abc import Callable
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Annotated, Any, Literal, get_type_hints
 
@@ -80,6 +81,7 @@ Targets = Annotated[
     typer.Option("--target", help="Only this node; can be repeated. Other nodes stay as they are.", show_default=False),
 ]
 PANEL = "Common options"
+_TYPED: ContextVar[tuple[str, ...]] = ContextVar("typed", default=())
 
 
 def _shared(panel: str = PANEL, output: Any = Output) -> list[inspect.Parameter]:
@@ -130,7 +132,7 @@ def verb(
                 key: values.pop(key)
                 for key in ("env", "cluster", "output", "no_color", "log_format", "debug", "state_dir", "state", "timeout_factor")
             }
-            options = Options(files=tuple(values.pop("files") or ()), **shared)
+            options = Options(files=tuple(values.pop("files") or ()), command=_TYPED.get(), **shared)
 
             def work() -> Outcome:
                 with limits.factor_of(options.timeout_factor):
@@ -150,11 +152,16 @@ def verb(
     return register
 
 
+def _words_of(ctx: Any) -> tuple[str, ...]:
+    return (*_words_of(ctx.parent), ctx.info_name) if ctx.parent else ()
+
+
 class Verb(TyperCommand):
     """A command for one cluster. The cluster's name is an option, because most people work in the folder of its spec."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> Any:
         """Parse the arguments. Raises Typer's UsageError: exit code 2."""
+        _TYPED.set((*_words_of(ctx), *args))
         try:
             return super().parse_args(ctx, args)
         except UsageError as error:

@@ -32,7 +32,7 @@ def authenticate(wire: Wire, login: Login) -> None:
     """Log in with the first accepted key. Raises paramiko.AuthenticationException, ConnectError if there is no key."""
     import paramiko
 
-    wire.auth_timeout = stretched(_AUTH_TIMEOUT)
+    wire.auth_timeout = max(stretched(_AUTH_TIMEOUT), wire.banner_timeout)  # a host that was slow to greet is slow here, too
     refused: paramiko.AuthenticationException | None = None
     with contextlib.closing(_identities(login)) as identities:
         for key in identities:

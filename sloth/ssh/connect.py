@@ -32,6 +32,7 @@ class Patience:
     auth: float = 25.0  # for one that answers but does not let us in (yet)
     dial: float = 10.0  # one TCP connection
     banner: float = 15.0  # from the TCP connection to the first line of SSH
+    slow: int = 3  # a host that accepts the connection and stays silent is tried again, with this many times `banner`; 1 = not
 
 
 @dataclass
@@ -57,19 +58,22 @@ class Connector:
         help.
         """
         start = time.monotonic()
-        tries = 0
+        tries, slow = 0, False
         while True:
+            began = time.monotonic()
+            banner = stretched(self._patience.banner * (self._patience.slow if slow else 1))
             try:
-                return self._attempt(login)
+                return self._attempt(login, banner)
             except ConnectError:
                 raise
             except Exception as cause:
-                trouble = explain(cause, login)
+                trouble = explain(cause, login, waited=time.monotonic() - began >= banner)
                 pause = _pause(tries, trouble, loopback=login.address == "127.0.0.1")
                 tries += 1
-                if time.monotonic() - start + pause > stretched(
-                    trouble.patience(login.patience or self._patience.total, self._patience.auth)
-                ):
+                once_more = trouble.kind == "slow" and not slow and self._patience.slow > 1
+                slow = slow or once_more
+                seconds = stretched(trouble.patience(login.patience or self._patience.total, self._patience.auth))
+                if time.monotonic() - start + pause > seconds and not once_more:
                     raise trouble.final(tries, time.monotonic() - start) from cause
                 log.debug("%s: %s; trying again in %.1f s", login.node, cause, pause)
             time.sleep(pause)
@@ -86,8 +90,8 @@ class Connector:
                 shared.wire = None
                 self.release(login.bastion)
 
-    def _attempt(self, login: Login) -> Wire:
-        wire = self._verified(login)
+    def _attempt(self, login: Login, banner: float) -> Wire:
+        wire = self._verified(login, banner)
         try:
             authenticate(wire, login)
         except BaseException:
@@ -96,7 +100,7 @@ class Connector:
         wire.packetizer.set_keepalive(_KEEPALIVE, wire.probe)
         return wire
 
-    def _verified(self, login: Login) -> Wire:
+    def _verified(self, login: Login, banner: float) -> Wire:
         """A connection whose host has shown an accepted key. Nothing is sent before that."""
         import paramiko
 
@@ -104,7 +108,7 @@ class Connector:
         shown: list[str] = []
         for key_types in trust.rounds():
             try:
-                wire = self._handshake(login, key_types)
+                wire = self._handshake(login, key_types, banner)
             except paramiko.ssh_exception.IncompatiblePeer as cause:
                 if "host key" not in str(cause):
                     raise
@@ -113,20 +117,20 @@ class Connector:
                 return wire
             shown.append(wire.host_key_line)
             self._drop(wire, login)
-        raise trust.mismatch(shown or self._look(login))
+        raise trust.mismatch(shown or self._look(login, banner))
 
-    def _look(self, login: Login) -> list[str]:
+    def _look(self, login: Login, banner: float) -> list[str]:
         """The host's actual keys, as evidence for the error only."""
-        wire = self._handshake(login, ())
+        wire = self._handshake(login, (), banner)
         shown = wire.host_key_line
         self._drop(wire, login)
         return [shown]
 
-    def _handshake(self, login: Login, key_types: tuple[str, ...]) -> Wire:
+    def _handshake(self, login: Login, key_types: tuple[str, ...], banner: float) -> Wire:
         from sloth.ssh.transport import Wire
 
         sock = self._dial(login)
-        wire = Wire(sock, key_types, stretched(self._patience.banner))
+        wire = Wire(sock, key_types, banner)
         try:
             wire.handshake()
         except BaseException:

@@ -8,9 +8,10 @@ from dataclasses import dataclass
 from typing import Literal
 
 from sloth.errors import ConnectError, StepError
+from sloth.model.limits import with_larger_factor
 from sloth.model.node import Login
 
-Kind = Literal["boot", "auth", "final"]
+Kind = Literal["boot", "slow", "auth", "final"]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -26,7 +27,7 @@ class Trouble:
         A booting machine refuses or ignores connections. It may also answer before it knows our key, because sshd of some images
         starts before cloud-init has written authorized_keys. So a refused login is retried too, but not for long.
         """
-        return {"boot": total, "auth": auth, "final": 0.0}[self.kind]
+        return {"boot": total, "slow": total, "auth": auth, "final": 0.0}[self.kind]
 
     def final(self, tries: int, seconds: float) -> ConnectError:
         """The error with the number of attempts."""
@@ -35,10 +36,15 @@ class Trouble:
         return self.error
 
 
-def explain(cause: Exception, login: Login) -> Trouble:
-    """Interpret an exception of the network or paramiko. Others are defects and are raised again."""
+def explain(cause: Exception, login: Login, *, waited: bool = False) -> Trouble:
+    """Interpret an exception of the network or paramiko. Others are defects and are raised again.
+
+    `waited`: the attempt took all the time that a handshake may take.
+    """
     import paramiko
 
+    if waited and _is_silence(cause):
+        return _slow(cause, login)
     meanings: tuple[tuple[tuple[type[Exception], ...], Callable[[Exception, Login], Trouble]], ...] = (
         ((paramiko.AuthenticationException, paramiko.BadAuthenticationType), _auth),
         ((paramiko.ChannelException,), _bastion),
@@ -52,6 +58,15 @@ def explain(cause: Exception, login: Login) -> Trouble:
         if isinstance(cause, kinds):
             return meaning(cause, login)
     raise cause
+
+
+def _is_silence(cause: Exception) -> bool:
+    """Paramiko has no class for its timeouts: they are plain SSHExceptions, or "Authentication timeout." (auth_handler.py)."""
+    import paramiko
+
+    from sloth.ssh.transport import HandshakeTimeout
+
+    return type(cause) in (paramiko.SSHException, HandshakeTimeout) or str(cause) == "Authentication timeout."
 
 
 def _at(login: Login) -> str:
@@ -128,6 +143,17 @@ def _silent(cause: Exception, login: Login) -> Trouble:
         hint="try again in a minute; if the error persists, check whether another service uses that port",
     )
     return Trouble(kind="boot", error=error)
+
+
+def _slow(cause: Exception, login: Login) -> Trouble:
+    error = ConnectError(
+        "connect/no-banner",
+        f"{login.node}: {_at(login)} accepts connections, but the SSH handshake timed out: the machine is too slow, or cut off",
+        detail=str(cause) or type(cause).__name__,
+        where=login.node,
+        hint=with_larger_factor("sloth up"),
+    )
+    return Trouble(kind="slow", error=error)
 
 
 def _unreachable(cause: Exception, login: Login) -> Trouble:

@@ -36,7 +36,7 @@ log = logging.getLogger(__name__)
 
 # Every API server's certificate has it, whatever its addresses are (kubernetes.io, "PKI certificates and requirements").
 SERVER_NAME = "kubernetes.default.svc"
-QUICK = Patience(total=4.0, auth=2.0, dial=4.0)  # nothing is booting here, and there may be another control plane
+QUICK = Patience(total=4.0, auth=2.0, dial=4.0, slow=1)  # nothing is booting here, and there may be another control plane
 _FORBIDDEN = 1  # RFC 4254, 5.1: administratively prohibited
 _LINGER = 15.0  # seconds that the connection outlives its last channel
 

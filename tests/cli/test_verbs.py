@@ -43,7 +43,17 @@ WITHOUT_SPEC = {
     ("providers", "list"), ("providers", "show"), ("addons", "show"), ("audit", "show"), ("audit", "verify"), ("explain",),
     ("support", "open"), ("tenants", "storage"),
 }  # fmt: skip
-SHARED = {"--file", "--cluster", "--output", "--log-format", "--no-color", "--debug", "--state-dir", "--state"}
+SHARED = {
+    "--file",
+    "--cluster",
+    "--output",
+    "--log-format",
+    "--no-color",
+    "--debug",
+    "--state-dir",
+    "--state",
+    "--timeout-factor",
+}
 
 
 NODE_WORDS = {

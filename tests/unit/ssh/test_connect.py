@@ -164,6 +164,27 @@ def test_refused_at_first_then_let_in(serve) -> None:
     assert len(server.logins) == 2
 
 
+def test_slow_banner_is_tried_again_with_more_time(serve) -> None:
+    server = serve(banner_delay=2.2)
+    connected(server.login(), Patience(total=0.1, banner=1.0, slow=20))
+    assert server.connections == 2
+
+
+def test_factor_stretches_the_wait_for_a_banner(serve, monkeypatch) -> None:
+    monkeypatch.setenv("SLOTH_TIMEOUT_FACTOR", "40")
+    server = serve(banner_delay=2.2)
+    connected(server.login(), Patience(total=0.01, banner=0.5, slow=1))
+    assert server.connections == 1
+
+
+def test_silent_host_is_too_slow() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        login = Login(node="n-1", address="127.0.0.1", port=listener.getsockname()[1], host_keys=("ssh-ed25519 AAAA",))
+        error = refusal(login, Patience(total=0.1, banner=0.3))
+    assert (error.code, error.hint) == ("connect/no-banner", "sloth up --timeout-factor 3")
+    assert "too slow" in error.summary and "tried 2 times" in error.detail
+
+
 def test_a_late_banner_is_waited_for(serve) -> None:
     server = serve(banner_delay=1.2)
     connected(server.login(), Patience(total=10, banner=10))
