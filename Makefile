@@ -126,8 +126,8 @@ lock: ## update the pinned dependencies (needs uv)
 	$(UV) integrations/site/requirements.in -o integrations/site/requirements.txt
 	$(UV) --extra hcloud --extra aws --extra state --constraint requirements/dev.txt pyproject.toml -o requirements/image.txt
 
-release: setup ## make a release in dist/, with its commit and tag: make release VERSION=0.2.0 [KEY=~/.ssh/id_ed25519]
-	$(BIN)/python -m tests.release $(VERSION) $(if $(KEY),--key $(KEY))
+release: setup ## make a release in dist/, with its commit and tag: make release VERSION=0.2.0 [KEY=~/.ssh/id_ed25519] [URL=https://…]
+	$(BIN)/python -m tests.release $(VERSION) $(if $(KEY),--key $(KEY)) $(if $(URL),--url $(URL))
 
 clean: ## remove generated files
 	rm -rf $(VENV) build dist .coverage .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache

@@ -11,7 +11,8 @@
       project = (builtins.fromTOML (builtins.readFile ./pyproject.toml)).project;
       version = builtins.head (builtins.match ".*__version__ = \"([^\"]+)\".*" (builtins.readFile ./sloth/__init__.py));
       name = requirement: builtins.head (builtins.match "([A-Za-z0-9._-]+).*" requirement);
-      needs = ps: map (requirement: ps.${name requirement}) project.dependencies;
+      # By name, because a library can have one requirement for each platform.
+      needs = ps: map (library: ps.${library}) (builtins.attrNames (builtins.groupBy name project.dependencies));
     in
     {
       packages = each (pkgs: {
@@ -25,7 +26,8 @@
           # nixpkgs moves at its own pace; the wheel's pins are checked by the project's own lock file.
           pythonRelaxDeps = true;
           postInstall = "python -m tests.release.manual $out/share";  # man pages and shell completion
-          pythonImportsCheck = [ "sloth" "sloth.registry" ];
+          pythonImportsCheck = [ "sloth" "sloth.registry" "sloth.cli.main" "sloth.kube" ];
+          meta.mainProgram = "sloth";  # for `nix run`
         };
       });
 

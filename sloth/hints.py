@@ -11,8 +11,6 @@ import shlex
 import sys
 from collections.abc import Iterator
 from functools import cache
-from importlib.util import find_spec
-from pathlib import Path
 
 from sloth.model import limits
 from sloth.model.options import Options
@@ -22,13 +20,11 @@ _VERB = re.compile(rf"sloth (?!kube\b|init\b|doctor\b)(?:(?:{_GROUPS}) )?[a-z]+(
 _NAMED = re.compile(r" (-f|--file|-c|--cluster|--context|--state) ")
 # What is typed on a node; the rest is typed here, or is a sentence.
 _PROGRAMS = "apt-get|cat|df|getent|ip|journalctl|k3s|kubeadm|ls|mount|nft|rke2|ss|sysctl|systemctl|tail|wg"
-_PIP = re.compile(r"pip install (?:--upgrade sloth-kubernetes|'sloth-kubernetes\[([a-z0-9,]+)\]')\Z")
 _THERE = re.compile(rf"(/|({_PROGRAMS})( |\Z))")
 
 
 def led(hint: str, options: Options) -> str:
-    """Add the options that select the spec, cluster and state to a sloth command; keep other hints but `pip install`."""
-    hint = installing(hint)
+    """Add the options that select the spec, cluster and state to a sloth command; keep other hints."""
     if hint.startswith(f"sloth up {limits.OPTION} ") and _is_repeatable(options.command):
         return _with_factor(options.command, hint.rpartition(" ")[2])
     found = _VERB.match(hint)
@@ -94,32 +90,6 @@ def _asked(options: Options, hint: str) -> Iterator[str]:
     for name, value, variable in pairs:
         if value and value != os.environ.get(variable):
             yield from (name, shlex.quote(value))
-
-
-def installing(hint: str, place: Path | None = None) -> str:
-    """`pip install …` of sloth as the program that installed it here wants it; other hints as they are.
-
-    uv and pipx replace the whole environment, so extras that were asked for before are named again.
-    """
-    found, place = _PIP.match(hint), place or Path(sys.prefix)
-    if not found:
-        return hint
-    for name, program, add in (("uv-receipt.toml", "uv tool", "install"), ("pipx_metadata.json", "pipx", "install --force")):
-        if (place / name).is_file():
-            return f"{program} {add} '{_package(place / name, found[1])}'" if found[1] else f"{program} upgrade sloth-kubernetes"
-    if (place / "pyvenv.cfg").is_file() and find_spec("pip") is None:  # an environment without a pip of its own
-        uv = re.search(r"^uv = ", (place / "pyvenv.cfg").read_text(encoding="utf-8"), re.MULTILINE)
-        program = f"uv pip install --python {place}" if uv else f"pip --python {place} install"
-        return f"{'' if os.access(place, os.W_OK) else 'sudo '}{program}{hint.removeprefix('pip install')}"
-    return hint
-
-
-def _package(receipt: Path, extras: str) -> str:
-    """The package with these extras and those that the receipt of its installation names."""
-    text = receipt.read_text(encoding="utf-8")
-    before = re.search(r'name = "sloth-kubernetes", extras = \[([^\]]*)\]|"package_or_url": "[^"]*\[([^"\]]*)\]"', text)
-    known = re.findall(r"[a-z0-9]+", (before[1] or before[2])) if before else []
-    return f"sloth-kubernetes[{','.join(sorted({*known, *extras.split(',')}))}]"
 
 
 def at_cluster(hint: str, cluster: str) -> str:

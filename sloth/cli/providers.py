@@ -11,6 +11,7 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.files.yaml_text import yaml_text
+from sloth.install_hints import extra_hint
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
 
@@ -104,7 +105,6 @@ def _live(plugin: Provider, options: Options) -> dict[str, Any]:
 def summary(plugin: Provider) -> dict[str, Any]:
     """One row: name, kind, description, features, and whether its SDK is installed."""
     from sloth.contracts.cloud import Cloud
-    from sloth.hints import installing
 
     cloud = plugin if isinstance(plugin, Cloud) else None
     return {
@@ -113,7 +113,7 @@ def summary(plugin: Provider) -> dict[str, Any]:
         "about": (type(plugin).__doc__ or "").strip().split("\n", 1)[0],
         "abilities": [words for field, words in ABILITIES.items() if cloud and getattr(cloud.abilities, field)],
         "installed": importlib.util.find_spec(cloud.sdk.module) is not None if cloud else True,
-        "install": installing(f"pip install 'sloth-kubernetes[{cloud.sdk.extra}]'") if cloud else "",
+        "install": extra_hint(cloud.sdk.extra) if cloud else "",
     }
 
 

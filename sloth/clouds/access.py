@@ -1,9 +1,11 @@
-"""Resolves `auto` in `spec.access`."""
+"""`spec.access`: resolves `auto`, and explains nodes that do not answer because of it."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
+from sloth.errors import SlothError
+from sloth.model.record import Record
 from sloth.model.spec import AccessSpec, ClusterSpec
 
 AUTO = "auto"
@@ -17,3 +19,14 @@ def access_of(spec: ClusterSpec, resolve: Callable[[], str]) -> AccessSpec:
         return tuple(dict.fromkeys(here if word == AUTO else word for word in words))
 
     return AccessSpec(ssh=each(spec.access.ssh), api=each(spec.access.api))
+
+
+def explain_firewall(error: SlothError, record: Record) -> None:
+    """Add to the error of a cloud's node that does not answer who its firewall admits: the usual cause on another machine."""
+    at_cloud = any(error.where in record.placements(provider) for provider in record.providers)
+    admitted = record.document.get("spec", {}).get("access", {}).get("ssh", ())
+    if error.code != "connect/unreachable" or not at_cloud or not admitted or "0.0.0.0/0" in admitted:
+        return
+    sources = ", ".join("the address from which `sloth up` ran last (`auto`)" if word == AUTO else word for word in admitted)
+    error.detail = f"{error.detail}\nthe cloud's firewall admits SSH only from {sources}".strip()
+    error.hint = "check that the node runs, and add this machine's address to spec.access.ssh, which `sloth up` applies"

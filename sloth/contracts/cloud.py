@@ -46,7 +46,7 @@ class Sdk:
 
     module: str  # `pulumi_hcloud`
     plugin: str  # the engine's name of the plugin: `hcloud`, also the prefix of type tokens
-    extra: str  # pip install 'sloth-kubernetes[EXTRA]'
+    extra: str  # of sloth's package, which brings the SDK
     version: str = ""  # of the plugin, where the SDK does not name it
     server: str = ""  # where the plugin is downloaded from, where that is not Pulumi's own place
 

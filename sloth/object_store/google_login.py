@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.errors import StateError
+from sloth.install_hints import extra_hint
 
 _FILE = "GOOGLE_APPLICATION_CREDENTIALS"
 _USUAL = "~/.config/gcloud/application_default_credentials.json"
@@ -33,7 +34,7 @@ def google_login(where: str) -> dict[str, Any]:
     except ImportError as error:
         raise StateError(
             "state/no-google-auth", f"credentials of type {kind} need google-auth", detail=f"file: {path}",
-            where=where, hint="pip install 'sloth-kubernetes[gcs]'",
+            where=where, hint=extra_hint("gcs"),
         ) from error  # fmt: skip
     load: Any = google.auth.load_credentials_from_file  # it has no types
     try:

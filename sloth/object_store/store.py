@@ -17,6 +17,7 @@ from shlex import quote
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from sloth.errors import SlothError, StateError
+from sloth.install_hints import extra_hint
 from sloth.object_store.google_login import google_login
 from sloth.object_store.url import StateUrl, account_of
 
@@ -259,7 +260,7 @@ def connect(address: StateUrl, credentials: Mapping[str, str] | None = None) -> 
     except ImportError as error:
         raise StateError(
             "state/no-obstore", "the library for state in an object store is not installed",
-            where=f"--state {address.at('')}", hint="pip install 'sloth-kubernetes[state]'",
+            where=f"--state {address.at('')}", hint=extra_hint("state"),
         ) from error  # fmt: skip
     shared: dict[str, Any] = {
         "prefix": address.prefix or None,
@@ -313,7 +314,7 @@ def _session(address: StateUrl) -> Any:
             return None
         raise StateError(
             "state/no-boto3", f"reading the AWS profile {profile} needs boto3", where=address.at(""),
-            hint="pip install 'sloth-kubernetes[awskms]'",
+            hint=extra_hint("awskms"),
         ) from error  # fmt: skip
     try:
         return boto3.Session(profile_name=profile)

@@ -15,6 +15,7 @@ from pathlib import Path
 from sloth.contracts.cloud import Sdk
 from sloth.errors import ConfigError, MachinesError
 from sloth.files.folders import private
+from sloth.install_hints import extra_hint
 from sloth.model.architecture import this_machine
 from sloth.model.artifact import Need
 
@@ -33,7 +34,7 @@ def version(sdk: Sdk) -> str:
         raise ConfigError(
             "cloud/no-sdk",
             f"the SDK of {sdk.plugin} is not installed",
-            hint=f"pip install 'sloth-kubernetes[{sdk.extra}]'",
+            hint=extra_hint(sdk.extra),
         )
     if sdk.version:
         return sdk.version

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 from sloth import registry
 from sloth.backup_store.record import remains
 from sloth.catalogue.choice import defaults
+from sloth.clouds.access import explain_firewall
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.event_listener import EventListener
 from sloth.contracts.provider import Ends, Machines, MakesMachines, Provider
@@ -296,9 +297,15 @@ def run_context(
             if not isinstance(error, (SlothError, ManyErrors)):
                 _log.error("%s ended with %s", verb, type(error).__name__, exc_info=error)
             for each in flat([error]):
-                each.hint = at_cluster(each.hint, spec.name)
+                _complete(each, record)
             error.log_path = "" if log.trouble else str(log.path)  # type: ignore[union-attr]
             raise
+
+
+def _complete(error: SlothError, record: Record) -> None:
+    """Add what only the run knows to an error."""
+    explain_firewall(error, record)
+    error.hint = at_cluster(error.hint, record.cluster)
 
 
 def _read_references(loaded: Loaded, verb: str) -> None:

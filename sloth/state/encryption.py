@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.errors import StateError
+from sloth.install_hints import upgrade_hint
 from sloth.model.record import SCHEMA, Record
 from sloth.state.crypt import MAGIC, Keys, Sealed, Unsealable, WrongPassphrase, seal, split, unseal
 from sloth.state.record_json import NewerRecord, dump, parse
@@ -49,7 +50,7 @@ class Vault:
                 "state/wrong-passphrase", "was encrypted with another passphrase", where, self._other_key(blob)
             ) from error
         except NewerRecord as error:
-            hint = "pip install --upgrade sloth-kubernetes"
+            hint = upgrade_hint()
             raise self.error("state/newer", f"was written by a newer sloth ({error})", where, hint) from error
         except OthersRecord as error:
             raise self.error("state/other-cluster", f"belongs to another cluster: {error}", where, way_back()) from error

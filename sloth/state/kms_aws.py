@@ -11,6 +11,7 @@ from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
 from sloth.errors import CredentialsError
+from sloth.install_hints import extra_hint
 from sloth.model.secret import Secret
 from sloth.state.crypt import WrongPassphrase
 
@@ -52,7 +53,7 @@ class AwsKms:
             from botocore.exceptions import BotoCoreError, ClientError
         except ImportError as error:
             raise CredentialsError(
-                "credentials/no-boto3", "the library for AWS KMS is not installed", hint="pip install 'sloth-kubernetes[awskms]'"
+                "credentials/no-boto3", "the library for AWS KMS is not installed", hint=extra_hint("awskms")
             ) from error
         try:
             session = boto3.Session(profile_name=self._params.get("profile"), region_name=self._params.get("region"))

@@ -14,6 +14,7 @@ from pathlib import Path
 from sloth.errors import CredentialsError
 from sloth.files.durable import create_file, explained
 from sloth.files.folders import private
+from sloth.install_hints import extra_hint
 from sloth.model.secret import Secret
 
 SOURCES = ("SLOTH_PASSPHRASE", "SLOTH_PASSPHRASE_FILE", "SLOTH_KEYRING")
@@ -98,7 +99,7 @@ def _from_keyring(entry: str) -> Secret:
         from keyring.errors import KeyringError
     except ImportError as error:
         raise CredentialsError(
-            "credentials/no-keyring", "the keyring library is not installed", hint="pip install 'sloth-kubernetes[keyring]'"
+            "credentials/no-keyring", "the keyring library is not installed", hint=extra_hint("keyring")
         ) from error
     try:
         found = keyring.get_password("sloth", entry)

@@ -16,6 +16,7 @@ from typing import Any, Protocol
 from sloth.backup_store.record import Keys, keyring, with_keyring
 from sloth.contracts.state import Version
 from sloth.errors import StateError
+from sloth.install_hints import upgrade_hint
 from sloth.model.record import SCHEMA, Record
 from sloth.state.crypt import Unsealable, split
 from sloth.state.encryption import Vault
@@ -216,7 +217,7 @@ class Keeper(ABC):
         except (Unsealable, ValueError, TypeError, KeyError):
             return max(lost, 1)
         if int(header.get("schema", 0)) > SCHEMA:
-            raise self._error("state/newer", "was written by a newer sloth", "pip install --upgrade sloth-kubernetes")
+            raise self._error("state/newer", "was written by a newer sloth", upgrade_hint())
         return max(revision, lost)
 
     def _keyring(self) -> tuple[Keys, ...]:

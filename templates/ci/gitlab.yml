@@ -1,7 +1,7 @@
 # A GitLab template: plans in merge requests, whose page shows the numbers, and applies exactly that plan after the merge.
 # docs/guide/ci.md says how to include it. Plans are kept in the project's package registry, which jobs reach with their own token.
 variables:
-  SLOTH_INSTALL: sloth-kubernetes   # what pip installs; empty if the image has sloth
+  SLOTH_INSTALL: ""                 # what pip installs, a path or a URL with a fixed version; empty if the image has sloth
   SLOTH_DIRECTORY: .                # folder with the spec; a plan belongs to the state of this folder
   SLOTH_ARGUMENTS: ""               # further options for sloth, such as --env prod
 
@@ -10,6 +10,9 @@ variables:
   resource_group: sloth
   before_script:
     - if [ -n "$SLOTH_INSTALL" ]; then python3 -m pip install --quiet "$SLOTH_INSTALL"; fi
+    - command -v sloth || { echo "sloth is not installed; set SLOTH_INSTALL to its path or URL" >&2; exit 1; }
+    # AWS reads the job's ID token from a file. A hook cannot write it: hooks run in another container.
+    - if [ -n "$IDENTITY" ] && [ -n "$AWS_WEB_IDENTITY_TOKEN_FILE" ]; then (umask 077; printf %s "$IDENTITY" > "$AWS_WEB_IDENTITY_TOKEN_FILE"); fi
     - cd "$SLOTH_DIRECTORY"
     # The engine for the spec's clouds. The plan reports a wrong spec, and whatever is still missing.
     - if [ -n "$SLOTH_INSTALL" ] && sloth validate $SLOTH_ARGUMENTS; then sloth doctor --fix --yes $SLOTH_ARGUMENTS || true; fi

@@ -9,7 +9,7 @@ spec:
   description: |
     {summary}
   caveats: |
-    The plugin starts sloth, which has to be installed: uv tool install sloth-kubernetes
+    The plugin starts sloth, which has to be installed: uv tool install {url}
   platforms:
     - selector:
         matchExpressions:

@@ -60,6 +60,11 @@ def test_nothing_is_newer(web):
     assert not [path for path in web.paths() if "k3s" in path or "repos/pulumi" in path]
 
 
+def test_unpublished_name_is_not_asked_for(web):
+    assert outdated().exit_code == 0
+    assert [path for path in web.paths() if "sloth" in path] == []
+
+
 def test_every_addon_with_an_image_is_checked():
     projects = {pin.project for pin in PINS}
     assert all(projects & {image["ref"].rpartition(":")[0] for image in each.images} for each in catalogue() if each.images)

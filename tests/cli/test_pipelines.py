@@ -4,6 +4,7 @@ import json
 import re
 import subprocess
 from importlib.resources import files
+from pathlib import Path
 
 import pytest
 import yaml
@@ -98,7 +99,6 @@ def test_gitlab_keeps_one_comment_up_to_date_also_after_a_failure(world, forge):
 def test_a_job_needs_no_secret_but_its_identity(forge, aws, monkeypatch):  # noqa: F811
     """As in docs/guide/ci.md: STS takes the job's token, and its keys open the bucket and the key of the record."""
     key, identity = new_key(aws), forge.place / "identity"
-    identity.write_text("token.of.job")
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "SLOTH_PASSPHRASE"):
         monkeypatch.delenv(name, raising=False)
     given = {
@@ -112,8 +112,11 @@ def test_a_job_needs_no_secret_but_its_identity(forge, aws, monkeypatch):  # noq
         monkeypatch.setenv(name, value)
     aws.authorizations.clear()
     for job in ("sloth-plan", "sloth-apply"):
-        code, told = forge.gitlab(yaml.safe_load(CI.joinpath("gitlab.yml").read_text()), job)
+        identity.unlink(missing_ok=True)  # each job has a new container
+        variables = {"IDENTITY": "token.of.job", "AWS_WEB_IDENTITY_TOKEN_FILE": str(identity)}
+        code, told = forge.gitlab(yaml.safe_load(CI.joinpath("gitlab.yml").read_text()), job, **variables)
         assert code == 0, told
+        assert (identity.read_text(), identity.stat().st_mode & 0o77) == ("token.of.job", 0)
     signed = {re.search(r"Credential=(\w{4}).*/(\w+)/aws4_request", each).groups() for each in aws.authorizations if each}
     assert signed == {("ASIA", "s3"), ("ASIA", "kms")}  # temporary keys
 
@@ -125,3 +128,11 @@ def test_a_new_runner_gets_the_engine(forge, action, monkeypatch):
     assert forge.github(action, "pull_request", 1, install="--help")[0] == 0
     assert forge.gitlab(yaml.safe_load(CI.joinpath("gitlab.yml").read_text()), "sloth-plan", install="--help")[0] == 0
     assert fixes == [True, True]
+
+
+def test_documented_pipelines_never_cancel_a_waiting_apply():
+    """GitHub cancels the waiting run of a group for a newer one; GitLab by default a pipeline that has not started."""
+    page = (Path(__file__).resolve().parents[2] / "docs/guide/ci.md").read_text()
+    _, github, gitlab = map(yaml.safe_load, re.findall(r"```yaml\n(.*?)```", page, re.DOTALL))
+    assert "${{ github.ref }}" in github["concurrency"]["group"] and github["concurrency"]["queue"] == "max"
+    assert gitlab["workflow"]["auto_cancel"]["on_new_commit"] == "interruptible"

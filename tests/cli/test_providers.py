@@ -12,6 +12,7 @@ from sloth.cli.providers import describe, lines, list_providers, show_provider, 
 from sloth.config.load import from_document
 from sloth.contracts.cloud import Abilities, Credential
 from sloth.errors import UsageError
+from sloth.install_hints import extra_hint
 from sloth.model.cloud import Quota
 from sloth.model.options import Options
 from tests.unit.clouds.toy import TOY, ToyCloud, catalogue
@@ -40,7 +41,7 @@ def test_listing_and_showing_load_no_sdk():
 def test_an_sdk_that_is_not_installed_is_named_with_how_to_get_it():
     row = summary(TOY)
     assert row["installed"] is False
-    assert row["install"] == "pip install 'sloth-kubernetes[toy]'"
+    assert row["install"] == extra_hint("toy")
     assert row["abilities"] == ["volumes"]
 
 

@@ -94,7 +94,7 @@ def test_a_broken_flake_is_not(run_nix, tmp_path):
 
 
 def test_the_package_has_the_dependencies_of_pyproject(outputs):
-    wanted = sorted(map(name_of, PROJECT["project"]["dependencies"]))
+    wanted = sorted(set(map(name_of, PROJECT["project"]["dependencies"])))
     assert {system: sorted(found["default"]["dependencies"]) for system, found in outputs["packages"].items()} == {
         system: wanted for system in ("x86_64-linux", "aarch64-linux", "x86_64-darwin", "aarch64-darwin")
     }
@@ -105,6 +105,10 @@ def test_the_package_is_this_one(outputs):
     version = re.search(r'__version__ = "([^"]+)"', (ROOT / "sloth/__init__.py").read_text())[1]
     assert (package["pname"], package["version"]) == (PROJECT["project"]["name"], version)
     assert package["build-system"] == [name_of(each) for each in PROJECT["build-system"]["requires"]]
+
+
+def test_nix_run_finds_the_program(outputs):
+    assert outputs["packages"]["x86_64-linux"]["default"]["meta"]["mainProgram"] in PROJECT["project"]["scripts"]
 
 
 def test_the_shell_has_the_dependencies_and_test_tools(outputs):

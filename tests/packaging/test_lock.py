@@ -6,10 +6,13 @@ from importlib.metadata import PackageNotFoundError, requires
 from pathlib import Path
 
 import pytest
+from packaging.requirements import Requirement
 
 ROOT = Path(__file__).resolve().parents[2]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
-RUNTIME = PROJECT["project"]["dependencies"]
+INTEL_MAC = {"sys_platform": "darwin", "platform_machine": "x86_64"}
+FOR_INTEL_MAC = [each for each in PROJECT["project"]["dependencies"] if "== 'darwin'" in each]
+RUNTIME = [each for each in PROJECT["project"]["dependencies"] if each not in FOR_INTEL_MAC]
 EXTRAS = [each for extra in PROJECT["project"]["optional-dependencies"].values() for each in extra]
 INSTALL = PROJECT["dependency-groups"]["install"]
 DEV = [*INSTALL, *(each for each in PROJECT["dependency-groups"]["dev"] if isinstance(each, str))]
@@ -32,7 +35,7 @@ def normal(name):
 
 
 def entries(file):
-    """Pinned name -> the whole logical line (continuations joined, comments dropped)."""
+    """Pinned name -> the whole logical line (continuations joined, comments dropped); of two pins, the newer one."""
     text = (ROOT / "requirements" / file).read_text()
     joined = re.sub(r"\\\n\s*", " ", re.sub(r"^\s*#.*\n", "", text, flags=re.M))
     lines = [line.strip() for line in joined.splitlines() if line.strip()]
@@ -81,10 +84,18 @@ def test_no_address_is_named(file):
 
 
 def test_what_is_built_with_is_what_is_locked():
-    """The build backend of `pip install .` is the one that `make setup` installs."""
-    for requirement in PROJECT["build-system"]["requires"]:
-        name, _, lowest = requirement.partition(",")[0].partition(">=")
-        assert f"=={lowest}." in entries("dev.txt")[normal(name)]
+    """`pip install .` accepts the build backend that `make setup` installs."""
+    for requirement in map(Requirement, PROJECT["build-system"]["requires"]):
+        assert re.search(r"==([^\s;]+)", entries("dev.txt")[normal(requirement.name)])[1] in requirement.specifier
+
+
+@pytest.mark.parametrize("file", ["runtime.txt", "package.txt", "dev.txt"])
+def test_intel_macs_get_cryptography_with_wheel(file):
+    """PyPI has no wheel for them after 48.0.1, and packages install only wheels."""
+    lines = re.findall(r"^(cryptography==.*?) \\$", (ROOT / "requirements" / file).read_text(), flags=re.M)
+    [pin] = [each for each in map(Requirement, lines) if not each.marker or each.marker.evaluate(INTEL_MAC)]
+    [wanted] = map(Requirement, FOR_INTEL_MAC)
+    assert str(pin.specifier) == "==48.0.1" and "48.0.1" in wanted.specifier
 
 
 def test_both_files_pin_the_same_versions():

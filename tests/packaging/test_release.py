@@ -74,7 +74,7 @@ def test_krew_finds_its_plugin_in_the_sdist(made, tmp_path):
             (tmp_path / each["from"].split("/")[-1]).write_bytes(archive.extractfile(each["from"]).read())
     plugin = ["/bin/sh", str(tmp_path / platform["bin"]), "status"]
     missing = subprocess.run(plugin, env={"PATH": str(tmp_path)}, capture_output=True, text=True, check=False)
-    assert (missing.returncode, missing.stderr.split("next: ")[1]) == (127, "uv tool install sloth-kubernetes\n")
+    assert (missing.returncode, missing.stderr.split("next: ")[1]) == (127, 'run "uv tool install ." in a clone of sloth\n')
     (tmp_path / "sloth").write_text('#!/bin/sh\necho "$@"\n')
     (tmp_path / "sloth").chmod(0o755)
     assert subprocess.run(plugin, env={"PATH": str(tmp_path)}, capture_output=True, text=True, check=True).stdout == "status\n"

@@ -76,6 +76,7 @@ def main(words: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.release", description=__doc__)
     parser.add_argument("version")
     parser.add_argument("--out", type=Path, default=ROOT / "dist", help="an empty folder for the files (default: dist)")
+    parser.add_argument("--url", help="where these files will be served; packages download the sdist there (default: --out)")
     parser.add_argument("--key", type=Path, help="private SSH key that signs the checksums")
     parser.add_argument("--dry-run", action="store_true", help="neither commit nor tag")
     asked = parser.parse_args(words)
@@ -94,12 +95,12 @@ def main(words: list[str] | None = None) -> int:
                 git(tree, "config", option, value)
         commit(tree, asked.version)
         maintainer, time, digest = git(tree, "log", "-1", "--format=%an <%ae>%n%ct%n%H").splitlines()
-        about = facts.read(tree, asked.version, maintainer, int(time))
+        about = facts.read(tree, asked.version, maintainer, int(time), asked.url or asked.out.resolve().as_uri())
         packages(build(tree, asked.out.resolve()), asked.out, about, Path(name))
         papers.write(asked.out, about, tree, digest, asked.key)
         if not asked.dry_run:
             git(ROOT, "pull", "--quiet", "--ff-only", "--tags", str(tree), "HEAD")
-            print("next: git push --follow-tags && uv publish dist/*.whl dist/*.tar.gz")
+            print("next: git push --follow-tags")
     return 0
 
 

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 PINS = "requirements/package.txt"
-_INDEX = "https://files.pythonhosted.org/packages/source"
 
 
 @dataclass(frozen=True)
@@ -31,6 +30,7 @@ class Facts:
     license: str
     maintainer: str  # who commits the release
     time: int  # of that commit: no package says when it was built
+    place: str  # URL of the folder with the release's files
 
     @property
     def words(self) -> dict[str, str]:
@@ -38,15 +38,16 @@ class Facts:
         stem = f"{self.name.replace('-', '_')}-{self.version}"
         return {
             "name": self.name, "version": self.version, "summary": self.summary, "license": self.license,
-            "maintainer": self.maintainer, "folder": stem, "homepage": f"https://pypi.org/project/{self.name}/",
-            "url": f"{_INDEX}/{self.name[0]}/{self.name}/{stem}.tar.gz",
+            "maintainer": self.maintainer, "folder": stem, "homepage": f"{self.place}/",
+            "url": f"{self.place}/{stem}.tar.gz",
         }  # fmt: skip
 
 
-def read(root: Path, version: str, maintainer: str, time: int) -> Facts:
-    """The facts of a tree."""
+def read(root: Path, version: str, maintainer: str, time: int, place: str = "") -> Facts:
+    """The facts of a tree. Default of `place`: its folder `dist`."""
+    place = place or (root / "dist").resolve().as_uri()
     about = tomllib.loads((root / "pyproject.toml").read_text("utf-8"))["project"]
-    return Facts(about["name"], version, about["description"], about["license"], maintainer, time)
+    return Facts(about["name"], version, about["description"], about["license"], maintainer, time, place.rstrip("/"))
 
 
 def pins(root: Path, file: str = PINS) -> list[Pin]:

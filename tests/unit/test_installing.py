@@ -1,41 +1,45 @@
-"""A missing extra is added by one command that fits the way in which sloth was installed; extras that are there stay."""
+"""A missing extra is added by one command that fits the way in which sloth was installed, and installs only libraries."""
+
+import shlex
+import sys
 
 import pytest
 
-from sloth.hints import installing, led
-from sloth.model.options import Options
+from sloth.install_hints import extra_hint, upgrade_hint
 
-ADD, NEWER = "pip install 'sloth-kubernetes[aws]'", "pip install --upgrade sloth-kubernetes"
-# What uv 0.13 and pipx 1.8 write beside the environments that they make.
-UV = '[tool]\nrequirements = [{ name = "sloth-kubernetes"%s }]\n'
-PIPX = '{"main_package": {"package": "sloth-kubernetes", "package_or_url": "sloth-kubernetes%s"}}'
+LIBRARIES = "'grpcio<2,>=1.75' 'protobuf<7,>=6.33'"
 
 
 @pytest.mark.parametrize(
-    ("receipt", "text", "add", "newer"),
+    ("files", "own_pip", "start"),
     [
-        ("uv-receipt.toml", UV % "", "uv tool install 'sloth-kubernetes[aws]'", "uv tool upgrade sloth-kubernetes"),
-        ("uv-receipt.toml", UV % ', extras = ["hcloud", "state"]', "uv tool install 'sloth-kubernetes[aws,hcloud,state]'", None),
-        ("pipx_metadata.json", PIPX % "", "pipx install --force 'sloth-kubernetes[aws]'", "pipx upgrade sloth-kubernetes"),
-        ("pipx_metadata.json", PIPX % "[hcloud]", "pipx install --force 'sloth-kubernetes[aws,hcloud]'", None),
-        ("nothing", "", ADD, NEWER),
+        ({"pyvenv.cfg": ""}, True, f"{shlex.quote(sys.executable)} -m pip install"),
+        ({"pyvenv.cfg": "home = /usr/bin\nuv = 0.13.15\n"}, False, "uv pip install --python {place}"),
+        ({"pyvenv.cfg": "", "pipx_metadata.json": "{}"}, True, "pipx inject {place.name}"),
+        ({"pyvenv.cfg": ""}, False, "pip3 --python {place} install"),
     ],
+    ids=["pip", "uv", "pipx", "package"],
 )
-def test_the_program_that_installed_sloth_adds_to_it(tmp_path, receipt, text, add, newer):
-    (tmp_path / receipt).write_text(text)
-    assert installing(ADD, tmp_path) == add
-    assert newer is None or installing(NEWER, tmp_path) == newer
-
-
-@pytest.mark.parametrize(("made_by", "add"), [("uv = 0.13.15\n", "uv pip install --python {}"), ("", "pip --python {} install")])
-def test_an_environment_without_pip_is_named(tmp_path, monkeypatch, made_by, add):
-    monkeypatch.setattr("sloth.hints.find_spec", lambda name: None)
-    (tmp_path / "pyvenv.cfg").write_text(f"home = /usr/bin\n{made_by}")
-    assert installing(ADD, tmp_path) == f"{add.format(tmp_path)} 'sloth-kubernetes[aws]'"
-
-
-def test_errors_say_it_too(tmp_path, monkeypatch):
-    (tmp_path / "uv-receipt.toml").write_text(UV % "")
+def test_installer_adds_libraries_of_extra(tmp_path, monkeypatch, files, own_pip, start):
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
     monkeypatch.setattr("sys.prefix", str(tmp_path))
-    assert led(ADD, Options()) == "uv tool install 'sloth-kubernetes[aws]'"
-    assert led("pip install other", Options()) == "pip install other"
+    monkeypatch.setattr("sloth.install_hints.find_spec", lambda _: own_pip)
+    monkeypatch.setattr("shutil.which", lambda name: name == "pip3")
+    assert extra_hint("autoscaler") == f"{start.format(place=tmp_path)} {LIBRARIES}"
+
+
+@pytest.mark.parametrize(("place", "word"), [("/nix/store/abc-python3", "flake.nix"), ("/opt/sloth-of-no-test", "image")])
+def test_environment_without_installer_gets_sentence(monkeypatch, place, word):
+    monkeypatch.setattr("sys.prefix", place)
+    monkeypatch.setattr("sloth.install_hints.find_spec", lambda _: None)
+    monkeypatch.setattr("shutil.which", lambda _: None)
+    assert word in extra_hint("autoscaler") and LIBRARIES in extra_hint("autoscaler")
+
+
+def test_unknown_extra_guesses_no_package():
+    assert extra_hint("toy") == f"install the libraries of the extra `toy` for {sys.executable}"
+
+
+def test_upgrade_names_origin():
+    assert "which came from /" in upgrade_hint()  # the tests' sloth is installed from a clone

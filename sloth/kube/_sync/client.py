@@ -41,7 +41,7 @@ class Client(Streams):
     - `cache`: folder for the server's list of kinds, or a function that gives it. `manager`: name of the field manager.
     - `observers` see every request (audit, metrics, spans).
     - `share_reads`: identical reads at the same time are sent once.
-    - `http2`: HTTP/2 for async clients (needs the extra `sloth-kubernetes[http2]`); sync clients always speak HTTP/1.1.
+    - `http2`: HTTP/2 for async clients (needs the extra `http2`); sync clients always speak HTTP/1.1.
     - `protobuf`: accepted, and without effect: JSON is read faster.
     - `dry_run`: send every change as a server-side dry run.
 

@@ -12,6 +12,7 @@ from typing import Annotated
 import typer
 
 from sloth.errors import UsageError
+from sloth.install_hints import extra_hint
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
 
@@ -38,7 +39,7 @@ def register(group: typer.Typer) -> None:
 def run_server(options: Options, listen: str, env_file: Path | None) -> Outcome:
     """Run the command. Raises SlothError."""
     if find_spec("grpc") is None:
-        raise UsageError("autoscaler/no-grpc", "grpcio is not installed", hint="pip install 'sloth-kubernetes[autoscaler]'")
+        raise UsageError("autoscaler/no-grpc", "grpcio is not installed", hint=extra_hint("autoscaler"))
     given = re.fullmatch(r"([\w.-]+|\[[0-9a-fA-F:]+\]):([0-9]{1,5})", listen)
     if not given or int(given[2]) > 65535:
         raise UsageError(

@@ -9,7 +9,7 @@ from sloth.contracts.cloud import Cloud
 from sloth.contracts.provider import Emit
 from sloth.errors import SlothError
 from sloth.files.paths import cache_dir
-from sloth.hints import installing
+from sloth.install_hints import extra_hint
 from sloth.model.event import Event
 from sloth.operations.doctor.finding import Context, Finding, Say
 from sloth.pulumi import plugins, tool
@@ -40,7 +40,7 @@ def _tool() -> Finding:
 def _sdk(cloud: Cloud) -> Finding:
     return Finding(
         id=f"sdk-{cloud.name}", title=f"SDK of {cloud.name}", ok=plugins.installed(cloud.sdk), detail=cloud.sdk.module,
-        hint=installing(f"pip install 'sloth-kubernetes[{cloud.sdk.extra}]'"),
+        hint=extra_hint(cloud.sdk.extra),
     )  # fmt: skip
 
 

@@ -20,7 +20,7 @@ def python(context: Context) -> Finding:
     version = ".".join(map(str, sys.version_info[:3]))
     return Finding(
         id="python", title="Python 3.11 or newer", ok=sys.version_info >= (3, 11), detail=version,
-        hint="install Python 3.11 or newer and sloth for it: pipx install --python python3.11 sloth-kubernetes",
+        hint="install Python 3.11 or newer, and install sloth again with it",
     )  # fmt: skip
 
 

@@ -13,11 +13,11 @@ from sloth.artifacts.layout import Variant
 from sloth.catalogue.choice import chosen
 from sloth.catalogue.folder import Addon, Release, catalogue
 from sloth.contracts.cloud import Cloud
+from sloth.install_hints import PACKAGE
 from sloth.model.artifact import Need
 from sloth.model.spec import ClusterSpec
 from sloth.pulumi import plugins, tool
 
-_PACKAGE = "sloth-kubernetes"
 _GITHUB = re.compile(r"https://github\.com/([^/]+/[^/]+)/releases/")
 
 
@@ -73,10 +73,10 @@ def _addon(addon: Addon, release: Release) -> list[Pin]:
 
 
 def _packages() -> Iterator[Pin]:
-    """The package of sloth, and what is installed of its requirements and extras."""
-    names = [_PACKAGE]
+    """What is installed of sloth's requirements and extras. Not sloth itself: a release under its name would be a stranger's."""
+    names = []
     with suppress(metadata.PackageNotFoundError):
-        names += sorted({re.split(r"[^\w.-]", line)[0] for line in metadata.requires(_PACKAGE) or ()})
+        names = sorted({re.split(r"[^\w.-]", line)[0] for line in metadata.requires(PACKAGE) or ()})
     for name in names:
         with suppress(metadata.PackageNotFoundError):
             yield Pin("python", name, metadata.version(name), "pypi", name)

@@ -8,6 +8,7 @@ from pathlib import Path
 from sloth.contracts.state import History
 from sloth.errors import StateError, UsageError
 from sloth.files.durable import create_file, explained
+from sloth.install_hints import upgrade_hint
 from sloth.model.record import SCHEMA, Record
 from sloth.state.encryption import is_sealed
 from sloth.state.record_json import NewerRecord, dump, parse
@@ -54,7 +55,7 @@ def _plain(blob: bytes, path: Path) -> Record:
     except NewerRecord as error:
         raise StateError(
             "state/newer", f"{path} was written by a newer sloth ({error})", where=str(path),
-            hint="pip install --upgrade sloth-kubernetes",
+            hint=upgrade_hint(),
         ) from error  # fmt: skip
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
         raise StateError(

@@ -4,8 +4,8 @@ name: sloth
 description: Plan the changes of a cluster on pull requests, and apply exactly that plan after the merge
 inputs:
   install:
-    description: What pip installs; empty if sloth is installed already
-    default: sloth-kubernetes
+    description: What pip installs, a path or a URL with a fixed version; empty if sloth is installed already
+    default: ""
   directory:
     description: Folder with the spec. A plan belongs to the state of this folder
     default: .
@@ -24,6 +24,9 @@ runs:
       env:
         INSTALL: ${{ inputs.install }}
       run: python3 -m pip install --quiet "$INSTALL"
+    - name: Find sloth
+      shell: bash
+      run: command -v sloth || { echo "sloth is not installed; set the input 'install' to its path or URL" >&2; exit 1; }
     - name: Install the engine for the spec's clouds
       if: inputs.install != ''
       shell: bash

@@ -38,7 +38,7 @@ def page() -> Iterator[str]:
     yield "\n## Install\n"
     yield "Install the SDK of each cloud you use.\n"
     yield "```"
-    yield from (data["install"] for data in clouds)
+    yield from (f"pip install '.[{data['name']}]'" for data in clouds)
     yield "```"
 
 

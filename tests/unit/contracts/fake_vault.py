@@ -7,6 +7,7 @@ Paths, answers and errors as in HashiCorp's API documentation: "KV secrets engin
 import json
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from socketserver import ThreadingUnixStreamServer
 from threading import Thread
 
 TOKEN = "hvs.a-token-of-the-test"
@@ -46,7 +47,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.send_header("Location", self.server.leads_to + self.path)
             self.end_headers()
             return
-        status, document = answer(self.path, self.headers.get("X-Vault-Token"))
+        status, document = answer(self.path, self.headers.get("X-Vault-Token", self.server.own_token))
         body = json.dumps(document).encode()
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))
@@ -58,13 +59,15 @@ class _Handler(BaseHTTPRequestHandler):
 
 
 @contextmanager
-def vault(context=None):
-    """The server; `address`, `asked`, and `leads_to` for a redirect."""
-    with ThreadingHTTPServer(("127.0.0.1", 0), _Handler) as server:
+def vault(context=None, *, agent_socket=None):
+    """The server; `address`, `asked`, and `leads_to` for a redirect. On a socket it is an agent with auto-auth."""
+    kind, place = (ThreadingUnixStreamServer, agent_socket) if agent_socket else (ThreadingHTTPServer, ("127.0.0.1", 0))
+    with kind(place, _Handler) as server:
+        server.own_token = TOKEN if agent_socket else None
         if context:
             server.socket = context.wrap_socket(server.socket, server_side=True)
         server.asked, server.leads_to = [], ""
-        server.address = f"http{'s' if context else ''}://127.0.0.1:{server.server_port}"
+        server.address = f"unix://{place}" if agent_socket else f"http{'s' if context else ''}://127.0.0.1:{server.server_port}"
         Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield server
         server.shutdown()

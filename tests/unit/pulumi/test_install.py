@@ -21,6 +21,7 @@ from sloth.artifacts.lock import read_lock
 from sloth.contracts.cloud import Cloud, Sdk
 from sloth.errors import ConfigError, MachinesError, StateError
 from sloth.files.paths import cache_dir
+from sloth.install_hints import extra_hint
 from sloth.operations.doctor import clouds
 from sloth.operations.doctor.finding import Context
 from sloth.pulumi import install, plugins, tool
@@ -148,7 +149,7 @@ def test_without_the_sdk_nobody_knows_the_version():
     assert not plugins.installed(SDK)
     with pytest.raises(ConfigError) as caught:
         plugins.version(SDK)
-    assert (caught.value.code, caught.value.hint) == ("cloud/no-sdk", "pip install 'sloth-kubernetes[toy]'")
+    assert (caught.value.code, caught.value.hint) == ("cloud/no-sdk", extra_hint("toy"))
 
 
 @pytest.fixture
@@ -273,5 +274,5 @@ class TestDoctor:
     def test_without_the_sdk_it_comes_first(self, monkeypatch):
         monkeypatch.setattr(plugins, "installed", lambda sdk: False)
         found = self.find("hcloud")
-        assert not found["sdk-hcloud"].ok and found["sdk-hcloud"].hint == "pip install 'sloth-kubernetes[hcloud]'"
+        assert not found["sdk-hcloud"].ok and found["sdk-hcloud"].hint == extra_hint("hcloud")
         assert not found["plugin-hcloud"].ok and found["plugin-hcloud"].work is None

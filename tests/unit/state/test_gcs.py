@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import StateError
+from sloth.install_hints import extra_hint
 from sloth.object_store.google_login import google_login
 from sloth.object_store.store import ObjectStore, connect
 from sloth.object_store.url import parse_url
@@ -80,7 +81,7 @@ def test_without_the_library_it_is_named(tmp_path: Path, monkeypatch: pytest.Mon
     monkeypatch.setitem(sys.modules, "google.auth", None)
     with pytest.raises(StateError) as caught:
         connect(parse_url(ADDRESS))
-    assert (caught.value.code, caught.value.hint) == ("state/no-google-auth", "pip install 'sloth-kubernetes[gcs]'")
+    assert (caught.value.code, caught.value.hint) == ("state/no-google-auth", extra_hint("gcs"))
 
 
 @pytest.mark.parametrize("text", ['{"type": "service_account"}', '{"type": "authorized_user"}', "{}", "[]", "no JSON", None])

@@ -113,7 +113,7 @@ def test_a_service_that_refuses_is_named_and_the_record_kept(
 def test_without_the_library_the_extra_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SLOTH_SECRETS_PROVIDER", "awskms://alias/mine?region=us-east-1")
     monkeypatch.setitem(sys.modules, "boto3", None)
-    assert "[awskms]" in refused("credentials/no-boto3", lambda: state(tmp_path).save(Record(cluster="demo"))).hint
+    assert "boto3" in refused("credentials/no-boto3", lambda: state(tmp_path).save(Record(cluster="demo"))).hint
 
 
 @pytest.mark.parametrize(

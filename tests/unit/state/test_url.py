@@ -11,6 +11,7 @@ import pytest
 
 from sloth.errors import MachinesError, StateError, UsageError
 from sloth.files.paths import cache_dir
+from sloth.install_hints import extra_hint
 from sloth.model.record import Record
 from sloth.model.secret import mask
 from sloth.object_store import store as object_store
@@ -153,7 +154,7 @@ def test_without_the_library_the_extra_is_named(tmp_path: Path, monkeypatch: pyt
     with pytest.raises(StateError) as caught:
         state_at("gs://bucket", tmp_path, "demo")
     assert caught.value.code == "state/no-obstore"
-    assert caught.value.hint == "pip install 'sloth-kubernetes[state]'"
+    assert caught.value.hint == extra_hint("state")
 
 
 @pytest.mark.parametrize("way", ["parameter", "variable", "default"])
@@ -179,7 +180,7 @@ def test_a_profile_without_boto3_names_the_extra(aws: AwsServer, monkeypatch: py
     monkeypatch.setitem(sys.modules, "boto3", None)
     with pytest.raises(StateError) as caught:
         connect(parse_url(f"s3://{BUCKET}?profile=team"))
-    assert (caught.value.code, caught.value.hint) == ("state/no-boto3", "pip install 'sloth-kubernetes[awskms]'")
+    assert (caught.value.code, caught.value.hint) == ("state/no-boto3", extra_hint("awskms"))
 
 
 def test_settings_that_the_library_refuses_are_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

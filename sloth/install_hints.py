@@ -1,0 +1,68 @@
+"""Hints that add to this installation of sloth, or renew it.
+
+None installs sloth by its name: the name is not published, so an index would serve whoever registers it first.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shlex
+import sys
+from contextlib import suppress
+from importlib.util import find_spec
+from pathlib import Path
+
+PACKAGE = "sloth-kubernetes"
+
+
+def extra_hint(extra: str) -> str:
+    """The command that installs the libraries of an extra where this sloth finds them."""
+    libraries = _libraries(extra)
+    if not libraries:  # a plugin's own extra, or sloth runs from a folder
+        return f"install the libraries of the extra `{extra}` for {sys.executable}"
+    place, words = Path(sys.prefix), shlex.join(libraries)
+    if installer := _installer(place):
+        return f"{installer} {words}"
+    if place.is_relative_to("/nix/store"):
+        return f"add {words} to the dependencies in sloth's flake.nix"
+    return f"install {words} into {place}; for the container image, build one that has them"
+
+
+def upgrade_hint() -> str:
+    """Where a newer sloth comes from: the origin that pip or uv has noted (PEP 610), if any."""
+    from importlib import metadata
+
+    origin = ""
+    with suppress(metadata.PackageNotFoundError, ValueError, KeyError):
+        origin = json.loads(metadata.distribution(PACKAGE).read_text("direct_url.json") or "")["url"].removeprefix("file://")
+    return "install a newer sloth in the way that this one was installed" + (f", which came from {origin}" if origin else "")
+
+
+def _libraries(extra: str) -> list[str]:
+    from importlib import metadata
+
+    with suppress(metadata.PackageNotFoundError):
+        parts = (line.partition(";") for line in metadata.requires(PACKAGE) or ())
+        return [name.strip() for name, _, marker in parts if re.search(rf"""extra == ['"]{re.escape(extra)}['"]""", marker)]
+    return []
+
+
+def _installer(place: Path) -> str:
+    """The start of a command that adds packages to that environment; "" if there is none."""
+    from shutil import which
+
+    if (place / "pipx_metadata.json").is_file():
+        return f"pipx inject {shlex.quote(place.name)}"
+    if place.is_relative_to("/nix/store"):
+        return ""
+    settings, folder = place / "pyvenv.cfg", shlex.quote(str(place))
+    own = settings.is_file()  # else pip falls back to the user's folder
+    sudo = "sudo " if own and not os.access(place, os.W_OK) else ""
+    if find_spec("pip"):
+        return f"{sudo}{shlex.quote(sys.executable)} -m pip install"
+    if own and re.search(r"^uv = ", settings.read_text(encoding="utf-8"), re.MULTILINE):
+        return f"{sudo}uv pip install --python {folder}"
+    pip = next(filter(which, ("pip", "pip3")), "")
+    return f"{sudo}{pip} --python {folder} install" if pip else ""

@@ -1,0 +1,33 @@
+"""A plan from another address than the last `up` says why the nodes do not answer."""
+
+import pytest
+
+from sloth.config.load import from_document
+from sloth.errors import ConnectError
+from sloth.model.options import Options
+from sloth.model.record import Record
+from sloth.runtime.context import run_context
+from sloth.runtime.spec import state_of
+
+
+@pytest.mark.parametrize(
+    ("node", "admitted", "named"),
+    [
+        ("a-1", "auto", "the address from which `sloth up` ran last"),
+        ("a-1", "198.51.100.7/32", "198.51.100.7/32"),
+        ("a-1", "0.0.0.0/0", ""),
+        ("own-host", "auto", ""),
+    ],
+)
+def test_unreachable_node_at_cloud_names_admitted_sources(tmp_path, monkeypatch, node, admitted, named):
+    monkeypatch.setattr("sloth.runtime.artifacts.supplies", lambda *_: {})
+    spec = {"pools": [{"name": "a", "role": "control-plane"}], "access": {"ssh": [admitted]}}
+    loaded, options = from_document({"metadata": {"name": "demo"}, "spec": spec}), Options(state_dir=tmp_path)
+    state = state_of(options, "demo")
+    state.lock("up")
+    state.save(Record(cluster="demo", document=loaded.raw).with_placements("hcloud", {"a-1": {"size": "cx23"}}))
+    state.unlock()
+    with pytest.raises(ConnectError) as caught, run_context(options, loaded, "plan", rehearse=True):
+        raise ConnectError("connect/unreachable", "no answer", where=node, hint="check the machine")
+    assert named in caught.value.detail
+    assert ("spec.access.ssh" in caught.value.hint) is bool(named)
