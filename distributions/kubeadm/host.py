@@ -1,19 +1,20 @@
-"""Host packages and kernel settings: the common ones, and runc for containerd."""
+"""Host packages and kernel settings: the common ones, and runc for containerd unless it is an artifact."""
 
 from __future__ import annotations
 
 from sloth.api import HOST_TOOLS, WHY, Cluster, Node, Put, Step, host_kernel, host_packages
 
 from .kubelet import settings
+from .layout import own_runc
 from .text import text
 
 _TOOLS = {"runc": "runc", **HOST_TOOLS}
 PACKAGES = tuple(_TOOLS.values())
 
 
-def packages(node: Node) -> list[Step]:
+def packages(node: Node, cluster: Cluster) -> list[Step]:
     """Install Debian packages, which images already contain."""
-    return host_packages(node, _TOOLS)
+    return host_packages(node, HOST_TOOLS if own_runc(cluster.delivery) else _TOOLS)
 
 
 def kernel(node: Node, cluster: Cluster) -> list[Step]:

@@ -25,6 +25,11 @@ API_ANSWERS = ADMIN.api_answers
 OWN_API_ANSWERS = ADMIN.own_api_answers
 
 
+def own_runc(delivery: Delivery) -> str:
+    """Path of the pinned runc, or "" if nodes use their distribution's."""
+    return next((each.path for each in delivery.artifacts if each.name == "runc"), "")
+
+
 def image_tag(delivery: Delivery, name: str) -> str:
     """Tag of an image in the delivery, or "" if it is not there."""
     return image(delivery, name).rpartition(":")[2]

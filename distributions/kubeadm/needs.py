@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import re
+from dataclasses import dataclass, replace
 
 from sloth.api import Need, cni_needs
 
@@ -43,26 +44,59 @@ _CONTAINERD_URL = (
 )
 _ETCD_URL = "https://github.com/etcd-io/etcd/releases/download/{version}/"
 _CONTROL_PLANE = ("control-plane",)
+_RUNC_URL = "https://github.com/opencontainers/runc/releases/download/{version}/"
+# Optional: a build needs a C compiler, so nodes from source use their distribution's package. Not in PATH, where it would
+# replace or hide the runc of a host's own containers.
+_RUNC = Need(
+    name="runc",
+    version="v1.5.1",
+    kind="binary",
+    path="/usr/local/lib/sloth/runc",
+    url=f"{_RUNC_URL}runc.{{arch}}",
+    checksum_url=f"{_RUNC_URL}runc.sha256sum",
+    optional=True,
+)
+
+
+def release(asked: str) -> str:
+    """The exact version for a patch release that is newer than the known one of its minor; "" for anything else."""
+    found = re.fullmatch(r"v?(\d+\.\d+\.)([1-9]\d{0,5})", asked, re.ASCII)
+    known = _newest_of(f"v{found[1]}") if found else ""
+    return f"v{found[1]}{found[2]}" if found and known and int(found[2]) > int(known.rpartition(".")[2]) else ""
+
+
+def _newest_of(prefix: str) -> str:
+    return next((each for each in SETS if each.startswith(prefix)), "")
+
+
+def _set_of(version: str) -> Set | None:
+    """A newer patch gets the tags of the newest known one, which sloth gives to kubeadm, and cannot be built from source."""
+    if version and release(version) == version:
+        return replace(SETS[_newest_of(f"{version.rpartition('.')[0]}.")], folder="")
+    return SETS.get(version)
 
 
 def components(version: str) -> dict[str, tuple[str, ...]]:
     """Components of that kubeadm version in kube-system by name, with versions from upstream and from source. Empty if
     unknown.
     """
-    own = SETS.get(version)
+    own = _set_of(version)
     return {"coredns": (own.coredns, own.coredns_source), "kube-proxy": (version,)} if own else {}
 
 
 def needs(version: str) -> tuple[Need, ...]:
     """All needs of that exact version (`v1.36.3`): binaries first, then images. Raises KeyError for an unknown version."""
-    own = SETS[version]
+    own = _set_of(version)
+    if own is None:
+        raise KeyError(version)
     return (
-        *(_kubernetes_binary(name, version) for name in ("kubeadm", "kubelet", "kubectl")),
+        *(_kubernetes_binary(name, version, own) for name in ("kubeadm", "kubelet", "kubectl")),
         *(_containerd(name) for name in ("containerd", "containerd-shim-runc-v2", "ctr")),
+        _RUNC,
         *cni_needs("cni-plugins"),
         *(_etcd_tool(name, own) for name in ("etcdctl", "etcdutl")),
-        *(_kubernetes_image(name, version, _CONTROL_PLANE) for name in _SERVERS),
-        _kube_proxy(version),
+        *(_kubernetes_image(name, version, own, _CONTROL_PLANE) for name in _SERVERS),
+        _kube_proxy(version, own),
         _coredns(own),
         _etcd(own),
         _pause(own),
@@ -86,7 +120,7 @@ def _stamp(version: str) -> str:
     return " ".join(["-s -w", *(f"-X k8s.io/component-base/version.{key}={value}" for key, value in values.items())])
 
 
-def _kubernetes_binary(name: str, version: str) -> Need:
+def _kubernetes_binary(name: str, version: str, own: Set) -> Need:
     return Need(
         name=name,
         version=version,
@@ -94,14 +128,14 @@ def _kubernetes_binary(name: str, version: str) -> Need:
         path=f"/usr/local/bin/{name}",
         url=f"{_KUBERNETES_URL}{name}",
         checksum_url=f"{_KUBERNETES_URL}{name}.sha256",
-        source=SETS[version].folder,
+        source=own.folder,
         package=f"k8s.io/kubernetes/cmd/{name}",
         ldflags=_stamp(version),
     )
 
 
 def _kubernetes_image(
-    name: str, version: str, roles: tuple[str, ...] = ("control-plane", "worker"), packages: tuple[str, ...] = ()
+    name: str, version: str, own: Set, roles: tuple[str, ...] = ("control-plane", "worker"), packages: tuple[str, ...] = ()
 ) -> Need:
     return Need(
         name=name,
@@ -109,7 +143,7 @@ def _kubernetes_image(
         kind="image",
         path=f"/usr/local/bin/{name}",
         ref=f"registry.k8s.io/{name}:{{version}}",
-        source=SETS[version].folder,
+        source=own.folder,
         package=f"k8s.io/kubernetes/cmd/{name}",
         ldflags=_stamp(version),
         packages=packages,
@@ -117,8 +151,8 @@ def _kubernetes_image(
     )
 
 
-def _kube_proxy(version: str) -> Need:
-    return _kubernetes_image("kube-proxy", version, packages=("nftables", "iptables", "conntrack"))
+def _kube_proxy(version: str, own: Set) -> Need:
+    return _kubernetes_image("kube-proxy", version, own, packages=("nftables", "iptables", "conntrack"))
 
 
 def _containerd(name: str) -> Need:

@@ -55,6 +55,10 @@ class Kubeadm(Distribution):
         """Known exact versions, newest first, for which the needs, flags and files of this plugin are right."""
         return needs.VERSIONS
 
+    def release(self, asked: str) -> str:
+        """Accept newer patch releases of a known minor version."""
+        return needs.release(asked)
+
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
         return checks.problems(spec)
 

@@ -19,7 +19,7 @@ _KUBEADM_DROP_IN = "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf"
 def steps(node: Node, cluster: Cluster) -> list[Step]:
     """All steps in order."""
     return [
-        *host.packages(node),
+        *host.packages(node, cluster),
         *_deliver(node, cluster, "binary"),
         *host.kernel(node, cluster),
         *runtime.steps(node, cluster),

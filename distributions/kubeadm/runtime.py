@@ -5,7 +5,7 @@ from __future__ import annotations
 from sloth.api import Cluster, Node, Step, Unit, file_with_logins, logins_toml, runtime_settings, runtime_unit_lines
 
 from .kubelet import settings
-from .layout import image
+from .layout import image, own_runc
 from .text import TEXTS, text
 
 _CONFIG = "/etc/containerd/config.toml"
@@ -15,10 +15,12 @@ _PAUSE = "registry.k8s.io/pause:3.10.2"  # what kubeadm v1.36 and containerd v2.
 def config(node: Node, cluster: Cluster) -> str:
     """Containerd's configuration, version 3. Kubelet and containerd must use the same cgroup driver."""
     flags = node.machine.profile.containerd
+    runc = own_runc(cluster.delivery)
     return text(
         "containerd.toml",
         SANDBOX=image(cluster.delivery, "pause") or _PAUSE,
         FLAGS="".join(f"  {key} = {str(bool(value)).lower()}\n" for key, value in sorted(flags.items())),
+        RUNC=f"  BinaryName = '{runc}'\n" if runc else "",
         SYSTEMD_CGROUP=str(settings(node, cluster)["cgroupDriver"] == "systemd").lower(),
     )
 

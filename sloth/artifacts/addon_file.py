@@ -17,7 +17,8 @@ from typing import Any
 
 from sloth.artifacts.fetch import Http, Refused
 from sloth.artifacts.layout import Variant
-from sloth.artifacts.registry_pull import pull_layer, registry_url
+from sloth.artifacts.registry_access import Registries
+from sloth.artifacts.registry_pull import pull_layer
 from sloth.artifacts.store import Store, Stored
 from sloth.errors import ConfigError, MachinesError
 from sloth.files.go_yaml import NotReadable, decoded, documents
@@ -41,24 +42,18 @@ def addresses(variant: Variant) -> list[str]:
     return [variant.fill(need.url + member) for member in need.members or ("",)]
 
 
-def probe_url(variant: Variant, http: Http) -> str:
-    """A URL that answers if the file's server can be reached. Raises ConfigError."""
-    url = addresses(variant)[0]
-    return f"{registry_url(url.removeprefix(_OCI), http)}/v2/" if url.startswith(_OCI) else url
-
-
 def file_recipe(need: Need) -> str:
     """What a pin notes besides the digest. A pin of another revision is replaced instead of compared."""
     return f"revision {need.revision}" if need.revision else ""
 
 
-def fetch_file(variant: Variant, store: Store, http: Http) -> Stored:
+def fetch_file(variant: Variant, store: Store, http: Http, registries: Registries | None = None) -> Stored:
     """Download a file, and compare it with the checksum of its addon.yaml if there is one. Raises ConfigError, MachinesError."""
     urls, expect = addresses(variant), variant.need.sha256
     key = hashlib.sha256(f"{expect} ".encode()).hexdigest()  # as in existing caches
     if expect and (known := store.recall(key)):
         return known
-    bodies = [_download(url, variant, store, http) for url in urls]
+    bodies = [_download(url, variant, store, http, registries) for url in urls]
     if expect:
         store.put(bodies, expect=expect, what=variant.fill(variant.need.url))
     blob = store.put([_stored_form(urls, bodies)])
@@ -77,12 +72,12 @@ def _stored_form(urls: Sequence[str], bodies: Sequence[bytes]) -> bytes:
     return json.dumps(found, separators=(",", ":")).encode()
 
 
-def _download(url: str, variant: Variant, store: Store, http: Http) -> bytes:
+def _download(url: str, variant: Variant, store: Store, http: Http, registries: Registries | None) -> bytes:
     try:
         if not url.startswith(_OCI):
             return http.read(url, limit=_LIMIT)
         with store.scratch() as folder:
-            pull_layer(url.removeprefix(_OCI), _CHART_LAYER, folder / "chart", http=http)
+            pull_layer(url.removeprefix(_OCI), _CHART_LAYER, folder / "chart", http=http, registries=registries)
             return (folder / "chart").read_bytes()
     except Refused as error:
         raise _unavailable("artifacts/not-upstream", url, variant, str(error)) from None

@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal
 
 from sloth.artifacts.build_from_source.source import GoBuilder
 from sloth.artifacts.build_from_source.toolchain import find_toolchain
 from sloth.artifacts.entries import Entry
-from sloth.artifacts.fetch import Http
-from sloth.artifacts.from_mirror import ForeignMirror
+from sloth.artifacts.fetch import Http, trusting
+from sloth.artifacts.from_mirror import MIRROR_HTTP, ForeignMirror
 from sloth.artifacts.full import telling_full
 from sloth.artifacts.layout import ARCH, Origin, Variant
 from sloth.artifacts.lock import Lock, pinned_origin, read_lock
 from sloth.artifacts.mirror import Mirror
+from sloth.artifacts.oci import manifest_digest
+from sloth.artifacts.registry_access import Registries
 from sloth.artifacts.store import Store, Stored
-from sloth.artifacts.upstream import Upstream
+from sloth.artifacts.upstream import Upstream, is_not_found
 from sloth.contracts.provider import Emit
 from sloth.errors import ConfigError, MachinesError
 from sloth.model.architecture import ARCHITECTURES
@@ -42,6 +44,9 @@ def ensure(
     arch: str = ARCH,
     beside: Sequence[Need] = (),
     meanwhile: Sequence[Callable[[], object]] = (),
+    update: Collection[str] = (),
+    registries: Registries | None = None,
+    authorities: str = "",
 ) -> tuple[Artifact, ...]:
     """Make the mirror in `directory` (default: `mirror` in `cache`) hold all needs, and pin them in the lock.
 
@@ -49,25 +54,31 @@ def ensure(
     does what it pins for other architectures: people with different machines share one lock.
 
     `mirror` is a URL or folder to take them from; `source_dirs` holds the distribution's Go module folders. With source
-    `auto`: the given mirror, else what is here already, else upstream where it can be reached, else a build, beside which the
-    jobs `meanwhile` are done. Raises ConfigError, MachinesError or StateError.
+    `auto`: the given mirror, else what is here already, else upstream if any of its servers answers, else a build, beside which
+    the jobs `meanwhile` are done. The needs named in `update` get new pins.
+    `authorities` (PEM) are trusted besides this machine's. Raises ConfigError, MachinesError or StateError.
     """
+    lock = read_lock(lock_path)
     work = _Work(
-        needs=tuple(needs),
-        lock=read_lock(lock_path),
+        needs=wanted(needs, lock, update),
+        lock=lock.without(_every([need for need in needs if need.name in update], [arch])),
+        pinned_origin=_pinned_origin(lock, needs, arch),
         store=Store(cache),
         mirror=Mirror(directory or cache / "mirror"),
         sources=source_dirs,
         emit=emit,
         arch=arch,
         meanwhile=tuple(meanwhile),
+        update=update,
+        registries=registries,
+        http=Http(context=trusting(authorities)),
     )
     with telling_full():
-        found = work.get(source, mirror)
+        found = _with_digests(work.get(source, mirror))
         artifacts = tuple(artifact for artifact, _ in found)
         work.mirror.publish(found)
     others = [each for each in ARCHITECTURES if each != arch]
-    work.lock.write(artifacts, [*_every(beside, ARCHITECTURES), *_every(needs, others)])
+    lock.write(artifacts, [*_every(beside, ARCHITECTURES), *_every(needs, others)])
     return artifacts
 
 
@@ -81,6 +92,21 @@ def ensure_each(architectures: Sequence[str], needs: Sequence[Need], *, source: 
     return tuple(found)
 
 
+def wanted(needs: Sequence[Need], lock: Lock, update: Collection[str] = ()) -> tuple[Need, ...]:
+    """The needs without the optional ones that this lock was made without: its cluster stays as it is."""
+    pinned = {variant.need for variant in _every(needs, ARCHITECTURES) if lock.pin(variant)}
+    return tuple(need for need in needs if not need.optional or not pinned or need in pinned or need.name in update)
+
+
+def _pinned_origin(lock: Lock, needs: Sequence[Need], arch: str) -> str:
+    """Origin of the pins for this architecture, else for another one; "" if there are none."""
+    return pinned_origin(lock, _every(needs, [arch])) or pinned_origin(lock, _every(needs, ARCHITECTURES))
+
+
+def _with_digests(found: Found) -> Found:
+    return [(replace(each, digest=manifest_digest(blob.path)) if each.kind == "image" else each, blob) for each, blob in found]
+
+
 def _every(needs: Sequence[Need], architectures: Sequence[str]) -> list[Variant]:
     return [Variant(need=need, origin=each, arch=arch) for need in needs for each in _ORIGIN.values() for arch in architectures]
 
@@ -89,24 +115,35 @@ def present(
     needs: Sequence[Need], *, cache: Path, source_dirs: Path, lock_path: Path | None = None, arch: str = ARCH
 ) -> tuple[Artifact, ...] | None:
     """The result of `ensure` if nothing has to be downloaded or built, else None."""
+    lock = read_lock(lock_path)
     work = _Work(
-        needs=tuple(needs), lock=read_lock(lock_path), store=Store(cache), mirror=Mirror(cache / "mirror"),
-        sources=source_dirs, emit=lambda event: None, arch=arch,
-    )  # fmt: skip
+        needs=wanted(needs, lock),
+        lock=lock,
+        pinned_origin=_pinned_origin(lock, needs, arch),
+        store=Store(cache),
+        mirror=Mirror(cache / "mirror"),
+        sources=source_dirs,
+        emit=lambda event: None,
+        arch=arch,
+    )
     found = work.offline()
-    return tuple(artifact for artifact, _ in found) if found is not None else None
+    return tuple(artifact for artifact, _ in _with_digests(found)) if found is not None else None
 
 
 @dataclass(frozen=True, kw_only=True)
 class _Work:
     needs: tuple[Need, ...]
     lock: Lock
+    pinned_origin: str
     store: Store
     mirror: Mirror
     sources: Path
     emit: Emit
     arch: str
     meanwhile: tuple[Callable[[], object], ...] = ()
+    update: Collection[str] = ()
+    registries: Registries | None = None
+    http: Http = field(default_factory=Http)
 
     def get(self, source: Source, mirror: str) -> Found:
         if source == "mirror" and not mirror:
@@ -117,20 +154,26 @@ class _Work:
             )
         if source == "mirror" or (source == "auto" and mirror):
             known = self._pinned()
-            return known or ForeignMirror(mirror, self.store, self.emit, arch=self.arch).fetch(self.needs, self.lock)
+            http = replace(MIRROR_HTTP, context=self.http.context)
+            return known or ForeignMirror(mirror, self.store, self.emit, http=http, arch=self.arch).fetch(self.needs, self.lock)
         origins: tuple[Origin, ...] = (_ORIGIN[source],) if source in _ORIGIN else self._preferred()
         for origin in origins:
             kept = self._kept(origin)
             if kept is not None:
                 return kept
-        if len(origins) == 1 or self._pinned_origin():
-            return self._build("") if origins[0] == "source" else self._download()
-        if Upstream(self.store, self.emit, arch=self.arch).reachable(self.needs):
-            return self._download()
-        if not all(need.source or need.packages or need.kind == "file" for need in self.needs):
-            return self._download(Http(attempts=2))  # there is no other way: its error says what is wrong with this one
-        self._have_toolchain()
-        return self._build("the release servers cannot be reached: ")
+        if len(origins) == 1 or self.pinned_origin:
+            return self._build("") if origins[0] == "source" else self._download(self.http)
+        outage = self._upstream(self.http).outage(self.needs)
+        return self._without_servers(outage) if outage else self._download(self.http)
+
+    def _without_servers(self, outage: Sequence[str]) -> Found:
+        required = replace(self, needs=tuple(need for need in self.needs if not need.optional))
+        if (kept := required.offline()) is not None:
+            return kept
+        if not all(need.source or need.packages or need.kind == "file" for need in required.needs):
+            return self._download(replace(self.http, attempts=2))  # there is no other way: its error says what is wrong
+        self._have_toolchain(outage)
+        return self._build(f"the release servers cannot be reached ({'; '.join(outage)}): ")
 
     def offline(self) -> Found | None:
         """Artifacts that are available locally, or None."""
@@ -140,21 +183,18 @@ class _Work:
         return self._pinned()
 
     def _variants(self, origin: Origin) -> list[Variant]:
-        return [Variant(need=need, origin=origin, arch=self.arch) for need in self.needs]
-
-    def _pinned_origin(self) -> str:
-        """Origin of the pins for this architecture, else for another one; "" if there are none."""
-        own = pinned_origin(self.lock, _every(self.needs, [self.arch]))
-        return own or pinned_origin(self.lock, _every(self.needs, ARCHITECTURES))
+        needs = [need for need in self.needs if origin == "upstream" or not need.optional]
+        return [Variant(need=need, origin=origin, arch=self.arch) for need in needs]
 
     def _preferred(self) -> tuple[Origin, ...]:
         """Origins in the order to try them: first the one that the lock was made from."""
-        return ("source", "upstream") if self._pinned_origin() == "source" else ("upstream", "source")
+        return ("source", "upstream") if self.pinned_origin == "source" else ("upstream", "source")
 
     def _pinned(self) -> Found | None:
         """All artifacts as pinned, if the store has them. Those of a mirror may have different origins."""
         found: Found = []
-        for variants in zip(*map(self._variants, self._preferred()), strict=True):
+        for need in self.needs:
+            variants = [Variant(need=need, origin=origin, arch=self.arch) for origin in self._preferred()]
             one = next(filter(None, map(self._as_pinned, variants)), None)
             if one is None:
                 return None
@@ -163,14 +203,17 @@ class _Work:
 
     def _kept(self, origin: Origin) -> Found | None:
         """All artifacts from the local mirror, or None if anything is missing, damaged or outdated."""
+        local = self._local(origin)
+        return list(local.values()) if len(local) == len(self._variants(origin)) else None
+
+    def _local(self, origin: Origin) -> dict[Need, tuple[Artifact, Stored]]:
+        """Those that are here: as pinned, or without a pin as the local mirror lists them."""
         listed = {(each.file, each.origin): each for each in self.mirror.entries()}
-        found: Found = []
-        for variant in self._variants(origin):
-            one = self._as_pinned(variant) if self.lock.pin(variant) else self._as_listed(variant, listed)
-            if one is None:
-                return None
-            found.append(one)
-        return found
+        return {
+            variant.need: one
+            for variant in self._variants(origin)
+            if (one := self._as_pinned(variant) if self.lock.pin(variant) else self._as_listed(variant, listed))
+        }
 
     def _as_pinned(self, variant: Variant) -> tuple[Artifact, Stored] | None:
         pin = self.lock.pin(variant)
@@ -178,6 +221,8 @@ class _Work:
 
     def _as_listed(self, variant: Variant, listed: Mapping[tuple[str, str], Entry]) -> tuple[Artifact, Stored] | None:
         entry = listed.get((variant.file, variant.origin))
+        if variant.need.name in self.update:
+            return None
         built = variant.origin == "source" and variant.need.kind != "file"
         if entry is None or (built and entry.recipe != self._builder().recipe(variant.need)):
             return None
@@ -188,20 +233,61 @@ class _Work:
         return (variant.artifact(sha256=blob.sha256, size=blob.size, recipe=entry.recipe), blob) if blob else None
 
     def _builder(self) -> GoBuilder:
-        return GoBuilder(self.store, self.sources, self.emit, arch=self.arch, meanwhile=self.meanwhile)
+        return GoBuilder(
+            self.store,
+            self.sources,
+            self.emit,
+            arch=self.arch,
+            meanwhile=self.meanwhile,
+            http=self.http,
+            registries=self.registries,
+        )
 
-    def _download(self, http: Http | None = None) -> Found:
-        found = Upstream(self.store, self.emit, http=http, arch=self.arch).fetch(self.needs)
-        self._renew([artifact for artifact, _ in found])
-        return found
+    def _upstream(self, http: Http) -> Upstream:
+        return Upstream(
+            self.store, self.emit, http=http, arch=self.arch, registries=self.registries, lock=self.lock, update=self.update
+        )
+
+    def _download(self, http: Http) -> Found:
+        """Keep what is here, and download the rest."""
+        upstream, found = self._upstream(http), self._local("upstream")
+        missing = [variant for variant in self._variants("upstream") if variant.need not in found]
+        spare = [each.need for each in missing if each.need.optional and not self.lock.pin(each)]
+        required = [each.need for each in missing if each.need not in spare]
+        found |= zip(required, upstream.fetch(required), strict=True)
+        found |= {need: one for need in spare for one in self._if_released(upstream, need)}
+        new = {variant: found[variant.need][0] for variant in missing if variant.need in found}
+        self._renew([artifact for variant, artifact in new.items() if not self._pinned_by_tag(variant)])
+        for variant, artifact in new.items():
+            if (pin := self._pinned_by_tag(variant)) and pin.sha256 != artifact.sha256:
+                text = f"{variant.ref} was pushed again since it was pinned by its tag; its new digest is pinned"
+                self.emit(Event(kind="note", title=f"{self.lock.path}: {text}"))
+        return [found[need] for need in self.needs if need in found]
+
+    def _if_released(self, upstream: Upstream, need: Need) -> Found:
+        """An optional need, or nothing if its release has no such file with a checksum."""
+        try:
+            return upstream.fetch([need])
+        except MachinesError as error:
+            if need.name in self.update or not (error.code == "artifacts/no-checksum" or is_not_found(error)):
+                raise
+            again = f"`sloth mirror create --update {need.name}` tries again"
+            self.emit(Event(kind="note", title=f"{error.summary}: nodes keep their own {need.name}; {again}"))
+            return []
+
+    def _pinned_by_tag(self, variant: Variant) -> Entry | None:
+        """The pin of an image without a digest. No registry can be asked for that content, so a download renews it."""
+        pin = self.lock.pin(variant)
+        return pin if pin and pin.kind == "image" and pin.origin == "upstream" and not pin.digest else None
 
     def _build(self, why: str) -> Found:
         """Keep pinned artifacts that are available, and build the rest."""
         kept = {variant.need: one for variant in self._variants("source") if (one := self._as_pinned(variant))}
-        missing = [need for need in self.needs if need not in kept]
+        needs = [variant.need for variant in self._variants("source")]
+        missing = [need for need in needs if need not in kept]
         built = dict(zip(missing, self._builder().build(missing, why), strict=True))
         self._renew([artifact for artifact, _ in built.values()])
-        return [kept.get(need) or built[need] for need in self.needs]
+        return [kept.get(need) or built[need] for need in needs]
 
     def _renew(self, built: Sequence[Artifact]) -> None:
         """Replace pins with an older recipe, and report it. Raises StateError.
@@ -219,7 +305,7 @@ class _Work:
             )
             self.emit(Event(kind="note", title=text))
 
-    def _have_toolchain(self) -> None:
+    def _have_toolchain(self, outage: Sequence[str]) -> None:
         """Find Go, after no release server has answered. Raises MachinesError."""
         try:
             find_toolchain([self.sources / need.source for need in self.needs if need.source])
@@ -227,6 +313,6 @@ class _Work:
             raise MachinesError(
                 "artifacts/no-source",
                 "the projects' release servers cannot be reached, and building from source is not possible either",
-                detail=f"{error.summary}\n{error.detail}".strip(),
+                detail="\n".join([*outage, error.summary, error.detail]).strip(),
                 hint="set spec.artifacts.mirror to a mirror, or install Go from https://go.dev/dl",
             ) from None

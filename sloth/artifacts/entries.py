@@ -5,14 +5,15 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from types import MappingProxyType
 from typing import Any
 
+from sloth.artifacts.oci import DIGEST
 from sloth.model.artifact import Artifact
 
 SCHEMA = 1
-_FIELDS = ("name", "version", "kind", "file", "size", "sha256", "origin", "recipe")
+_FIELDS = ("name", "version", "kind", "file", "size", "sha256", "origin", "recipe", "digest")
 Images = Mapping[str, Mapping[str, str]]  # cloud -> image name -> id
 NO_IMAGES: Images = MappingProxyType({})
 _NOTHING: Mapping[str, Any] = MappingProxyType({})
@@ -31,17 +32,19 @@ class Entry:
     sha256: str
     origin: str
     recipe: str = ""
+    digest: str = ""  # of the manifest of an image from a registry, by which it is pulled again
     more: Mapping[str, Any] = field(default_factory=dict, compare=False)  # fields of a newer sloth, kept
 
 
 def entry(artifact: Artifact) -> Entry:
     """Convert an artifact to an entry."""
-    return Entry(**{name: getattr(artifact, name) for name in _FIELDS})
+    whole = Entry(**{name: getattr(artifact, name) for name in _FIELDS})
+    return whole if artifact.origin == "upstream" else replace(whole, digest="")
 
 
 def kept(new: Entry, known: Iterable[Entry]) -> Entry:
-    """The known entry if it is equal, because it may have more fields; else the new one."""
-    return next((each for each in known if each == new), new)
+    """The new entry, with the further fields of a known one for the same content."""
+    return next((replace(new, more=each.more) for each in known if replace(each, digest=new.digest) == new), new)
 
 
 def dump(entries: Iterable[Entry], images: Images = NO_IMAGES, more: Mapping[str, Any] = _NOTHING) -> str:
@@ -92,11 +95,13 @@ def _read(raw: Any) -> Entry:
         more = {name: value for name, value in raw.items() if name not in _FIELDS}
         found = Entry(**{name: raw[name] for name in _FIELDS if name in raw}, more=more)
     except TypeError:
-        missing = [name for name in _FIELDS if name not in raw and name != "recipe"]
+        missing = [name for name in _FIELDS if name not in raw and name not in ("recipe", "digest")]
         raise ValueError(f"{raw.get('name', 'an entry')} has no {', '.join(missing)}") from None
     texts = [getattr(found, name) for name in _FIELDS if name != "size"]
     if not all(isinstance(text, str) for text in texts) or type(found.size) is not int or found.size < 0:
         raise ValueError(f"{found.name}: a value has the wrong type")
     if not _SHA256.match(found.sha256):
         raise ValueError(f"{found.name}: {found.sha256!r} is not a SHA-256")
+    if found.digest and not DIGEST.match(found.digest):
+        raise ValueError(f"{found.name}: {found.digest!r} is not the digest of a manifest")
     return found

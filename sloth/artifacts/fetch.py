@@ -10,9 +10,9 @@ import urllib.request
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from ssl import SSLContext
+from ssl import SSLContext, create_default_context
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import urlencode, urlsplit
 
 from sloth.errors import MachinesError
 
@@ -27,10 +27,15 @@ _WORTH_AGAIN = frozenset({408, 425, 429, 500, 502, 503, 504})
 class Refused(Exception):
     """The server returned an error status."""
 
-    def __init__(self, status: int, headers: Mapping[str, str]) -> None:
+    def __init__(self, status: int, headers: Mapping[str, str], url: str = "") -> None:
         super().__init__(f"HTTP status {status}")
         self.status = status
         self.headers = headers
+        self.host = urlsplit(url).netloc  # after redirects; the rest of such an address may hold a signature
+
+    def header(self, name: str) -> str:
+        """A header of the response; "" if it is missing."""
+        return next((value for key, value in self.headers.items() if key.lower() == name.lower()), "")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -61,25 +66,31 @@ class Http:
         """Return a small body. Raises Refused, or MachinesError."""
         return b"".join(self.chunks(url, headers=headers, limit=limit))
 
+    def post(self, url: str, form: Mapping[str, str]) -> bytes:
+        """Send a form that may be sent twice, and return a small body. Raises Refused, or MachinesError."""
+        return b"".join(_Transfer(self, url, {}, 1 << 22, urlencode(form).encode()).run())
+
     def page(self, url: str, headers: Mapping[str, str]) -> tuple[bytes, str]:
         """One page of a list, and its `Link` header. Raises Refused, or MachinesError."""
         transfer = _Transfer(self, url, dict(headers), 1 << 26)
         return b"".join(transfer.run()), transfer.link
 
     @contextmanager
-    def open(self, url: str, headers: Mapping[str, str], *, method: str = "GET") -> Iterator[Any]:
+    def open(
+        self, url: str, headers: Mapping[str, str], *, method: str | None = None, body: bytes | None = None
+    ) -> Iterator[Any]:
         """Send one request and follow redirects. Raises Refused, MachinesError, OSError."""
         self.check(url)
         handlers: list[urllib.request.BaseHandler] = [_Redirects(self)]
         if self.context:
             handlers.append(urllib.request.HTTPSHandler(context=self.context))
-        request = urllib.request.Request(url, headers={"User-Agent": "sloth", **headers}, method=method)  # noqa: S310
+        request = urllib.request.Request(url, body, headers={"User-Agent": "sloth", **headers}, method=method)  # noqa: S310
         try:
             with urllib.request.build_opener(*handlers).open(request, timeout=self.timeout) as response:
                 yield response
         except urllib.error.HTTPError as error:
             with error:
-                raise Refused(error.code, dict(error.headers.items())) from None
+                raise Refused(error.code, dict(error.headers.items()), error.filename) from None
 
     def check(self, url: str) -> None:
         """Check the URL's scheme. Raises MachinesError."""
@@ -89,6 +100,15 @@ class Http:
                 f"cannot download {url}: only {' or '.join(sorted(self.schemes))} is allowed",
                 hint="use an https:// address",
             )
+
+
+def trusting(authorities: str) -> SSLContext | None:
+    """A context with this machine's certificate authorities and these (PEM); None if there are no further ones."""
+    if not authorities:
+        return None
+    context = create_default_context()
+    context.load_verify_locations(cadata=authorities)
+    return context
 
 
 class _Redirects(urllib.request.HTTPRedirectHandler):
@@ -121,11 +141,12 @@ class _Redirects(urllib.request.HTTPRedirectHandler):
 class _Transfer:
     """Downloads one body with as many requests as needed; gives up after `attempts` in a row without progress."""
 
-    def __init__(self, http: Http, url: str, headers: dict[str, str], limit: int) -> None:
+    def __init__(self, http: Http, url: str, headers: dict[str, str], limit: int, body: bytes | None = None) -> None:
         self._http = http
         self._url = url
         self._headers = headers
         self._limit = limit
+        self._body = body
         self._etag = ""
         self.link = ""
         self.done = 0
@@ -154,7 +175,7 @@ class _Transfer:
         headers = dict(self._headers)
         if self.done and self._etag:
             headers |= {"Range": f"bytes={self.done}-", "If-Range": self._etag}
-        with self._http.open(self._url, headers) as response:
+        with self._http.open(self._url, headers, body=self._body) as response:
             self._begin(response)
             while chunk := response.read(_CHUNK):
                 self.done += len(chunk)
@@ -186,23 +207,18 @@ class _Transfer:
             )
 
     def _given_up(self, cause: Exception) -> MachinesError:
-        reason = getattr(cause, "reason", cause)
+        if isinstance(cause, Refused) and cause.status == http.client.TOO_MANY_REQUESTS:
+            wait = cause.header("Retry-After")
+            return MachinesError(
+                "artifacts/rate-limited",
+                f"{cause.host} refuses further downloads for now: {cause}",
+                detail=self._url + (f"\nRetry-After: {wait}" if wait else ""),
+                hint="run the command again later; finished downloads are kept",
+            )
+        reason = f"{cause} from {cause.host}" if isinstance(cause, Refused) else getattr(cause, "reason", cause)
         return MachinesError(
             "artifacts/unreachable",
             f"cannot download {self._url}: {reason}",
             detail=f"{self._http.attempts} attempts; received {self.done} bytes",
             hint=f"check the connection with curl -v {self._url}",
         )
-
-
-def reachable(url: str, timeout: float = 3.0, *, how: Http | None = None) -> bool:
-    """Whether a server answers within `timeout` seconds without an error of its own or of a proxy."""
-    probe = how or Http()
-    once = Http(schemes=probe.schemes, timeout=timeout, attempts=1, context=probe.context)
-    try:
-        with once.open(url, {}, method="HEAD") as response:
-            return bool(response.status < 400)
-    except Refused as error:
-        return error.status == http.client.UNAUTHORIZED  # a registry asks for a token first
-    except (*_TRANSIENT, ValueError, MachinesError):
-        return False

@@ -19,13 +19,13 @@ from sloth.model.event import Event
 
 _CHUNK = 1 << 20  # bytes
 # Plain http is accepted: a mirror in a machine room seldom has a certificate, and every file is compared with its digest.
-_HTTP = Http(schemes=frozenset({"https", "http"}))
+MIRROR_HTTP = Http(schemes=frozenset({"https", "http"}))
 
 
 class ForeignMirror:
     """One mirror, read-only."""
 
-    def __init__(self, address: str, store: Store, emit: Emit, *, http: Http = _HTTP, arch: str = ARCH) -> None:
+    def __init__(self, address: str, store: Store, emit: Emit, *, http: Http = MIRROR_HTTP, arch: str = ARCH) -> None:
         """`address` is a URL or a folder. Raises ConfigError for anything else."""
         self._address = address.rstrip("/") or "/"
         self._remote = "://" in address
@@ -42,12 +42,22 @@ class ForeignMirror:
             )
 
     def fetch(self, needs: Sequence[Need], lock: Lock) -> list[tuple[Artifact, Stored]]:
-        """Fetch all needs in order and compare them with the lock. Raises MachinesError or StateError."""
+        """Fetch the needs in order and compare them with the lock. Raises MachinesError or StateError.
+
+        Optional ones without a pin are taken only from a mirror of releases that has them.
+        """
         index = self._index()
-        found = [self._find(need, index, lock) for need in needs]
+        required = [need for need in needs if not need.optional or lock.pin(self._released(need))]
+        files = {each.file for each in index}
+        released = all(self._find(need, index, lock).origin == "upstream" for need in required)
+        offered = [need for need in needs if need in required or (released and self._released(need).file in files)]
+        found = [self._find(need, index, lock) for need in offered]
         for artifact in found:
             lock.check(artifact)
         return [(artifact, self._one(artifact)) for artifact in found]
+
+    def _released(self, need: Need) -> Variant:
+        return Variant(need=need, origin="upstream", arch=self._arch)
 
     def _find(self, need: Need, index: Sequence[Entry], lock: Lock) -> Artifact:
         origins: tuple[Origin, ...] = ("source", "upstream")

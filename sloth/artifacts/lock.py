@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -54,6 +54,11 @@ class Lock:
         if built.kind == "file":
             return bool(built.recipe) and any(pin.recipe != built.recipe for pin in pins)
         return any(pin.origin == built.origin == "source" and pin.recipe != built.recipe for pin in pins)
+
+    def without(self, variants: Iterable[Variant]) -> Lock:
+        """The lock as if these variants had no pin."""
+        dropped = [self.pin(variant) for variant in variants]
+        return replace(self, entries=tuple(each for each in self.entries if each not in dropped))
 
     def write(self, artifacts: Sequence[Artifact], beside: Iterable[Variant] = ()) -> None:
         """Pin exactly these artifacts, and keep the pins of the variants `beside` (those of another version).
@@ -128,8 +133,16 @@ def _same(pinned: Entry, artifact: Artifact | Entry, path: Path | None) -> None:
         detail=f"pinned: sha256 {pinned.sha256} ({_from(pinned.origin, pinned.recipe)})\n"
         f"found:  sha256 {artifact.sha256} ({_from(artifact.origin, artifact.recipe)})",
         where=str(path),
-        hint=f"if you expected this change, delete {path} and run the command again",
+        hint=_how_to_accept(pinned, artifact, path),
     )
+
+
+def _how_to_accept(pinned: Entry, artifact: Artifact | Entry, path: Path | None) -> str:
+    if _is_plugin(pinned):
+        return f"if you expected this change, remove the entry of {pinned.file} from {path}"
+    if pinned.origin != artifact.origin:  # other versions of etcd, too: nothing for a running cluster
+        return f"set spec.artifacts.source to {'build' if pinned.origin == 'source' else 'upstream'}, as the pins are"
+    return f"if you expected this change, run `sloth mirror create --update {pinned.name}`"
 
 
 def _from(origin: str, recipe: str) -> str:
@@ -148,7 +161,7 @@ def read_lock(path: Path | None) -> Lock:
             "artifacts/lock-unreadable",
             f"cannot use {path}: {error}",
             where=str(path),
-            hint=f"git checkout {path.name}, or delete it to pin the artifacts again",
+            hint=f"git checkout {path.name}",
         ) from None
 
 
@@ -186,7 +199,8 @@ def lock_digest(path: Path | None) -> str:
         lock = read_lock(path)
     except StateError:  # whoever wants a pin of it will say so
         return whole
-    pins = [each for each in lock.entries if not _is_plugin(each)]
-    if len(pins) == len(lock.entries) and not lock.more.keys() & {_ADDONS, _SOURCES}:
+    # A manifest's digest follows from the archive's: a plan stays valid when it is added to an older lock.
+    pins = [replace(each, digest="") for each in lock.entries if not _is_plugin(each)]
+    if tuple(pins) == lock.entries and not lock.more.keys() & {_ADDONS, _SOURCES}:
         return whole
     return hashlib.sha256(dump(pins, lock.images).encode()).hexdigest() if pins or lock.images else ""

@@ -11,6 +11,7 @@ import hashlib
 import io
 import json
 import os
+import re
 import tarfile
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
@@ -23,6 +24,7 @@ MANIFEST = "application/vnd.oci.image.manifest.v1+json"
 CONFIG = "application/vnd.oci.image.config.v1+json"
 LAYER = "application/vnd.oci.image.layer.v1.tar"
 INDEX = "application/vnd.oci.image.index.v1+json"
+DIGEST = re.compile(r"sha256:[0-9a-f]{64}\Z")
 EPOCH = "1970-01-01T00:00:00Z"
 PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _CHUNK = 1 << 20  # bytes
@@ -125,6 +127,17 @@ def write_archive(target: Path, ref: str, *, config: Blob, layers: Sequence[Blob
             _add(tar, name, bytes_blob("", compact(text)))
         for name, blob in sorted(blobs.items()):
             _add(tar, name, blob)
+
+
+def manifest_digest(archive: Path) -> str:
+    """The digest by which registries and containerd know the image in such an archive; "" if it is not one."""
+    try:
+        with tarfile.open(archive, "r:") as tar:
+            stream = next((tar.extractfile(entry) for entry in tar if entry.name == "index.json"), None)
+            digest = json.load(stream)["manifests"][0]["digest"] if stream else ""
+        return digest if DIGEST.match(digest) else ""
+    except (tarfile.TarError, ValueError, LookupError, TypeError):
+        return ""
 
 
 def _manifest(config: Blob, layers: Sequence[Blob]) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Pulls public images with the OCI distribution protocol (github.com/opencontainers/distribution-spec)."""
+"""Pulls images with the OCI distribution protocol (github.com/opencontainers/distribution-spec)."""
 
 from __future__ import annotations
 
@@ -8,23 +8,21 @@ import re
 import tarfile
 import tempfile
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlencode, urljoin
+from urllib.parse import urljoin
 
 from sloth.artifacts import oci
 from sloth.artifacts.fetch import Http, Refused, Told
+from sloth.artifacts.registry_access import Endpoint, Registries, own_endpoint
 from sloth.errors import MachinesError
 
 _INDEXES = (oci.INDEX, "application/vnd.docker.distribution.manifest.list.v2+json")
 _MANIFESTS = (oci.MANIFEST, "application/vnd.docker.distribution.manifest.v2+json")
-_CHALLENGE = re.compile(r'(\w+)="([^"]*)"')
-_DIGEST = re.compile(r"sha256:[0-9a-f]{64}\Z")
 _NEXT = re.compile(r'<([^>]+)>\s*;\s*rel="?next')
 _PAGES = 500  # of tags; some registries send 100 on each
-_HUB = {"docker.io": "registry-1.docker.io"}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -45,47 +43,69 @@ def parse(ref: str) -> Name:
     return Name(host=host, repository=repository, tag=tag)
 
 
-def registry_url(ref: str, http: Http) -> str:
-    """URL of the reference's registry: https, unless `http` allows nothing else."""
-    host = parse(ref).host
-    return f"{'https' if 'https' in http.schemes else 'http'}://{_HUB.get(host, host)}"
+def pull(
+    ref: str,
+    target: Path,
+    *,
+    http: Http,
+    arch: str,
+    told: Told | None = None,
+    digest: str = "",
+    registries: Registries | None = None,
+) -> None:
+    """Write the image as an archive to `target` and verify every digest. Raises Refused or MachinesError.
+
+    With the `digest` of its manifest, the tag is only its name. The registry's mirrors are tried first.
+    """
+    _from_first(ref, http, registries, lambda source: replace(source, told=told).write(target, arch, digest))
 
 
-def pull(ref: str, target: Path, *, http: Http, arch: str, told: Told | None = None) -> None:
-    """Write the image as an archive to `target` and verify every digest. Raises Refused or MachinesError."""
-    _Pull(ref, http, told).write(target, arch)
+def _from_first(ref: str, http: Http, registries: Registries | None, work: Callable[[_Pull], None]) -> None:
+    """Do the work with the first of the registry's mirrors that can, else with the registry."""
+    registries, host = registries or Registries(), parse(ref).host
+    for mirror in registries.mirrors_of(host, http):
+        try:
+            return work(_Pull(ref, mirror, registries))
+        except (Refused, MachinesError) as error:
+            registries.report_failure(mirror, ref, error)
+    return work(_Pull(ref, own_endpoint(host, http), registries))
 
 
 def pull_folder(ref: str, target: Path, *, http: Http) -> None:
     """Unpack an artifact whose layers are archives of files, as Flux and `oras` push them. Raises Refused or MachinesError."""
-    _Pull(ref, http, None).unpack(target)
+    _direct(ref, http).unpack(target)
 
 
-def pull_layer(ref: str, media_type: str, target: Path, *, http: Http) -> None:
+def pull_layer(ref: str, media_type: str, target: Path, *, http: Http, registries: Registries | None = None) -> None:
     """Write an artifact's layer of that media type to `target`, and verify its digest. Raises Refused or MachinesError."""
-    _Pull(ref, http, None).write_layer(media_type, target)
+    _from_first(ref, http, registries, lambda source: source.write_layer(media_type, target))
 
 
 def tags(repository: str, *, http: Http) -> list[str]:
     """All tags of `HOST/NAME`. Raises Refused, MachinesError, or ValueError for a list that does not end in that registry."""
-    return _Pull(f"{repository}:latest", http, None).tags()
+    return _direct(f"{repository}:latest", http).tags()
+
+
+def _direct(ref: str, http: Http) -> _Pull:
+    return _Pull(ref, own_endpoint(parse(ref).host, http), Registries())
 
 
 @dataclass
 class _Pull:
     ref: str
-    http: Http
-    told: Told | None
-    token: dict[str, str] = field(default_factory=dict)
+    endpoint: Endpoint
+    registries: Registries
+    told: Told | None = None
+    token: dict[str, str] = field(default_factory=dict, repr=False)
 
-    def write(self, target: Path, arch: str) -> None:
-        manifest = self._manifest(parse(self.ref).tag)
+    def write(self, target: Path, arch: str, digest: str) -> None:
+        manifest = self._manifest(digest or parse(self.ref).tag)
         if indexed := manifest["mediaType"] in _INDEXES:
             manifest = self._manifest(_choose(self.ref, manifest, arch))
         raw = oci.bytes_blob(manifest["mediaType"], manifest["raw"])
         with tempfile.TemporaryDirectory(dir=target.parent, prefix=".pull-") as folder:
             config = self._blob(manifest["config"], Path(folder) / "config")
-            if not indexed and _architecture(Path(folder) / "config") not in ("", arch):
+            if not (indexed or digest) and _architecture(Path(folder) / "config") not in ("", arch):
                 raise _no_platform(self.ref, arch)
             layers = [self._blob(layer, Path(folder) / str(number)) for number, layer in enumerate(manifest["layers"])]
             oci.write_archive(target, self.ref, config=config, layers=layers, manifest=raw)
@@ -115,20 +135,20 @@ class _Pull:
         found: list[str] = []
         url = self._url("tags", "list?n=1000")
         for _ in range(_PAGES):
-            body, link = self._get(partial(self.http.page, url))
+            body, link = self._get(partial(self.endpoint.http.page, url))
             found += json.loads(body)["tags"] or ()
             if not (following := _NEXT.search(link)):
                 return found
             url = urljoin(url, following[1])
-            if not url.startswith(f"{registry_url(self.ref, self.http)}/"):  # the token is for this registry only
+            if not url.startswith(f"{self.endpoint.root}/"):  # the token is for this registry only
                 break
         raise ValueError("the list of tags does not end")
 
     def _manifest(self, reference: str) -> dict[str, Any]:
         """Manifest or index of a tag or digest; `raw` contains its original bytes."""
         headers = {"Accept": ", ".join((*_INDEXES, *_MANIFESTS))}
-        raw = self._get(lambda extra: self.http.read(self._url("manifests", reference), headers={**headers, **extra}))
-        if _DIGEST.match(reference) and f"sha256:{hashlib.sha256(raw).hexdigest()}" != reference:
+        raw = self._get(lambda extra: self.endpoint.http.read(self._url("manifests", reference), headers={**headers, **extra}))
+        if oci.DIGEST.match(reference) and f"sha256:{hashlib.sha256(raw).hexdigest()}" != reference:
             raise self._damaged(reference)
         try:
             document = json.loads(raw)
@@ -142,7 +162,7 @@ class _Pull:
 
     def _blob(self, descriptor: Mapping[str, Any], path: Path) -> oci.Blob:
         digest, size = str(descriptor.get("digest")), int(descriptor.get("size", -1))
-        if not _DIGEST.match(digest) or size < 0:
+        if not oci.DIGEST.match(digest) or size < 0:
             raise self._damaged(digest)
         seen = self._get(lambda extra: self._receive(digest, size, path, extra))
         if f"sha256:{seen}" != digest or path.stat().st_size != size:
@@ -152,33 +172,24 @@ class _Pull:
     def _receive(self, digest: str, size: int, path: Path, extra: Mapping[str, str]) -> str:
         seen = hashlib.sha256()
         with path.open("wb") as stream:
-            for chunk in self.http.chunks(self._url("blobs", digest), headers=extra, limit=size, told=self.told):
+            for chunk in self.endpoint.http.chunks(self._url("blobs", digest), headers=extra, limit=size, told=self.told):
                 seen.update(chunk)
                 stream.write(chunk)
         return seen.hexdigest()
 
     def _url(self, kind: str, reference: str) -> str:
-        return f"{registry_url(self.ref, self.http)}/v2/{parse(self.ref).repository}/{kind}/{reference}"
+        query = f"?ns={self.endpoint.namespace}" if self.endpoint.namespace else ""
+        return f"{self.endpoint.root}/{parse(self.ref).repository}/{kind}/{reference}{query}"
 
     def _get(self, request: Callable[[Mapping[str, str]], Any]) -> Any:
-        """Send a request; if the registry requires a token, get an anonymous one and retry once."""
+        """Send a request; if the registry asks who this is, answer and retry once."""
         try:
             return request(self.token)
         except Refused as error:
             if error.status != 401:
                 raise
-            self.token = {"Authorization": f"Bearer {self._anonymous(error)}"}
+            self.token = self.registries.authorize(self.endpoint, error)
             return request(self.token)
-
-    def _anonymous(self, refused: Refused) -> str:
-        challenge = next((value for key, value in refused.headers.items() if key.lower() == "www-authenticate"), "")
-        fields = dict(_CHALLENGE.findall(challenge))
-        if not challenge.lower().startswith("bearer ") or "realm" not in fields:
-            raise refused
-        query = {key: fields[key] for key in ("service", "scope") if key in fields}
-        answer = json.loads(self.http.read(f"{fields['realm']}?{urlencode(query)}"))
-        token = answer.get("token") or answer.get("access_token") or ""
-        return str(token)
 
     def _damaged(self, what: str, why: str = "wrong digest") -> MachinesError:
         return MachinesError(
@@ -193,7 +204,7 @@ def _choose(ref: str, index: Mapping[str, Any], arch: str) -> str:
     """Digest of the manifest for linux on that architecture."""
     for each in index["manifests"]:
         platform = each.get("platform", {})
-        if platform.get("os") == "linux" and platform.get("architecture") == arch and _DIGEST.match(str(each.get("digest"))):
+        if platform.get("os") == "linux" and platform.get("architecture") == arch and oci.DIGEST.match(str(each.get("digest"))):
             return str(each["digest"])
     raise _no_platform(ref, arch)
 

@@ -5,16 +5,20 @@ from __future__ import annotations
 import hashlib
 import re
 import tarfile
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from http import HTTPStatus
 from pathlib import PurePosixPath
 from typing import IO
 from urllib.parse import urlsplit
 
-from sloth.artifacts.addon_file import fetch_file, file_recipe, probe_url
-from sloth.artifacts.fetch import LIMIT, Http, Refused, reachable
+from sloth.artifacts.addon_file import fetch_file, file_recipe
+from sloth.artifacts.fetch import LIMIT, Http, Refused
 from sloth.artifacts.layout import ARCH, Variant
-from sloth.artifacts.registry_pull import pull, registry_url
+from sloth.artifacts.lock import Lock
+from sloth.artifacts.probe import outage
+from sloth.artifacts.registry_access import Registries, own_endpoint
+from sloth.artifacts.registry_pull import parse, pull
 from sloth.artifacts.store import Store, Stored
 from sloth.contracts.provider import Emit
 from sloth.errors import MachinesError
@@ -31,22 +35,34 @@ _CHUNK = 1 << 20  # bytes
 class Upstream:
     """Downloads needs into a store."""
 
-    def __init__(self, store: Store, emit: Emit, *, http: Http | None = None, arch: str = ARCH) -> None:
+    def __init__(
+        self,
+        store: Store,
+        emit: Emit,
+        *,
+        http: Http | None = None,
+        arch: str = ARCH,
+        registries: Registries | None = None,
+        lock: Lock | None = None,
+        update: Collection[str] = (),
+    ) -> None:
+        """Images are pulled by their digests in `lock`. The tags of those named in `update` are looked up again."""
         self._store = store
         self._emit = emit
         self._http = http or Http()
         self._arch = arch
+        self._registries = registries or Registries()
+        self._lock = lock or Lock(None)
+        self._update = update
 
     def fetch(self, needs: Sequence[Need]) -> list[tuple[Artifact, Stored]]:
         """Return all needs in order; downloads several at once. Raises MachinesError for the first failure."""
         with ThreadPoolExecutor(_AT_ONCE, thread_name_prefix="fetch") as pool:
             return list(pool.map(self._one, needs))
 
-    def reachable(self, needs: Sequence[Need], timeout: float = 3.0) -> bool:
-        """Whether all servers for these needs answer within `timeout` seconds."""
-        urls = {_server(self._variant(need), self._http) for need in needs}
-        with ThreadPoolExecutor(max(len(urls), 1), thread_name_prefix="probe") as pool:
-            return all(pool.map(lambda url: reachable(url, timeout, how=self._http), sorted(urls)))
+    def outage(self, needs: Sequence[Need]) -> list[str]:
+        """What is wrong with each server of these programs and images if none answers; else nothing."""
+        return outage([_server(self._variant(need), self._http) for need in needs if need.kind != "file"], self._http)
 
     def _variant(self, need: Need) -> Variant:
         return Variant(need=need, origin="upstream", arch=self._arch)
@@ -60,20 +76,40 @@ class Upstream:
             raise MachinesError(
                 "artifacts/not-upstream",
                 f"cannot download {need.name} {variant.version} from {address}: {error}",
-                hint="set spec.artifacts.source to build, or spec.artifacts.mirror",
-            ) from None
+                detail=f"the answer came from {error.host}" if error.host else "",
+                hint=self._hint(variant, error),
+            ) from error
+        except MachinesError as error:
+            if error.code == "artifacts/rate-limited" and variant.ref:
+                error.hint = _registry_hint(variant.ref)
+            raise
         return variant.artifact(sha256=blob.sha256, size=blob.size, recipe=file_recipe(need)), blob
+
+    def _hint(self, variant: Variant, error: Refused) -> str:
+        if variant.ref and error.status != HTTPStatus.NOT_FOUND:
+            return _registry_hint(variant.ref)
+        if (pin := self._lock.pin(variant)) and pin.digest:
+            return f"the pinned image is gone; to pin the tag's current one, run `sloth mirror create --update {pin.name}`"
+        return f"set spec.artifacts.{'source to build, or spec.artifacts.' if variant.need.source else ''}mirror"
 
     def _file(self, variant: Variant) -> Stored:
         if variant.need.kind == "file":
-            return fetch_file(variant, self._store, self._http)
+            return fetch_file(variant, self._store, self._http, self._registries)
         return self._image(variant) if variant.need.kind == "image" else self._binary(variant)
 
     def _image(self, variant: Variant) -> Stored:
+        pin = self._lock.pin(variant)
+        # No lock is written until all is there: without this, a run that fails at the last image pulls all others again.
+        key = hashlib.sha256(f"pulled {variant.ref} {self._arch}".encode()).hexdigest()
+        if not pin and variant.need.name not in self._update and (known := self._store.recall(key)):
+            return known
         with self._store.scratch() as folder:
-            archive = folder / "image.tar"
-            pull(variant.ref, archive, http=self._http, arch=self._arch, told=self._teller(variant.ref))
-            return self._store.adopt(archive)
+            archive, digest, told = folder / "image.tar", pin.digest if pin else "", self._teller(variant.ref)
+            pull(variant.ref, archive, http=self._http, arch=self._arch, told=told, digest=digest, registries=self._registries)
+            blob = self._store.adopt(archive)
+        if not digest:
+            self._store.remember(key, blob)
+        return blob
 
     def _binary(self, variant: Variant) -> Stored:
         need = variant.need
@@ -100,6 +136,11 @@ class Upstream:
                 self._emit(Event(kind="progress", title=f"download {title}", done=done, total=total))
 
         return told
+
+
+def is_not_found(error: MachinesError) -> bool:
+    """Whether the download failed because the server has no such file or image."""
+    return isinstance(error.__cause__, Refused) and error.__cause__.status == HTTPStatus.NOT_FOUND
 
 
 def published(text: str, url: str, *, sha1: bool = False) -> str:
@@ -167,10 +208,13 @@ def _no_member(url: str, member: str, why: str) -> MachinesError:
     )
 
 
+def _registry_hint(ref: str) -> str:
+    host = parse(ref).host
+    return f"run `docker login {host}`, or give {host} a mirror in spec.kubernetes.registries.mirrors"
+
+
 def _server(variant: Variant, http: Http) -> str:
     """A URL of the need's server that always exists."""
     if variant.need.kind == "image":
-        return f"{registry_url(variant.ref, http)}/v2/"
-    if variant.need.kind == "file":
-        return probe_url(variant, http)
+        return f"{own_endpoint(parse(variant.ref).host, http).root}/"
     return variant.fill(variant.need.checksum_url)

@@ -49,8 +49,11 @@ def _binary(artifact: Artifact, delivery: Delivery, baked: bool) -> list[Step]:
 
 def _image(artifact: Artifact, delivery: Delivery, baked: bool) -> list[Step]:
     archive = f"{FOLDER}/{artifact.name}.tar"
-    here = f"ctr -n k8s.io images ls -q name=={quote(artifact.ref)} 2>/dev/null | grep -q ."
+    here = _listed(f"name=={quote(artifact.ref)}")
     have = here if baked else f'[ "$(cat {_stamp(artifact)} 2>/dev/null)" = {artifact.sha256} ] && {here}'
+    if artifact.digest and not baked:  # older node images contain the image, but no stamp of it
+        same = _listed(f"name=={quote(artifact.ref)},target.digest=={quote(artifact.digest)}")
+        have = f"{{ {have} || {same}; }}"
     # Pinned: the kubelet must not collect an image that no registry may give back.
     load = (
         f'ctr -n k8s.io images import --label io.cri-containerd.pinned=pinned "$part" >/dev/null'
@@ -65,6 +68,10 @@ def _image(artifact: Artifact, delivery: Delivery, baked: bool) -> list[Step]:
         return [upload, _do(title, f"part={archive}\n{load}", have, _seconds(artifact))]
     text = f"mkdir -p {FOLDER} || exit\npart={archive}.part-$$\n{_fetch(artifact, delivery)}\n{load}"
     return [_do(title, text, have, _seconds(artifact))]
+
+
+def _listed(selector: str) -> str:
+    return f"ctr -n k8s.io images ls -q {selector} 2>/dev/null | grep -q ."
 
 
 def mark_delivered(image: Artifact) -> str:

@@ -46,6 +46,7 @@ class Need:
     packages: tuple[str, ...] = ()  # image from source: Debian packages whose programs it needs beside its own
     roles: tuple[str, ...] = ("control-plane", "worker")  # which nodes want it
     system: str = "linux"  # `darwin` only for programs that run on this machine
+    optional: bool = False  # only upstream has it; builds from source, and locks and mirrors that lack it, do without
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -64,6 +65,7 @@ class Artifact:
     recipe: str = ""  # of what was built from source: digest of its module files and flags; of a file: its revision
     roles: tuple[str, ...] = ("control-plane", "worker")
     architecture: str = AMD64
+    digest: str = ""  # image: of its manifest, `sha256:…`
 
 
 @dataclass(frozen=True, kw_only=True)

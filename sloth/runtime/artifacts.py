@@ -12,7 +12,7 @@ from sloth import registry
 from sloth.catalogue.choice import chosen, require_helm, with_defaults
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.provider import Emit, Provider, WorksAhead
-from sloth.errors import ConfigError, MachinesError, StateError
+from sloth.errors import ConfigError, MachinesError, StateError, UsageError
 from sloth.model.architecture import AMD64, ARCHITECTURES
 from sloth.model.artifact import Artifact, Delivery, Need
 from sloth.model.event import Event
@@ -22,6 +22,7 @@ from sloth.model.versions import allows, minor
 from sloth.runtime.architectures import expected, refuse_other_tags
 
 if TYPE_CHECKING:
+    from sloth.artifacts.registry_access import Registries
     from sloth.config.load import Loaded
 
 LOCK = "sloth.lock"
@@ -119,12 +120,15 @@ def fetch(
     older: bool = False,
     providers: Sequence[Provider] = (),
     architectures: Sequence[str] = (AMD64,),
+    update: Sequence[str] = (),
 ) -> tuple[Artifact, ...]:
     """Complete the mirror and write the lock, for the spec's or a given exact version; `older`: also for older clusters.
 
-    `providers` that use the artifacts can work ahead during a build. Raises ConfigError, MachinesError or StateError.
+    `providers` that use the artifacts can work ahead during a build. The artifacts named in `update` get new pins.
+    Raises ConfigError, MachinesError, StateError or UsageError.
     """
     from sloth.artifacts.ensure import ensure_each
+    from sloth.artifacts.upstream import is_not_found
     from sloth.files.paths import cache_dir
 
     spec = loaded.spec
@@ -134,9 +138,10 @@ def fetch(
     try:
         exactly = version or version_of(spec)
         older = older or any(minor(other) < minor(exactly) for other in beside)
+        needs = _needs(loaded, exactly, older=older)
         artifacts = ensure_each(
             architectures,
-            _needs(loaded, exactly, older=older),
+            needs,
             source="build" if from_source else spec.artifacts.source,
             mirror=spec.artifacts.mirror,
             cache=cache_dir(),
@@ -146,18 +151,41 @@ def fetch(
             directory=directory,
             beside=[need for other in beside if other != version for need in _own_needs(spec, other)],
             meanwhile=[ahead.work_ahead for ahead in providers if isinstance(ahead, WorksAhead)],
+            update=_names(update, needs),
+            registries=_registries(spec, emit),
+            authorities=spec.network.authorities_pem(),
         )
         refuse_other_tags(artifacts)
         if exactly == next(iter(beside), exactly):  # not for the target of an upgrade
             _pin_addons(loaded, exactly, artifacts)
         ok = True
     except MachinesError as error:
-        if error.code == "artifacts/not-upstream" and exactly not in distribution.versions():
+        if is_not_found(error) and exactly in error.summary and exactly not in distribution.versions():
             raise _unreleased(distribution, exactly, error) from None
         raise
     finally:
         emit(Event(kind="phase-finished", phase="Artifacts", title="Artifacts", ok=ok))
     return artifacts
+
+
+def _registries(spec: ClusterSpec, emit: Emit) -> Registries:
+    from sloth.artifacts.registry_access import Registries
+
+    given = spec.kubernetes
+    return Registries(mirrors=given.registries, logins=given.logins, note=lambda text: emit(Event(kind="note", title=text)))
+
+
+def _names(asked: Sequence[str], needs: Sequence[Need]) -> set[str]:
+    """The names of these needs that are asked for, one by one or as `all`. Raises UsageError."""
+    names = {need.name for need in needs}
+    if unknown := set(asked) - names - {"all"}:
+        raise UsageError(
+            "usage/unknown-artifact",
+            f"unknown artifact: {', '.join(sorted(unknown))}",
+            detail=f"known: {', '.join(sorted(names))}",
+            hint="give --update one of these names, or all",
+        )
+    return names if "all" in asked else set(asked)
 
 
 def with_addons(loaded: Loaded, record: Record | None) -> Loaded:
@@ -196,8 +224,9 @@ def _unreleased(distribution: Distribution, version: str, error: MachinesError) 
 
 def known(loaded: Loaded, version: str = "", arch: str = AMD64) -> tuple[Artifact, ...]:
     """Artifacts in the local mirror; if something is missing, the needs themselves, without digests."""
-    from sloth.artifacts.ensure import present
+    from sloth.artifacts.ensure import present, wanted
     from sloth.artifacts.layout import Variant
+    from sloth.artifacts.lock import read_lock
     from sloth.files.paths import cache_dir
 
     spec = loaded.spec
@@ -206,6 +235,9 @@ def known(loaded: Loaded, version: str = "", arch: str = AMD64) -> tuple[Artifac
     found = present(needs, cache=cache_dir(), lock_path=lock_path(loaded), source_dirs=source_dirs(distribution), arch=arch)
     if found is not None:
         return found
+    needs = [
+        need for need in wanted(needs, read_lock(lock_path(loaded))) if not need.optional or spec.artifacts.source != "build"
+    ]
     blank = [Artifact(name=n.name, version=n.version, kind=n.kind, sha256="", size=0, file="", roles=n.roles) for n in needs]
     variants = [Variant(need=need, origin="upstream", arch=arch) for need in needs]
     return tuple(

@@ -38,7 +38,9 @@ def web(monkeypatch, tmp_path):
     monkeypatch.setenv("GITHUB_TOKEN", "token-for-github")
     real, plain = Http.open, Http(schemes=frozenset({"http"}))
     with running() as web:
-        monkeypatch.setattr(Http, "open", lambda _, url, headers: real(plain, f"{web.url}/{url.partition('://')[2]}", headers))
+        monkeypatch.setattr(
+            Http, "open", lambda _, url, headers, **more: real(plain, f"{web.url}/{url.partition('://')[2]}", headers, **more)
+        )
         for pin in PINS:
             host, _, name = pin.project.replace("docker.io", "registry-1.docker.io").partition("/")
             web.routes |= {

@@ -19,7 +19,8 @@ HEAD = """# Compatibility
 
 Kubernetes versions of each distribution and their components, newest first. In a new cluster, `spec.kubernetes.version: "1.36"`
 selects the first row of that minor. Existing clusters keep their version until an upgrade, to a later release of the same minor
-or the next one. K3s and RKE2 also accept other patches of these minors, as an exact version.
+or the next one. K3s and RKE2 also accept other patches of these minors, as an exact version, and kubeadm
+accepts newer patches [from upstream](../guide/mirror.md#newer-patch-releases).
 """
 # Programs that come out of one release with another one, and so have its version.
 _BESIDE = ("containerd-shim-runc-v2", "ctr", "etcdctl", "etcdutl")

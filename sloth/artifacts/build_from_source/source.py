@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from itertools import groupby
 from pathlib import Path
@@ -17,6 +18,7 @@ from sloth.artifacts.build_from_source.go_build import Build
 from sloth.artifacts.build_from_source.toolchain import Toolchain, find_toolchain
 from sloth.artifacts.fetch import Http
 from sloth.artifacts.layout import ARCH, Variant
+from sloth.artifacts.registry_access import Registries
 from sloth.artifacts.store import Store, Stored
 from sloth.contracts.provider import Emit
 from sloth.errors import MachinesError
@@ -29,24 +31,39 @@ _REVISION = 2  # raised when this module makes other bytes of the same sources
 class GoBuilder:
     """Builds needs from their module folders, by default below `sources`, into a store, with one toolchain.
 
-    `meanwhile` are jobs that mostly wait for the network and run next to the compiler.
+    `meanwhile` are jobs that mostly wait for the network and run next to the compiler. `http` and `registries` are for
+    the files of addons.
     """
 
     def __init__(
-        self, store: Store, sources: Path, emit: Emit, *, arch: str = ARCH, meanwhile: Sequence[Callable[[], object]] = ()
+        self,
+        store: Store,
+        sources: Path,
+        emit: Emit,
+        *,
+        arch: str = ARCH,
+        meanwhile: Sequence[Callable[[], object]] = (),
+        http: Http | None = None,
+        registries: Registries | None = None,
     ) -> None:
         self._store = store
         self._sources = sources
         self._emit = emit
         self._arch = arch
         self._meanwhile = meanwhile
+        self._http = replace(http or Http(), attempts=2)
+        self._registries = registries
 
     def build(self, needs: Sequence[Need], why: str = "") -> list[tuple[Artifact, Stored]]:
         """Return all needs in order; builds only what the store lacks. `why` is shown with the estimate. Raises MachinesError."""
         programs = [need for need in needs if not _without_program(need)]
         toolchain = find_toolchain([self._folder(need) for need in programs]) if programs else None
         # Files of addons cannot be built. If one cannot be downloaded either, say so before minutes of compiling.
-        files = {need: fetch_file(self._variant(need), self._store, Http(attempts=2)) for need in needs if need.kind == "file"}
+        files = {
+            need: fetch_file(self._variant(need), self._store, self._http, self._registries)
+            for need in needs
+            if need.kind == "file"
+        }
         binaries = self._binaries(programs, toolchain, why) if toolchain else {}
         return [self._finish(need, files.get(need) or binaries.get(need.package)) for need in needs]
 

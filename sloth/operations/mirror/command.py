@@ -29,6 +29,10 @@ Arch = Annotated[
     list[str] | None,
     typer.Option("--arch", help="amd64 or arm64; can be repeated. Default: those of spec and sloth.lock.", show_default=False),
 ]
+Update = Annotated[
+    list[str] | None,
+    typer.Option("--update", metavar="NAME", help="Replace this artifact's pin, or `all`; can be repeated.", show_default=False),
+]
 
 
 def register(group: typer.Typer) -> None:
@@ -42,9 +46,12 @@ def register(group: typer.Typer) -> None:
         directory: Directory = None,
         version: Version = "",
         arch: Arch = None,
+        update: Update = None,
     ) -> Outcome:
         """Download or build the artifacts for the spec's nodes, verify them, and pin them in sloth.lock."""
-        return make_mirror(options, from_source=from_source, directory=directory, version=version, architectures=arch or ())
+        return make_mirror(
+            options, from_source=from_source, directory=directory, version=version, architectures=arch or (), update=update or ()
+        )
 
     @verb(group, "serve")
     def serve(
@@ -58,7 +65,13 @@ def register(group: typer.Typer) -> None:
 
 
 def make_mirror(
-    options: Options, *, from_source: bool, directory: Path | None, version: str = "", architectures: Sequence[str] = ()
+    options: Options,
+    *,
+    from_source: bool,
+    directory: Path | None,
+    version: str = "",
+    architectures: Sequence[str] = (),
+    update: Sequence[str] = (),
 ) -> Outcome:
     """Create the mirror. Without a spec, it is for the output of `sloth init` and nothing is pinned. Raises SlothError."""
     from sloth.engine.bus import Bus
@@ -80,6 +93,7 @@ def make_mirror(
             beside=[version_of(loaded.spec)],
             older=True,
             architectures=kinds,
+            update=update,
         )
     where = directory or mirror_dir()
     size = sum(artifact.size for artifact in artifacts)

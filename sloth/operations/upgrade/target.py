@@ -36,11 +36,9 @@ def target(*, running: str, spec: str, to: str, under_way: str, known: Sequence[
 
 def _exact(asked: str, running: str, known: Sequence[str]) -> str:
     near = ", ".join(reachable(running, known)) or "none"
-    matching = newest_first(version for version in known if allows(asked, version))
+    matching = newest_first(version for version in (*known, running) if allows(asked, version))
     if matching:
         return matching[0]
-    if allows(asked, running):
-        return running
     raise UsageError(
         "upgrade/unknown-version",
         f"Kubernetes {asked} is unknown to this sloth",

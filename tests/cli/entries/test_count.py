@@ -20,6 +20,10 @@ NOT_HERE = {
         "it builds from source for minutes",
         "unit/artifacts/test_architectures.py::test_images_with_different_tags_are_refused",
     ),
+    "artifacts/not-upstream": (
+        "toy nodes need no image from a registry",
+        "unit/artifacts/test_downloads.py::test_deleted_digest_is_an_error_until_its_pin_is_updated",
+    ),
     "autoscaler/machine-missing": (
         "it takes a running autoscaler",
         "unit/autoscaler/test_clouds.py::test_a_reclaimed_machine_leaves_and_a_missing_one_stops_only_its_cloud",

@@ -54,6 +54,16 @@ def test_a_mirror_without_what_is_needed(tools, place, monkeypatch):
     tools.works("sloth up")
 
 
+def test_changed_pin_is_updated(tools, place):
+    tools.works("sloth mirror create")
+    lock = place / "sloth.lock"
+    before = lock.read_text()
+    lock.write_text(before.replace(hashlib.sha256(b"tool").hexdigest(), "0" * 64))
+    tools.fails("sloth mirror create", "artifacts/digest-changed")
+    tools.follow("artifacts/digest-changed", NAME="tool")
+    assert lock.read_text() == before
+
+
 def test_an_index_that_cannot_be_read(tools, place):
     tools.works("sloth mirror create")
     index = place / "cache/mirror/index.json"

@@ -45,7 +45,7 @@ def world(tmp_path, monkeypatch):
     monkeypatch.setattr(UpgradableToy, "needs", lambda self, version: [Need(name="toy", version=version, kind="binary")])
     for name in ("prepare", "preload"):
         monkeypatch.setattr(UpgradableToy, name, noting(name))
-    monkeypatch.setattr(Upstream, "reachable", lambda self, needs: True)
+    monkeypatch.setattr(Upstream, "outage", lambda self, needs: [])
     monkeypatch.setattr(Upstream, "_file", download)
     return world
 

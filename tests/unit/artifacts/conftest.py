@@ -4,11 +4,13 @@ import datetime
 import ipaddress
 import ssl
 from dataclasses import dataclass
+from functools import partial
 
 import pytest
 
 from sloth.artifacts.fetch import Http
 from sloth.artifacts.store import Store
+from tests.internet import Internet, serving
 from tests.unit.artifacts.web import running
 
 
@@ -105,3 +107,13 @@ def sources(tmp_path):
         (folder / "go.mod").write_text(f"module m/{name}\n\ngo {version}\n")
         (folder / "go.sum").write_text("")
     return tmp_path / "source"
+
+
+@pytest.fixture
+def internet(tmp_path, monkeypatch, no_proxy):
+    """Upstream's servers on loopback, without waiting between attempts."""
+    monkeypatch.setattr("sloth.artifacts.ensure.Http", partial(Http, pause=0))
+    with serving(Internet(), tmp_path / "internet") as served:
+        for name, value in served.env.items():
+            monkeypatch.setenv(name, value)
+        yield served

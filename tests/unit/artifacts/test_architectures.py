@@ -47,7 +47,7 @@ def test_k3s_has_no_suffix_for_amd64_and_its_files_keep_their_names():
 def test_a_second_architecture_gets_the_origin_of_the_first(go, where, tmp_path, monkeypatch, locked):
     lock = tmp_path / "sloth.lock" if locked else None
     ensure([TOOL], source="build", lock_path=lock, **where)
-    monkeypatch.setattr(Upstream, "reachable", lambda self, needs: pytest.fail("upstream was asked"))
+    monkeypatch.setattr(Upstream, "outage", lambda self, needs: pytest.fail("upstream was asked"))
     *_, arm = ensure_each(["arm64"] if locked else ["amd64", "arm64"], [TOOL], source="auto", lock_path=lock, **where)
     assert (arm.architecture, arm.origin) == ("arm64", "source")
     assert [env["GOARCH"] for _, _, env in go.calls("build")] == ["amd64", "arm64"]

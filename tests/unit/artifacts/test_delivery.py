@@ -179,6 +179,17 @@ def test_an_uploaded_image_is_imported_once(node, tool):
     assert (node / "artifacts/tool.tar").exists()
 
 
+def test_image_with_the_pinned_digest_needs_no_stamp(node, tool):
+    """Node images of released versions have none. tests/e2e/long/test_upstream.py asks the real containerd."""
+    image = replace(image_of(tool), digest="sha256:" + "a" * 64)
+    (node / "images").write_text(f"{image.ref},target.digest=={image.digest}\n")
+    upload, load = deliver(image, Delivery(store="/srv/mirror"))
+    assert shell(upload.have, node).returncode == 0
+    assert run(load, node) is None
+    upload, _ = deliver(replace(image, digest="sha256:" + "b" * 64), Delivery(store="/srv/mirror"))
+    assert shell(upload.have, node).returncode != 0
+
+
 def test_baked_things_are_not_read_again(node, mirror, tool):
     (step,) = deliver(tool, Delivery(store="/srv/mirror"), baked=True)
     assert failure(step, node).code == "artifacts/not-baked"

@@ -25,7 +25,7 @@ NEEDS = (TOOL, IMAGE)
 @pytest.fixture
 def run(tmp_path, sources, events, monkeypatch):
     """`ensure` with a cache and a lock of this test; upstream is never asked for real."""
-    monkeypatch.setattr(module.Upstream, "reachable", lambda self, needs, timeout=3.0: False)
+    monkeypatch.setattr(module.Upstream, "outage", lambda self, needs: ["r.io: no route"])
 
     def call(source="auto", needs=NEEDS, **more):
         where = {"cache": tmp_path / "cache", "lock_path": tmp_path / "sloth.lock", **more}
@@ -167,13 +167,13 @@ def test_upstream_where_it_can_be_reached(run, go, monkeypatch, tmp_path):
         blobs = [self._store.put([need.name.encode()]) for need in needs]
         return [(v.artifact(sha256=b.sha256, size=b.size), b) for v, b in zip(variants, blobs, strict=True)]
 
-    monkeypatch.setattr(module.Upstream, "reachable", lambda self, needs, timeout=3.0: True)
+    monkeypatch.setattr(module.Upstream, "outage", lambda self, needs: [])
     monkeypatch.setattr(module.Upstream, "fetch", fetch)
     _, image = run("auto")
     assert (image.origin, image.ref, image.file) == ("upstream", "r.io/etcd:3.6", "etcd/3.6/linux-amd64/etcd.tar")
     assert go.calls("build") == []
     # The lock says which of the two etcds this cluster has: it stays with it, also where only a build would be possible.
-    monkeypatch.setattr(module.Upstream, "reachable", lambda self, needs, timeout=3.0: False)
+    monkeypatch.setattr(module.Upstream, "outage", lambda self, needs: ["r.io: no route"])
     assert run("auto")[1] == image
     monkeypatch.setattr(module.Upstream, "fetch", lambda self, needs: 1 / 0)
     with pytest.raises(ZeroDivisionError):
@@ -182,7 +182,7 @@ def test_upstream_where_it_can_be_reached(run, go, monkeypatch, tmp_path):
 
 def test_a_lock_of_a_build_is_followed_although_upstream_answers(run, go, monkeypatch, tmp_path):
     first = run("build")
-    monkeypatch.setattr(module.Upstream, "reachable", lambda self, needs, timeout=3.0: True)
+    monkeypatch.setattr(module.Upstream, "outage", lambda self, needs: [])
     assert run("auto", cache=tmp_path / "other") == first
 
 
@@ -271,7 +271,7 @@ def test_the_lock_chooses_between_two_variants_of_a_mirror(run, go, tmp_path, st
     for pinned in (released, built):
         Lock(tmp_path / "x.lock").write([pinned])
         lock = module.read_lock(tmp_path / "x.lock")
-        assert mirror.fetch([IMAGE], lock)[0][0] == pinned
+        assert mirror.fetch([IMAGE], lock)[0][0] == replace(pinned, digest="")
 
 
 def test_a_damaged_index_of_ones_own(run, go, tmp_path):

@@ -2,7 +2,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.artifacts.fetch import Http, Refused, reachable
+from sloth.artifacts.fetch import Http, Refused
 from sloth.errors import MachinesError
 from tests.unit.artifacts.web import redirect, reply, running
 
@@ -158,16 +158,3 @@ def test_credentials_stay_with_their_host(web, http):
         http.read(f"{web.url}/c", headers={"Authorization": "Bearer x"})
         assert "Authorization" not in other.seen[0][2]
         assert web.seen[-1][2]["Authorization"] == "Bearer x"
-
-
-def test_reachable(web, http):
-    web.routes |= {"/ok": b"", "/token": lambda handler: reply(handler, 401), "/broken": lambda handler: reply(handler, 502)}
-    assert reachable(f"{web.url}/ok", 2, how=http)
-    assert web.seen[-1][0] == "HEAD"
-    assert reachable(f"{web.url}/token", 2, how=http)
-    assert not reachable(f"{web.url}/broken", 2, how=http)
-    assert not reachable(f"{web.url}/absent", 2, how=http)
-    assert not reachable(f"{web.url}/ok", 2)  # http is not asked
-    with running() as gone:
-        url = gone.url
-    assert not reachable(url, 2, how=http)

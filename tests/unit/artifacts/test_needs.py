@@ -41,7 +41,7 @@ def test_a_need_can_be_had_from_upstream_and_from_source(name, need):
     else:
         assert parse(upstream.ref).tag == upstream.version
         assert parse(source.ref).tag == source.version
-    assert (ROOT / "distributions" / name / "source" / need.source / "go.mod").is_file()
+    assert need.optional or (ROOT / "distributions" / name / "source" / need.source / "go.mod").is_file()
     assert set(need.roles) <= {"control-plane", "worker"}
 
 

@@ -352,16 +352,6 @@ def test_an_image_in_the_store(web, store, events, plain_http):
     assert tarfile.is_tarfile(blob.path)
 
 
-def test_reachable_means_every_server(web, store, events, plain_http):
-    registry = Registry(web)
-    upstream = Upstream(store, events.append, http=plain_http)
-    image = Need(name="b", version="v1", kind="image", ref=registry.ref)
-    assert upstream.reachable([image], 2)
-    assert not upstream.reachable([image, plain(web)], 2)
-    web.routes["/v1.2.3/bin/linux/amd64/kubelet.sha256"] = b"x"
-    assert upstream.reachable([image, plain(web)], 2)
-
-
 @pytest.mark.parametrize("ref", ["kube-proxy", "a/b:1", "registry.k8s.io/x", "registry.k8s.io:443"])
 def test_what_is_no_full_reference(ref):
     with pytest.raises(ValueError, match="HOST/NAME:TAG"):

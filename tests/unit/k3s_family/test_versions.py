@@ -74,7 +74,7 @@ def test_unknown_and_misspelt_ones(asked: str, tmp_path: Path) -> None:
         ("k3s", "1.36.3+k3s0", "1.36.3+k3s1"),
         ("k3s", "1.36.9+rke2r1", "1.36.4+k3s1"),
         ("rke2", "1.34", "1.36"),
-        ("kubeadm", "1.36.9", "1.36.3"),
+        ("kubeadm", "1.36.2", "1.36.3"),
     ],
 )
 def test_what_is_named_instead_can_be_had(name: str, asked: str, means: str, tmp_path: Path) -> None:

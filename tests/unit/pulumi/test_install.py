@@ -13,7 +13,7 @@ from functools import partial
 import pytest
 
 from sloth import registry
-from sloth.artifacts import upstream
+from sloth.artifacts import ensure
 from sloth.artifacts.entries import dump, entry
 from sloth.artifacts.fetch import Http
 from sloth.artifacts.layout import Variant
@@ -160,7 +160,7 @@ def release(sdk, monkeypatch):
         here = [replace(need, **{at: getattr(need, at).replace("https://github.com", web.url) for at in ("url", "checksum_url")})]
         monkeypatch.setenv("no_proxy", "127.0.0.1")
         monkeypatch.setattr(plugins, "need", lambda _: here[0])
-        monkeypatch.setattr(upstream, "Http", partial(Http, schemes=frozenset({"http"}), pause=0, timeout=5))
+        monkeypatch.setattr(ensure, "Http", partial(Http, schemes=frozenset({"http"}), pause=0, timeout=5))
 
         def publish(program):
             archive, variant = tar_gz(**{need.member: program}), Variant(need=here[0], origin="upstream")

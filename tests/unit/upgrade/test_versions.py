@@ -4,6 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from sloth import registry
 from sloth.errors import UsageError
 from sloth.model.versions import allows, join_version, minor_text, newest_first, parse, reachable, skew_problems, step_problem
 from sloth.operations.upgrade import target as targets
@@ -99,3 +100,11 @@ def test_what_cannot_be_is_refused(given_, code):
 def test_a_plan_without_a_wish_looks_at_the_newest_that_can_be_reached():
     assert targets.proposed("v1.35.4", KNOWN) == "v1.36.3"
     assert targets.proposed("v1.37.0", KNOWN) == "v1.37.0"
+
+
+def test_kubeadm_upgrades_to_a_newer_patch_and_stays_there():
+    kubeadm = registry.distribution("kubeadm")
+    known = [*kubeadm.versions(), kubeadm.release("1.36.4")]
+    assert targets.target(running="v1.36.3", spec="1.36", to="1.36.4", under_way="", known=known) == "v1.36.4"
+    assert kubeadm.components("v1.36.4")["kube-proxy"] == ("v1.36.4",)
+    assert targets.target(running="v1.36.4", spec="1.36", to="1.36", under_way="", known=kubeadm.versions()) == "v1.36.4"

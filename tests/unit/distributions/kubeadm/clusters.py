@@ -42,7 +42,7 @@ def node(pool: str, ordinal: int, role: Role, number: int, profile: Profile | No
     return Node(lease=lease, machine=machine, **fields)
 
 
-def artifacts() -> tuple[Artifact, ...]:
+def artifacts(*, optional: bool = False) -> tuple[Artifact, ...]:
     """Every need of the version as if pinned."""
     return tuple(
         Artifact(
@@ -57,6 +57,7 @@ def artifacts() -> tuple[Artifact, ...]:
             roles=need.roles,
         )
         for need in KUBEADM.needs(VERSION)
+        if optional or not need.optional
     )
 
 

@@ -17,7 +17,7 @@ from sloth.model.node import Profile
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Step, Wait
 
-from .clusters import CONTAINER, KUBEADM, cluster
+from .clusters import CONTAINER, KUBEADM, artifacts, cluster
 from .run import run
 
 OF = cluster(3, 2, CONTAINER)
@@ -94,6 +94,17 @@ def test_formats() -> None:
     assert conflist["plugins"][0]["ipam"]["ranges"] == [[{"subnet": "10.42.1.0/24"}]] and conflist["plugins"][0]["mtu"] == 1420
     assert yaml.safe_load(made["/etc/sloth/apiserver/authentication.yaml"])["kind"] == "AuthenticationConfiguration"
     assert not any("@" in text.replace("wg-quick@wg0", "") for text in made.values() if "sloth-pod" in text)
+
+
+@pytest.mark.parametrize("pinned", [True, False])
+def test_pinned_runc_replaces_the_package_and_stays_out_of_path(pinned: bool) -> None:
+    of = replace(PLAIN, delivery=replace(PLAIN.delivery, artifacts=artifacts(optional=pinned)))
+    runtime = tomllib.loads(files(of)["/etc/containerd/config.toml"])["plugins"]["io.containerd.cri.v1.runtime"]
+    steps = {step.title: step for step in KUBEADM.prepare(of.nodes[0], of)}
+    path = "/usr/local/lib/sloth/runc"
+    assert runtime["containerd"]["runtimes"]["runc"]["options"].get("BinaryName") == (path if pinned else None)
+    assert [title for title in steps if title.endswith("/runc")] == ([f"install {path}"] if pinned else [])
+    assert ("runc" in str(steps["install packages"])) != pinned
 
 
 def test_cgroup_drivers_of_containerd_and_kubelet_agree() -> None:

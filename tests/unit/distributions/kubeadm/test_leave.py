@@ -82,6 +82,6 @@ def test_remove_deletes_every_binary_that_was_delivered() -> None:
     done = run(KUBEADM.remove(OF.nodes[-1], OF))
     text = done.text("delete the remains of Kubernetes")
     for need in KUBEADM.needs("v1.36.3"):
-        if need.kind == "binary":
+        if need.kind == "binary" and not need.optional:
             assert f" {need.path} " in f"{text} "
     assert len(done.trips) == 1

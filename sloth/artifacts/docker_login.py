@@ -1,0 +1,101 @@
+"""The logins that `docker login` has stored.
+
+Sources: docker/cli, cli/config/configfile/file.go and cli/config/credentials (which store is asked, and under which name);
+docker/docker-credential-helpers, README.md (the helpers' protocol).
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+import subprocess
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from sloth.model.secret import Secret
+
+HUB = "docker.io"
+_HUB_HOSTS = (HUB, "index.docker.io", "registry-1.docker.io")
+_HUB_KEY = "https://index.docker.io/v1/"
+_TOKEN_USER = "<token>"  # noqa: S105 - the user name with which a helper marks an identity token
+_NOT_FOUND = "credentials not found"
+_TIMEOUT = 60.0  # seconds: a keychain may ask its owner first
+
+
+@dataclass(frozen=True, kw_only=True)
+class Login:
+    """A user's password, or without a user an identity token (an OAuth2 refresh token)."""
+
+    username: str = ""
+    secret: Secret
+
+    def basic(self) -> Secret:
+        """The credentials of HTTP's basic authentication."""
+        return Secret(base64.b64encode(f"{self.username}:{self.secret.reveal()}".encode()).decode())
+
+
+class LoginUnreadableError(Exception):
+    """Docker's configuration or a credential helper is broken. The text has nothing of their content."""
+
+
+def registry_name(address: str) -> str:
+    """`HOST[:PORT]` of an address with or without scheme and path; `docker.io` for all names of Docker Hub."""
+    host = address.rpartition("://")[2].partition("/")[0].lower()
+    return HUB if host in _HUB_HOSTS else host
+
+
+def stored_login(registry: str) -> Login | None:
+    """The login for that registry, or None. Raises LoginUnreadableError."""
+    path = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker") / "config.json"
+    try:
+        config = json.loads(path.read_text(encoding="utf-8").strip() or "{}")
+        helper = _lookup(config.get("credHelpers"), registry, config.get("credsStore"))
+        if helper:
+            return _from_helper(f"docker-credential-{helper}", _HUB_KEY if registry == HUB else registry)
+        return _from_file(_lookup(config.get("auths"), registry, {}))
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+    except OSError as error:
+        raise LoginUnreadableError(f"cannot read {path}: {error.strerror}") from None
+    except (ValueError, AttributeError, TypeError):
+        raise LoginUnreadableError(f"{path} is not a valid Docker configuration") from None
+
+
+def _lookup(by_address: Mapping[str, Any] | None, registry: str, default: Any) -> Any:
+    entries = by_address or {}
+    # Docker Desktop keeps other tokens below Docker Hub's address, so Docker's own key comes first.
+    keys = [_HUB_KEY if registry == HUB else registry, *(key for key in entries if registry_name(key) == registry)]
+    return next((entries[key] for key in keys if key in entries), default)
+
+
+def _from_file(entry: Mapping[str, str]) -> Login | None:
+    if entry.get("identitytoken"):
+        return Login(secret=Secret(entry["identitytoken"]))
+    username, password = entry.get("username", ""), entry.get("password", "")
+    if entry.get("auth"):
+        username, _, password = base64.b64decode(entry["auth"], validate=True).decode().partition(":")
+    return Login(username=username, secret=Secret(password)) if username else None
+
+
+def _from_helper(program: str, address: str) -> Login | None:
+    if os.sep in program:
+        raise LoginUnreadableError(f"{program} is not the name of a program")
+    try:
+        done = subprocess.run([program, "get"], input=address, capture_output=True, text=True, timeout=_TIMEOUT, check=False)
+    except OSError as error:
+        raise LoginUnreadableError(f"cannot run {program}: {error.strerror}") from None
+    except subprocess.TimeoutExpired:
+        raise LoginUnreadableError(f"{program} timed out after {_TIMEOUT:.0f} s") from None
+    if done.returncode:
+        if _NOT_FOUND in done.stdout + done.stderr:
+            return None
+        raise LoginUnreadableError(f"{program} failed with exit code {done.returncode}")
+    try:
+        answer = json.loads(done.stdout)
+        username, secret = str(answer["Username"]), str(answer["Secret"])
+    except (ValueError, KeyError, TypeError):
+        raise LoginUnreadableError(f"{program} did not print a login") from None
+    return Login(username="" if username == _TOKEN_USER else username, secret=Secret(secret)) if secret else None

@@ -1,0 +1,134 @@
+"""Where a registry is asked, and as whom: mirrors, logins and tokens.
+
+Sources: distribution/distribution, docs/content/spec/auth (token.md, oauth.md); containerd, docs/hosts.md (mirrors).
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from http import HTTPStatus
+from urllib.parse import urlencode, urlsplit
+
+from sloth.artifacts.docker_login import HUB, Login, LoginUnreadableError, registry_name, stored_login
+from sloth.artifacts.fetch import Http, Refused
+from sloth.errors import MachinesError
+from sloth.model.secret import Secret
+from sloth.model.spec import RegistryLogin
+
+_CHALLENGE = re.compile(r'(\w+)="([^"]*)"')
+_TOKEN = re.compile(r"[!-~]+\Z")  # what a header can carry
+_REJECTED = (HTTPStatus.BAD_REQUEST, HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Endpoint:
+    """A server that has the images of a registry."""
+
+    root: str  # of its API: `https://HOST/v2`
+    http: Http
+    namespace: str = ""  # for a mirror, the registry that it stands for
+
+    @property
+    def name(self) -> str:
+        """The name under which its login is stored."""
+        return registry_name(self.root)
+
+
+def own_endpoint(registry: str, http: Http) -> Endpoint:
+    """The registry's own server: https, unless `http` allows nothing else."""
+    host = "registry-1.docker.io" if registry == HUB else registry
+    return Endpoint(root=f"{'https' if 'https' in http.schemes else 'http'}://{host}/v2", http=http)
+
+
+@dataclass(kw_only=True)
+class Registries:
+    """The mirrors and logins of one run. Several threads may use it."""
+
+    mirrors: Mapping[str, Sequence[str]] = field(default_factory=dict)  # registry -> addresses
+    logins: Mapping[str, RegistryLogin] = field(default_factory=dict)  # of the spec, by host; they come before Docker's
+    note: Callable[[str], None] = lambda text: None
+    _found: dict[str, Login | None] = field(default_factory=dict, init=False)
+    _down: set[str] = field(default_factory=set, init=False)
+    _lock: threading.Lock = field(default_factory=threading.Lock, init=False)
+
+    def mirrors_of(self, registry: str, http: Http) -> list[Endpoint]:
+        """Its mirrors in order, without those that could not be reached in this run."""
+        found = [_mirror(address, registry, http) for address in self.mirrors.get(registry, ())]
+        return [each for each in found if each.root not in self._down]
+
+    def report_failure(self, mirror: Endpoint, ref: str, error: Refused | MachinesError) -> None:
+        """Say why a mirror is passed over. One that only nodes can reach must not delay every image."""
+        if isinstance(error, MachinesError) and error.code == "artifacts/unreachable":
+            self._down.add(mirror.root)
+        self.note(f"the registry mirror {mirror.name} did not deliver {ref}: {error}")
+
+    def authorize(self, endpoint: Endpoint, refused: Refused) -> dict[str, str]:
+        """The header that answers the challenge of a 401. Raises Refused or MachinesError."""
+        challenge = refused.header("WWW-Authenticate")
+        scheme, fields = challenge.partition(" ")[0].lower(), dict(_CHALLENGE.findall(challenge))
+        # After a redirect the challenge is another server's, which must not say where this login goes.
+        own = refused.host == urlsplit(endpoint.root).netloc
+        login = self._login(endpoint.name) if own else None
+        if scheme == "basic" and login and login.username:
+            return {"Authorization": f"Basic {login.basic().reveal()}"}
+        if scheme != "bearer" or "realm" not in fields:
+            raise refused
+        try:
+            token = _token(endpoint.http, fields, login)
+        except Refused as error:
+            if login is None or error.status not in _REJECTED:
+                raise
+            self._forget(endpoint.name, f"{endpoint.name} rejected the login ({error})")  # public images need none
+            token = _token(endpoint.http, fields, None)
+        return {"Authorization": f"Bearer {token.reveal()}"}
+
+    def _login(self, name: str) -> Login | None:
+        with self._lock:  # a keychain asks its owner once
+            if name not in self._found:
+                given = next((login for host, login in self.logins.items() if registry_name(host) == name), None)
+                try:
+                    login = Login(username=given.username, secret=given.password.value) if given else stored_login(name)
+                except LoginUnreadableError as error:
+                    login = None
+                    self.note(f"{error}: pulling from {name} without a login")
+                self._found[name] = login
+            return self._found[name]
+
+    def _forget(self, name: str, why: str) -> None:
+        with self._lock:
+            if self._found[name]:
+                self._found[name] = None
+                self.note(f"{why}: pulling without it")
+
+
+def _mirror(address: str, registry: str, http: Http) -> Endpoint:
+    """As on nodes, an address with a path is the root of the API."""
+    parts = urlsplit(address.rstrip("/"))
+    brief = replace(http, schemes=http.schemes | {parts.scheme}, attempts=min(http.attempts, 2))
+    return Endpoint(root=f"{parts.scheme}://{parts.netloc}{parts.path or '/v2'}", http=brief, namespace=registry)
+
+
+def _token(http: Http, challenge: Mapping[str, str], login: Login | None) -> Secret:
+    realm, query = challenge["realm"], {key: challenge[key] for key in ("service", "scope") if key in challenge}
+    if login and not login.username:
+        form = {**query, "grant_type": "refresh_token", "client_id": "sloth", "refresh_token": login.secret.reveal()}
+        body = http.post(realm, form)
+    else:
+        headers = {"Authorization": f"Basic {login.basic().reveal()}"} if login else {}
+        body = http.read(f"{realm}{'&' if '?' in realm else '?'}{urlencode(query)}", headers=headers)
+    try:
+        answer = json.loads(body)
+        token = str(answer.get("token") or answer.get("access_token") or "")
+    except (ValueError, AttributeError):
+        token = ""
+    if not _TOKEN.match(token):
+        raise MachinesError(
+            "artifacts/image-damaged",
+            f"the answer of {realm} is not a token for the registry",
+            hint="run the command again; if the error persists, check the proxy",
+        )
+    return Secret(token, known=False)

@@ -1,0 +1,81 @@
+"""The whole path `source: upstream` up to a Ready node, from servers on loopback that offer the programs built here."""
+
+import json
+import os
+import shutil
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from sloth import registry
+from sloth.contracts.delivery import FOLDER
+from sloth.files.paths import cache_dir
+from sloth.model.artifact import Delivery
+from sloth.model.spec import ClusterSpec
+from tests.e2e.cluster import docker, newest
+from tests.internet import Internet, serving
+
+RUNC = "/usr/local/lib/sloth/runc"
+
+
+def program(name):
+    """runc is not built here: that of this machine's Docker stands in."""
+    if name == "runc":
+        return Path(shutil.which("runc", path=f"{os.environ['PATH']}:/usr/sbin")).read_bytes()
+    return newest(cache_dir() / "mirror" / name).read_bytes()
+
+
+def image(name):
+    with tarfile.open(newest(cache_dir() / "mirror" / name)) as archive:
+        (parts,) = json.load(archive.extractfile("manifest.json"))
+        return json.load(archive.extractfile(parts["Config"])), [archive.extractfile(each).read() for each in parts["Layers"]]
+
+
+@pytest.fixture(scope="module")
+def internet(bed):
+    """Serves the bed, which has a cache of its own: the local mirror must not take these files for releases."""
+    # The base of node images needs Debian's servers, which the proxy does not pass on to.
+    registry.provider("local").machines(ClusterSpec(name=bed.name), lambda event: None, Delivery()).image.base()
+    with serving(Internet(program, image), bed.folder / "internet") as served:
+        bed.env |= {**served.env, "SLOTH_CACHE_DIR": str(bed.folder / "cache")}
+        yield served
+    container = bed.container("control-1")
+    node_image = docker("inspect", "--format", "{{.Image}}", container) if container else ""
+    bed.destroy()
+    if node_image:
+        docker("image", "rm", node_image)
+    shutil.rmtree(bed.folder / "cache", ignore_errors=True)
+
+
+@pytest.fixture(scope="module")
+def cluster(bed, internet):
+    bed.write(workers=0, extra="  artifacts: {source: upstream}\n")
+    bed.sloth("up", "--yes", timeout=1200)
+    return bed
+
+
+def test_node_is_ready_with_the_pinned_images_and_runc(cluster):
+    ready = '{.items[*].status.conditions[?(@.type=="Ready")].status}'
+    assert cluster.kubectl("get", "nodes", "-o", f"jsonpath={ready}") == "True"
+    pins = json.loads((cluster.folder / "sloth.lock").read_text())["artifacts"]
+    assert {pin["origin"] for pin in pins} == {"upstream"}
+    listed = cluster.inside("control-1", "ctr -n k8s.io images ls").split()
+    assert {pin["digest"] for pin in pins if pin["kind"] == "image"} <= set(listed)
+    runtimes = cluster.inside("control-1", "grep -h . /run/containerd/io.containerd.runtime.v2.task/k8s.io/*/runtime")
+    assert set(runtimes.split()) == {RUNC}
+
+
+def test_second_run_asks_no_server(cluster, internet):
+    internet.requests.clear()
+    assert not cluster.up()["changed"]
+    assert internet.requests == []
+
+
+def test_node_of_an_older_image_gets_only_the_image_that_changed(cluster, internet):
+    """Released versions left no stamps of images, and a new pin makes the node's image an older one."""
+    cluster.inside("control-1", f"rm {FOLDER}/*.image")
+    internet.pushes["library/busybox"] = 1
+    cluster.sloth("mirror", "create", "--update", "busybox")
+    cluster.up()
+    assert cluster.inside("control-1", f"cd {FOLDER} && ls *.tar") == "busybox.tar"
