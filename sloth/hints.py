@@ -15,7 +15,7 @@ from functools import cache
 from sloth.model import limits
 from sloth.model.options import Options
 
-_GROUPS = "nodes|state|certs|backup|upgrade|providers|mirror|config|audit|tenants"
+_GROUPS = "nodes|volumes|state|certs|backup|upgrade|providers|mirror|config|audit|tenants"
 _VERB = re.compile(rf"sloth (?!kube\b|init\b|doctor\b)(?:(?:{_GROUPS}) )?[a-z]+(?= |\Z)")
 _NAMED = re.compile(r" (-f|--file|-c|--cluster|--context|--state) ")
 # What is typed on a node; the rest is typed here, or is a sentence.

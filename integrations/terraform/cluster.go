@@ -88,6 +88,9 @@ func (r *clusterResource) Update(ctx context.Context, req resource.UpdateRequest
 	args := []string{"up"}
 	if !plan.Nodes.IsUnknown() {
 		args = append(args, "--yes") // only a plan that lists the nodes confirms their removal
+		if plan.LoseVolumes.ValueBool() {
+			args = append(args, "--lose-volumes")
+		}
 	}
 	if resp.Diagnostics.HasError() || !sloth.withSpec(ctx, plan.Spec.ValueString(), nil, args...) {
 		return

@@ -57,6 +57,10 @@ func (r *clusterResource) planUpdate(ctx context.Context, prior cluster, plan *c
 	if changes := next.changes(); len(changes) > 0 {
 		diags.AddWarning("sloth will change "+name, "  "+strings.Join(changes, "\n  "))
 	}
+	if next.destroysData() && !plan.LoseVolumes.ValueBool() {
+		// Not an error: `terraform destroy` plans an update first.
+		diags.AddWarning("This update of "+name+" will be refused", "It loses the data of volumes. To allow that, set lose_volumes = true.")
+	}
 }
 
 // drift never fails: it must be possible to destroy a broken cluster.

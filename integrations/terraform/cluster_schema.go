@@ -12,12 +12,13 @@ import (
 )
 
 type cluster struct {
-	Spec       types.String `tfsdk:"spec"`
-	Directory  types.String `tfsdk:"directory"`
-	Name       types.String `tfsdk:"name"`
-	Nodes      types.Set    `tfsdk:"nodes"`
-	Kubeconfig types.String `tfsdk:"kubeconfig"`
-	Drift      types.Set    `tfsdk:"drift"`
+	Spec        types.String `tfsdk:"spec"`
+	Directory   types.String `tfsdk:"directory"`
+	LoseVolumes types.Bool   `tfsdk:"lose_volumes"`
+	Name        types.String `tfsdk:"name"`
+	Nodes       types.Set    `tfsdk:"nodes"`
+	Kubeconfig  types.String `tfsdk:"kubeconfig"`
+	Drift       types.Set    `tfsdk:"drift"`
 }
 
 func (*clusterResource) Metadata(_ context.Context, req resource.MetadataRequest, resp *resource.MetadataResponse) {
@@ -32,6 +33,10 @@ func (*clusterResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 			"directory": schema.StringAttribute{
 				Optional: true, Computed: true, Default: stringdefault.StaticString("."),
 				Description: "Folder for sloth.lock and for relative paths in the spec.",
+			},
+			"lose_volumes": schema.BoolAttribute{
+				Optional:    true,
+				Description: "Delete nodes even if they have the only copy of a volume's data.",
 			},
 			"name":       schema.StringAttribute{Computed: true, Description: "`metadata.name` of the spec."},
 			"nodes":      schema.SetAttribute{Computed: true, ElementType: types.StringType, Description: "Names of the nodes."},

@@ -41,6 +41,10 @@ type preview struct {
 	Leases      []struct{ Node, Role string }
 	Machines    []struct{ Node, Action, Kind, Name, Detail string }
 	Steps       []struct{ Phase, Node string }
+	Volumes     []struct {
+		Title string
+		Gone  bool
+	}
 }
 
 func (p preview) nodes() (names []string) {
@@ -58,6 +62,9 @@ func (p preview) changes() (lines []string) {
 	for _, node := range p.Remove {
 		lines = append(lines, "drain and delete node "+node)
 	}
+	for _, volume := range p.Volumes {
+		lines = append(lines, "lose the data of "+volume.Title)
+	}
 	for _, m := range p.Machines {
 		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s %s %s %s", m.Action, m.Kind, m.Name, m.Detail)))
 	}
@@ -68,6 +75,16 @@ func (p preview) changes() (lines []string) {
 	}
 	slices.Sort(lines)
 	return slices.Compact(lines)
+}
+
+// destroysData reports whether `sloth up` needs --lose-volumes.
+func (p preview) destroysData() bool {
+	for _, volume := range p.Volumes {
+		if !volume.Gone {
+			return true
+		}
+	}
+	return false
 }
 
 // movesAPI reports whether control-plane machines change, and with them perhaps the address in the kubeconfig.

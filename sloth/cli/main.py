@@ -30,6 +30,7 @@ GROUPS = {
     "addons": ("sloth.operations.addons.command", "Install, compare and remove software in the cluster: metrics and more."),
     "tenants": ("sloth.operations.tenants.command", "Give teams namespaces of their own: quotas, roles, closed networks."),
     "nodes": ("sloth.operations.nodes.command", "List, add, remove, replace, drain and reboot nodes."),
+    "volumes": ("sloth.operations.volumes.command", "List the volumes on the disks of nodes, and replace lost ones."),
     "autoscaler": ("sloth.operations.autoscaler.command", "Add and remove workers for Kubernetes' cluster-autoscaler."),
     "state": ("sloth.operations.state.command", "Manage cluster records: list, show, export, import, roll back."),
     "certs": ("sloth.operations.certificates.command", "Check and rotate certificates and keys."),

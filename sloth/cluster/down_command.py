@@ -44,6 +44,7 @@ def take_down(options: Options, *, yes: bool, forget_backups: bool = False, summ
     what = "billable resources " if data["billed"] else ""
     left = data["left"]
     lines = [f"{data['cluster']}: {len(data['deleted'])} deleted, {len(left)} {what}left", *left]
+    lines += [f"data is lost: {each['title']} on {', '.join(each['nodes'])}" for each in data.get("volumes", ())]
     lines += [*(f"to find them: {command}" for command in data.get("find", ())), *data.get("kubeconfigs", ())]
     return Outcome("Down", data=data, text="\n".join(lines) + backups)
 
@@ -52,6 +53,8 @@ def _take_down(options: Options, page: Page, *, yes: bool, forget_backups: bool)
     """Delete everything; return the result's data and the text about backups."""
     from sloth.backup_store.catalogue import outliving
     from sloth.cluster.down import phases
+    from sloth.cluster.volume_loss import find_loss
+    from sloth.model.event import Event
     from sloth.runtime.context import run_context
     from sloth.runtime.prompts import type_name
     from sloth.runtime.spec import known_spec
@@ -72,9 +75,12 @@ def _take_down(options: Options, page: Page, *, yes: bool, forget_backups: bool)
         made = _made(context, clouds if going else [])
         going = [*(each for each in going if not made.knows(each)), *made.going]
         backups = outliving(options, spec, context.record, forget=forget_backups)
-        if (going or (backups and forget_backups)) and not yes:
-            type_name(spec.name, going, "\n".join(filter(None, [*made.staying, backups])))
         existing = any(pool.hosts for pool in spec.pools)
+        loss = find_loss(context, [lease.name for lease in context.record.leases] if going or existing else [])
+        if (going or loss.text or (backups and forget_backups)) and not yes:
+            type_name(spec.name, going, "\n".join(filter(None, [loss.text.rstrip(), *made.staying, backups])))
+        elif loss.text:
+            context.adapters.emit(Event(kind="warning", title=loss.text.rstrip()))
         kubeconfig = context.record.kubeconfig
         left = [made]
         context.run(phases(context.tools, existing=existing, made=made, tell=left.append), context.cluster(as_recorded=True))
@@ -83,6 +89,7 @@ def _take_down(options: Options, page: Page, *, yes: bool, forget_backups: bool)
     rest = _left(left[-1])
     data = {"cluster": spec.name, "deleted": [each for each in going if each not in rest], "left": rest, "billed": bool(clouds)}
     data |= {"find": [cloud.kubernetes["list"] for cloud in clouds if cloud.kubernetes]} if rest else {}
+    data |= {"volumes": [volume.as_dict() for volume in loss.volumes]} if loss.volumes else {}
     data |= {"kubeconfigs": kubeconfigs} if kubeconfigs else {}
     return data, f"\n{backups}" if backups else ""
 

@@ -50,9 +50,17 @@ def show_plan(data: dict[str, Any], console: Console, *, full: bool = False) -> 
         print_table(console, _table(found), shrink="WHAT")
         console.print()
         console.print(Text.assemble((in_short(data["summary"]), "bold"), (_guesses(data["steps"]), "dim")), soft_wrap=True)
+    flag = " --lose-volumes" if needs_flag(data) else ""
+    if flag:
+        console.print(Text(f"data is lost: `sloth up` needs{flag}", style="bold red"), soft_wrap=True)
     if data.get("saved"):
         console.print(Text(f"saved in {data['saved']['file']}, {data['saved']['digest']}"), soft_wrap=True)
-        console.print(Text(f"next: sloth up {data['saved']['file']}"), soft_wrap=True)
+        console.print(Text(f"next: sloth up {data['saved']['file']}{flag}"), soft_wrap=True)
+
+
+def needs_flag(data: dict[str, Any]) -> bool:
+    """Whether the plan destroys data that still exists."""
+    return any(not volume["gone"] for volume in data.get("volumes", ()))
 
 
 def sections(data: dict[str, Any], *, full: bool = False) -> dict[str, list[Row]]:
@@ -64,6 +72,7 @@ def sections(data: dict[str, Any], *, full: bool = False) -> dict[str, list[Row]
     mine = {title: [group for group in groups if _section(group[0]) == title] for title in ("Mesh", "Hosts", "Kubernetes")}
     found = {
         "Machines": list(_machines(data["machines"])),
+        "Volumes": [_volume(each) for each in data.get("volumes", ())],
         "Mesh": [*_peers(data), *_steps(mine["Mesh"], full)],
         "Hosts": list(_steps(mine["Hosts"], full)),
         "Kubernetes": [*_objects(data["objects"]), *_steps(mine["Kubernetes"], full)],
@@ -101,6 +110,11 @@ def _machines(changes: Iterable[dict[str, Any]]) -> Iterator[Row]:
     for (action, what, provider, detail, cause, name), nodes in folded.items():
         why = f"because of {cause}" if cause else ""
         yield Row(action, what, name or named(nodes), "; ".join(word for word in (why, provider, detail) if word))
+
+
+def _volume(volume: dict[str, Any]) -> Row:
+    fate = "data is lost already" if volume["gone"] else "data is lost"
+    return Row("delete", volume["title"], named(volume["nodes"]), ", ".join(filter(None, (fate, volume["size"]))))
 
 
 def _peers(data: dict[str, Any]) -> Iterator[Row]:

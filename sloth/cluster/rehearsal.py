@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from sloth import __version__
@@ -13,13 +13,14 @@ from sloth.catalogue.disclosure import stored_secrets
 from sloth.cluster.target_filter import narrow, only, refuse_spread
 from sloth.cluster.up import phases
 from sloth.cluster.versions import refuse_other_version
+from sloth.cluster.volume_loss import find_loss
 from sloth.engine.moved import moved, moved_inputs
 from sloth.engine.plan_data import plan_data
 from sloth.errors import ManyErrors, SlothError, StateError
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options
 from sloth.model.phase import Phase
-from sloth.model.plan import SavedPlan
+from sloth.model.plan import SERVER, SavedPlan
 from sloth.model.record import Record
 from sloth.model.words import counted
 from sloth.phases.mesh import Mesh
@@ -55,7 +56,7 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = ()) -> R
         for lease in cluster.plan.remove:
             leaving.setdefault(lease.provider, []).append(lease.name)
         context.rehearsal.leaving = leaving
-        context.run(order, cluster)
+        lost = context.run(order, replace(cluster, lose_volumes=True)).lost_volumes
         if targets:
             refuse_spread([(x.phase, x.node, x.title) for x in context.rehearsal.changes], cluster, targets)
         world = {
@@ -63,6 +64,9 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = ()) -> R
             for name in providers(cluster)
         }
         data = plan_data(cluster, context.rehearsal, mesh=Mesh.title, targets=targets)
+        context.record = cluster.record  # without what the rehearsal predicted
+        recreated = [x["node"] for x in data["machines"] if x["kind"] == SERVER and x["action"] in ("create", "replace")]
+        data["volumes"] = [volume.as_dict() for volume in (*lost, *find_loss(context, recreated).volumes)]
         titles = " ".join(change.title for change in context.rehearsal.changes)
         if secrets := stored_secrets(each for each in chosen(cluster.spec, cluster.version) if each.title in titles):
             data["secrets"] = secrets

@@ -13,7 +13,7 @@ from sloth.errors import ConfigError, UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Phase
 from sloth.model.plan import Plan
-from sloth.phases.leave_check import LeaveCheck, MarkLeaving
+from sloth.phases.leave_check import LeaveCheck
 from sloth.phases.looks import look
 from sloth.phases.tools import Tools
 
@@ -50,7 +50,6 @@ def leaving(cluster: Cluster, names: Collection[str]) -> Cluster:
     )
 
 
-def may_leave(tools: Tools, names: Sequence[str], *, mark: bool = False) -> list[Phase]:
-    """Check that etcd keeps its quorum without these nodes; with `mark`, record that they are leaving."""
-    check: list[Phase] = [*look(tools), LeaveCheck(tools.distribution, tuple(names))]
-    return [*check, MarkLeaving(tuple(names))] if mark else check
+def may_leave(tools: Tools, names: Sequence[str]) -> list[Phase]:
+    """Check that etcd keeps its quorum without these nodes."""
+    return [*look(tools), LeaveCheck(tools.distribution, tuple(names))]

@@ -9,9 +9,10 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from sloth.cluster.plan_table import in_short, sections
+from sloth.cluster.plan_table import in_short, needs_flag, sections
 from sloth.errors import ManyErrors, SlothError
 from sloth.model.secret import mask
+from sloth.model.volume import Volume, reset_command
 from sloth.model.words import counted
 from sloth.ui.json_view import errors_of
 from sloth.ui.named import named
@@ -41,6 +42,8 @@ def plan_lines(data: dict[str, Any]) -> list[str]:
     marks = [grave.get(row.action, row.action) for group in found.values() for row in group if row.action]
     cells = [(mark, *map(plain, row)) for mark, row in zip(marks, rows, strict=True)]
     lines = [f"**{plain(in_short(data['summary']))}**", "", *_table(("", "part", "what", "on", "detail"), cells)]
+    if needs_flag(data):
+        lines += ["", f"**Data is lost.** Applying this needs {code('--lose-volumes')}."]
     if data.get("saved"):
         lines += ["", f"Saved in {code(data['saved']['file'])}, {code(data['saved']['digest'])}"]
     return lines
@@ -59,10 +62,17 @@ def up_lines(data: dict[str, Any], nodes: Sequence[dict[str, str]]) -> list[str]
     return lines + _table((*(nodes[0] if nodes else ()), "changed"), rows)
 
 
+def volume_lines(lost: Sequence[Volume]) -> list[str]:
+    """Lost volumes, and the command for new ones."""
+    table = _table(("data is lost",), [(plain(str(volume)),) for volume in lost])
+    return ["", *table, "", f"For new, empty volumes: {code(reset_command(lost))}"] if lost else []
+
+
 def down_lines(data: dict[str, Any]) -> list[str]:
     """Deleted resources."""
     lines = [f"{len(data['deleted'])} deleted, {len(data['left'])} left.", ""]
-    return lines + _table(("deleted",), [(plain(thing),) for thing in data["deleted"]])
+    things = [*data["deleted"], *(f"the data of {volume['title']}" for volume in data.get("volumes", ()))]
+    return lines + _table(("deleted",), [(plain(thing),) for thing in things])
 
 
 def failure_lines(error: SlothError | ManyErrors, log_path: str = "") -> list[str]:

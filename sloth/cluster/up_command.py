@@ -13,12 +13,13 @@ import typer
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.model.words import counted
-from sloth.runtime.command import SummaryFile, Targets, verb
+from sloth.runtime.command import LoseVolumes, SummaryFile, Targets, verb
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
     from sloth.model.plan import SavedPlan
     from sloth.model.record import Record
+    from sloth.model.volume import Volume
     from sloth.runtime.context import RunContext
 
 PlanFile = Annotated[
@@ -45,6 +46,7 @@ def register(app: typer.Typer) -> None:
         plan: PlanFile = None,
         dry_run: DryRun = False,
         yes: Yes = False,
+        lose_volumes: LoseVolumes = False,
         target: Targets = None,
         replace: Replace = None,
         summary: SummaryFile = None,
@@ -55,7 +57,9 @@ def register(app: typer.Typer) -> None:
 
             return show_plan(options, targets=target or (), summary=summary)
         _fit_together(plan, {"--dry-run": dry_run, "--target": target, "--replace": replace})
-        return bring_up(options, yes=yes, plan=plan, targets=target or (), anew=replace or (), summary=summary)
+        return bring_up(
+            options, yes=yes, lose_volumes=lose_volumes, plan=plan, targets=target or (), anew=replace or (), summary=summary
+        )
 
 
 def _fit_together(plan: Path | None, others: Mapping[str, object]) -> None:
@@ -76,6 +80,7 @@ def bring_up(
     options: Options,
     *,
     yes: bool,
+    lose_volumes: bool = False,
     plan: Path | None = None,
     targets: Sequence[str] = (),
     anew: Sequence[str] = (),
@@ -89,8 +94,9 @@ def bring_up(
     whose removal is confirmed.
     """
     from sloth.cluster.rehearsal import rehearse, still_true
-    from sloth.cluster.summary import up_lines
+    from sloth.cluster.summary import up_lines, volume_lines
     from sloth.cluster.summary_file import summarized
+    from sloth.cluster.volume_loss import with_advice
     from sloth.runtime.spec import load
 
     with summarized(summary, "up") as page:
@@ -105,14 +111,16 @@ def bring_up(
             targets, yes = then.plan["targets"], True
         elif targets:
             rehearse(options, loaded, targets)  # refuses what cannot be done safely before anything is touched
-        data, nodes, record = _run(options, loaded, targets, then, anew=anew, yes=yes, prepare=prepare)
-        page.lines = up_lines(data, nodes)
+        data, nodes, record, lost = _run(
+            options, loaded, targets, then, anew=anew, yes=yes, lose_volumes=lose_volumes, prepare=prepare
+        )
+        page.lines = [*up_lines(data, nodes), *volume_lines(lost)]
     changed = data["changed"]
     what = f"{data['cluster']}: {counted(len(nodes), 'node')} Ready, Kubernetes {data['kubernetes']}"
     news = f"changed: {', '.join(changed)}" if changed else "nothing to change"
     unscheduled = _without_schedule(loaded, record, nodes, changed)
     text = "\n".join([f"{what}; {news} ({data['seconds']} s)", *unscheduled, f"next: {next_step(options)}"])
-    return Outcome("Up", data=data, text=text, warnings=tuple(unscheduled))
+    return with_advice(Outcome("Up", data=data, text=text, warnings=tuple(unscheduled)), lost)
 
 
 def _without_schedule(loaded: Loaded, record: Record, nodes: Sequence[Mapping[str, str]], changed: Sequence[str]) -> list[str]:
@@ -135,28 +143,35 @@ def _run(
     *,
     anew: Sequence[str],
     yes: bool,
+    lose_volumes: bool,
     prepare: Callable[[RunContext], Sequence[str]] | None,
-) -> tuple[dict[str, Any], list[dict[str, str]], Record]:
-    """Run the flow; return the result's data, a row per node, and the record."""
+) -> tuple[dict[str, Any], list[dict[str, str]], Record, list[Volume]]:
+    """Run the flow; return the result's data, a row per node, the record, and the lost volumes."""
     from sloth.cluster.rehearsal import flow, same_revision
+    from sloth.cluster.volume_loss import check_loss, lost_earlier
     from sloth.runtime.context import run_context
     from sloth.runtime.prompts import confirm
 
     with run_context(options, loaded, "up") as context:
         if then is not None:
             same_revision(then, context.record)
+        before = context.record
         agreed = set(prepare(context)) if prepare else set()
-        if anew:
-            _take_out(context, anew, yes=yes)
+        lost = _take_out(context, anew, yes=yes, lose_volumes=lose_volumes) if anew else []
         cluster, phases = flow(context.cluster(), context.tools, targets)
         going = [lease.name for lease in cluster.plan.remove]
-        if not (yes or agreed.issuperset(going)):
-            confirm(f"These nodes are no longer in the spec and will be drained and deleted: {', '.join(going)}. Continue?")
+        if not agreed.issuperset(going):
+            loss = check_loss(context, going, allowed=lose_volumes)
+            if not yes:
+                question = f"These nodes are no longer in the spec and will be drained and deleted: {', '.join(going)}."
+                confirm(f"{loss.text}{question} Continue?")
         if not context.record.founded:
             context.remember_document()  # what the cluster is founded with, should this run be cut off
             cluster = replace(cluster, record=context.record)
-        cluster = context.run(phases, cluster)
+        cluster = context.run(phases, replace(cluster, lose_volumes=lose_volumes))
         context.remember_document()
+        lost += cluster.lost_volumes
+        lost += lost_earlier(context, before, lost)
         data = {
             "cluster": cluster.spec.name,
             "changed": sorted(cluster.changed),
@@ -170,14 +185,15 @@ def _run(
         {"node": x.name, "role": x.role, "provider": x.lease.provider, "address": x.machine.address, "mesh": x.mesh_address}
         for x in cluster.nodes
     ]
-    return data, rows, context.record
+    return data, rows, context.record, lost
 
 
-def _take_out(context: RunContext, names: Sequence[str], *, yes: bool) -> None:
-    """Remove the nodes that will be replaced."""
+def _take_out(context: RunContext, names: Sequence[str], *, yes: bool, lose_volumes: bool) -> list[Volume]:
+    """Remove the nodes that will be replaced; return the volumes that are lost with them."""
     from sloth.cluster.replace import leaving, may_leave
     from sloth.cluster.up import phases
     from sloth.cluster.versions import refuse_other_version
+    from sloth.cluster.volume_loss import check_loss
     from sloth.phases.plan import with_counts
     from sloth.runtime.prompts import confirm
 
@@ -187,12 +203,14 @@ def _take_out(context: RunContext, names: Sequence[str], *, yes: bool) -> None:
     coming = context.cluster().plan.add  # an earlier run was cut off between taking out and making anew
     names = [name for name in names if name not in coming]
     if not names:
-        return
+        return []
     cluster = leaving(context.cluster(), names)
-    if not yes:
-        confirm(f"These nodes will be drained, deleted and recreated: {', '.join(names)}. Continue?")
     context.run(may_leave(context.tools, names), context.cluster(as_recorded=True))
-    context.run(phases(context.tools), cluster)
+    going = dict.fromkeys([*names, *(lease.name for lease in context.cluster().plan.remove)])
+    loss = check_loss(context, going, allowed=lose_volumes)
+    if not yes:
+        confirm(f"{loss.text}These nodes will be drained, deleted and recreated: {', '.join(names)}. Continue?")
+    return list(context.run(phases(context.tools), replace(cluster, lose_volumes=lose_volumes)).lost_volumes)
 
 
 def next_step(options: Options) -> str:

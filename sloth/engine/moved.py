@@ -86,6 +86,8 @@ def _things(plan: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     for step in plan["steps"]:
         if (step["node"], step["title"]) not in machines:
             yield f"{step['phase']}: {step['title']}", step["node"]
+    for volume in plan.get("volumes", ()):
+        yield f"lose {volume['title']} ({volume['volume']})", ", ".join(volume["nodes"])
     for lease in plan["leases"]:
         yield f"{lease['node']} as {lease['role']} at {lease['provider']} with {lease['mesh']} and {lease['pods']}", ""
 

@@ -16,8 +16,9 @@ from sloth.health.nodes import machines, nodes
 from sloth.health.pods import pods
 from sloth.health.severity import Severity, worst
 from sloth.health.view import View
+from sloth.health.volumes import volumes
 
-RULES = (machines, nodes, etcd, pods, addons, mesh, certificates, *hosts.RULES)
+RULES = (machines, nodes, etcd, pods, addons, volumes, mesh, certificates, *hosts.RULES)
 PROBE = f"{hosts.PROBE}{links.PROBE}"
 
 

@@ -14,6 +14,7 @@ from sloth.model.node import Node
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
+from sloth.model.volume import Volume
 
 EMPTY: Mapping[str, Any] = MappingProxyType({})
 
@@ -34,6 +35,8 @@ class Cluster:
     auto_mtu: bool = False  # `spec.mesh.mtu` was resolved from the nodes seen so far, and changes with further ones
     endpoint: str = ""  # `host:port` under which this machine reaches the API
     changed: frozenset[str] = frozenset()  # nodes on which this run changed something
+    lose_volumes: bool = False  # nodes may leave with the only copy of a volume
+    lost_volumes: tuple[Volume, ...] = ()  # of the nodes that leave in this run
     # While an upgrade is half done: what each further version needs, and the version of each node that has not `version`
     deliveries: Mapping[str, Delivery] = field(default_factory=lambda: EMPTY)
     versions: Mapping[str, str] = field(default_factory=lambda: EMPTY)

@@ -38,13 +38,17 @@ def emptied(
     lives: bool | None = answers[server.name]
     if lives is not None:
         how = rules(seconds or limit(name, cluster), lives=lives, budgets=budgets)
-        order = drains({name: how}, server, cluster, why=why)
-        if cluster.record.kubeconfig is None:  # amid a restore onto new machines: `up` reads it at its end
-            script = distribution.kubeconfig(server, cluster)
-            read = yield Each(title="read the kubeconfig", scripts={server.name: script})
-            order = replace(order, kubeconfig=read[server.name])
-        yield order
+        yield (yield from with_kubeconfig(drains({name: how}, server, cluster, why=why), distribution, cluster))
     return lives
+
+
+def with_kubeconfig(order: Api, distribution: Distribution, cluster: Cluster) -> Generator[Order, Any, Api]:
+    """The order with its first server's kubeconfig, if the record has none: as amid a restore onto new machines."""
+    if cluster.record.kubeconfig is not None:
+        return order
+    server = order.servers[0]
+    read = yield Each(title="read the kubeconfig", scripts={server.name: distribution.kubeconfig(server, cluster)})
+    return replace(order, kubeconfig=read[server.name])
 
 
 def drains(nodes: Mapping[str, Rules], server: Node, cluster: Cluster, *, why: str = "", then: str = "") -> Api:

@@ -1,4 +1,4 @@
-"""Phase: read all data for health checks in one round trip per node.
+"""Phase: read all data for health checks in one round trip per node, and a second to nodes with local volumes.
 
 This includes the inspection's facts, disks, handshakes and certificates; control-plane nodes also report about etcd and
 Kubernetes. Changes nothing; missing answers become unknown.
@@ -16,9 +16,9 @@ from sloth.certificates.file import CertificateFile
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd, HasKubectl
 from sloth.errors import SlothError
-from sloth.health import addons, certificates, nodes, pods
+from sloth.health import addons, certificates, nodes, pods, volumes
 from sloth.health.report import PROBE
-from sloth.health.view import ADDONS, MEMBERS, NODES, PODS, SILENT, STATUS, WORDS, View
+from sloth.health.view import ADDONS, FOLDERS, MEMBERS, NODES, PODS, SILENT, STATUS, VOLUMES, WORDS, View
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
@@ -42,7 +42,23 @@ class HealthProbe:
         """One list of questions per node, all nodes in parallel."""
         scripts = {node.name: self._ask(node, cluster) for node in cluster.nodes}
         answers = yield Each(title=self.title, scripts=scripts, gather=True)
-        return replace(cluster, facts={name: _facts(answer) for name, answer in answers.items()})
+        cluster = replace(cluster, facts={name: _facts(answer) for name, answer in answers.items()})
+        return (yield from self._check_folders(cluster))
+
+    def _check_folders(self, cluster: Cluster) -> PhaseRun:
+        """Ask the nodes that have local volumes which of their folders are missing."""
+        view = view_of(cluster, self.distribution, 0.0)
+        listed = volumes.read(view) or []
+        own = {name: [x for x in listed if volumes.has_folder_on(x, name)] for name in view.names if view.answered(name)}
+        asks = {name: _ask("check the folders of volumes", volumes.folder_question(each)) for name, each in own.items() if each}
+        if not asks:
+            return cluster
+        answers = yield Each(title=self.title, scripts={name: _answer(ask) for name, ask in asks.items()}, gather=True)
+        facts = dict(cluster.facts)
+        for name, answer in answers.items():
+            if isinstance(answer, Result) and answer.ok:
+                facts[name] = replace(facts[name], values={**facts[name].values, FOLDERS: answer.out})
+        return replace(cluster, facts=facts)
 
     def _ask(self, node: Node, cluster: Cluster) -> Script[Facts]:
         asks = self._questions(node, cluster)
@@ -72,6 +88,8 @@ class HealthProbe:
             every = "-o jsonpath='{range .items[*]}%s{end}'"
             found[NODES] = _ask("list nodes", f"{kubectl} get nodes {every % nodes.COLUMNS}")
             found[PODS] = _ask("list system pods", f"{kubectl} get pods -n {pods.NAMESPACE} {every % pods.COLUMNS}")
+            listing = f"{kubectl} get persistentvolumes {every % volumes.COLUMNS} 2>/dev/null"
+            found[VOLUMES] = _ask("list volumes", f"{listing} && echo {volumes.END} || echo failed")
             if cluster.record.addons:
                 mine = f"get {addons.KINDS} -A -l {addons.LABEL}"
                 # With a line of its own at the end: no workload at all is an answer, too.
@@ -81,6 +99,10 @@ class HealthProbe:
 
 def _ask(title: str, run: str) -> Ask:
     return Ask(title=title, run=f"{run} 2>/dev/null", check=False, timeout=_PATIENCE)
+
+
+def _answer(ask: Ask) -> Script[object]:
+    return (yield ask)
 
 
 def _of_use(key: str, result: Result) -> bool:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from operator import methodcaller
 
 from sloth.contracts.distribution import Distribution
@@ -12,10 +13,13 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Login, Node
 from sloth.model.phase import DeleteMachines, Each, Keep, PhaseRun
 from sloth.model.record import Record
+from sloth.model.spec import ClusterSpec
 from sloth.phases.clean import clean_left
 from sloth.phases.drain import emptied
+from sloth.phases.plan import plan
 from sloth.phases.quorum import guard
 from sloth.phases.server import working_server
+from sloth.phases.volume_guard import guard_volumes
 
 
 @dataclass(frozen=True)
@@ -28,11 +32,13 @@ class Depart:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Complete all removals in the plan, including interrupted ones. Raises KubernetesError."""
-        for lease in cluster.plan.remove:
+        names = [lease.name for lease in cluster.plan.remove]
+        for done, lease in enumerate(cluster.plan.remove):
             server = working_server(cluster)
             if server:
                 if lease.role == "control-plane":
                     yield from guard(self.distribution, server, [lease.name], cluster)
+                cluster = yield from self._guard_volumes(server, names[done:], cluster)
                 yield from emptied(self.distribution, server, lease.name, cluster)
                 yield Each(
                     title=f"remove {lease.name}",
@@ -50,3 +56,20 @@ class Depart:
             record = yield Keep(change=methodcaller("without_node", lease.name))
             cluster = replace(cluster, record=record, changed=cluster.changed | {lease.name})
         return cluster
+
+    def _guard_volumes(self, server: Node, names: Sequence[str], cluster: Cluster) -> PhaseRun:
+        """Asked before each drain: while one node was drained, the next may have got a volume."""
+        try:
+            return (yield from guard_volumes(self.distribution, server, names, cluster))
+        except KubernetesError as error:
+            if error.code == "volumes/would-be-lost":
+                yield Keep(change=partial(_unmark, cluster.spec, names))
+            raise
+
+
+def _unmark(spec: ClusterSpec, names: Sequence[str], record: Record) -> Record:
+    """Where the spec alone removes these nodes, drop their marks: then the user can keep them by undoing the edit."""
+    unmarked = record
+    for name in names:
+        unmarked = unmarked.with_node(name, leaving=False)
+    return unmarked if {lease.name for lease in plan(spec, unmarked).remove} == set(names) else record

@@ -80,6 +80,9 @@ Targets = Annotated[
     list[str] | None,
     typer.Option("--target", help="Only this node; can be repeated. Other nodes stay as they are.", show_default=False),
 ]
+LoseVolumes = Annotated[
+    bool, typer.Option("--lose-volumes", help="Delete nodes even if they have the only copy of a volume's data.")
+]
 PANEL = "Common options"
 _TYPED: ContextVar[tuple[str, ...]] = ContextVar("typed", default=())
 

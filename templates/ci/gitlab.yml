@@ -4,6 +4,7 @@ variables:
   SLOTH_INSTALL: ""                 # what pip installs, a path or a URL with a fixed version; empty if the image has sloth
   SLOTH_DIRECTORY: .                # folder with the spec; a plan belongs to the state of this folder
   SLOTH_ARGUMENTS: ""               # further options for sloth, such as --env prod
+  SLOTH_LOSE_VOLUMES: "false"       # "true" applies a plan that deletes nodes with the only copy of a volume's data
 
 .sloth:
   image: python:3.13
@@ -64,4 +65,5 @@ sloth-apply:
     - if: $CI_PIPELINE_SOURCE == "push" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
   script:
     - 'curl --fail --silent --show-error --location --header "JOB-TOKEN: $CI_JOB_TOKEN" --output "$CI_PROJECT_DIR/change.plan" "$plan"'
+    - if [ "$SLOTH_LOSE_VOLUMES" = true ]; then SLOTH_ARGUMENTS="$SLOTH_ARGUMENTS --lose-volumes"; fi
     - sloth up "$CI_PROJECT_DIR/change.plan" $SLOTH_ARGUMENTS

@@ -154,7 +154,7 @@ def _holds(condition, told):
 
 
 def _filled(text, told):
-    return re.sub(r"\$\{\{ ([\w.]+) \}\}", lambda found: str(_value(found[1], told)), text)
+    return re.sub(r"\$\{\{ ([\w.-]+) \}\}", lambda found: str(_value(found[1], told)), text)
 
 
 def _value(name, told):

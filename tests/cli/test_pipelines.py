@@ -10,6 +10,7 @@ import pytest
 import yaml
 
 from sloth.model.options import Outcome
+from sloth.model.volume import Volume
 from tests.cli.pipeline import Pipeline
 from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
@@ -83,6 +84,23 @@ def test_gitlab_plans_and_applies_that_plan(world, forge):
     code, told = forge.gitlab(template, "sloth-apply")
     assert code == 0, told
     assert "demo: 3 nodes Ready" in told
+
+
+@pytest.mark.parametrize("kind", ["github", "gitlab"])
+def test_plan_that_loses_a_volume_is_applied_only_on_request(world, sloth, forge, action, monkeypatch, kind):
+    template = yaml.safe_load(CI.joinpath("gitlab.yml").read_text())
+
+    def run(job, lose="false"):
+        if kind == "gitlab":
+            return forge.gitlab(template, f"sloth-{job}", SLOTH_LOSE_VOLUMES=lose)[0]
+        return forge.github(action, "push" if job == "apply" else "pull_request", 1, install="", **{"lose-volumes": lose})[0]
+
+    assert sloth("up").exit_code == 0
+    volume = Volume(name="pv-1", claim="shop/orders", bound=True, nodes=("work-2",))
+    monkeypatch.setattr("sloth.phases.volume_guard.list_volumes", lambda *_: [volume])
+    world.write(workers=1)
+    forge.commit()
+    assert (run("plan"), run("apply"), run("apply", lose="true")) == (0, 15, 0)
 
 
 def test_gitlab_keeps_one_comment_up_to_date_also_after_a_failure(world, forge):

@@ -70,6 +70,7 @@ NOT_OF_A_TOY |= {("backup", verb) for verb in ("create", "verify", "restore", "s
 NOT_OF_A_TOY |= {("upgrade", "plan"), ("upgrade", "apply")}
 NOT_OF_A_TOY |= {("addons", verb) for verb in ("remove", "upgrade", "rollback")}  # tests/kube/addons
 NOT_OF_A_TOY |= {("tenants", verb) for verb in ("create", "list", "show", "delete")}  # tests/kube/tenants
+NOT_OF_A_TOY |= {("volumes", "reset")}  # tests/cli/volumes
 NOT_OF_A_TOY |= {("images", verb) for verb in ("load", "list", "remove")}  # tests/unit/images
 NOT_OF_A_TOY |= {("autoscaler", "serve"), ("outdated",)}  # tests/unit/autoscaler, tests/cli/test_outdated.py
 
@@ -87,7 +88,7 @@ def test_all_verbs_are_there():
         "addons outdated", "addons upgrade", "addons rollback",
         "images load", "images list", "images remove", "support create", "support open",
         "tenants create", "tenants list", "tenants show", "tenants delete", "tenants storage",
-        "autoscaler serve", "autoscaler status", "outdated",
+        "volumes list", "volumes reset", "autoscaler serve", "autoscaler status", "outdated",
     }  # fmt: skip
 
 
@@ -160,7 +161,7 @@ def test_every_verb_fails_in_json_too(world, envelope, words):
     more = {
         ("ssh",): ["cp-1"], ("state", "export"): ["a"], ("state", "import"): ["a"], ("state", "rollback"): ["1"],
         ("export",): ["ansible"], **{("addons", verb): ["metrics-server"] for verb in ("remove", "upgrade", "rollback")},
-        ("images", "load"): ["a"], ("images", "remove"): ["a"],
+        ("images", "load"): ["a"], ("images", "remove"): ["a"], ("volumes", "reset"): ["a/b"],
         **{("tenants", verb): ["shop"] for verb in ("create", "show", "delete")}, **NODE_WORDS,
     }  # fmt: skip
     code, document = envelope(*words, *more.get(words, []))

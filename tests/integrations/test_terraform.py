@@ -171,6 +171,19 @@ def test_nothing_is_deleted_that_the_plan_did_not_show(toy):
     assert "work-2" in toy.machines()
 
 
+def test_volumes_are_lost_only_with_lose_volumes(toy):
+    toy.spec(workers=2)
+    toy.terraform(APPLY)
+    (toy.folder / "volume").write_text("work-2")
+    toy.spec(workers=1)
+    shown = toy.terraform(APPLY, 1)
+    assert "lose the data of claim shop/orders" in shown and "set lose_volumes = true" in shown
+    assert "work-2" in toy.machines()
+    (toy.folder / "main.tf").write_text(EXAMPLE.replace("  spec = ", "  lose_volumes = true\n  spec = "))
+    toy.terraform(APPLY)
+    assert "work-2" not in toy.machines()
+
+
 def test_a_spec_from_another_resource_and_a_broken_cluster_can_be_destroyed(toy):
     source = 'file("${path.module}/sloth.yaml")'
     text = EXAMPLE.replace(source, 'terraform_data.spec.output\n  directory = "bin"')

@@ -1,6 +1,7 @@
 """The real `sloth` program on the toy machines of the folder $TOY_WORLD. Files in that folder cause trouble:
 
 `pause`: wait after the first machine was created, until the file is gone. `refused`: names of nodes that do not answer.
+`volume`: name of a node that has the data of a claim.
 """
 
 import os
@@ -10,6 +11,8 @@ from pathlib import Path
 import pytest
 
 from sloth.cli.entry import run
+from sloth.model.volume import Volume
+from sloth.phases import volume_guard
 from tests.unit.app.world import World
 
 
@@ -26,4 +29,7 @@ if __name__ == "__main__":
     world = World(folder, tick).install(pytest.MonkeyPatch())
     if (folder / "refused").exists():
         world.refused.update((folder / "refused").read_text().split())
+    if (folder / "volume").exists():
+        volume = Volume(name="pv-1", claim="shop/orders", bound=True, nodes=((folder / "volume").read_text(),))
+        volume_guard.list_volumes = lambda *_: [volume]
     run()

@@ -75,6 +75,7 @@ def _inner(node: ast.AST, tree: ast.Module) -> bool:
 def test_no_provider_is_named_in_core_code():
     """Nothing cloud-specific outside providers/: core reaches plugins through the registry."""
     allowed = {ROOT / "sloth" / "config" / "assemble.py"}
+    allowed.add(ROOT / "sloth" / "model" / "volume.py")  # `local` is a field of a PersistentVolume
     names = {path.name for path in (ROOT / "providers").iterdir() if (path / "__init__.py").is_file()} - {"ssh"}
     found = [
         f"{path.relative_to(ROOT)}:{node.lineno} {node.value!r}"

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Sequence
 
 from sloth.model.phase import Phase
 from sloth.operations.autoscaler.phase_join import Labels, LeaveOthers, Peers
+from sloth.operations.autoscaler.phase_keep import KeepNodesWithVolumes
 from sloth.operations.autoscaler.phase_look import FindAll, InspectMembers, MarkVanished, Only
 from sloth.operations.autoscaler.phase_remove import Remove
 from sloth.phases.addon_packages import AddonPackages
@@ -20,6 +21,11 @@ from sloth.phases.workers import Workers
 
 def look(tools: Tools) -> list[Phase]:
     return [FindAll(), Connect(tools.login_for, rotate=False), InspectMembers(tools.distribution)]
+
+
+def keep(tools: Tools, going: Collection[str], report: Callable[[Sequence[str]], None]) -> list[Phase]:
+    """Find those of these nodes that must stay for their volumes."""
+    return [*look(tools), KeepNodesWithVolumes(tools.distribution, going, report)]
 
 
 def shrink(tools: Tools) -> list[Phase]:

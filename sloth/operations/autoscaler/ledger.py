@@ -129,6 +129,12 @@ class Ledger:
     def going(self) -> list[str]:
         return [one.name for one in self.instances if one.state == State.DELETING]
 
+    def keep(self, names: Sequence[str]) -> None:
+        """Withdraw the deletion of these nodes."""
+        for one in self.instances:
+            if one.name in names:
+                one.state = State.RUNNING
+
     def fail(self, requests: Sequence[Instance], error: SlothError) -> None:
         """Part these requests from their leases, so that cluster-autoscaler learns why and tries another pool."""
         for one in requests:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial, reduce
+from itertools import chain
 
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError, MachinesError, SlothError, raise_all
@@ -14,6 +15,7 @@ from sloth.model.record import Record
 from sloth.operations.autoscaler.phase_look import refuse_gaps, scaled
 from sloth.phases.drain import emptied
 from sloth.phases.server import server_of
+from sloth.phases.volume_guard import guard_volumes
 
 
 @dataclass(frozen=True)
@@ -30,8 +32,11 @@ class Remove:
         empty: dict[str, list[str]] = {}
         for name in sorted(name for name in scaled(cluster) if cluster.record.node(name).leaving):
             try:
+                cluster = yield from guard_volumes(self.distribution, server, [*chain(*empty.values()), name], cluster)
                 yield from emptied(self.distribution, server, name, cluster)
             except KubernetesError as error:
+                if error.code == "volumes/would-be-lost":
+                    error.hint = "sloth up --lose-volumes"  # the autoscaler has no such option
                 errors.append(error)
             else:
                 empty.setdefault(cluster.node(name).lease.provider, []).append(name)

@@ -37,8 +37,7 @@ class Scaling:
         return all(name in cluster.facts for name, node in cluster.record.nodes.items() if node.joined)
 
     def _shrink(self) -> None:
-        with self.ledger.lock:
-            going = self.ledger.going()
+        going = self._without_volumes()
         self._save(marked(self.context.record, going))
         cluster = self._run([FindAll()])
         if going or vanished(cluster):
@@ -46,6 +45,22 @@ class Scaling:
             self._save(marked(self.context.record, _unmade(cluster)))
             with self._part():
                 self._run(flow.shrink(self.context.tools))
+
+    def _without_volumes(self) -> list[str]:
+        """The nodes that may go. Members with volumes stay; while that is unknown, all members wait."""
+        with self.ledger.lock:
+            going = self.ledger.going()
+        record = self.context.record
+        members = [name for name in going if record.node(name).joined and not record.node(name).leaving]
+        staying = members
+        if members:
+            with self._part():
+                kept: list[str] = []
+                self._run(flow.keep(self.context.tools, members, kept.extend))
+                staying = kept
+                with self.ledger.lock:
+                    self.ledger.keep(kept)
+        return [name for name in going if name not in staying]
 
     def _grow(self, pool: str) -> None:
         with self.ledger.lock:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace as changed
+from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import LoseVolumes, verb
 
 if TYPE_CHECKING:
     from sloth.config.edit import Edit
@@ -28,22 +29,22 @@ def register(group: typer.Typer) -> None:
     """Add the verbs."""
 
     @verb(group, "add")
-    def add(options: Options, pool: Pool, *, count: Count = 1, yes: Yes = False) -> Outcome:
+    def add(options: Options, pool: Pool, *, count: Count = 1, yes: Yes = False, lose_volumes: LoseVolumes = False) -> Outcome:
         """Raise a pool's count in the spec file, then create the nodes: sloth nodes add work --count 2"""
-        return add_nodes(options, pool, count, yes=yes)
+        return add_nodes(options, pool, count, yes=yes, lose_volumes=lose_volumes)
 
     @verb(group, "remove")
-    def remove(options: Options, names: Names, *, yes: Yes = False) -> Outcome:
+    def remove(options: Options, names: Names, *, yes: Yes = False, lose_volumes: LoseVolumes = False) -> Outcome:
         """Drain and delete these nodes and lower the spec's count. Their numbers stay free for new nodes."""
-        return remove_nodes(options, names, yes=yes)
+        return remove_nodes(options, names, yes=yes, lose_volumes=lose_volumes)
 
     @verb(group, "replace")
-    def replace(options: Options, names: Names, *, yes: Yes = False) -> Outcome:
+    def replace(options: Options, names: Names, *, yes: Yes = False, lose_volumes: LoseVolumes = False) -> Outcome:
         """Replace these nodes: drain, delete, create again with the same names. Works for every control-plane node."""
-        return replace_nodes(options, names, yes=yes)
+        return replace_nodes(options, names, yes=yes, lose_volumes=lose_volumes)
 
 
-def add_nodes(options: Options, name: str, count: int, *, yes: bool) -> Outcome:
+def add_nodes(options: Options, name: str, count: int, *, yes: bool, lose_volumes: bool = False) -> Outcome:
     """Run the command. Raises SlothError."""
     from sloth.cluster.up_command import bring_up
     from sloth.config.edit import edit
@@ -65,11 +66,12 @@ def add_nodes(options: Options, name: str, count: int, *, yes: bool) -> Outcome:
             hint=f"add the host to `hosts` of pool {name}, then `sloth up`",
         )
     change = edit(loaded, {name: pool.count + count})
-    done = bring_up(options, yes=yes, loaded=change.loaded, prepare=lambda context: _write(context, change))
+    grow = partial(_grow, change=change, lose_volumes=lose_volumes)
+    done = bring_up(options, yes=yes, lose_volumes=lose_volumes, loaded=change.loaded, prepare=grow)
     return _told(done, change)
 
 
-def remove_nodes(options: Options, names: Sequence[str], *, yes: bool) -> Outcome:
+def remove_nodes(options: Options, names: Sequence[str], *, yes: bool, lose_volumes: bool = False) -> Outcome:
     """Run the command. Raises SlothError."""
     from sloth.cluster.up_command import bring_up
     from sloth.model.record import Record
@@ -79,15 +81,16 @@ def remove_nodes(options: Options, names: Sequence[str], *, yes: bool) -> Outcom
     _refuse_protected(loaded, "removed")
     record = state_of(options, loaded.spec.name).load() or Record(cluster=loaded.spec.name)
     change = without(loaded, record, names)
-    done = bring_up(options, yes=yes, loaded=change.loaded, prepare=lambda context: _leave(context, change, names, yes=yes))
+    leave = partial(_leave, change=change, names=names, yes=yes, lose_volumes=lose_volumes)
+    done = bring_up(options, yes=yes, lose_volumes=lose_volumes, loaded=change.loaded, prepare=leave)
     return _told(done, change)
 
 
-def replace_nodes(options: Options, names: Sequence[str], *, yes: bool) -> Outcome:
+def replace_nodes(options: Options, names: Sequence[str], *, yes: bool, lose_volumes: bool = False) -> Outcome:
     """Run the command. Raises SlothError."""
     from sloth.cluster.up_command import bring_up
 
-    return bring_up(options, yes=yes, anew=list(dict.fromkeys(names)))
+    return bring_up(options, yes=yes, lose_volumes=lose_volumes, anew=list(dict.fromkeys(names)))
 
 
 def without(loaded: Loaded, record: Record, names: Sequence[str]) -> Edit:
@@ -126,29 +129,40 @@ def _refuse_protected(loaded: Loaded, what: str) -> None:
         )
 
 
-def _leave(context: RunContext, change: Edit, names: Sequence[str], *, yes: bool) -> Sequence[str]:
-    """Plan, ask, check the quorum, mark, write: in this order, so that a refusal changes nothing."""
+def _grow(context: RunContext, change: Edit, *, lose_volumes: bool) -> Sequence[str]:
+    """Write the spec, unless an earlier edit of it would lose volumes."""
+    from sloth.cluster.volume_loss import check_loss
+
+    check_loss(context, [lease.name for lease in context.cluster().plan.remove], allowed=lose_volumes)
+    _write(context, change)
+    return ()
+
+
+def _leave(context: RunContext, change: Edit, names: Sequence[str], *, yes: bool, lose_volumes: bool) -> Sequence[str]:
+    """Plan, check quorum and volumes, ask, mark, write: in this order, so that a refusal changes nothing."""
     from sloth.cluster.replace import may_leave
-    from sloth.phases.leave_check import marked
+    from sloth.cluster.volume_loss import check_loss
+    from sloth.phases.leave_check import MarkLeaving, marked
     from sloth.phases.plan import plan
     from sloth.runtime.prompts import confirm
 
-    plan(change.loaded.spec, marked(context.record, names))
+    going = plan(change.loaded.spec, marked(context.record, names)).remove
+    context.run(may_leave(context.tools, names), context.cluster(as_recorded=True))
+    loss = check_loss(context, [lease.name for lease in going], allowed=lose_volumes)
     if not yes:
-        confirm(f"These nodes will be drained and deleted: {', '.join(names)} ({'; '.join(change.notes)}). Continue?")
-    context.run(may_leave(context.tools, names, mark=True), context.cluster(as_recorded=True))
+        confirm(f"{loss.text}These nodes will be drained and deleted: {', '.join(names)} ({'; '.join(change.notes)}). Continue?")
+    context.run([MarkLeaving(tuple(names))], context.cluster(as_recorded=True))
     _write(context, change)
     return names
 
 
-def _write(context: RunContext, change: Edit) -> Sequence[str]:
+def _write(context: RunContext, change: Edit) -> None:
     from sloth.cluster.spec_file import write_back
     from sloth.model.event import Event
 
     write_back(change.texts, change.before)
     for note in change.notes:
         context.adapters.emit(Event(kind="note", title=note))
-    return ()
 
 
 def _told(done: Outcome, change: Edit) -> Outcome:

@@ -11,10 +11,12 @@ import typer
 from sloth.errors import KubernetesError
 from sloth.model.options import Options, Outcome
 from sloth.model.words import counted
-from sloth.runtime.command import verb
+from sloth.runtime.command import LoseVolumes, verb
 
 if TYPE_CHECKING:
+    from sloth.cluster.volume_loss import Loss
     from sloth.model.cluster import Cluster
+    from sloth.model.volume import Volume
     from sloth.operations.recover.diagnosis import Problem
     from sloth.runtime.context import RunContext
 
@@ -32,13 +34,19 @@ def register(app: typer.Typer) -> None:
     """Add the verb."""
 
     @verb(app, "recover")
-    def recover(options: Options, *, dry_run: DryRun = False, yes: Yes = False, replace: Replace = None) -> Outcome:
+    def recover(
+        options: Options, *, dry_run: DryRun = False, yes: Yes = False, replace: Replace = None, lose_volumes: LoseVolumes = False
+    ) -> Outcome:
         """Find problems of a cluster, show the repairs, and run them after a confirmation."""
-        return recover_cluster(options, dry_run=dry_run, yes=yes, anew=replace or ())
+        return recover_cluster(options, dry_run=dry_run, yes=yes, anew=replace or (), lose_volumes=lose_volumes)
 
 
-def recover_cluster(options: Options, *, dry_run: bool = False, yes: bool = False, anew: Sequence[str] = ()) -> Outcome:
+def recover_cluster(
+    options: Options, *, dry_run: bool = False, yes: bool = False, anew: Sequence[str] = (), lose_volumes: bool = False
+) -> Outcome:
     """Run the command. Raises SlothError. Never makes decisions that could destroy data."""
+    from sloth.cluster.volume_loss import find_loss, lost_earlier, with_advice
+    from sloth.phases.volume_guard import refuse_loss
     from sloth.runtime.context import run_context
     from sloth.runtime.prompts import confirm
     from sloth.runtime.spec import known_spec
@@ -48,16 +56,32 @@ def recover_cluster(options: Options, *, dry_run: bool = False, yes: bool = Fals
         found = _diagnosis(context)
         plan = [problem for problem in found if _doable(problem, anew)]
         if not found or dry_run:
-            return _outcome(context, found, left=found)
+            return _outcome(context, found, left=found, loss=find_loss(context, _losing_disks(context, found)))
         if not plan:
             raise _by_hand(found)
+        before = context.record
+        loss = find_loss(context, _losing_disks(context, plan))  # the API may answer only after the first repairs
+        if not lose_volumes:
+            refuse_loss(loss.volumes)
         if not yes:
-            confirm(f"{_listed(found)}\n{len(plan)} of {len(found)} problems can be repaired now. Continue?")
-        _cure(context, plan)
+            confirm(f"{_listed(found)}\n{loss.text}{len(plan)} of {len(found)} problems can be repaired now. Continue?")
+        lost = _cure(context, plan, lose_volumes=lose_volumes)
+        lost += lost_earlier(context, before, lost)
         left = _diagnosis(context)
         if left:
             raise _by_hand(left)
-        return _outcome(context, found, left=left)
+        return with_advice(_outcome(context, found, left=left), lost)
+
+
+def _losing_disks(context: RunContext, problems: Sequence[Problem]) -> list[str]:
+    """Nodes whose machine these repairs delete, or find deleted."""
+    names = [problem.node for problem in problems if problem.cure == "replace" or problem.kind == "machine-lost"]
+    cures = {problem.cure for problem in problems}
+    if "replace" in cures:
+        names += [lease.name for lease in context.cluster().plan.remove]
+    elif cures & {"up", "member"}:
+        names += [lease.name for lease in _as_it_was(context).plan.remove]
+    return list(dict.fromkeys(names))
 
 
 def _doable(problem: Problem, anew: Sequence[str]) -> bool:
@@ -73,12 +97,17 @@ def _diagnosis(context: RunContext) -> list[Problem]:
     return found
 
 
-def _cure(context: RunContext, plan: Sequence[Problem]) -> None:
+def _cure(context: RunContext, plan: Sequence[Problem], *, lose_volumes: bool) -> list[Volume]:
+    """Run the repairs; return the volumes that were lost with removed nodes."""
     from sloth.cluster.replace import leaving
+    from sloth.cluster.volume_loss import check_loss
     from sloth.operations.recover import flow as recover
 
     def of(cure: str) -> list[str]:
         return [problem.node for problem in plan if problem.cure == cure]
+
+    def up(cluster: Cluster) -> list[Volume]:
+        return list(context.run(recover.again(context.tools), replace(cluster, lose_volumes=lose_volumes)).lost_volumes)
 
     if of("services"):
         context.run(recover.services(context.tools, of("services")), context.cluster(as_recorded=True))
@@ -87,10 +116,9 @@ def _cure(context: RunContext, plan: Sequence[Problem]) -> None:
     if of("member"):
         context.run(recover.members(context.tools, of("member")), context.cluster(as_recorded=True))
     if of("replace"):
-        context.run(recover.again(context.tools), leaving(context.cluster(), of("replace")))
-        context.run(recover.again(context.tools), context.cluster())
-    elif of("up") or of("member"):
-        context.run(recover.again(context.tools), _as_it_was(context))
+        check_loss(context, _losing_disks(context, plan), allowed=lose_volumes)
+        return up(leaving(context.cluster(), of("replace"))) + up(context.cluster())
+    return up(_as_it_was(context)) if of("up") or of("member") else []
 
 
 def _as_it_was(context: RunContext) -> Cluster:
@@ -128,7 +156,7 @@ def _by_hand(found: Sequence[Problem]) -> KubernetesError:
     )
 
 
-def _outcome(context: RunContext, found: Sequence[Problem], *, left: Sequence[Problem]) -> Outcome:
+def _outcome(context: RunContext, found: Sequence[Problem], *, left: Sequence[Problem], loss: Loss | None = None) -> Outcome:
     data: dict[str, Any] = {
         "cluster": context.loaded.spec.name,
         "found": [asdict(problem) for problem in found],
@@ -138,6 +166,7 @@ def _outcome(context: RunContext, found: Sequence[Problem], *, left: Sequence[Pr
     if not found:
         return Outcome("Recovery", data=data, text=f"{data['cluster']}: no problems found\nnext: sloth health")
     if left:
-        text = f"{data['cluster']}: found problems\n{_listed(found)}\nnext: sloth recover"
+        data |= {"volumes": [volume.as_dict() for volume in loss.volumes]} if loss and loss.volumes else {}
+        text = f"{data['cluster']}: found problems\n{_listed(found)}\n{loss.text if loss else ''}next: sloth recover"
         return Outcome("Recovery", data=data, text=text, exit=3)
     return Outcome("Recovery", data=data, text=f"{data['cluster']}: recovered\n{_listed(found)}\nnext: sloth health")

@@ -12,6 +12,9 @@ inputs:
   arguments:
     description: Further options for sloth, such as `--env prod`
     default: ""
+  lose-volumes:
+    description: "`true` applies a plan that deletes nodes with the only copy of a volume's data"
+    default: "false"
   name:
     description: Tells several clusters of one repository apart
     default: cluster
@@ -93,6 +96,8 @@ runs:
       working-directory: ${{ inputs.directory }}
       env:
         ARGUMENTS: ${{ inputs.arguments }}
+        LOSE_VOLUMES: ${{ inputs.lose-volumes }}
       run: |
+        if [ "$LOSE_VOLUMES" = true ]; then ARGUMENTS="$ARGUMENTS --lose-volumes"; fi
         # shellcheck disable=SC2086  several options
         sloth up "$RUNNER_TEMP/change.plan" $ARGUMENTS --summary "$GITHUB_STEP_SUMMARY"

@@ -64,6 +64,7 @@ BOOT_ID = (re.compile("cat /proc/sys/kernel/random/boot_id"), lambda host, _: f"
 HANDLERS = [
     (rf"{_K} rollout status daemonset/kube-proxy .*", lambda *_: 1),  # there is none, as with K3s
     (rf"{_K} get nodes -o jsonpath=.*", _listed),
+    (rf"{_K} get persistentvolumes .*", lambda *_: "end"),
     (rf"{_K} get pods -n kube-system .*", lambda host, _: f"toy\tDaemonSet\ttoy\t{host.name}\tRunning\tTrue\t"),
     (rf'\[ "\$\({_K} get --raw /readyz 2>/dev/null\)" = ok \]', lambda host, _: 0 if host.members() else 1),
     (rf"held=\$\({_GET}'\{{\.metadata\.annotations\.[^']*'\) && \[ -z \"\$held\" \]", _held),

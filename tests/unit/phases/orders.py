@@ -95,6 +95,8 @@ class Player:
             return self.record
         if isinstance(order, Each) and _looks(order):
             return dict.fromkeys(order.scripts, self.lives)
+        if isinstance(order, Api) and not order.changes and order.title == "list volumes":
+            return []
         if isinstance(order, Api) and Api not in self.answers:
             return True
         if isinstance(order, Each):

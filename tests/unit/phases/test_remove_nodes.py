@@ -26,8 +26,8 @@ def test_one_after_the_other_drain_delete_forget():
     player = Player()
     end = player.play(PHASE, leaving("work-2", "work-3", states={"cp-1": "joined"}))
     kinds = [type(order) for order in player.orders]
-    assert kinds == [Each, Api, Each, DeleteMachines, Keep] * 2
-    assert [order.title for order in player.of(Api)] == ["drain work-2", "drain work-3"]
+    assert kinds == [Api, Each, Api, Each, DeleteMachines, Keep] * 2
+    assert [order.title for order in player.of(Api)] == ["list volumes", "drain work-2", "list volumes", "drain work-3"]
     assert player.scripts == [("evict", "cp-1", "work-2"), ("evict", "cp-1", "work-3")]
     assert [order.names for order in player.of(DeleteMachines)] == [("work-2",), ("work-3",)]
     assert [each.name for each in end.record.leases] == ["cp-1", "work-1"]
@@ -47,7 +47,7 @@ def test_what_cannot_be_drained_or_taken_out_is_not_deleted(part):
 def test_what_kubernetes_does_not_know_is_not_drained():
     player = Player(lives=None)
     player.play(PHASE, leaving("work-2", states={"cp-1": "joined"}))
-    assert [type(order) for order in player.orders] == [Each, Each, DeleteMachines, Keep]
+    assert [type(order) for order in player.orders] == [Api, Each, Each, DeleteMachines, Keep]
 
 
 def test_without_a_server_a_member_stays_and_a_stranger_goes():
@@ -89,7 +89,7 @@ def leaving_host(**known):
 def test_an_existing_host_is_cleaned_where_the_record_has_it():
     player = Player()
     end = player.play(Depart(Removes(), login_for), leaving_host(host=HOST))
-    assert [type(order) for order in player.orders] == [Each, Api, Each, DeleteMachines, Connect, Each, Keep]
+    assert [type(order) for order in player.orders] == [Api, Each, Api, Each, DeleteMachines, Connect, Each, Keep]
     (order,) = player.of(Connect)
     (login,) = order.logins
     assert (login.node, login.address, login.port, login.user) == ("metal-a", "192.0.2.9", 2222, "ops")

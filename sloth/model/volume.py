@@ -1,0 +1,130 @@
+"""Local volumes: PersistentVolumes whose data is on the disks of nodes, and is lost with them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+HOSTNAME = "kubernetes.io/hostname"
+NODE_NAME = "metadata.name"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Volume:
+    """One local volume. Its data is lost when all of its `nodes` are."""
+
+    name: str  # of the PersistentVolume
+    nodes: tuple[str, ...]
+    claim: str = ""  # `namespace/name`, also of a claim that was deleted
+    bound: bool = False  # that claim still has it
+    created: str = ""  # UTC, ISO 8601
+    size: str = ""
+    path: str = ""  # on the node; "" if only its driver knows
+    needs_path: bool = False  # no pod starts without the folder; else it is created again, empty
+    gone: bool = False  # its machines do not exist any more
+
+    @property
+    def id(self) -> str:
+        """Its name in commands: the claim's, if it has one."""
+        return self.claim if self.bound else self.name
+
+    @property
+    def title(self) -> str:
+        """`claim shop/orders`, or `volume pvc-1 of the deleted claim shop/orders`."""
+        if self.bound:
+            return f"claim {self.claim}"
+        return f"volume {self.name} of the deleted claim {self.claim}" if self.claim else f"volume {self.name} without a claim"
+
+    def __str__(self) -> str:
+        details = ", ".join(filter(None, (self.size, self.path, "its machine is gone already" if self.gone else "")))
+        return f"{self.title} on {', '.join(self.nodes)}" + (f" ({details})" if details else "")
+
+    def as_dict(self) -> dict[str, Any]:
+        """The JSON form."""
+        return {
+            "volume": self.name,
+            "claim": self.claim,
+            "bound": self.bound,
+            "nodes": list(self.nodes),
+            "size": self.size,
+            "path": self.path,
+            "gone": self.gone,
+            "title": self.title,
+        }
+
+
+def read_volume(item: Mapping[str, Any]) -> Volume | None:
+    """A PersistentVolume with the nodes that its affinity names. None if it is empty or its data is being deleted anyway."""
+    spec = item["spec"]
+    claim = spec.get("claimRef") or {}
+    bound = bool(claim) and item.get("status", {}).get("phase") not in ("Released", "Failed")
+    if not bound and (spec.get("persistentVolumeReclaimPolicy") == "Delete" or item["metadata"].get("deletionTimestamp")):
+        return None
+    naming = [each for each in requirements(spec) if each["key"] in (HOSTNAME, NODE_NAME) and each["operator"] == "In"]
+    return Volume(
+        name=item["metadata"]["name"],
+        nodes=tuple(sorted({name for each in naming for name in each["values"]})),
+        claim=f"{claim.get('namespace', '')}/{claim.get('name', '')}" if claim else "",
+        bound=bound,
+        created=item["metadata"].get("creationTimestamp", ""),
+        size=str(spec.get("capacity", {}).get("storage", "")),
+        path=(spec.get("local") or spec.get("hostPath") or {}).get("path", ""),
+        needs_path="local" in spec or spec.get("hostPath", {}).get("type") == "Directory",
+    )
+
+
+def is_local(spec: Mapping[str, Any]) -> bool:
+    """Whether it is a folder or device of a node, or of a CSI driver whose topology is the node, not a zone.
+
+    Such keys: `openebs.io/nodename`, `openebs.io/nodeid`, `topology.topolvm.io/node`, `kubernetes.io/hostname`.
+    """
+    keys = (each["key"].rpartition("/")[2] for each in requirements(spec) if each["operator"] == "In")
+    per_node = any(key in ("node", "nodename", "nodeid", "hostname", NODE_NAME) for key in keys)
+    return "local" in spec or "hostPath" in spec or ("csi" in spec and per_node)
+
+
+def fits_node(spec: Mapping[str, Any], name: str, labels: Mapping[str, str]) -> bool:
+    """Whether the volume's node affinity admits that node: all requirements of any term hold."""
+    values = {HOSTNAME: name, **labels, NODE_NAME: name}
+    terms = _terms(spec)
+    return not terms or any(all(_holds(each, values) for each in term) for term in terms)
+
+
+def requirements(spec: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
+    """All requirements of its node affinity, on labels and on fields."""
+    return (each for term in _terms(spec) for each in term)
+
+
+def claims_of(pod: Mapping[str, Any]) -> set[str]:
+    """The claims that a pod names, as `namespace/name`."""
+    sources = (volume.get("persistentVolumeClaim") for volume in pod["spec"].get("volumes", ()))
+    return {f"{pod['metadata']['namespace']}/{source['claimName']}" for source in sources if source}
+
+
+def reset_command(volumes: Iterable[Volume]) -> str:
+    """The command that replaces these volumes after their loss. Without a missing folder as proof, it needs the flag."""
+    volumes = list(volumes)
+    flag = [] if all(volume.needs_path and len(volume.nodes) == 1 for volume in volumes) else ["--lose-volumes"]
+    return " ".join(["sloth volumes reset", *dict.fromkeys(volume.id for volume in volumes), *flag])
+
+
+def _terms(spec: Mapping[str, Any]) -> list[list[Mapping[str, Any]]]:
+    terms = spec.get("nodeAffinity", {}).get("required", {}).get("nodeSelectorTerms", ())
+    return [[*term.get("matchExpressions", ()), *term.get("matchFields", ())] for term in terms]
+
+
+def _holds(requirement: Mapping[str, Any], values: Mapping[str, str]) -> bool:
+    """The operators of a NodeSelectorRequirement (kubernetes.io, "Assigning Pods to Nodes")."""
+    value, wanted = values.get(requirement["key"]), requirement.get("values", ())
+    match requirement["operator"]:
+        case "In":
+            return value in wanted
+        case "NotIn":
+            return value not in wanted
+        case "DoesNotExist":
+            return value is None
+        case "Gt" | "Lt" as operator if value is not None:
+            return value.isdecimal() and (int(value) > int(wanted[0]) if operator == "Gt" else int(value) < int(wanted[0]))
+        case _:
+            return value is not None

@@ -1,0 +1,1 @@
+"""`sloth volumes`: the volumes on the disks of nodes."""

@@ -1,0 +1,33 @@
+"""`sloth volumes list|reset`."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+import typer
+
+from sloth.model.options import Options, Outcome
+from sloth.runtime.command import verb
+
+Names = Annotated[
+    list[str], typer.Argument(metavar="CLAIM...", help="NAMESPACE/NAME of a claim, or the name of a volume without one.")
+]
+Lose = Annotated[bool, typer.Option("--lose-volumes", help="Also if sloth cannot see that the data is gone.")]
+
+
+def register(group: typer.Typer) -> None:
+    """Add the verbs."""
+
+    @verb(group, "list")
+    def list_(options: Options) -> Outcome:
+        """List the volumes whose data is on the disks of nodes, and is lost with them."""
+        from sloth.operations.volumes.actions import show_volumes
+
+        return show_volumes(options)
+
+    @verb(group, "reset")
+    def reset(options: Options, names: Names, *, lose_volumes: Lose = False) -> Outcome:
+        """Give claims whose data is lost new, empty volumes, and restart their pods."""
+        from sloth.operations.volumes.actions import reset_volumes
+
+        return reset_volumes(options, names, lose_volumes=lose_volumes)

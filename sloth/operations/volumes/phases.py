@@ -1,0 +1,71 @@
+"""Phases of `sloth volumes`."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from sloth.contracts.distribution import Distribution
+from sloth.errors import KubernetesError
+from sloth.health.volumes import lost
+from sloth.model.cluster import Cluster
+from sloth.model.phase import Api, PhaseRun
+from sloth.model.volume import Volume
+from sloth.operations.volumes.reset import find_targets, reset
+from sloth.phases.health_probe import view_of
+from sloth.phases.local_volumes import list_volumes
+from sloth.phases.server import doors_to
+
+
+@dataclass(frozen=True)
+class ListVolumes:
+    """Pass all local volumes to `report`."""
+
+    report: Callable[[Sequence[Volume]], None]
+    title: str = "Find volumes on nodes"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        servers, names = doors_to(cluster), [lease.name for lease in cluster.record.leases]
+        order = Api(
+            title="list volumes",
+            node=servers[0].name,
+            servers=servers,
+            work=lambda client, _: list_volumes(client, names),
+            changes=False,
+        )
+        self.report((yield order))
+        return cluster
+
+
+@dataclass(frozen=True)
+class ResetVolumes:
+    """Runs after `HealthProbe`, which shows whose data is gone. `report` gets each volume's name and result."""
+
+    distribution: Distribution
+    names: Sequence[str]
+    lose_volumes: bool
+    report: Callable[[Mapping[str, str]], None]
+    title: str = "Reset volumes"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        """Checks all before it changes one. Raises UsageError, KubernetesError."""
+        servers = doors_to(cluster)
+        order = partial(Api, node=servers[0].name, servers=servers)
+        targets = yield order(title="read the claims", work=partial(find_targets, self.names), changes=False)
+        gone = {volume.name for volume, _ in lost(view_of(cluster, self.distribution, time.time()))}
+        intact = [target.volume.title for target in targets if target.volume.name not in gone]
+        if intact and not self.lose_volumes:
+            raise KubernetesError(
+                "volumes/would-be-lost",
+                f"the data of {', '.join(intact)} may still exist: nothing was changed",
+                detail="neither its node nor its folder is known to be gone",
+                hint="copy the data that you need, then add --lose-volumes",
+            )
+        running = {node.name for node in cluster.nodes} | cluster.stopped
+        deleted = {lease.name for lease in cluster.record.leases if lease.ordinal} - running
+        for target in targets:
+            yield order(title=f"reset {target.volume.title}", work=partial(reset, target, deleted))
+            self.report({target.volume.id: target.result})
+        return cluster

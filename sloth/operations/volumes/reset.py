@@ -1,0 +1,134 @@
+"""Gives a claim a new volume. A bound claim cannot change its volume, so it is deleted and created again."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any
+
+from sloth.errors import KubernetesError, UsageError
+from sloth.kube import ApiError, Client
+from sloth.kube.threads import sleep
+from sloth.model.volume import Volume, claims_of, read_volume
+from sloth.phases.local_volumes import PROVISIONED_BY, is_on_nodes
+
+Object = Mapping[str, Any]
+SAVED_CLAIM = "sloth.dev/claim"  # on the old volume: the claim to create, so that an interrupted run loses nothing
+_BINDING = ("pv.kubernetes.io/", "volume.kubernetes.io/", "volume.beta.kubernetes.io/storage-provisioner")  # annotations
+_SECONDS = 300  # for pods to end
+
+
+@dataclass(frozen=True, kw_only=True)
+class Target:
+    """A volume to replace."""
+
+    volume: Volume
+    provisioned: bool
+    old_claim: Object | None  # None if it is deleted already
+    new_claim: Object | None  # None if the volume had none
+
+    @property
+    def result(self) -> str:
+        """What `reset` did, for people."""
+        if self.new_claim is None:
+            return f"deleted {self.volume.title}"
+        if self.provisioned:
+            return f"claim {self.volume.claim} is new: it gets an empty volume when a pod uses it"
+        return f"claim {self.volume.claim} is new: its volume was made by hand, so create another PersistentVolume for it"
+
+
+def find_targets(names: Sequence[str], client: Client, _say: object = None) -> list[Target]:
+    """The volumes with these names, or of these claims. Raises UsageError, KubernetesError."""
+    targets: dict[str, Target] = {}
+    for item in client.list("persistentvolumes"):
+        saved = item["metadata"].get("annotations", {}).get(SAVED_CLAIM)
+        volume = read_volume(item) if is_on_nodes(item) else None
+        wanted = {volume.name, volume.claim if volume.bound or saved else ""} & set(names) if volume else set()
+        if volume and wanted:
+            targets |= dict.fromkeys(wanted, _target(client, item, volume, json.loads(saved) if saved else None))
+    if missing := [name for name in names if name not in targets]:
+        raise UsageError("volumes/not-found", f"no local volume found for {', '.join(missing)}", hint="sloth volumes list")
+    return list({target.volume.name: target for target in targets.values()}.values())
+
+
+def _target(client: Client, item: Object, volume: Volume, saved: Object | None) -> Target:
+    claim = _claim(client, volume)
+    for pod in _pods(client, volume) if claim else ():
+        meta = pod["metadata"]
+        if not meta.get("ownerReferences") and pod.get("status", {}).get("phase") not in ("Succeeded", "Failed"):
+            raise KubernetesError(
+                "volumes/unmanaged-pod",
+                f"pod {meta['name']} uses claim {volume.claim}, and no controller would create it again",
+                hint=f"sloth kube delete pod {meta['name']} --namespace {meta['namespace']}",
+            )
+    return Target(
+        volume=volume,
+        provisioned=PROVISIONED_BY in item["metadata"].get("annotations", {}),
+        old_claim=claim,
+        new_claim=_unbound(claim) if claim else saved,
+    )
+
+
+def reset(target: Target, deleted_nodes: Collection[str], client: Client, _say: object = None) -> bool:
+    """Replace the claim, then delete the PersistentVolume. Raises ApiError, KubernetesError."""
+    volume = target.volume
+    if target.old_claim:
+        # With `Retain` no provisioner deletes anything: neither data that may exist, nor the saved claim.
+        saved = {"annotations": {SAVED_CLAIM: json.dumps(target.new_claim)}}
+        client.patch("persistentvolumes", volume.name, {"metadata": saved, "spec": {"persistentVolumeReclaimPolicy": "Retain"}})
+        _delete_claim(client, volume, target.old_claim["metadata"], deleted_nodes)
+    if target.new_claim:
+        with _ignoring(409):  # a StatefulSet was faster
+            client.create(dict(target.new_claim))
+    with _ignoring(404):
+        client.delete("persistentvolumes", volume.name)
+    return True
+
+
+def _delete_claim(client: Client, volume: Volume, meta: Object, deleted_nodes: Collection[str]) -> None:
+    """It stays while a scheduled pod names it; new pods are not scheduled meanwhile (kubernetes.io, "Persistent Volumes")."""
+    client.delete("persistentvolumeclaims", meta["name"], meta["namespace"], uid=meta["uid"])
+    for pod in _pods(client, volume):
+        grace = 0 if pod["spec"].get("nodeName") in deleted_nodes else None  # no kubelet would confirm its end
+        with _ignoring(404, 409):
+            client.delete("pods", pod["metadata"]["name"], meta["namespace"], uid=pod["metadata"]["uid"], grace=grace)
+    for _ in range(_SECONDS):
+        if _claim(client, volume) is None:
+            return
+        sleep(1.0)
+    raise KubernetesError(
+        "kube/still-there",
+        f"claim {volume.claim} still exists after {_SECONDS} s",
+        detail="\n".join(f"pod {pod['metadata']['name']} uses it" for pod in _pods(client, volume)),
+        hint=f"sloth kube describe persistentvolumeclaim {meta['name']} --namespace {meta['namespace']}",
+    )
+
+
+def _claim(client: Client, volume: Volume) -> Object | None:
+    """The claim that is bound to it; not a later one with the same name."""
+    namespace, _, name = volume.claim.partition("/")
+    claim = client.look_up([(client.resource("persistentvolumeclaims"), namespace, name)])[0] if name else None
+    return claim if claim and claim["spec"].get("volumeName") == volume.name else None
+
+
+def _pods(client: Client, volume: Volume) -> list[Object]:
+    return [pod for pod in client.each("pods", volume.claim.partition("/")[0]) if volume.claim in claims_of(pod)]
+
+
+def _unbound(claim: Object) -> Object:
+    """The claim as its author wrote it, without a source of data."""
+    meta = {key: value for key, value in claim["metadata"].items() if key in ("name", "namespace", "labels", "ownerReferences")}
+    notes = {key: value for key, value in claim["metadata"].get("annotations", {}).items() if not key.startswith(_BINDING)}
+    spec = {key: value for key, value in claim["spec"].items() if key not in ("volumeName", "dataSource", "dataSourceRef")}
+    return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {**meta, "annotations": notes}, "spec": spec}
+
+
+@contextmanager
+def _ignoring(*statuses: int) -> Iterator[None]:
+    try:
+        yield
+    except ApiError as error:
+        if error.status not in statuses:
+            raise

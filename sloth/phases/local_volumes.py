@@ -1,0 +1,88 @@
+"""Finds the local volumes of a cluster through its API, each with the nodes that have its data."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+from sloth.model.volume import Volume, claims_of, fits_node, is_local, read_volume
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
+_LONGHORN = "driver.longhorn.io"
+
+
+def list_volumes(client: Client, recorded: Collection[str]) -> list[Volume]:
+    """All local volumes; one request if there is none. `recorded` nodes count even without a Node object. Raises ApiError."""
+    items = [item for item in client.each("persistentvolumes") if is_on_nodes(item)]
+    if not items:
+        return []
+    nodes: dict[str, Mapping[str, str]] = {name: {} for name in recorded}
+    nodes |= {node["metadata"]["name"]: node["metadata"].get("labels", {}) for node in client.each("nodes")}
+    replicas = _longhorn_replicas(client) if any(map(_longhorn_name, items)) else []
+    ephemeral = set(_ephemeral_claims(client))
+    found: list[Volume] = []
+    for item in items:
+        volume = read_volume(item)
+        if volume is None or (volume.bound and volume.claim in ephemeral):
+            continue
+        if name := _longhorn_name(item):
+            holders = _replica_nodes([each for each in replicas if each.get("volumeName") == name], nodes)
+        else:
+            holders = tuple(sorted(node for node, labels in nodes.items() if fits_node(item["spec"], node, labels)))
+        # Nothing ties a hand-made folder to one node: each node that runs its pods has data of its own.
+        scattered = len(holders) > 1 and volume.path and PROVISIONED_BY not in item["metadata"].get("annotations", {})
+        users = _pod_nodes(client, volume.claim) if scattered and volume.bound else []
+        if users:
+            found += [replace(volume, nodes=(node,)) for node in users]
+        elif holders or volume.nodes:  # the latter: its nodes are gone
+            found.append(replace(volume, nodes=holders or volume.nodes))
+    return sorted(found, key=lambda volume: (volume.nodes, volume.id))
+
+
+def is_on_nodes(item: Mapping[str, Any]) -> bool:
+    """Whether that PersistentVolume keeps its data on the disks of nodes."""
+    return is_local(item["spec"]) or bool(_longhorn_name(item))
+
+
+def _ephemeral_claims(client: Client) -> Iterator[str]:
+    """Claims that end with their pod, as an emptyDir does (kubernetes.io, "Ephemeral Volumes")."""
+    for claim in client.each("persistentvolumeclaims", "*"):
+        meta = claim["metadata"]
+        if any(owner["kind"] == "Pod" and owner.get("controller") for owner in meta.get("ownerReferences", ())):
+            yield f"{meta['namespace']}/{meta['name']}"
+
+
+def _pod_nodes(client: Client, claim: str) -> list[str]:
+    pods = client.each("pods", claim.partition("/")[0])
+    return sorted({pod["spec"]["nodeName"] for pod in pods if claim in claims_of(pod) and pod["spec"].get("nodeName")})
+
+
+def _longhorn_name(item: Mapping[str, Any]) -> str:
+    csi = item["spec"].get("csi", {})
+    return str(csi["volumeHandle"]) if csi.get("driver") == _LONGHORN else ""
+
+
+def _longhorn_replicas(client: Client) -> list[Mapping[str, Any]]:
+    """Their specs; none if Longhorn was uninstalled, which deletes the data."""
+    from sloth.kube import ApiError
+    from sloth.kube.resource import Resource
+
+    kind = Resource("longhorn.io", "v1beta2", "replicas", "Replica", namespaced=True)
+    try:
+        return [replica["spec"] for replica in client.each(kind, "*")]
+    except ApiError as error:
+        if error.status != 404:
+            raise
+        return []
+
+
+def _replica_nodes(replicas: Sequence[Mapping[str, Any]], nodes: Collection[str]) -> tuple[str, ...]:
+    """Nodes with a complete copy, else with any. `healthyAt` is empty during a rebuild (Longhorn's CRD replicas.longhorn.io)."""
+    placed = [each for each in replicas if each.get("nodeID") in nodes]
+    complete = [each for each in placed if each.get("healthyAt") and not each.get("failedAt")]
+    salvageable = [each for each in placed if each.get("healthyAt")]
+    return tuple(sorted({each["nodeID"] for each in complete or salvageable or placed}))

@@ -1,0 +1,121 @@
+"""The volume guard: a node whose disk has the only copy of a volume leaves only with `--lose-volumes`.
+
+Every phase that deletes or cleans a node's machine calls `guard_volumes` before it drains. Commands ask earlier with
+`FindVolumes`, so that they can refuse before they change anything.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Generator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from sloth.contracts.distribution import Distribution
+from sloth.errors import Interrupted, KubernetesError, SlothError
+from sloth.model.cluster import Cluster
+from sloth.model.node import Node
+from sloth.model.phase import Api, Order, PhaseRun, Say, SurveyMachines
+from sloth.model.volume import Volume
+from sloth.model.words import counted
+from sloth.phases.drain import with_kubeconfig
+from sloth.phases.local_volumes import list_volumes
+from sloth.phases.server import doors_to, working_server
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+Found = Generator[Order, Any, list[Volume]]
+
+
+@dataclass(frozen=True)
+class FindVolumes:
+    """Pass the volumes that would be lost with these nodes to `report`. Changes nothing."""
+
+    distribution: Distribution
+    names: Collection[str]
+    report: Callable[[Sequence[Volume]], None]
+    patient: bool = True  # wait for an API that is starting
+    title: str = "Find volumes on nodes"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        """Raises SlothError if the API does not answer."""
+        staying = replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name not in self.names))
+        server = working_server(staying) or min(doors_to(cluster), key=lambda node: node.name in self.names)
+        self.report((yield from find_volumes(self.distribution, server, self.names, cluster, patient=self.patient)))
+        return cluster
+
+
+def guard_volumes(distribution: Distribution, server: Node, names: Collection[str], cluster: Cluster) -> PhaseRun:
+    """Call before these nodes leave for good. Announces their volumes, and adds them to the cluster's `lost_volumes`.
+
+    Raises KubernetesError `volumes/would-be-lost` or `volumes/unknown`, unless the cluster has `lose_volumes`.
+    """
+    try:
+        volumes = yield from find_volumes(distribution, server, names, cluster)
+    except Interrupted:
+        raise
+    except SlothError as error:
+        if not cluster.lose_volumes:
+            raise unknown_volumes(names, error) from error
+        yield Say(text=unknown_volumes(names, error).summary, warning=True)
+        return cluster
+    if not cluster.lose_volumes:
+        refuse_loss(volumes)
+    announced = {(volume.name, node) for volume in cluster.lost_volumes for node in volume.nodes}
+    new = [volume for volume in volumes if (volume.name, volume.nodes[0]) not in announced]
+    for volume in new:
+        yield Say(text=f"data {'is' if volume.gone else 'will be'} lost: {volume}", warning=True)
+    return replace(cluster, lost_volumes=(*cluster.lost_volumes, *new))
+
+
+def find_volumes(
+    distribution: Distribution, server: Node, names: Collection[str], cluster: Cluster, *, patient: bool = True
+) -> Found:
+    """The volumes that have no copy outside these nodes."""
+    others = [node for node in cluster.control_plane if node.name != server.name and cluster.record.node(node.name).joined]
+    work = partial(_list, [lease.name for lease in cluster.record.leases], patient)
+    order = Api(title="list volumes", node=server.name, servers=(server, *others), work=work, changes=False)
+    listed: list[Volume] = yield (yield from with_kubeconfig(order, distribution, cluster))
+    volumes = [volume for volume in listed if set(names).issuperset(volume.nodes)]
+    gone = yield from _without_machine({node for volume in volumes for node in volume.nodes}, cluster)
+    return [replace(volume, gone=gone.issuperset(volume.nodes)) for volume in volumes]
+
+
+def _list(recorded: Collection[str], patient: bool, client: Client, _say: object) -> list[Volume]:
+    from sloth.kube._sync.control_plane import wait_ready
+    from sloth.kube.retry import Policy
+
+    if patient:
+        wait_ready(client)
+    else:
+        client.transport.policy = Policy(attempts=2)
+        wait_ready(client, seconds=0)  # fails at once where a list would wait for etcd
+    return list_volumes(client, recorded)
+
+
+def _without_machine(names: Collection[str], cluster: Cluster) -> Generator[Order, Any, set[str]]:
+    """Those whose machine was deleted. Never an existing host: its provider lists only what the spec still has."""
+    leases = [lease for lease in cluster.record.leases if lease.name in names and lease.ordinal]
+    gone = {lease.name for lease in leases}
+    for provider in dict.fromkeys(lease.provider for lease in leases):
+        gone -= {machine.name for machine in (yield SurveyMachines(provider=provider))}
+    return gone
+
+
+def refuse_loss(volumes: Sequence[Volume]) -> None:
+    """Raise KubernetesError if any of them still has its data."""
+    if intact := [volume for volume in volumes if not volume.gone]:
+        nodes = sorted({node for volume in intact for node in volume.nodes})
+        raise KubernetesError(
+            "volumes/would-be-lost",
+            f"the data of {counted(len(intact), 'volume')} would be lost with {', '.join(nodes)}",
+            detail="\n".join(map(str, intact)),
+            hint="copy the data that you need, then add --lose-volumes",
+        )
+
+
+def unknown_volumes(names: Collection[str], cause: SlothError) -> KubernetesError:
+    """The error for an API that did not answer."""
+    summary = f"cannot tell which volumes are lost with {', '.join(names)}: {cause.summary}"
+    return KubernetesError("volumes/unknown", summary, detail=cause.detail, hint=cause.hint)

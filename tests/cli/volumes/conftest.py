@@ -1,0 +1,82 @@
+"""A toy cluster whose API is the fake server, with volumes as their provisioners write them."""
+
+import json
+import subprocess
+
+import pytest
+
+from sloth.kube import Client
+from sloth.runtime import api_transport
+from sloth.testing.kube import FakeKube
+from tests.kube.addons.toy import Session
+from tests.unit.app import toy
+
+HOSTNAME = "kubernetes.io/hostname"
+
+
+def affinity(*values, key=HOSTNAME, kind="matchExpressions"):
+    term = {kind: [{"key": key, "operator": "In", "values": list(values)}]}
+    return {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}
+
+
+class Storage:
+    """The cluster's objects; the disks of all nodes are `folder`."""
+
+    def __init__(self, client, folder):
+        self.client, self.folder = client, folder
+
+    def create(self, kind, name, spec, **meta):
+        return self.client.create({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, **meta}, "spec": spec})
+
+    def volume(self, claim, spec, *, phase="Bound", policy="Delete", provisioned=True):
+        notes = {"pv.kubernetes.io/provisioned-by": "rancher.io/local-path"} if provisioned else {}
+        owner = {} if phase == "Available" else {"claimRef": {"namespace": "default", "name": claim}}
+        spec = {"capacity": {"storage": "1Gi"}, "persistentVolumeReclaimPolicy": policy, **owner, **spec}
+        self.create("PersistentVolume", f"pv-{claim}", spec, annotations=notes)
+        self.client.patch("pv", f"pv-{claim}", {"status": {"phase": phase}}, subresource="status")
+
+    def local(self, claim, node, **settings):
+        """A claim of local-path, with its volume and folder."""
+        (self.folder / claim).mkdir()
+        self.volume(claim, {"local": {"path": str(self.folder / claim)}, **affinity(node)}, **settings)
+        if settings.get("phase", "Bound") == "Bound":
+            notes = {"volume.kubernetes.io/selected-node": node, "pv.kubernetes.io/bind-completed": "yes", "team": "shop"}
+            spec = {"volumeName": f"pv-{claim}", "storageClassName": "local-path"}
+            self.create("PersistentVolumeClaim", claim, spec, annotations=notes, labels={"app": "shop"})
+
+    def pod(self, name, claim, node, *, managed=True):
+        owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "shop", "uid": "1", "controller": True}
+        volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": claim}}]
+        spec = {"nodeName": node, "volumes": volumes, "containers": [{"name": "main", "image": "shop"}]}
+        self.create("Pod", name, spec, ownerReferences=[owner] if managed else [])
+
+    def names(self, kind):
+        return [item["metadata"]["name"] for item in self.client.list(kind)]
+
+    def as_kubectl(self, _host, _match):
+        rows = [(x["metadata"]["name"], "", x["status"]["phase"], json.dumps(x["spec"])) for x in self.client.list("pv")]
+        return "\n".join([*map("\t".join, rows), "end"])
+
+
+def run_shell(_host, match):
+    return subprocess.run(["sh", "-c", match[0]], capture_output=True, text=True, check=True, cwd="/").stdout
+
+
+@pytest.fixture
+def storage(world, sloth, monkeypatch, tmp_path):
+    """Nodes cp-1, work-1 and work-2 are up."""
+    with FakeKube() as fake, Client(fake.connection) as client:
+
+        class Transport:
+            def open(self, _kubeconfig, _endpoints, dry_run=False, check=None):
+                return Session(fake.connection, dry_run)
+
+        made = Storage(client, tmp_path / "volumes")
+        made.folder.mkdir()
+        own = [(r"toy kubectl get persistentvolumes .*", made.as_kubectl), (r"\[ -e .*\necho end 2>/dev/null", run_shell)]
+        monkeypatch.setattr(toy, "HANDLERS", [*own, *toy.HANDLERS])
+        monkeypatch.setattr(api_transport, "KubeTransport", Transport)
+        assert sloth("up").exit_code == 0
+        for name in world.living():
+            made.create("Node", name, {}, labels={HOSTNAME: name, "topology.kubernetes.io/zone": name, "disk": name})
+        yield made

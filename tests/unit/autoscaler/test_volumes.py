@@ -1,0 +1,53 @@
+"""The autoscaler never loses a volume."""
+
+import pytest
+
+from sloth.errors import ConnectError
+from sloth.kube import Client
+from sloth.model.volume import Volume
+from sloth.operations.autoscaler.phase_keep import readmit
+from sloth.phases import volume_guard
+from sloth.phases.leave_check import marked
+from sloth.testing.kube import FakeKube
+
+
+@pytest.fixture
+def stored(scaled, monkeypatch):
+    """batch-1 has a volume, batch-2 has none."""
+    scaled.scale({"batch": 2})
+    volume = Volume(name="pv-1", claim="shop/orders", bound=True, nodes=("batch-1",))
+    monkeypatch.setattr(volume_guard, "list_volumes", lambda *_: [volume])
+    return scaled
+
+
+def test_node_with_a_volume_stays_while_others_go(stored, capsys):
+    assert stored.scale(remove=["batch-1", "batch-2"]) == ["batch-1", "work-1"]
+    assert "batch-1 is not removed: it has the data of claim shop/orders" in capsys.readouterr().err
+    assert stored.caller.loop().targets == {"work": 1, "batch": 1}
+    assert stored.up() == []
+
+
+def test_removal_that_somebody_began_is_not_finished_either(stored):
+    stored.world.state.save(marked(stored.world.state.load(), ["batch-1"]))
+    stored.restart()
+    assert "batch-1" in stored.scale()
+    assert "volumes/would-be-lost" in stored.said[-1] and "sloth up --lose-volumes" in stored.said[-1]
+
+
+def test_nodes_wait_while_their_volumes_are_unknown(stored, monkeypatch):
+    def fail(*_):
+        raise ConnectError("kube/route-lost", "the API does not answer", hint="sloth health")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(volume_guard, "list_volumes", fail)
+        assert stored.scale(remove=["batch-1", "batch-2"]) == ["batch-1", "batch-2", "work-1"]
+    assert stored.scale() == ["batch-1", "work-1"]
+
+
+def test_kept_node_takes_pods_again():
+    own = {"key": "gpu", "effect": "NoSchedule"}
+    spec = {"unschedulable": True, "taints": [own, {"key": "ToBeDeletedByClusterAutoscaler", "effect": "NoSchedule"}]}
+    with FakeKube() as fake, Client(fake.connection) as client:
+        client.create({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "batch-1"}, "spec": spec})
+        assert (readmit("batch-1", client), readmit("batch-1", client)) == (True, False)
+        assert client.get("nodes", "batch-1")["spec"] == {"unschedulable": False, "taints": [own]}
