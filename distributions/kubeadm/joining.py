@@ -6,6 +6,8 @@ import re
 from typing import cast
 
 from sloth.api import (
+    API_ANSWERS_EVENTUALLY,
+    SHELL_FACTOR,
     WHY,
     Ask,
     Cluster,
@@ -21,6 +23,7 @@ from sloth.api import (
     StepError,
     TooSlow,
     Wait,
+    refuse_reset_if_slow,
     taken_port,
 )
 
@@ -30,7 +33,7 @@ from .failure import explained, kubeadm
 from .layout import API_ANSWERS, CONFIG, JOIN_CONFIG, JOINING, OWN_API_ANSWERS, QUICK
 from .leaving import ETCD
 from .reset import reset
-from .resume import API_ANSWERS_EVENTUALLY, read_state, refuse_reset_if_slow
+from .resume import read_state
 from .server import member
 
 _JOIN_COMMAND = re.compile(r"--token\s+(\S+)\s.*--discovery-token-ca-cert-hash\s+(\S+)")
@@ -54,8 +57,7 @@ def join_info(node: Node, cluster: Cluster) -> Script[JoinInfo]:
         Wait(title="wait for the Kubernetes API", until=API_ANSWERS, diagnose=WHY, hint="sloth status"),
         Do(
             title="create a join token",
-            run="kubeadm token create --ttl $((30 * ${SLOTH_TIMEOUT_FACTOR:-1}))m --description 'made by sloth' "
-            "--print-join-command",
+            run=f"kubeadm token create --ttl $((30 * {SHELL_FACTOR}))m --description 'made by sloth' --print-join-command",
             secret=True,
             expected="kubeadm join --token predicted.token0000000000 --discovery-token-ca-cert-hash sha256:predicted",
             hint="sloth status",
@@ -126,8 +128,7 @@ def join(node: Node, cluster: Cluster, info: JoinInfo) -> Script[None]:
     if (unfinished and (yield from _continue(node, cluster, info))) or cast(Result, (yield _works(node))).ok:
         yield member("joined")
         return
-    if node.is_control_plane:
-        yield from refuse_reset_if_slow(node)
+    yield from refuse_reset_if_slow(node)
     yield from explained([_until_unready(node), reset(node, cluster), *_join(node, cluster, info), member("joined")], node.name)
 
 

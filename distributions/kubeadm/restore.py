@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from shlex import quote
 
-from sloth.api import Ask, Cluster, Do, Node, Put, Result, Script, Step, Wait
+from sloth.api import SHELL_FACTOR, Ask, Cluster, Do, Node, Put, Result, Script, Step, Wait
 
 from .config import init_text
 from .encryption import files
@@ -88,7 +88,7 @@ def _identify(node: Node) -> list[Step]:
         title="register the node with the id of its new machine",
         unless=f"id=$({get} -o jsonpath='{{.spec.providerID}}') && [ \"${{id:-{known}}}\" = {quote(known)} ]",
         run=f"kubectl delete node {node.name} {QUICK} >/dev/null && systemctl restart kubelet && "
-        f"n=0; until {get} >/dev/null 2>&1; do n=$((n + 1)); [ $n -lt 60 ] || exit 1; sleep 1; done; "
+        f"n=0; until {get} >/dev/null 2>&1; do n=$((n + 1)); [ $n -lt $((60 * {SHELL_FACTOR})) ] || exit 1; sleep 1; done; "
         f"kubeadm init phase mark-control-plane --config {CONFIG} >/dev/null",
         timeout=180.0,
         hint=f"sloth ssh {node.name} -- journalctl -u kubelet -n 50",
@@ -124,7 +124,7 @@ def force_alone(node: Node, cluster: Cluster) -> Script[None]:
             Do(
                 title="start etcd with the new manifest",
                 unless=forced,
-                run=f"n=0; while [ $n -lt 60 ] && ! {forced}; do sleep 1; n=$((n + 1)); done; {forced} || "
+                run=f"n=0; while [ $n -lt $((60 * {SHELL_FACTOR})) ] && ! {forced}; do sleep 1; n=$((n + 1)); done; {forced} || "
                 "{ systemctl stop kubelet; pkill -x etcd; systemctl start kubelet; }",
                 timeout=120.0,
             ),

@@ -5,14 +5,26 @@ from __future__ import annotations
 import hashlib
 from dataclasses import replace
 
-from sloth.api import WHY, Cluster, Do, Node, Put, Script, Step, StepError, TooSlow, Wait, taken_port
+from sloth.api import (
+    API_ANSWERS_EVENTUALLY,
+    WHY,
+    Cluster,
+    Do,
+    Node,
+    Put,
+    Script,
+    Step,
+    Wait,
+    comes_up,
+    taken_port,
+)
 
 from . import encryption, startup
 from .config import init_text
 from .failure import explained, kubeadm
 from .layout import CONFIG, JOINING, MEMBER, OWN_API_ANSWERS, QUICK
 from .reset import reset
-from .resume import API_ANSWERS_EVENTUALLY, read_state, refuse_reset_if_slow
+from .resume import read_state
 
 # What `kubeadm init` does after the API server answers. Each is safe to repeat.
 _LAST_PHASES = ("upload-config all", "mark-control-plane", "bootstrap-token", "kubelet-finalize all", "addon kube-proxy")
@@ -25,7 +37,7 @@ def first_server(node: Node, cluster: Cluster) -> Script[None]:
     config = Put(path=CONFIG, content=text, mode=0o600)
     if "member" in seen:
         yield [_revive()]
-    elif "answers" in seen or (_is_starting(seen, text) and (yield from _comes_up(node))):
+    elif "answers" in seen or (_is_starting(seen, text) and (yield from comes_up(node, _last_run()))):
         yield [config, *[_phase(phase) for phase in _LAST_PHASES], _dns(), _done()]
     else:
         error = None if "left" in seen else taken_port(node, seen)
@@ -43,22 +55,9 @@ def _is_starting(seen: list[str], text: str) -> bool:
     return "started" in seen and (same or "slow" in seen)
 
 
-def _comes_up(node: Node) -> Script[bool]:
-    """Wait for the API server of an earlier attempt; false if it is broken. Raises TooSlow."""
-    try:
-        yield Wait(
-            title="wait for the control plane of the last run",
-            until=API_ANSWERS_EVENTUALLY,
-            timeout=240.0,
-            diagnose=WHY,
-            hint="sloth up",
-        )
-    except TooSlow:
-        raise
-    except StepError:
-        yield from refuse_reset_if_slow(node)
-        return False
-    return True
+def _last_run() -> Wait:
+    title = "wait for the control plane of the last run"
+    return Wait(title=title, until=API_ANSWERS_EVENTUALLY, timeout=240.0, diagnose=WHY, hint="sloth up")
 
 
 def _init() -> Do:

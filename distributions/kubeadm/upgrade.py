@@ -6,9 +6,10 @@ follow with the preparation, when the node's control plane is upgraded already.
 
 from __future__ import annotations
 
+import json
 from shlex import quote
 
-from sloth.api import Artifact, Cluster, Do, Node, Put, Script, Step, Wait, deliver
+from sloth.api import SHELL_FACTOR, Artifact, Cluster, Do, Node, Put, Script, Step, Wait, deliver
 
 from .config import init_text
 from .layout import API_ANSWERS, CONFIG, PATCHES, QUICK
@@ -18,6 +19,8 @@ UPGRADED = "/etc/sloth/kubeadm/upgraded"  # the version that `kubeadm upgrade` h
 _DNS_IGNORED = ("CoreDNSMigration", "CoreDNSUnsupportedPlugins")
 _DNS_PHASE = "addon/coredns"
 _OWN_PATCHES = "/etc/sloth/kubeadm/patches-upgrade"
+_LIMITS = "/etc/sloth/kubeadm/upgrade.json"
+_MINUTES = {"upgradeManifests": 5, "kubernetesAPICall": 1, "etcdAPICall": 2}  # kubeadm's defaults (v1beta4, Timeouts)
 # All patches but the one that lets a new cluster begin with a single DNS server.
 _CHOOSE = f"rm -rf {_OWN_PATCHES} && cp -r {PATCHES} {_OWN_PATCHES} && rm -f {_OWN_PATCHES}/corednsdeployment.json"
 
@@ -44,7 +47,6 @@ def _server(node: Node, cluster: Cluster, *, first: bool) -> list[Step]:
     ignored = ",".join([*(_DNS_IGNORED if own_dns else ()), *node.machine.profile.ignore_preflight])
     flags = "".join(
         [
-            f" --patches={_OWN_PATCHES}",
             f" --ignore-preflight-errors={ignored}" if ignored else "",
             f" --skip-phases={_DNS_PHASE}" if own_dns else "",
         ]
@@ -69,7 +71,7 @@ def _server(node: Node, cluster: Cluster, *, first: bool) -> list[Step]:
     return [
         answers,
         *(config if first else []),
-        _kubeadm(f"kubeadm upgrade {verb}{flags}", cluster.version, before=_CHOOSE),
+        _kubeadm(f"kubeadm upgrade {verb}{flags}", cluster.version, patches=True),
         *([_dns(cluster)] if own_dns else []),
     ]
 
@@ -80,17 +82,32 @@ def _worker(node: Node, cluster: Cluster) -> Do:
     return _kubeadm(f"kubeadm upgrade node{flags}", cluster.version)
 
 
-def _kubeadm(command: str, version: str, before: str = "true") -> Do:
+def _kubeadm(command: str, version: str, *, patches: bool = False) -> Do:
     shown = command.partition(" --")[0]
     return Do(
         title=shown,
         unless=_done(version),
         # Only its last lines are evidence; all of it is kept on the node.
-        run=f"mkdir -p /var/lib/sloth && {before} && {command} >/var/lib/sloth/kubeadm-upgrade.log 2>&1 "
+        run=f"mkdir -p /var/lib/sloth && {_CHOOSE if patches else 'true'} && {_arguments(patches=patches)} && "
+        f'{command} "$@" >/var/lib/sloth/kubeadm-upgrade.log 2>&1 '
         "|| { tail -n 25 /var/lib/sloth/kubeadm-upgrade.log >&2; false; }",
         timeout=1200.0,
         hint="see /var/lib/sloth/kubeadm-upgrade.log on the node",
     )
+
+
+def _arguments(*, patches: bool) -> str:
+    """Shell text that sets further arguments: with a factor, a file with kubeadm's default limits multiplied by it.
+
+    kubeadm must reach its limits before the step does, because only then it rolls back. It refuses `--patches` beside the file.
+    """
+    folder = {"patches": {"directory": _OWN_PATCHES}} if patches else {}
+    timeouts = dict.fromkeys(_MINUTES, "%sm")
+    config = {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "UpgradeConfiguration", "apply": folder, "node": folder}
+    minutes = " ".join(f"$(({each} * {SHELL_FACTOR}))" for each in _MINUTES.values())
+    write = f"printf {quote(json.dumps(config | {'timeouts': timeouts}))} {minutes} >{_LIMITS}"
+    plain = f" --patches={_OWN_PATCHES}" if patches else ""
+    return f"if [ {SHELL_FACTOR} = 1 ]; then set --{plain}; else {write} && set -- --config {_LIMITS}; fi"
 
 
 def _done(version: str) -> str:

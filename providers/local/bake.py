@@ -18,7 +18,7 @@ from importlib.resources.abc import Traversable
 from pathlib import Path
 from typing import IO
 
-from sloth.api import Artifact, MachinesError, mark_delivered
+from sloth.api import Artifact, MachinesError, mark_delivered, stretched
 
 from .docker import Docker, failure
 from .labels import IMAGE, MODE
@@ -42,7 +42,7 @@ class Oven:
         command = ("cp", "-", f"{self.name}:/")
         with self.docker.open(*command) as process:
             _write_tar(process.stdin, entries)
-            _, error = process.communicate(timeout=_SLOW)
+            _, error = process.communicate(timeout=stretched(_SLOW))
         if process.returncode != 0:
             raise failure(command, error.decode(errors="replace"))
 
@@ -138,7 +138,7 @@ def _oven(docker: Docker, base: str, mode: str) -> Iterator[Oven]:
 
 
 def _wait_running(docker: Docker, name: str, process: subprocess.Popen[bytes], command: tuple[str, ...]) -> None:
-    deadline = time.monotonic() + 60
+    deadline = time.monotonic() + stretched(60)
     while docker.attempt("exec", name, "true").returncode != 0:
         if process.poll() is not None or time.monotonic() > deadline:
             error = process.stderr.read() if process.poll() is not None and process.stderr else b"no start within 60 s"

@@ -22,12 +22,15 @@ from sloth.node_setup.own_flags import OWN_FLAGS
 from sloth.node_setup.ports import CONTROL_PLANE_PORTS, listeners, taken_port
 from sloth.node_setup.registries import file_with_logins, logins_toml, registries_steps, registries_text
 from sloth.node_setup.settle import Settling
+from sloth.node_setup.slow_api import API_ANSWERS_EVENTUALLY, API_STATE, comes_up, refuse_reset_if_slow
 from sloth.node_setup.sweep import forget_rules
 from sloth.node_setup.text import HOSTING, Texts, merged, plain
 from sloth.node_setup.unit import Unit
 
 __all__ = [
+    "API_ANSWERS_EVENTUALLY",
     "API_PORT",
+    "API_STATE",
     "BALANCER_CONFIG",
     "BALANCER_UNIT",
     "CONTROL_PLANE_PORTS",
@@ -56,6 +59,7 @@ __all__ = [
     "balancer_steps",
     "cni_needs",
     "cni_path",
+    "comes_up",
     "file_with_logins",
     "forget_rules",
     "host_kernel",
@@ -73,6 +77,7 @@ __all__ = [
     "plain",
     "pod_network_steps",
     "published",
+    "refuse_reset_if_slow",
     "registries_steps",
     "registries_text",
     "restart_workloads",

@@ -13,7 +13,7 @@ from sloth.model.artifact import Artifact, Delivery, Need
 from sloth.model.cluster import Cluster
 from sloth.model.event import Event
 from sloth.model.facts import Facts
-from sloth.model.limits import stretched, with_larger_factor
+from sloth.model.limits import SHELL_FACTOR, stretched, with_larger_factor
 from sloth.model.node import Lease, Login, Machine, Node, Profile
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret, mask
@@ -21,6 +21,7 @@ from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
 from sloth.model.step import Ask, Do, Put, Result, Retry, Script, Step, Upload, Wait
 
 __all__ = [
+    "SHELL_FACTOR",
     "Artifact",
     "Ask",
     "Balancer",

@@ -15,6 +15,7 @@ from typing import Any
 from urllib.parse import urlencode, urlsplit
 
 from sloth.errors import MachinesError
+from sloth.model.limits import stretched
 
 log = logging.getLogger(__name__)
 _CHUNK = 1 << 18  # bytes
@@ -86,7 +87,7 @@ class Http:
             handlers.append(urllib.request.HTTPSHandler(context=self.context))
         request = urllib.request.Request(url, body, headers={"User-Agent": "sloth", **headers}, method=method)  # noqa: S310
         try:
-            with urllib.request.build_opener(*handlers).open(request, timeout=self.timeout) as response:
+            with urllib.request.build_opener(*handlers).open(request, timeout=stretched(self.timeout)) as response:
                 yield response
         except urllib.error.HTTPError as error:
             with error:

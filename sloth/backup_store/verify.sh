@@ -22,13 +22,13 @@ etcdutl snapshot restore "$work/etcd.db" --data-dir "$work/data" --name scratch 
 "$etcd" --data-dir "$work/data" --name scratch --listen-client-urls $at --advertise-client-urls $at --listen-peer-urls $peer \
   --initial-advertise-peer-urls $peer --initial-cluster "scratch=$peer" --log-level error >"$work/log" 2>&1 &
 pid=$!
-tries=0
-until etcdctl --endpoints $at --command-timeout=2s endpoint health >/dev/null 2>&1; do
+tries=0 factor=${SLOTH_TIMEOUT_FACTOR:-1}
+until etcdctl --endpoints $at --command-timeout=$((2 * factor))s endpoint health >/dev/null 2>&1; do
   tries=$((tries + 1))
-  kill -0 "$pid" 2>/dev/null && [ $tries -lt 60 ] || { tail -n 10 "$work/log" >&2; exit 1; }
+  kill -0 "$pid" 2>/dev/null && [ $tries -lt $((60 * factor)) ] || { tail -n 10 "$work/log" >&2; exit 1; }
   sleep 0.5
 done
 number() { sed -n "s/.*\"$1\": *\(-\{0,1\}[0-9][0-9]*\).*/\1/p"; }
-hashed=$(etcdctl --endpoints $at --command-timeout=60s endpoint hashkv --rev @REVISION@ -w json) || exit 1
-count=$(etcdctl --endpoints $at --command-timeout=60s get '' --prefix --count-only -w fields) || exit 1
+hashed=$(etcdctl --endpoints $at --command-timeout=$((60 * factor))s endpoint hashkv --rev @REVISION@ -w json) || exit 1
+count=$(etcdctl --endpoints $at --command-timeout=$((60 * factor))s get '' --prefix --count-only -w fields) || exit 1
 echo "revision=$(echo "$count" | sed -n 's/^"Revision" : //p') hash=$(echo "$hashed" | number hash) keys=$(echo "$count" | sed -n 's/^"Count" : //p')"

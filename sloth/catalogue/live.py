@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.catalogue.probes import answers
 from sloth.catalogue.render import LABEL
+from sloth.catalogue.strategy import strategy_refused, with_strategy_type
 from sloth.errors import KubernetesError, ManyErrors, SlothError, flat, raise_all
 from sloth.model.limits import stretched
 
@@ -58,13 +59,16 @@ def compare(wanted: Sequence[Installation], client: Client, say: Say) -> dict[st
 def _compared(wanted: Installation, client: Client, say: Say) -> Proposal:
     from sloth.kube.applying.manifests import Manifest
 
-    items = [Manifest(item, f"{wanted.name}: {item['kind']} {item['metadata']['name']}") for item in wanted.objects(client)]
+    objects = list(wanted.objects(client))
+    items = [Manifest(item, f"{wanted.name}: {item['kind']} {item['metadata']['name']}") for item in objects]
     plan = partial(client.manifests.plan, *items, set_name=set_name(wanted.name), namespace=SPACE, prune=True)
     try:
         found = plan()
     except (SlothError, ManyErrors) as error:
         problems = flat([error])
         _refuse_lost_versions(wanted, problems)
+        if strategy_refused(problems) and (typed := [with_strategy_type(each) for each in objects]) != objects:
+            return _compared(replace(wanted, objects=lambda _: typed), client, say)
         if any(each.code != "kube/owned" for each in problems):
             raise
         found = plan(force=True)

@@ -44,7 +44,7 @@ def user_data(
         "hostname": request.name,
         "preserve_hostname": False,
         "manage_etc_hosts": "localhost",  # sudo looks the name up, and must not wait for a DNS server that does not know it
-        "locale": False,
+        "locale": "false",  # a string: the schema of cloud-init 22.4 (Debian 12) takes no boolean
         "disable_root": True,
         "ssh_pwauth": False,
         "users": [

@@ -28,6 +28,7 @@ _s_stretch() {
   _s_times=$SLOTH_TIMEOUT_FACTOR
   [ ! -s "$_s_f.slow" ] || _s_times=$((4 * _s_times))
   [ "$_s_times" != 1 ] && [ "$_s_kind" != exact ] || return 0
+  export SYSTEMD_BUS_TIMEOUT=$((25 * _s_times)) # how long systemctl waits for systemd; 25 s by default
   for _s_name in curl kubectl etcdctl; do
     ! command -v "$_s_name" >/dev/null || eval "$_s_name() { _s_call $_s_name \"\$@\"; }"
   done

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from sloth.model.cluster import Cluster
+from sloth.model.limits import SHELL_FACTOR
 
 SNAPSHOTS = "/var/lib/sloth/snapshots"  # on control-plane nodes, 0700: what sloth saved there before it took a member out
 
@@ -47,9 +48,10 @@ class EtcdAccess:
         endpoints = ",".join(self.client(address) for address in addresses)
         return f"--endpoints={endpoints} {self.credentials(seconds=seconds)}"
 
-    def credentials(self, *, seconds: int = 8) -> str:
-        """The same flags without endpoints."""
-        return f"--cacert {self.cacert} --cert {self.cert} --key {self.key} --dial-timeout=2s --command-timeout={seconds}s"
+    def credentials(self, *, seconds: int = 8, indirect: bool = False) -> str:
+        """The same flags without endpoints. `indirect`: for `xargs` or a script, where the step does not stretch the limits."""
+        dial, command = (f"$(({each} * {SHELL_FACTOR}))" if indirect else each for each in (2, seconds))
+        return f"--cacert {self.cacert} --cert {self.cert} --key {self.key} --dial-timeout={dial}s --command-timeout={command}s"
 
 
 def addresses(cluster: Cluster) -> dict[str, str]:

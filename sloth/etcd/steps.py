@@ -30,7 +30,7 @@ def ask_members(access: EtcdAccess, server: str, addresses: Collection[str]) -> 
 
     def each(question: str, seconds: int) -> str:
         # Side by side, each in a process of its own: etcdctl asks for `status` one after the other, dead ones included.
-        ask = f"etcdctl endpoint {question} -w json --endpoints=@ {access.credentials(seconds=seconds)}"
+        ask = f"etcdctl endpoint {question} -w json --endpoints=@ {access.credentials(seconds=seconds, indirect=True)}"
         return f"{started} | xargs -r -P 16 -I@ {ask} 2>/dev/null"
 
     return [

@@ -18,7 +18,7 @@ from sloth.contracts.distribution import JoinInfo
 from sloth.errors import KubernetesError
 from sloth.k3s_family.clean import reset
 from sloth.k3s_family.config import founding_text, joining_text
-from sloth.k3s_family.state import PORTS, look, note_member, revive, start, wait_working, works
+from sloth.k3s_family.state import PORTS, look, note_member, revive, start, wait_last_run, wait_working, works
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -26,12 +26,13 @@ from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Result, Script, Step, Wait
 from sloth.node_setup.admin import WHY
 from sloth.node_setup.ports import taken_port
+from sloth.node_setup.slow_api import comes_up
 
 _TOKEN = re.compile(r"^K10([0-9a-f]{64})::server:(\S+)$", re.M)
 
 
 def found(node: Node, cluster: Cluster, flavour: K3sVariant, word: Mapping[str, Any]) -> Script[None]:
-    """Create the cluster here. Skips a finished node, completes one that answers, and repeats other interrupted attempts."""
+    """Create the cluster here. Skips a finished node, completes one that is coming up, and repeats other interrupted attempts."""
     cni = cluster.spec.network.cni
     seen = cast(Result, (yield look(node, flavour))).out.splitlines()
     if "member" in seen:
@@ -40,6 +41,9 @@ def found(node: Node, cluster: Cluster, flavour: K3sVariant, word: Mapping[str, 
     last: list[Step] = [Put(path=flavour.membership, content=joining_text(flavour), mode=0o600), note_member("first", flavour)]
     if "answers" in seen:
         yield [wait_working(node, flavour, cni), *last]
+        return
+    if "started" in seen and "left" in seen and (yield from comes_up(node, wait_last_run(node, flavour, cni))):
+        yield last
         return
     error = None if "left" in seen else taken_port(node, seen, PORTS)
     if error:
@@ -105,7 +109,7 @@ def join(node: Node, cluster: Cluster, info: JoinInfo, flavour: K3sVariant) -> S
         run=f"test -e {flavour.membership} && {works(node, flavour, cni)}",
         check=False,
     )
-    done = cast(Result, (yield ask)).ok
+    done = cast(Result, (yield ask)).ok or ("started" in seen and (yield from comes_up(node, wait_last_run(node, flavour, cni))))
     yield [note_member("joined", flavour)] if done else [reset(node, cluster, flavour), *_join(node, info, flavour, cni)]
 
 

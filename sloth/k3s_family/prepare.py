@@ -197,7 +197,7 @@ def _restart_text(node: Node, flavour: K3sVariant) -> str:
         NODE=node.name,
         ADMIN=flavour.admin.flags,
         OWN=etcd.flags(node.mesh_address),
-        CREDENTIALS=etcd.credentials(seconds=5),
+        CREDENTIALS=etcd.credentials(seconds=5, indirect=True),
     )
 
 

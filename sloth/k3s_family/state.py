@@ -8,6 +8,7 @@ from sloth.model.step import Ask, Do, Wait
 from sloth.node_setup.admin import WHY
 from sloth.node_setup.balancer import API_PORT, BALANCER_CONFIG
 from sloth.node_setup.ports import CONTROL_PLANE_PORTS, listeners
+from sloth.node_setup.slow_api import API_ANSWERS_EVENTUALLY, API_STATE
 
 # RKE2's supervisor has a port of its own (docs.rke2.io, "Requirements"); behind K3s's, the API server has another.
 PORTS = {6443: "the API server", 9345: "the supervisor", **CONTROL_PLANE_PORTS}
@@ -34,12 +35,16 @@ def taken_out(flavour: K3sVariant) -> str:
 
 
 def look(node: Node, flavour: K3sVariant) -> Ask:
-    """The node's state: `member`, `answers` (its API server does), `left` (incomplete data), `port N NAME PID`."""
-    answers = f"{flavour.admin.own_api_answers} && echo answers; " if node.is_control_plane else ""
+    """The node's state: `member`, `answers` or `slow` (its API server), `left` (incomplete data), `started` (the service of an
+    unfinished attempt runs), `port N NAME PID`.
+    """
+    answers = f"{API_STATE}; " if node.is_control_plane else ""
+    unit = flavour.unit(server=node.is_control_plane)
     return Ask(
         title="read the node's state",
         run=f"test -s {flavour.note} && ! {taken_out(flavour)} && echo member; {answers}"
         f"ls -d {flavour.membership} {flavour.data}/server/db {flavour.data}/agent/*.crt 2>/dev/null | grep -q . && echo left; "
+        f"[ ! -s {flavour.note} ] && systemctl is-active {unit} | grep -q ^activ && echo started; "
         f"{listeners(PORTS)}",
         check=False,
         expected="",
@@ -94,6 +99,12 @@ def wait_working(
         diagnose=WHY,
         hint="sloth up",
     )
+
+
+def wait_last_run(node: Node, flavour: K3sVariant, cni: str) -> Wait:
+    """Wait for a service that an interrupted run has started. Short, because a broken one is undone afterwards."""
+    until = works(node, flavour, cni).replace(flavour.admin.own_api_answers, API_ANSWERS_EVENTUALLY)
+    return Wait(title="wait for the service of the last run", until=until, timeout=120.0, diagnose=WHY, hint="sloth up")
 
 
 def revive(node: Node, flavour: K3sVariant, cni: str) -> Wait:

@@ -20,6 +20,7 @@ from sloth.errors import KubernetesError, UsageError
 from sloth.manifests.rendered import Chart, capabilities, helm, kustomize, pull_chart
 from sloth.manifests.source_pins import SourcePins
 from sloth.manifests.sources import Sources
+from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -143,7 +144,13 @@ def _clone(wish: AddonSpec, folder: Path) -> None:
     ):
         try:
             done = subprocess.run(
-                command, env=env, stdin=subprocess.DEVNULL, capture_output=True, timeout=_SECONDS, check=False, text=True
+                command,
+                env=env,
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                timeout=stretched(_SECONDS),
+                check=False,
+                text=True,
             )
             why = "" if done.returncode == 0 else done.stderr.strip()[-2000:] or f"exit code {done.returncode}"
         except (OSError, subprocess.TimeoutExpired) as error:

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError
+from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -111,9 +112,9 @@ def _run(command: Sequence[str]) -> bytes:
     """Run the tool and return its output. Shows its messages after a failure, which name files and lines."""
     log.debug("running %s", " ".join(command[:3]))
     try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=SECONDS, check=False)
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=stretched(SECONDS), check=False)
     except subprocess.TimeoutExpired as error:
-        raise _failed(command, f"timed out after {SECONDS:g} s") from error
+        raise _failed(command, f"timed out after {stretched(SECONDS):g} s") from error
     except OSError as error:
         raise _failed(command, str(error)) from error
     if done.returncode:

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 
 VARIABLE = "SLOTH_TIMEOUT_FACTOR"
 OPTION = "--timeout-factor"
+SHELL_FACTOR = f"${{{VARIABLE}:-1}}"  # for `$((30 * …))` in a step: an integer
 LARGEST = 100
 EXTENSION = 10  # a step that makes progress may take this many times its limit
 

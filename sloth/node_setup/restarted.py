@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from shlex import quote
 
+from sloth.model.limits import SHELL_FACTOR
 from sloth.model.step import Ask, Step
 
 _SECONDS = 120
@@ -29,5 +30,7 @@ def until_reported(booted: Mapping[str, str], kubectl: str) -> list[Step]:
     table = " ".join(f'boot["{name}"] = "{time}";' for name, time in booted.items())
     listed = f"{kubectl} get nodes,pods -n kube-system -o jsonpath='{_TIMES}'"
     current = f"{listed} | awk {quote(f'BEGIN {{ {table} }} {_NONE_BEFORE_BOOT}')}"
-    run = f'set -- $(($(date +%s) + {_SECONDS})); until {current} || [ "$(date +%s)" -ge "$1" ]; do sleep 1; done'
+    run = (
+        f'set -- $(($(date +%s) + {_SECONDS} * {SHELL_FACTOR})); until {current} || [ "$(date +%s)" -ge "$1" ]; do sleep 1; done'
+    )
     return [Ask(title="wait for restarted nodes to report", run=run, timeout=2.0 * _SECONDS)]

@@ -15,6 +15,7 @@ from sloth.mesh.host import SCRIPT
 from sloth.mesh.probe import End, Report, fault, parse
 from sloth.mesh.wireguard import MeshView, endpoint
 from sloth.model.cluster import Cluster
+from sloth.model.limits import SHELL_FACTOR
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Do, Result, Script
@@ -52,7 +53,7 @@ def _try(node: str, names: Iterable[str], nodes: int, patience: int) -> Script[R
     words = " ".join(quote(name) for name in sorted(names))
     result = yield Do(
         title="test mesh peers",
-        run=f"PATIENCE=$(({patience} * ${{SLOTH_TIMEOUT_FACTOR:-1}})) {SCRIPT} check {words}".strip(),
+        run=f"PATIENCE=$(({patience} * {SHELL_FACTOR})) {SCRIPT} check {words}".strip(),
         timeout=waves * (patience + 30.0) + 15.0,
         hint=f"sloth ssh {node} -- {SCRIPT} check",
     )

@@ -24,8 +24,10 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
 from sloth import registry
+from sloth.clouds.user_data import user_data
 from sloth.files.paths import cache_dir
 from sloth.model.artifact import Artifact, Delivery
+from sloth.model.cloud import Volume
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, PoolSpec
@@ -111,6 +113,17 @@ def with_lab(delivery: Delivery) -> Iterator[Lab]:
         assert lab.machines.leftovers() == []
 
 
+def check_user_data(container: str, request: MachineRequest) -> None:
+    """Debian's cloud-init accepts what this node got, and what machines at clouds get."""
+    volumes = [Volume(name="data", size=10, mount="/data")]
+    local = docker("exec", container, "cat", "/var/lib/cloud/seed/nocloud/user-data")
+    for text in (local, user_data(request, ["runc"], volumes, files={"/etc/a": "b"}).reveal()):
+        check = "cat >/run/user-data && cloud-init schema --config-file /run/user-data 2>&1"
+        command = ["docker", "exec", "-i", container, "sh", "-c", check]
+        done = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stdout
+
+
 def test_nodes_boot_answer_ssh_survive_a_stop_and_go(lab: Lab) -> None:
     one, two = lab.up("control-1", "control-2")
     assert [lab.ssh(one, "hostname"), lab.ssh(two, "hostname")] == ["control-1", "control-2"]
@@ -124,6 +137,7 @@ def test_nodes_boot_answer_ssh_survive_a_stop_and_go(lab: Lab) -> None:
     assert lab.ssh(one, writable) == "w"
     assert lab.ssh(one, "readlink -f $(command -v wg) && wg show interfaces") == "/usr/lib/sloth-node/wg"  # outside of AppArmor's
     assert lab.ssh(one, "/lib/systemd/systemd-sysctl --cat-config | grep -c '^[a-z]'") == "0"
+    check_user_data(one.id, lab.request("control-1"))
 
     docker("stop", "--time", "10", one.id)
     docker("kill", two.id)

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Says in about sixty lines why Kubernetes on this node is not as it should be. Reads only; its output becomes error evidence.
 export KUBECONFIG=/etc/kubernetes/admin.conf
-kube() { timeout 6 /usr/local/bin/kubectl --cache-dir /run/sloth/kubectl --request-timeout=3s "$@" 2>&1; }
+factor=${SLOTH_TIMEOUT_FACTOR:-1}
+kube() { timeout $((6 * factor)) /usr/local/bin/kubectl --cache-dir /run/sloth/kubectl --request-timeout=$((3 * factor))s "$@" 2>&1; }
 short() { # etcd's lines without their JSON; what is long ends at a word
   sed -E -e 's/^.*\{"level":"([a-z]+)".*"msg":"([^"]*)"(.*"error":"(([^"\\]|\\.)*)")?.*$/etcd, \1: \2 \4/' \
     -e '/^.{301}/s/^(.{1,300}) .*$/\1 …/'

@@ -12,9 +12,10 @@ kube create -f - >/dev/null <<CSR || exit
   "signerName": "kubernetes.io/kube-apiserver-client-kubelet", "usages": ["digital signature", "client auth"],
   "request": "$(base64 -w0 <"$work/csr")"}}
 CSR
-end=$(($(date +%s) + 90))
+seconds=$((90 * ${SLOTH_TIMEOUT_FACTOR:-1}))
+end=$(($(date +%s) + seconds))
 until kube get csr "$name" -o 'jsonpath={.status.certificate}' 2>/dev/null | base64 -d >"$work/cert" && [ -s "$work/cert" ]; do
-  [ "$(date +%s)" -lt "$end" ] || { echo "the request $name was not signed within 90 s" >&2; exit 1; }
+  [ "$(date +%s)" -lt "$end" ] || { echo "the request $name was not signed within $seconds s" >&2; exit 1; }
   sleep 1
 done
 # The first one in ca.crt signs; the request may have been answered by a controller that did not know that yet.

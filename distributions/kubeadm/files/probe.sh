@@ -29,7 +29,7 @@ awk 'FNR == 1 {pod = FILENAME; sub(/.*\//, "", pod); sub(/\.yaml$/, "", pod)}
 [ "$(curl -sk -m 2 https://127.0.0.1:6443/readyz 2>/dev/null)" = ok ] && echo kube.api=ok || echo kube.api=down
 curl -sf -m 2 http://127.0.0.1:2381/readyz >/dev/null 2>&1 && echo kube.etcd=ok || echo kube.etcd=down
 [ "$(curl -sk -m 2 https://127.0.0.1:6444/readyz 2>/dev/null)" = ok ] || exit 0
-nodes=$(/usr/local/bin/kubectl --kubeconfig /etc/kubernetes/admin.conf --cache-dir /run/sloth/kubectl --request-timeout=3s get nodes \
+nodes=$(kubectl --kubeconfig /etc/kubernetes/admin.conf --cache-dir /run/sloth/kubectl --request-timeout=3s get nodes \
   -o jsonpath='{range .items[*]}{.metadata.name}:{.status.conditions[?(@.type=="Ready")].status} {end}' 2>/dev/null) || exit 0
 echo "kube.nodes=$(echo "$nodes" | sed -E 's/:True( |$)/:Ready\1/g; s/:(False|Unknown|)( |$)/:NotReady\2/g; s/ $//')"
 )

@@ -7,11 +7,12 @@ mode=${1:-must}
 unit=@UNIT@
 node=@NODE@
 loaded=/run/sloth/$unit.loaded
-kube() { timeout 12 kubectl @ADMIN@ -n kube-system "$@" 2>/dev/null; }
+factor=${SLOTH_TIMEOUT_FACTOR:-1}
+kube() { timeout $((12 * factor)) kubectl @ADMIN@ -n kube-system "$@" 2>/dev/null; }
 field() { kube get configmap sloth-restart -o "jsonpath={.data.$1}"; }
 now() { date +%s; }
 until_true() { # $1 seconds, $2 shell condition
-  end=$(($(now) + $1))
+  end=$(($(now) + $1 * factor))
   until eval "$2"; do
     [ "$(now)" -lt "$end" ] || return 1
     sleep 1
@@ -29,7 +30,7 @@ spared() {
 }
 
 if systemctl is-active -q "$unit" && [ "$(kube get --raw /readyz)" = ok ]; then
-  patience=$(($(now) + 900))
+  patience=$(($(now) + 900 * factor))
   failing=0
   until kube create configmap sloth-restart "--from-literal=node=$node" >/dev/null; do
     holder=$(field node)
@@ -56,10 +57,10 @@ fi
 
 rm -f "$loaded"
 systemctl restart --no-block "$unit"
-if until_true 300 '[ -s "$loaded" ] && [ "$(curl -sk -m 2 https://127.0.0.1:6443/readyz)" = ok ]'; then
+if until_true 300 '[ -s "$loaded" ] && [ "$(curl -sk -m $((2 * factor)) https://127.0.0.1:6443/readyz)" = ok ]'; then
   until_true 30 'kube delete configmap sloth-restart --ignore-not-found >/dev/null'
   exit 0
 fi
 kube patch configmap sloth-restart --type merge -p '{"data":{"failed":"yes"}}' >/dev/null
-echo "$unit did not come up again within 300 s" >&2
+echo "$unit did not come up again within $((300 * factor)) s" >&2
 exit 1

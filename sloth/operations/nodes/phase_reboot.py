@@ -91,8 +91,14 @@ class Reboot:
             node = yield from _started(node, cluster)
         raise error
 
-    def _booted(self, node: Node, before: str) -> Script[str]:
-        return _booted(node, before, self.distribution.kubelet_unit(node.role))
+    def _booted(self, node: Node, before: str) -> Script[str | ConnectError]:
+        """A machine that reboots does not answer: that is a result, so that no view shows it as a failure."""
+        try:
+            return (yield from _booted(node, before, self.distribution.kubelet_unit(node.role)))
+        except ConnectError as error:
+            if error.code not in _MAY_BOOT:
+                raise
+            return error
 
     def _login(self, node: Node, cluster: Cluster) -> Login:
         login = self.login_for(node, cluster.record)

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.catalogue.live import Installation, compare, install
+from sloth.catalogue.live import Installation, compare, install, start
 from sloth.catalogue.removal import remove
 from sloth.errors import KubernetesError
 from sloth.kube import Client
@@ -53,6 +53,27 @@ def test_a_version_that_is_still_stored_is_not_dropped(real_server):
             compare(at("v2"), client, print)
     assert caught.value.code == "addons/stored-version"
     assert "v1" in caught.value.detail
+
+
+@pytest.mark.kube
+@pytest.mark.parametrize(
+    ("kind", "field", "other"), [("Deployment", "strategy", "Recreate"), ("StatefulSet", "updateStrategy", "OnDelete")]
+)
+def test_strategy_that_was_changed_by_hand_goes_back(real_server, kind, field, other):
+    name, resource = f"strategy-{kind.lower()}", f"{kind.lower()}s"
+    pod = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "c", "image": "sloth.test/none"}]}}
+    rolling = {"maxUnavailable": 0} if kind == "Deployment" else {"partition": 1}
+    spec = {"replicas": 0, "selector": {"matchLabels": {"app": name}}, "template": pod, field: {"rollingUpdate": rolling}}
+    item = {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": name, "namespace": "kube-system"}, "spec": spec}
+    wanted, said = [Installation(name=name, objects=lambda _: [item])], []
+    with Client(real_server.connection) as client:
+        start(wanted, None, client, print)
+        client.patch(resource, name, {"spec": {field: {"type": other, "rollingUpdate": None}}}, "kube-system")
+        start(wanted, None, client, said.append)
+        strategy = client.get(resource, name, "kube-system")["spec"][field]
+        remove(name, [], client, print)
+    assert strategy["type"] == "RollingUpdate" and rolling.items() <= strategy["rollingUpdate"].items()
+    assert f"{field}.type" in "".join(said)
 
 
 def test_a_removal_deletes_webhooks_that_would_call_its_service_in_vain(client, space):

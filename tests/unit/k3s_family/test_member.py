@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from sloth.contracts.distribution import Distribution, JoinInfo
-from sloth.errors import KubernetesError
+from sloth.errors import KubernetesError, StepError, TooSlow
 from sloth.k3s_family.state import taken_out
 from sloth.model.node import Node
 from sloth.model.secret import Secret, mask
@@ -95,6 +95,22 @@ def test_join(plugin: Distribution, index: int) -> None:
     again = join(plugin, index, "left").titles
     assert again.index(RESET) < again.index(f"start {unit}")
     assert isinstance(join(plugin, index, "port 10250 other 5").error, KubernetesError)
+
+
+@both
+@pytest.mark.parametrize("index", [0, 1, 3], ids=["first server", "server", "agent"])
+def test_service_of_an_interrupted_run_is_waited_for(plugin: Distribution, index: int) -> None:
+    def again(outcome: Result | StepError) -> Run:
+        of = cluster(plugin, 3, 2)
+        script = plugin.join(of.nodes[index], of, INFO) if index else plugin.first_server(of.nodes[0], of)
+        broken = {"check whether the membership works": Result(exit=1)}
+        return run(script, {LOOK: "left\nstarted", "wait for the service of the last run": outcome, **broken})
+
+    up = again(Result())
+    assert RESET not in up.titles and up.titles[-1] == NOTE
+    slow = again(TooSlow("step/timed-out", "too slow", hint="sloth up --timeout-factor 3"))
+    assert isinstance(slow.error, TooSlow) and RESET not in slow.titles
+    assert RESET in again(StepError("step/timed-out", "timed out", hint="sloth up")).titles
 
 
 def secrets(done: Run) -> dict[str, str]:

@@ -165,6 +165,18 @@ def test_a_node_that_does_not_come_back_ends_it_cordoned(waits, tries):
     assert "drain cp-2" not in hands.titles, "the next one is not begun"
 
 
+def test_attempts_during_the_boot_do_not_fail_their_scripts():
+    """The views print "failed at: …" for every script that raises."""
+
+    class Strict(Hands):
+        def script(self, script, gather):
+            return super().script(script, gather=False)
+
+    hands = Strict([GONE, GONE, True], START.node("work-1").machine)
+    hands.play(reboot("work-1"), START)
+    assert "uncordon work-1" in hands.titles
+
+
 def test_a_machine_that_vanished_is_not_made_anew():
     hands = Hands([GONE] * 5)
     with pytest.raises(ConnectError):

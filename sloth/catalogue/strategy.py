@@ -1,0 +1,27 @@
+"""Puts an update strategy back that someone has changed by hand.
+
+Manifests often have `rollingUpdate` and leave `type` to its default. Applying them then leaves a `type` that someone else has
+set, and the API server refuses `rollingUpdate` beside `Recreate` or `OnDelete`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from sloth.errors import SlothError
+
+_FIELDS = {"Deployment": "strategy", "DaemonSet": "updateStrategy", "StatefulSet": "updateStrategy"}
+
+
+def strategy_refused(problems: Sequence[SlothError]) -> bool:
+    return any(each.code == "kube/invalid" and "trategy.rollingUpdate" in each.detail for each in problems)
+
+
+def with_strategy_type(item: dict[str, Any]) -> dict[str, Any]:
+    """The object with the type that its `rollingUpdate` implies."""
+    field = _FIELDS.get(item["kind"]) if item["apiVersion"] == "apps/v1" else None
+    strategy = item.get("spec", {}).get(field) if field else None
+    if not strategy or not strategy.get("rollingUpdate"):
+        return item
+    return {**item, "spec": {**item["spec"], field: {"type": "RollingUpdate", **strategy}}}

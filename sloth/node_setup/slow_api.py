@@ -1,0 +1,48 @@
+"""Tells a slow API server from a broken one, before an interrupted start of a control-plane node is undone."""
+
+from __future__ import annotations
+
+from typing import cast
+
+from sloth.errors import StepError, TooSlow
+from sloth.model.limits import with_larger_factor
+from sloth.model.node import Node
+from sloth.model.step import Ask, Result, Script, Wait
+from sloth.node_setup.balancer import API_PORT
+
+_READYZ = f"https://127.0.0.1:{API_PORT}/readyz"
+_CURL_TIMEOUT = 28  # curl(1), exit codes
+# Shell text that prints `answers` if the node's API server is ready, or `slow` if it listens and is silent for a moment.
+API_STATE = f'said=$(curl -sk -m 2 {_READYZ}); [ $? != {_CURL_TIMEOUT} ] || echo slow; [ "$said" != ok ] || echo answers'
+# A shell condition for decisions that may end in a reset: an answer that takes long is an answer.
+API_ANSWERS_EVENTUALLY = f'[ "$(curl -sk -m 60 {_READYZ})" = ok ]'
+
+
+def refuse_reset_if_slow(node: Node) -> Script[None]:
+    """Raise TooSlow if the node's API server listens and stays silent: it may be about to come up.
+
+    One without etcd is not taken for slow: within the minute it says that it is not ready, or exits.
+    """
+    if not node.is_control_plane:
+        return
+    ask = Ask(title="check whether the API server is slow", run=f"curl -sk -m 60 {_READYZ}", check=False, timeout=90.0)
+    if cast(Result, (yield ask)).exit in (_CURL_TIMEOUT, 124):
+        raise TooSlow(
+            "step/timed-out",
+            f"{node.name}: the machine is too slow: its API server runs, but does not answer in time",
+            detail=f"{_READYZ} accepts connections and times out; the node was left as it is",
+            where=node.name,
+            hint=with_larger_factor("sloth up"),
+        )
+
+
+def comes_up(node: Node, wait: Wait) -> Script[bool]:
+    """Wait for what an earlier run has started; false if it is broken, so that it may be undone. Raises TooSlow."""
+    try:
+        yield wait
+    except TooSlow:
+        raise
+    except StepError:
+        yield from refuse_reset_if_slow(node)
+        return False
+    return True
