@@ -45,7 +45,7 @@ def first_server(node: Node, cluster: Cluster) -> Script[None]:
             raise error
         # Nothing of value can be lost: no node but this one was ever a member, and its API never answered.
         before: list[Step] = [reset(node, cluster)] if "left" in seen else []
-        steps = [*before, config, *encryption.files(cluster), _init(), _done(), *startup.learners(node, cluster)]
+        steps = [*before, config, *encryption.files(cluster), _init(cluster), _done(), *startup.learners(node, cluster)]
         yield from explained(steps, node.name)
 
 
@@ -60,8 +60,9 @@ def _last_run() -> Wait:
     return Wait(title=title, until=API_ANSWERS_EVENTUALLY, timeout=240.0, diagnose=WHY, hint="sloth up")
 
 
-def _init() -> Do:
-    return kubeadm("kubeadm init", f"kubeadm init --config {CONFIG} --skip-token-print --skip-certificate-key-print")
+def _init(cluster: Cluster) -> Do:
+    command = f"kubeadm init --config {CONFIG} --skip-token-print --skip-certificate-key-print"
+    return kubeadm("kubeadm init", command, before=startup.lengthen_leases(cluster))
 
 
 def _phase(name: str) -> Do:

@@ -6,8 +6,9 @@ They are not part of `settings.digest`: no running component restarts for them. 
 from __future__ import annotations
 
 import json
+from shlex import quote
 
-from sloth.api import Cluster, Do, Node, Put, Step
+from sloth.api import SHELL_FACTOR, Cluster, Do, Node, Put, Step
 
 from .layout import PATCHES
 from .leaving import ETCD
@@ -18,6 +19,12 @@ LEADER_FLAGS = {"leader-elect-retry-period": "1s"}
 _CONTROLLER_FLAGS = {**LEADER_FLAGS, "kube-api-qps": "100", "kube-api-burst": "200"}
 # kubeadm probes after 10 s and then every 10 s, for 250 s in all (cmd/kubeadm/app/util/staticpod, StartupProbe).
 _PROBE = {"initialDelaySeconds": 0, "periodSeconds": 1, "failureThreshold": 250}
+_LONG_LEASE = ["--leader-elect-lease-duration=75s", "--leader-elect-renew-deadline=60s", "--leader-elect-retry-period=5s"]
+# Quota and period of cgroup v2, or of v1; without a limit the quota is `max` or -1.
+_BELOW_ONE_CPU = (
+    "(cd /sys/fs/cgroup; set -- $(cat cpu.max cpu/cpu.cfs_quota_us cpu/cpu.cfs_period_us); "
+    "[ $1 -gt 0 ] && [ $1 -lt $2 ]) 2>/dev/null"
+)
 _LEARNERS = 2  # with four at once on two cores, their API servers give up waiting
 _PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
@@ -29,6 +36,22 @@ def quick(cluster: Cluster) -> bool:
 def controller_flags(cluster: Cluster) -> dict[str, str]:
     """Joining nodes wait for the controller manager. A shorter period also renews its lease more often."""
     return _CONTROLLER_FLAGS | ({"leader-elect-retry-period": "300ms"} if quick(cluster) else {})
+
+
+def lengthen_leases(cluster: Cluster) -> str:
+    """Shell text before `kubeadm init`: on a slow machine, patches that give the leaders a minute to renew their leases.
+
+    Scheduler and controller manager exit when a renewal takes ten seconds, and their next start starves the machine again. Slow
+    means a factor, or a CPU limit below one processor. Only for a single control-plane node, where no failover waits for a lease.
+    """
+    if len(cluster.control_plane) > 1:
+        return ""
+    writes = []
+    for pod, part in (("kube-controller-manager", "controllerManager"), ("kube-scheduler", "scheduler")):
+        if not any(flag.startswith("leader-elect") for flag in cluster.spec.kubernetes.args.get(part, {})):
+            patch = json.dumps({"spec": {"containers": [{"name": pod, "args": _LONG_LEASE}]}})
+            writes.append(f"echo {quote(patch)} >{PATCHES}/{pod}4+strategic.json; ")
+    return f"if [ {SHELL_FACTOR} != 1 ] || {_BELOW_ONE_CPU}; then {''.join(writes)}fi; " if writes else ""
 
 
 def key_type(cluster: Cluster) -> dict[str, str]:

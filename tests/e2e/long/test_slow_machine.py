@@ -30,6 +30,7 @@ def test_control_plane_with_a_tenth_of_a_core_gets_through(bed):
             up.kill()
     assert docker("inspect", "--format", "{{.HostConfig.NanoCpus}}", bed.container("control-1")) == "100000000"
     assert bed.kubectl("get", "nodes", "-o", "name", timeout=600).split() == ["node/control-1", "node/work-1"]
+    assert "renew-deadline=60s" in bed.inside("control-1", "cat /etc/kubernetes/manifests/kube-scheduler.yaml")
     docker("update", "--cpus", "1", bed.container("control-1"))  # so that `down` is quick
 
 
