@@ -99,7 +99,7 @@ class StepError(SlothError):
 
 
 class TooSlow(StepError):
-    """A time limit passed on a starved machine: nothing says that anything is broken."""
+    """A step on a node failed. Its time limit passed on a starved machine: nothing says that anything is broken."""
 
 
 class KubernetesError(SlothError):

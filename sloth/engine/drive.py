@@ -192,16 +192,19 @@ def _failure(step: Step, result: Result, node: str) -> StepError:
             where=node,
             hint=f"sloth ssh {node} -- df -h",
         )
-    code, what = "step/failed", f"“{step.title}” failed with status {result.exit}"
+    slow = _too_slow(step, result)
+    subject = f"{node}: {'the machine is too slow: ' if slow else ''}“{step.title}”"
+    detail = _evidence(step, result)
     if result.exit == 124:
         reported = _TIMED_OUT.search(result.err)
-        code, what = "step/timed-out", f"“{step.title}” {reported[0] if reported else f'timed out after {seconds_for(step):g} s'}"
-    if _too_slow(step, result):
-        detail = f"{_evidence(step, result)}\n{node} is starved: {result.starved}"
-        return TooSlow(
-            code, f"{node}: the machine is too slow: {what}", detail=detail, where=node, hint=with_larger_factor("sloth up")
-        )
-    return StepError(code, f"{node}: {what}", detail=_evidence(step, result), where=node, hint=hint)
+        what = reported[0] if reported else f"timed out after {seconds_for(step):g} s"
+        error = StepError("step/timed-out", f"{subject} {what}", detail=detail, where=node, hint=hint)
+    else:
+        error = StepError("step/failed", f"{subject} failed with status {result.exit}", detail=detail, where=node, hint=hint)
+    if not slow:
+        return error
+    detail += f"\n{node} is starved: {result.starved}"
+    return TooSlow(error.code, error.summary, detail=detail, where=node, hint=with_larger_factor("sloth up"))
 
 
 def _too_slow(step: Step, result: Result) -> bool:
