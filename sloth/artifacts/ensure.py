@@ -283,6 +283,7 @@ class _Work:
     def _build(self, why: str) -> Found:
         """Keep pinned artifacts that are available, and build the rest."""
         kept = {variant.need: one for variant in self._variants("source") if (one := self._as_pinned(variant))}
+        kept |= {need: one for need, one in self._local("source").items() if need.kind == "file"}  # they cannot be built
         needs = [variant.need for variant in self._variants("source")]
         missing = [need for need in needs if need not in kept]
         built = dict(zip(missing, self._builder().build(missing, why), strict=True))

@@ -163,3 +163,12 @@ def test_file_does_not_prevent_the_fallback_to_a_build(web, run, go):
     gone = f"http://127.0.0.1:{free_port()}/tool"
     found = run("auto", replace(TOOL, url=gone, checksum_url=gone), need(f"{web.url}/a.yaml"))
     assert [each.origin for each in found] == ["source", "source"]
+
+
+def test_build_keeps_a_file_of_the_local_mirror_without_a_lock(web, go, sources, tmp_path, monkeypatch):
+    monkeypatch.setattr(Http, "check", lambda *_: None)  # allows plain http
+    web.routes["/a.yaml"] = b"kind: A\n"
+    file, given = need(f"{web.url}/a.yaml"), {"source": "build", "cache": tmp_path / "cache", "source_dirs": sources}
+    (first,) = ensure([file], emit=print, **given)
+    assert first in ensure([TOOL, file], emit=print, **given)
+    assert web.paths() == ["/a.yaml"]
