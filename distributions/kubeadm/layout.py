@@ -16,7 +16,6 @@ WHY = KUBE_WHY
 PATCHES = "/etc/sloth/kubeadm/patches"
 API_FILES = "/etc/sloth/apiserver"  # mounted into the API server
 ENCRYPTION = f"{API_FILES}/encryption.json"  # keys of Secrets at rest, 0600
-CRI_SOCKET = "unix:///run/containerd/containerd.sock"
 ETCD_PKI = "/etc/kubernetes/pki/etcd"
 ADMIN = Admin(kubeconfig="/etc/kubernetes/admin.conf", port=FRONT.listen)
 AS_ADMIN = ADMIN.flags

@@ -173,6 +173,9 @@ class Kubeadm(Distribution):
     def remove(self, node: Node, cluster: Cluster) -> Script[None]:
         return reset.remove(node, cluster)
 
+    def host_paths(self, node: Node, cluster: Cluster) -> Sequence[str]:
+        return reset.host_paths(node, cluster)
+
     def kubeconfig(self, server: Node, cluster: Cluster) -> Script[Secret]:
         """admin.conf. Its server is the node-local load balancer, which the caller replaces."""
         return kubeconfig.read()

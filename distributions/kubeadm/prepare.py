@@ -10,6 +10,7 @@ from . import host, runtime, settings, startup
 from .config import init_text, names, names_note
 from .kubelet import drop_in
 from .layout import API_FILES, CONFIG, FRONT, MEMBER, NAMES
+from .placement import placement_of
 from .text import TEXTS, text
 
 _DROP_IN = "/etc/sloth/kubelet.d/10-sloth.conf"
@@ -34,7 +35,8 @@ def steps(node: Node, cluster: Cluster) -> list[Step]:
 
 def _deliver(node: Node, cluster: Cluster, kind: str) -> list[Step]:
     delivery = cluster.delivery
-    wanted = [each for each in delivery.artifacts if each.kind == kind and node.role in each.roles]
+    place = placement_of(node, cluster)
+    wanted = [place.placed(each) for each in delivery.artifacts if each.kind == kind and node.role in each.roles]
     baked = node.machine.profile.baked
     return [step for artifact in wanted for step in deliver(artifact, delivery, baked=baked)]
 

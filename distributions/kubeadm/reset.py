@@ -4,29 +4,22 @@ from __future__ import annotations
 
 from shlex import quote
 
-from sloth.api import Cluster, Do, Node, Script
+from sloth.api import PUT_BACK, Cluster, Do, Node, Script, sweep_network
 
+from .placement import SOCKET, USUAL, placement_of
 from .text import text
 
-_UNITS = ("kubelet", "sloth-api-balancer", "sloth-pod-network", "sloth-pod-dns", "containerd")
-_FILES = (
-    "/etc/systemd/system/kubelet.service.d",
+# It ends all pods and empties the kubelet's folders, but leaves etcd's data.
+KUBEADM_RESET = (
+    f"kubeadm reset --force --skip-phases=remove-etcd-member --cri-socket=unix://{SOCKET} --cleanup-tmp-dir >/dev/null"
+)
+_PATHS = (
     "/etc/kubernetes",
-    "/etc/containerd",
-    "/etc/cni/net.d/10-sloth.conflist",
     "/etc/sloth/kubeadm",
     "/etc/sloth/kubelet.d",
-    "/etc/sloth/apiserver",
-    "/etc/sloth/api-balancer.cfg",
-    "/etc/modules-load.d/sloth.conf",
-    "/etc/sysctl.d/90-sloth.conf",
-    "/etc/sysctl.d/91-sloth-watches.conf",
-    "/usr/local/lib/sloth",
-    "/run/sloth",
-    "/var/lib/sloth/artifacts",
-    "/var/lib/kubelet",
-    "/var/log/pods",
-    "/var/log/containers",
+    "/etc/systemd/system/kubelet.service",
+    "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf",
+    "/run/containerd/runc/k8s.io",
 )
 
 
@@ -34,57 +27,42 @@ def reset(node: Node, cluster: Cluster) -> Do:
     """Undo an interrupted init or join, including the etcd membership."""
     others = [other for other in cluster.control_plane if other.name != node.name] if node.is_control_plane else []
     peers = ",".join(f"https://{other.mesh_address}:2379" for other in others)
+    script = text("reset.sh", PEERS=peers, ADDRESS=node.mesh_address, RESET=KUBEADM_RESET, PUT_BACK=PUT_BACK)
     return Do(
         title="undo an interrupted join",
-        run=f"sh -c {quote(text('reset.sh', PEERS=peers, ADDRESS=node.mesh_address))}",
+        run=f"sh -c {quote(script)}",
         timeout=180.0,
         hint="sloth up",
     )
 
 
+def host_paths(node: Node, cluster: Cluster) -> list[str]:
+    """What kubeadm, containerd and etcd write on a host, and their programs."""
+    place = placement_of(node, cluster)
+    programs = [place.placed(each).path for each in cluster.delivery.artifacts if each.path and node.role in each.roles]
+    runtime = [f"/etc/systemd/system/{place.unit}.service", place.config, place.root, place.state]
+    shared = ["/opt/containerd", "/run/nri"] if place == USUAL else []
+    etcd = ["/var/lib/etcd/member"] if node.is_control_plane else []
+    return [*_PATHS, *programs, *runtime, *shared, *etcd]
+
+
 def remove(node: Node, cluster: Cluster) -> Script[None]:
-    """Stop and delete everything on the host except Debian packages, which others may use."""
-    binaries = [each.path for each in cluster.delivery.artifacts if each.kind == "binary" and each.path]
-    stop = " ".join(_UNITS)
-    units = " ".join(f"/etc/systemd/system/{unit}.service" for unit in _UNITS)
-    ours = f"{units} {' '.join([*_FILES, *binaries])}"
+    """Stop everything on the host, and take it out of the kernel."""
+    place = placement_of(node, cluster)
+    kill_shims = f"pkill -KILL --ns 1 --nslist pid -f '^{place.programs}/containerd-shim-runc-v2 -namespace k8s.io '"
     yield [
         Do(
             title="undo kubeadm's work",
-            unless="! [ -e /etc/kubernetes ] || ! [ -x /usr/local/bin/kubeadm ] || ! systemctl is-active -q containerd",
-            run="systemctl stop kubelet; kubeadm reset --force --skip-phases=remove-etcd-member --cleanup-tmp-dir "
-            "--cri-socket=unix:///run/containerd/containerd.sock >/dev/null",
+            unless=f"! [ -e /var/lib/kubelet/config.yaml ] || ! [ -x /usr/local/bin/kubeadm ] || ! [ -e {place.config} ]",
+            run=f"systemctl stop kubelet; systemctl start {place.unit}; {KUBEADM_RESET}",
             timeout=180.0,
             hint="sloth down",
         ),
+        # containerd leaves its shims running when it stops (KillMode=process).
         Do(
-            title="delete the remains of Kubernetes",
-            unless=f"! ls -d {ours} /var/lib/etcd /sys/class/net/cni0 2>/dev/null | grep -q .",
-            run=_sweep(stop, ours),
-            timeout=180.0,
+            title="stop the pods",
+            run=f"systemctl stop kubepods.slice 2>/dev/null; {kill_shims}; true",
             hint="sloth down",
         ),
+        sweep_network(),
     ]
-
-
-_FORGET_RULES = (  # the chains that a kubelet makes for itself and leaves behind
-    "for table in filter mangle nat; do iptables -w -t $table -S 2>/dev/null | grep -E '^-A [A-Z]+ .*-j KUBE-|^-N KUBE-' | "
-    "sed -E 's/^-A/-D/; s/^-N/-F/' | while read -r rule; do eval iptables -w -t $table $rule; done; "
-    "for chain in $(iptables -w -t $table -S 2>/dev/null | sed -n 's/^-N \\(KUBE-.*\\)/\\1/p'); do "
-    "iptables -w -t $table -X $chain; done; done"
-)
-
-
-def _sweep(stop: str, ours: str) -> str:
-    under = r"'$2 ~ \"^/(var/lib/kubelet|run/containerd|var/lib/containerd)/\" {print $2}'".replace('\\"', '"')
-    return (
-        f"systemctl disable -q --now {stop} 2>/dev/null; "
-        # containerd leaves its shims running when it stops (KillMode=process): by their own socket folder, only ours.
-        "for pid in $(pgrep -f '^/usr/local/bin/containerd-shim-runc-v2 -namespace k8s.io '); do kill -9 $pid; done; "
-        f"for at in $(awk {under} /proc/mounts | sort -r); do umount -l $at; done; "
-        "ip link delete cni0 2>/dev/null; for family in ip ip6; do nft delete table $family kube-proxy 2>/dev/null; done; "
-        f"{_FORGET_RULES}; "
-        f"rm -rf {ours} /var/lib/etcd /var/lib/cni /opt/cni; "
-        # The folder itself may be a mount point.
-        "find /var/lib/containerd -mindepth 1 -delete 2>/dev/null; systemctl daemon-reload; systemctl reset-failed"
-    )

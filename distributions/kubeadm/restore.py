@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from shlex import quote
 
-from sloth.api import SHELL_FACTOR, Ask, Cluster, Do, Node, Put, Result, Script, Step, Wait
+from sloth.api import PUT_BACK, SHELL_FACTOR, Ask, Cluster, Do, Node, Put, Result, Script, Step, Wait
 
 from .config import init_text
 from .encryption import files
@@ -19,6 +19,7 @@ from .failure import explained, kubeadm
 from .joining import AS_KUBELET
 from .layout import CONFIG, ENCRYPTION, ETCD_PKI, MEMBER, OWN_API_ANSWERS, QUICK, WHY, image
 from .leaving import ETCD
+from .reset import KUBEADM_RESET
 from .server import member
 from .text import text
 
@@ -43,7 +44,7 @@ def halt(node: Node, cluster: Cluster) -> Script[None]:
         title="stop the control plane and move its data aside",
         unless="! ls -d /etc/kubernetes/manifests/*.yaml /etc/kubernetes/pki /etc/kubernetes/*.conf /var/lib/etcd/member "
         f"/var/lib/kubelet/config.yaml {MEMBER} 2>/dev/null | grep -q .",
-        run=text("halt.sh", ASIDE=ASIDE),
+        run=text("halt.sh", ASIDE=ASIDE, RESET=KUBEADM_RESET, PUT_BACK=PUT_BACK),
         timeout=240.0,
         hint=f"sloth ssh {node.name} -- journalctl -u kubelet -n 50",
     )

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from sloth.api import Cluster, Node, Step, Unit, file_with_logins, logins_toml, runtime_settings, runtime_unit_lines
+from sloth.api import Cluster, Node, Put, Step, Unit, file_with_logins, logins_toml, runtime_settings, runtime_unit_lines
 
 from .kubelet import settings
 from .layout import image, own_runc
+from .placement import USUAL, Placement, placement_of
 from .text import TEXTS, text
 
-_CONFIG = "/etc/containerd/config.toml"
+_CTR = "/usr/local/lib/sloth/bin/ctr"  # first in the PATH of steps
 _PAUSE = "registry.k8s.io/pause:3.10.2"  # what kubeadm v1.36 and containerd v2.4 agree on
 
 
@@ -16,8 +17,12 @@ def config(node: Node, cluster: Cluster) -> str:
     """Containerd's configuration, version 3. Kubelet and containerd must use the same cgroup driver."""
     flags = node.machine.profile.containerd
     runc = own_runc(cluster.delivery)
+    place = placement_of(node, cluster)
+    folders = {"ROOT": place.root, "STATE": place.state}
     return text(
         "containerd.toml",
+        **folders,
+        BESIDE="" if place == USUAL else text("containerd-beside.toml", **folders),
         SANDBOX=image(cluster.delivery, "pause") or _PAUSE,
         FLAGS="".join(f"  {key} = {str(bool(value)).lower()}\n" for key, value in sorted(flags.items())),
         RUNC=f"  BinaryName = '{runc}'\n" if runc else "",
@@ -27,12 +32,24 @@ def config(node: Node, cluster: Cluster) -> str:
 
 def steps(node: Node, cluster: Cluster) -> list[Step]:
     """Steps for its configuration and unit."""
-    unit = Unit(name="containerd", reads=[_CONFIG], binary="/usr/local/bin/containerd", texts=TEXTS)
+    place = placement_of(node, cluster)
+    binary = f"{place.programs}/containerd"
+    unit = Unit(name=place.unit, reads=[place.config], binary=binary, texts=TEXTS, template="containerd.service")
+    ctr = Put(path=_CTR, content=f'#!/bin/sh\nexec {place.programs}/ctr --address {place.socket} "$@"\n', mode=0o755)
     # Where no process may lower its OOM score (a container without that right), asking for it would stop the unit.
     oom = "0" if node.machine.profile.containerd.get("restrict_oom_score_adj") else "-999"
     spec = cluster.spec
     return [
         *runtime_settings(node, spec, unit),
-        file_with_logins(_CONFIG, config(node, cluster) + logins_toml(spec), spec, mode=0o644),
-        *unit.steps(OOM=oom, OUTBOUND=runtime_unit_lines(spec)),
+        *([] if place == USUAL else [ctr]),
+        file_with_logins(place.config, config(node, cluster) + logins_toml(spec), spec, mode=0o644),
+        *unit.steps(OOM=oom, OUTBOUND=runtime_unit_lines(spec), START=_start(place)),
     ]
+
+
+def _start(place: Placement) -> str:
+    if place == USUAL:
+        return f"ExecStart={place.programs}/containerd"
+    # It looks for its shim in PATH first, where it would find the host's.
+    path = f"{place.programs}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+    return f"Environment=PATH={path}\nExecStart={place.programs}/containerd --config {place.config}"

@@ -15,6 +15,7 @@ from sloth.node_setup.admin import WHY, Admin
 from sloth.node_setup.balancer import API_PORT, BALANCER_CONFIG, BALANCER_UNIT, Front, balancer_config, balancer_steps
 from sloth.node_setup.cni import cni_needs
 from sloth.node_setup.host import HOST_FILES, HOST_TOOLS, KUBELET_SYSCTL, host_kernel, host_packages
+from sloth.node_setup.inventory import PUT_BACK
 from sloth.node_setup.network import POD_NETWORK_UNITS, cni_path, mesh_mtu, pod_network_steps
 from sloth.node_setup.nodes import RESOLVER, kubelet_file, kubelet_settings, node_port_networks, own_labels, taint_text, taints
 from sloth.node_setup.outbound import runtime_settings, runtime_unit_lines
@@ -23,7 +24,7 @@ from sloth.node_setup.ports import CONTROL_PLANE_PORTS, listeners, taken_port
 from sloth.node_setup.registries import file_with_logins, logins_toml, registries_steps, registries_text
 from sloth.node_setup.settle import Settling
 from sloth.node_setup.slow_api import API_ANSWERS_EVENTUALLY, API_STATE, comes_up, refuse_reset_if_slow
-from sloth.node_setup.sweep import forget_rules
+from sloth.node_setup.sweep import forget_rules, sweep_network
 from sloth.node_setup.text import HOSTING, Texts, merged, plain
 from sloth.node_setup.unit import Unit
 
@@ -42,6 +43,7 @@ __all__ = [
     "OWN_FLAGS",
     "POD_NETWORK_UNITS",
     "POD_WORDS",
+    "PUT_BACK",
     "RESOLVER",
     "WHY",
     "Admin",
@@ -83,6 +85,7 @@ __all__ = [
     "restart_workloads",
     "runtime_settings",
     "runtime_unit_lines",
+    "sweep_network",
     "taint_text",
     "taints",
     "taken_port",

@@ -87,11 +87,21 @@ class Distribution(ABC):
 
     @abstractmethod
     def remove(self, node: Node, cluster: Cluster) -> Script[None]:
-        """On the node itself: stop and delete everything that this distribution installed."""
+        """On an existing host that was prepared: stop everything that this distribution started.
+
+        Afterwards sloth undoes the `Put` and `Upload` steps of `prepare`, and `host_paths`. Anything else is deleted here.
+        """
 
     @abstractmethod
     def kubeconfig(self, server: Node, cluster: Cluster) -> Script[Secret]:
         """Read the administrator's kubeconfig (YAML text) from a control-plane node."""
+
+    def host_paths(self, node: Node, cluster: Cluster) -> Sequence[str]:
+        """Files and folders that a node gets besides those of `Put` and `Upload` steps in `prepare`.
+
+        On an existing host they are noted before `prepare`. When it leaves, only what was in them before stays.
+        """
+        return ()
 
     def kubelet_unit(self, role: Role) -> str:
         """The systemd unit that runs a node's kubelet, for hints about its journal."""

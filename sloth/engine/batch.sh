@@ -140,7 +140,8 @@ _s_alone() {
 
 _s_batch() {
   echo 'sloth-batch @MARK@ @COUNT@'
-  export LC_ALL=C PATH="${PATH:-/usr/bin:/bin}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+  # First come sloth's programs whose usual place the host needs for its own.
+  export LC_ALL=C PATH="/usr/local/lib/sloth/bin:${PATH:-/usr/bin:/bin}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
   export SLOTH_TIMEOUT_FACTOR=@FACTOR@
   umask 077
   _s_dog='' _s_pid='' _s_lock='' _s_home=/run

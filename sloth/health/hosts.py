@@ -1,4 +1,4 @@
-"""Rules for hosts: disks, clocks, versions.
+"""Rules for hosts: disks, clocks, versions, kernel settings.
 
 For a new check, write a rule and add it to `RULES` at the end. If nodes must print something for it, add that to `PROBE`, and to
 `EXAMPLE` what a healthy node prints: the fake nodes of all tests answer it.
@@ -24,7 +24,7 @@ CLOCK_WARNING = 5.0  # seconds; less cannot be told from a slow answer
 CLOCK_CRITICAL = 30.0
 # Prints `disk.MOUNT=SIZE FREE` (MiB) and `inodes.MOUNT=ALL FREE` for each file system that holds something of the cluster.
 PROBE = r"""set -- / /var
-for path in /var/lib/containerd /var/lib/etcd /var/lib/kubelet /var/lib/rancher; do [ ! -d "$path" ] || set -- "$@" "$path"; done
+for path in /var/lib/*containerd /var/lib/etcd /var/lib/kubelet /var/lib/rancher; do [ ! -d "$path" ] || set -- "$@" "$path"; done
 df -Pm "$@" 2>/dev/null | { read -r _; while read -r _ size _ free _ mount; do echo "disk.$mount=$size $free"; done; } | sort -u
 df -Pi "$@" 2>/dev/null | { read -r _; while read -r _ all _ free _ mount; do echo "inodes.$mount=$all $free"; done; } | sort -u
 """
@@ -109,4 +109,21 @@ def _plain(version: str) -> str:
     return found[0] if found else version
 
 
-RULES = (disks, clocks, versions)
+def kernels(view: View) -> Iterator[Finding]:
+    """Name what the host has undone of sloth's settings."""
+    for name in view.names:
+        fact = view.fact(name)
+        if device := fact.get("drift.swap"):
+            yield warning("host", name, f"swap is on ({device}), but its kubelet is set up to run without", "sloth up")
+        if module := fact.get("drift.module"):
+            yield critical("host", name, f"the kernel module {module} is not loaded, so Services fail", "sloth up")
+        for key, text in fact.below("drift.sysctl.").items():
+            value, wanted, *files = text.split()
+            cause = f", as set in {', '.join(files)}" if files else ""
+            yield critical("host", name, f"{key} is {value}{cause}; Kubernetes needs {wanted}", "sloth up")
+        if lost := fact.get("drift.rules"):
+            what = ", ".join(lost.split())
+            yield critical("host", name, f"the pods' rules for {what} are gone, as after a reload of its firewall", "sloth up")
+
+
+RULES = (disks, clocks, versions, kernels)

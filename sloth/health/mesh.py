@@ -13,14 +13,10 @@ SAMPLE = 50  # a node pings so many of its peers in one look (templates/mesh/slo
 FRESH = 180  # seconds: WireGuard begins a new session after two minutes of use and rejects one older than three (its paper, 6.1)
 _SILENT = "mesh.silent."
 # Prints `mesh.seen.PEER=SECONDS` since the last handshake with that peer; -1 = never.
-PROBE = r"""now=$(date +%s)
-wg show wg0 latest-handshakes 2>/dev/null | while read -r key when; do
-  file=$(grep -lF "$key" /etc/wireguard/peers.d/*.conf 2>/dev/null | head -n 1)
-  [ -n "$file" ] || continue
-  file=${file##*/}
-  [ "$when" = 0 ] && age=-1 || age=$((now - when))
-  echo "mesh.seen.${file%.conf}=$age"
-done
+PROBE = r"""{
+  wg show all latest-handshakes; grep -H ^PublicKey /etc/wireguard/sloth/peers.d/*.conf /etc/wireguard/peers.d/*.conf
+} 2>/dev/null | awk -v now="$(date +%s)" '$2 != "=" { when[$2] = $3 } $2 == "=" && $3 in when {
+  sub(/.*\//, "", $1); sub(/\.conf:.*/, "", $1); print "mesh.seen." $1 "=" (when[$3] ? now - when[$3] : -1) }'
 """
 
 

@@ -133,7 +133,10 @@ class K3sFamily(Distribution):
         return leave(server, name, cluster, kubectl=self.kubectl(), etcd=self.etcd_access())
 
     def remove(self, node: Node, cluster: Cluster) -> Script[None]:
-        return clean.remove(cluster, self.flavour)
+        return clean.remove(self.flavour)
+
+    def host_paths(self, node: Node, cluster: Cluster) -> Sequence[str]:
+        return clean.host_paths(node, cluster, self.flavour)
 
     def kubeconfig(self, server: Node, cluster: Cluster) -> Script[Secret]:
         """The administrator's kubeconfig. Its server is the node itself, which the caller replaces."""

@@ -57,7 +57,7 @@ def prepare_steps(
         *addon_images(cluster, flavour),
         _kubectl(flavour),
         Put(path=WHY, content=_why(node, flavour), mode=0o755),
-        *host_kernel(swap=swap, more=sysctl, shared=node.machine.profile.shared_kernel),
+        *host_kernel(swap=swap, more=sysctl, shared=node.machine.profile.shared_kernel, unit=unit.name),
         *host,
         *pod_network_steps(node, cluster),
         *balancer_steps(cluster, flavour.fronts),

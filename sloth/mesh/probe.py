@@ -117,7 +117,7 @@ def _silence(one: End, other: End, port: int) -> tuple[str, str]:
     heard = {end.name: bool(end.seen and end.seen.received) for end in (one, other)}
     if heard[one.name] and heard[other.name]:
         return (
-            "encrypted packets arrive at both, but pings inside the mesh are not answered; a firewall may block them on wg0",
+            "encrypted packets arrive at both, but pings inside the mesh are not answered; a firewall may block its interface",
             f"sloth ssh {other.name} -- nft list ruleset",
         )
     for end, peer in ((one, other), (other, one)):

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from functools import cache
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 
+from sloth.mesh.layout import OWN, Layout
 from sloth.model.node import Node
 from sloth.model.secret import Secret
 
@@ -21,11 +22,6 @@ DEFAULT_MTU = 1420  # bytes: Ethernet's 1500 less OVERHEAD, as in wg-quick(8)
 OVERHEAD = 80  # bytes: IPv6, UDP and WireGuard headers
 SMALLEST_MTU = 1280  # bytes: IPv6 needs that much, and so do many images' defaults
 KEEPALIVE = 25  # seconds, under the UDP timeout of common NATs (wg(8))
-FOLDER = "/etc/wireguard"
-PEERS = f"{FOLDER}/peers.d"
-INCOMING = f"{FOLDER}/peers.incoming"
-SETTINGS = f"{FOLDER}/sloth-mesh.env"
-PRIVATE_KEY = f"{FOLDER}/private.key"
 # Addresses that mean something else in every network: RFC 1918, RFC 6598, RFC 4193. (`is_private` counts more as private.)
 _PRIVATE = tuple(map(ip_network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7")))
 
@@ -39,6 +35,7 @@ class MeshView:
     seed: Secret
     port: int
     mtu: int
+    layout: Layout = OWN
 
 
 def settings(node: Node, view: MeshView) -> str:
@@ -58,12 +55,20 @@ def _peer_file(node: Node, peer: Node, key: str, port: int, seed: bytes) -> str:
     lease = peer.lease
     host = endpoint(peer, seen_from=node)
     way = f"Endpoint = {host}:{port}\n" if host else ""
-    # Where only this side can begin, its NAT must not forget the way back.
-    kept = "" if endpoint(node, seen_from=peer) else f"PersistentKeepalive = {KEEPALIVE}\n"
+    # Where only this side may be able to begin, its NAT must not forget the way back.
+    kept = "" if _surely_reachable(node, peer) else f"PersistentKeepalive = {KEEPALIVE}\n"
     return (
         f"[Peer]\nPublicKey = {key}\nPresharedKey = {preshared_key(seed, node.lease.name, lease.name)}\n"
         f"AllowedIPs = {lease.mesh_address}/32, {lease.pod_cidr}\n{way}{kept}"
     )
+
+
+def _surely_reachable(node: Node, peer: Node) -> bool:
+    """A name, or a private address outside a network that both are known to share, may be behind NAT."""
+    here = node.machine
+    if here.network:
+        return bool(endpoint(node, seen_from=peer))
+    return _parsed(here.address) is not None and not _is_private(here.address) and not _is_local(here.address)
 
 
 def preshared_key(seed: bytes, one: str, other: str) -> str:
@@ -123,12 +128,8 @@ def in_order(names: Mapping[str, str]) -> list[str]:
     return sorted(names, key=lambda name: f"{name}.conf")
 
 
-def peer_path(name: str) -> str:
-    return f"{PEERS}/{name}.conf"
-
-
 class Bundle(Secret):
-    """All peers of a node in one text for INCOMING; others are removed.
+    """All peers of a node in one text for `Layout.incoming`; others are removed.
 
     Rendered when it is sent, so that a plan of hundreds of new nodes is fast.
     """

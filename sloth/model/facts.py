@@ -15,12 +15,23 @@ class Facts:
 
     Known keys: os, arch, kernel, cpus, memory (MiB), disk_free (MiB on /var), clock (Unix seconds), booted (RFC 3339), hostname,
     wireguard (`kernel`, `userspace` or `none`), mesh.public_key, mesh.address, `stamp.NAME` (`DIGEST ok` or
-    `DIGEST drift`), `unit.NAME` (`active`, `inactive`, …), `ip.N`, and what the distribution's own probe adds.
+    `DIGEST drift`), `unit.NAME` (`active`, `inactive`, …), `ip.N`, `drift.WHAT` (a member's kernel differs from what
+    sloth set), `host.WHAT` (existing hosts: sloth.phases.host_use), and what the distribution's own probe adds.
     """
 
     values: Mapping[str, str] = field(default_factory=lambda: EMPTY)
     asked_at: float = 0.0  # Unix seconds on this machine, halfway through the round trip
     predicted: bool = False
+
+    @staticmethod
+    def parse(text: str, *, asked_at: float = 0.0, predicted: bool = False) -> Facts:
+        """Read `key=value` lines; skip others."""
+        pairs = (line.partition("=") for line in text.splitlines() if "=" in line)
+        return Facts(values={key.strip(): value.strip() for key, _, value in pairs}, asked_at=asked_at, predicted=predicted)
+
+    def below(self, prefix: str) -> dict[str, str]:
+        """The facts whose keys begin with `prefix`, without it."""
+        return {key.removeprefix(prefix): value for key, value in self.values.items() if key.startswith(prefix)}
 
     def get(self, key: str, default: str = "") -> str:
         return self.values.get(key, default)

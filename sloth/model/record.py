@@ -45,6 +45,7 @@ class Record:
     ssh_next_public: str = ""
     ssh_old_public: str = ""  # the key that was replaced, until every node has shut it out
     mesh_seed: Secret | None = None  # preshared keys are derived from it, per pair
+    mesh_interface: str = field(default="wg0", metadata={"optional": True})  # sloth.mesh.layout
     engine_key: Secret | None = None  # what secrets in the engine's state are sealed with (clouds)
     kubernetes_version: str = ""  # moved by an upgrade when every node has the new one
     # the upgrade under way: `to`, `from`, `failing` and `workloads` (how many there were at its start); empty = none

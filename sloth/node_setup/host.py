@@ -6,6 +6,8 @@ from collections.abc import Mapping
 
 from sloth.model.node import Node
 from sloth.model.step import Do, Put, Step
+from sloth.node_setup.packages import install_packages
+from sloth.node_setup.text import HOSTING
 
 # command -> Debian package: what the balancer, the pod network and every kubelet need
 HOST_TOOLS: Mapping[str, str] = {
@@ -34,39 +36,32 @@ KUBELET_SYSCTL: Mapping[str, str] = {
     "kernel.keys.root_maxkeys": "1000000",
     "kernel.keys.root_maxbytes": "25000000",
 }
-HOST_FILES = ("/etc/modules-load.d/sloth.conf", "/etc/sysctl.d/90-sloth.conf", "/etc/sysctl.d/91-sloth-watches.conf")
+_SETTINGS = "/etc/sysctl.d/zz-sloth.conf"  # read last, after files such as 99-hardening.conf
+_SCRIPT = "/usr/local/lib/sloth/kernel"
+_MODULES = "/etc/modules-load.d/sloth.conf"
+_WATCHES = "/etc/sysctl.d/91-sloth-watches.conf"
+HOST_FILES = (_MODULES, _SETTINGS, _WATCHES, "/etc/sysctl.d/90-sloth.conf")  # the last one is on older nodes
 
 
 def host_packages(node: Node, tools: Mapping[str, str]) -> list[Step]:
     """Install Debian packages, which images already contain. A running haproxy of the host is not changed."""
-    if node.machine.profile.baked:
-        return []
-    here = f"! for tool in {' '.join(tools)}; do command -v $tool >/dev/null || echo $tool; done | grep -q ."
-    install = (
-        "command -v apt-get >/dev/null || { echo 'this host has no apt-get: only Debian and Ubuntu work' >&2; exit 1; }; "
-        "command -v haproxy >/dev/null && had=yes; export DEBIAN_FRONTEND=noninteractive; "
-        "set -- -q -o DPkg::Lock::Timeout=120 -o Acquire::Retries=3; apt-get $* update >/dev/null && "
-        f"apt-get $* install -y --no-install-recommends {' '.join(tools.values())} >/dev/null && "
-        '{ [ -n "$had" ] || systemctl disable -q --now haproxy; }'
-    )
-    return [
-        Do(
-            title="install packages",
-            unless=here,
-            run=install,
-            timeout=900.0,
-            hint="apt-get update",
-        )
-    ]
+    return [] if node.machine.profile.baked else [install_packages("install packages", tools)]
 
 
-def host_kernel(*, swap: bool, more: Mapping[str, str] | None = None, shared: bool = False) -> list[Step]:
-    """Kernel modules and settings for pods, now and after a reboot; `more` settings; swap off unless it should stay on."""
+def host_kernel(*, swap: bool, more: Mapping[str, str] | None = None, shared: bool = False, unit: str = "kubelet") -> list[Step]:
+    """Kernel modules and settings for pods, now and before each start of `unit`; `more` settings; swap off unless allowed."""
     values = {**_SYSCTL, **(more or {})}
     now = " && ".join(f'[ "$(sysctl -n {key} 2>/dev/null)" = {value} ]' for key, value in values.items())
     lines = "".join(f"{key} = {value}\n" for key, value in values.items())
     steps: list[Step] = [
-        Put(path="/etc/modules-load.d/sloth.conf", content="overlay\nbr_netfilter\n"),
+        Put(path=_MODULES, content="overlay\nbr_netfilter\n"),
+        Put(path=_SETTINGS, content=lines),
+        Put(path=_SCRIPT, content=HOSTING.text("kernel.sh", SETTINGS=_SETTINGS, SWAP="yes" if swap else "no"), mode=0o755),
+        Put(
+            path=f"/etc/systemd/system/{unit}.service.d/20-sloth-kernel.conf",
+            content=f"[Service]\nExecStartPre=-{_SCRIPT} apply\n",
+            then=f"! systemctl is-enabled -q {unit} 2>/dev/null || systemctl daemon-reload",
+        ),
         Do(
             title="load kernel modules",
             # Built into some kernels: then there is nothing to load, and in a container no modprobe could.
@@ -76,8 +71,7 @@ def host_kernel(*, swap: bool, more: Mapping[str, str] | None = None, shared: bo
             if shared
             else "this kernel lacks overlay or br_netfilter: install the system's standard kernel",
         ),
-        Put(path="/etc/sysctl.d/90-sloth.conf", content=lines),
-        Do(title="apply kernel settings", unless=now, run="sysctl -q -p /etc/sysctl.d/90-sloth.conf"),
+        Do(title="apply kernel settings", unless=now, run=f"sysctl -q -p {_SETTINGS}"),
         _watches(),
     ]
     return steps if swap else [*steps, _swap_off()]
@@ -89,7 +83,7 @@ def _watches() -> Do:
     return Do(
         title="raise the limit of file watches",
         unless=f'[ "$(sysctl -n {key})" -ge {least} ]',
-        run=f"sysctl -q -w {key}={least} && echo {key} = {least} >/etc/sysctl.d/91-sloth-watches.conf",
+        run=f"sysctl -q -w {key}={least} && echo {key} = {least} >{_WATCHES}",
         hint=f"sysctl -w {key}={least}",
     )
 
@@ -97,7 +91,7 @@ def _watches() -> Do:
 def _swap_off() -> Do:
     return Do(
         title="turn off swap",
-        unless="! tail -n +2 /proc/swaps | grep -q . && ! grep -qE '^[^#]+[[:space:]]swap[[:space:]]' /etc/fstab",
-        run="swapoff -a && sed -i -E 's/^([^#]+[[:space:]]swap[[:space:]].*)$/# sloth: \\1/' /etc/fstab",
+        unless="! tail -n +2 /proc/swaps | grep -q .",
+        run="swapoff -a",
         hint="set kubelet failSwapOn: false in the spec if this host needs its swap",
     )

@@ -7,7 +7,7 @@ from typing import Any
 
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Put, Step, Wait
+from sloth.model.step import Do, Put, Step, Wait
 from sloth.node_setup.text import HOSTING
 from sloth.node_setup.unit import Unit
 
@@ -66,6 +66,12 @@ def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR) ->
         *([config] if network.cni == "mesh" else []),  # others write their own
         Put(path=_SCRIPT, content=script, mode=0o755),
         *unit.steps(),
+        Do(
+            title="restore the pods' firewall rules",
+            unless=f'[ -z "$({_SCRIPT} state)" ]',
+            run=f"{_SCRIPT} repair",
+            hint="nft list tables",
+        ),
         Put(path=_DNS_SCRIPT, content=HOSTING.text("pod-dns.sh", ADDRESS=node.mesh_address), mode=0o755),
         *dns.steps(),
     ]

@@ -23,6 +23,7 @@ _APT_EXCEPTIONS = "/usr/local/lib/sloth/apt-no-proxy"
 _ENVIRONMENT = "/etc/sloth/proxy.env"
 _AUTHORITIES = "/usr/local/share/ca-certificates/sloth.crt"
 _TRUSTED = "/etc/ssl/certs/sloth.pem"  # the link that update-ca-certificates makes
+OUTBOUND_FILES = (_APT, _APT_EXCEPTIONS, _ENVIRONMENT, _AUTHORITIES)
 # It leaves the links of removed certificates behind.
 _UPDATE_TRUST = (
     "command -v update-ca-certificates >/dev/null || { echo 'the package ca-certificates is not installed' >&2; exit 1; }; "
@@ -49,7 +50,7 @@ def apt_settings(spec: ClusterSpec) -> list[Step]:
     return [*(proxy or [_REMOVE_PROXY]), *(authorities or [_REMOVE_AUTHORITIES])]
 
 
-def outbound_removal() -> list[Step]:
+def outbound_removal() -> list[Do]:
     """Take proxy and authorities off a node."""
     return [_REMOVE_PROXY, _REMOVE_AUTHORITIES]
 

@@ -1,24 +1,27 @@
-"""Removes sloth's files from existing hosts that leave the cluster, or when it is deleted.
+"""Restores existing hosts that leave the cluster, or when it is deleted.
 
 Their addresses and host keys are in the record (`remembered`), because a leaving host is no longer in the spec.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Generator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
 from sloth.backup_store.timer import withdrawn
 from sloth.contracts.distribution import Distribution
 from sloth.errors import SlothError
-from sloth.mesh.host import removal
 from sloth.model.cluster import Cluster
+from sloth.model.facts import Facts
 from sloth.model.node import Lease, Login, Machine, Node
-from sloth.model.phase import Connect, Each, Keep, PhaseRun, Say
+from sloth.model.phase import Connect, Each, Keep, Order, PhaseRun, Say
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Do, Script
+from sloth.model.step import Ask, Result, Script
+from sloth.node_setup.inventory import UNINSTALL, undo_step
+from sloth.phases.host_use import is_ours, other_owner, use_question
+from sloth.phases.inventory import mesh_notes, mesh_stop, prepare_notes
 
 _PATIENCE = 15.0  # seconds for a host that is perhaps switched off
 
@@ -33,13 +36,31 @@ class CleanHosts:
     def run(self, cluster: Cluster) -> PhaseRun:
         for group in (cluster.workers, cluster.control_plane):
             scripts = {node.name: _clean(self.distribution, node, cluster) for node in group if node.machine.existing}
-            yield Each(title=self.title, scripts=scripts)
+            yield from _report((yield Each(title=self.title, scripts=scripts)))
         return cluster
 
 
-def _clean(distribution: Distribution, node: Node, cluster: Cluster) -> Script[None]:
-    yield from distribution.remove(node, cluster)
-    yield [withdrawn(), *removal(), Do(title="remove sloth's files", run="rm -rf /etc/sloth /var/lib/sloth")]
+def _clean(distribution: Distribution, node: Node, cluster: Cluster) -> Script[list[str]]:
+    """Undo what the host's inventory has. Returns what the user must know."""
+    answer = yield Ask(title="ask whose the host is", run=use_question(node, cluster), check=False)
+    assert isinstance(answer, Result)  # noqa: S101  one step, one result
+    fact = Facts.parse(answer.out)
+    if not is_ours(node, fact, cluster):
+        return [f"it belongs to {other}, and was left as it is"] if (other := other_owner(node, fact, cluster)) else []
+    cluster = replace(cluster, facts={node.name: fact}).at(node.name)
+    # A host that an older sloth set up gets its inventory now.
+    yield [*mesh_notes(node, cluster), *(prepare_notes(distribution, node, cluster, ()) if fact.get("host.prepared") else ())]
+    if fact.get("host.prepared"):
+        yield from distribution.remove(node, cluster)
+    results = yield [withdrawn(), *mesh_stop(cluster), undo_step()]
+    assert isinstance(results, list)  # noqa: S101  a list was yielded
+    return results[-1].out.splitlines()
+
+
+def _report(notes: Mapping[str, list[str]]) -> Generator[Order, Any, None]:
+    for name, lines in notes.items():
+        for line in lines:
+            yield Say(text=f"{name}: {line}", warning=True)
 
 
 def remember(cluster: Cluster) -> PhaseRun:
@@ -68,21 +89,23 @@ def clean_left(
 ) -> PhaseRun:
     """Clean a host that has left; result: the cluster. Failures are reported but do not stop the run."""
     known = cluster.record.node(lease.name).host
-    trouble: object = "its address is unknown"
+    outcome: Any = "its address is unknown"
     if known:
         node = Node(lease=lease, machine=_machine(lease.name, known))
         try:
             login = login_for(node, cluster.record)
         except SlothError as error:
-            trouble = error
+            outcome = error
         else:
             keys = login.host_keys or tuple(filter(None, (known["hostKey"],)))
             yield Connect(logins=(replace(login, host_keys=keys, patience=_PATIENCE),))
             scripts = {lease.name: _clean(distribution, node, cluster)}
-            trouble = (yield Each(title=f"clean {lease.name}", scripts=scripts, gather=True))[lease.name]
-    if trouble is not None:
-        text = f"{lease.name} left the cluster, but could not be cleaned: {trouble}"
+            outcome = (yield Each(title=f"clean {lease.name}", scripts=scripts, gather=True))[lease.name]
+    if isinstance(outcome, (str, Exception)):
+        text = f"{lease.name} left the cluster, but could not be cleaned: {outcome}. To clean it, run there: sudo {UNINSTALL}"
         yield Say(text=text, warning=True)
+    elif outcome:
+        yield from _report({lease.name: outcome})
     return cluster
 
 

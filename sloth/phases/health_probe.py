@@ -63,7 +63,7 @@ class HealthProbe:
     def _ask(self, node: Node, cluster: Cluster) -> Script[Facts]:
         asks = self._questions(node, cluster)
         own = certificates.question(files_of(self.distribution), control_plane=node.is_control_plane)
-        text = question(node, cluster.spec.mesh.port, self.distribution.probe(), more=f"{PROBE}{own}")
+        text = question(node, cluster, self.distribution.probe(), more=f"{PROBE}{own}")
         results = yield [*asks.values(), Ask(title="inspect the node", run=text, timeout=_PATIENCE)]
         assert isinstance(results, list)  # noqa: S101  a list was yielded
         said = {key: result.out for key, result in zip(asks, results, strict=False) if _of_use(key, result)}

@@ -122,7 +122,7 @@ def _firewall(node: Node, facts: Facts) -> Iterator[SlothError]:
     yield StepError(
         "node/firewall",
         f"{node.name}: {name} blocks {', '.join(shut)}, which the cluster needs",
-        detail="nodes communicate over the mesh (UDP, interface wg0), pods over cni0; kubectl from outside also needs TCP 6443",
+        detail="nodes communicate over the mesh (UDP and its interface), pods over cni0; kubectl also needs TCP 6443",
         where=node.name,
         hint=f"sloth ssh {node.name} -- '{' && '.join(sudo + command for command in commands)}'",
     )
@@ -132,12 +132,16 @@ def _ports(node: Node, facts: Facts) -> Iterator[SlothError]:
     if facts.get("kube.state") == "joined":
         return
     seen = {key.removeprefix("port."): who for key, who in facts.values.items() if key.startswith("port.")}
-    taken = {port: who for port, who in seen.items() if who and who not in _OWN}
+    own = _OWN if not node.machine.existing or facts.get("host.prepared") else ()
+    taken = {port: who for port, who in seen.items() if who and who not in own}
     if taken:
         listed = ", ".join(f"{port} by {taken[port]}" for port in sorted(taken, key=int))
         yield StepError(
             "node/port-taken",
             f"{node.name}: ports that the cluster needs are in use: {listed}",
+            detail="the mesh can use another port: spec.mesh.port"
+            if any(int(port) not in PORTS[node.role] for port in taken)
+            else "",
             where=node.name,
             hint=f"sloth ssh {node.name} -- ss -ltunp",
         )

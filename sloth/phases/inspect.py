@@ -11,6 +11,7 @@ from shlex import quote
 
 from sloth.contracts.distribution import Distribution
 from sloth.errors import SlothError, raise_all
+from sloth.mesh.layout import layout_of
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
@@ -18,6 +19,7 @@ from sloth.model.phase import Each, PhaseRun, Say
 from sloth.model.step import Ask, Result, Script
 from sloth.phases.architectures import supplied
 from sloth.phases.host_requirements import PORTS, problems
+from sloth.phases.host_use import conflicts, use_question
 from sloth.phases.mesh import with_mtu
 from sloth.phases.stamp import VERIFY
 
@@ -37,7 +39,8 @@ class Inspect:
         answers = yield Each(title=self.title, scripts=scripts, gather=True)
         facts = {name: answer for name, answer in answers.items() if isinstance(answer, Facts)}
         silent = [answer for answer in answers.values() if isinstance(answer, Exception)]
-        found = [problem for node in cluster.nodes if node.name in facts for problem in problems(node, facts[node.name])]
+        answered = [(node, facts[node.name]) for node in cluster.nodes if node.name in facts]
+        found = [each for node, fact in answered for each in (*conflicts(node, fact, cluster), *problems(node, fact))]
         if not self.lenient:
             raise_all("nodes do not meet the requirements", [*silent, *found])
         for error in (*silent, *found):
@@ -47,7 +50,7 @@ class Inspect:
         return (yield from supplied(with_mtu(replace(cluster, facts=facts)), seen))
 
     def _ask(self, node: Node, cluster: Cluster) -> Script[Facts]:
-        result = yield Ask(title="inspect the node", run=question(node, cluster.spec.mesh.port, self.distribution.probe()))
+        result = yield Ask(title="inspect the node", run=question(node, cluster, self.distribution.probe()))
         assert isinstance(result, Result)  # noqa: S101  one step, one result
         # The node reads its clock last, so that neither connecting nor a slow answer counts as an offset.
         return parse(result, self.now())
@@ -58,13 +61,15 @@ def _text() -> str:
     return files(__package__).joinpath("inspect.sh").read_text(encoding="utf-8")
 
 
-def question(node: Node, mesh_port: int, probe: str, more: str = "") -> str:
+def question(node: Node, cluster: Cluster, probe: str, more: str = "") -> str:
     """Shell text that prints `key=value` lines. Only reads. `more` = additional text of that kind, run before the clock is
     read.
     """
+    mesh_port = cluster.spec.mesh.port
     ports = " ".join([*(f"tcp:{port}" for port in PORTS[node.role]), f"udp:{mesh_port}"])
     address = quote(node.machine.private_address or node.machine.address)
     values = {"ADDRESS": address, "PORTS": ports, "MESH": str(mesh_port), "STAMPS": VERIFY, "PROBE": probe, "MORE": more}
+    values |= {"INTERFACE": layout_of(cluster.record).interface, "HOST": use_question(node, cluster)}
     text = _text()
     for name, value in values.items():
         text = text.replace(f"@{name}@", value)
@@ -72,7 +77,5 @@ def question(node: Node, mesh_port: int, probe: str, more: str = "") -> str:
 
 
 def parse(result: Result, now: float) -> Facts:
-    """Parse `key=value` lines; skip others. Empty for a node that does not exist yet."""
-    pairs = (line.partition("=") for line in result.out.splitlines() if "=" in line)
-    values = {key.strip(): value.strip() for key, _, value in pairs}
-    return Facts(values=values, asked_at=now, predicted=result.predicted)
+    """Empty for a node that does not exist yet."""
+    return Facts.parse(result.out, asked_at=now, predicted=result.predicted)

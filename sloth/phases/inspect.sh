@@ -19,7 +19,7 @@ ip -4 -o address show 2>/dev/null | {
   while read -r _ dev _ address _; do
     address=${address%/*}
     [ "$address" != @ADDRESS@ ] || links="$links $dev"
-    case $dev in lo | wg0) ;; *) number=$((number + 1)); echo "ip.$number=$address" ;; esac
+    case $dev in lo | @INTERFACE@) ;; *) number=$((number + 1)); echo "ip.$number=$address" ;; esac
   done
   for dev in $links; do
     read -r mtu <"/sys/class/net/$dev/mtu" && echo "link.$dev=$mtu"
@@ -42,7 +42,7 @@ firewall() { # what one of the host's own does not let in of all that mesh and p
     rules=$(LC_ALL=C ufw status verbose 2>/dev/null)
     case $rules in *'deny (incoming)'* | *'reject (incoming)'*)
       printf '%s\n' "$rules" | grep -Eq '^@MESH@(/udp)? +ALLOW' || shut=@MESH@/udp
-      for dev in wg0 cni0; do
+      for dev in @INTERFACE@ cni0; do
         printf '%s\n' "$rules" | grep -q "^Anywhere on $dev  *ALLOW" || shut="$shut $dev"
       done ;;
     esac
@@ -50,23 +50,28 @@ firewall() { # what one of the host's own does not let in of all that mesh and p
   elif command -v firewall-cmd >/dev/null && firewall-cmd -q --state 2>/dev/null; then
     if [ "$(firewall-cmd --get-default-zone)" != trusted ]; then
       firewall-cmd -q --query-port=@MESH@/udp || shut=@MESH@/udp
-      for dev in wg0 cni0; do firewall-cmd -q --zone=trusted --query-interface=$dev || shut="$shut $dev"; done
+      for dev in @INTERFACE@ cni0; do firewall-cmd -q --zone=trusted --query-interface=$dev || shut="$shut $dev"; done
     fi
     [ -z "$shut" ] || echo firewall.firewalld=$shut
   fi
 }
 case $seen in
-*kube.state=joined*) # when the first process began, a little early: a container has the uptime of its host
+*kube.state=joined*)
+  for script in kernel pod-network; do [ ! -x /usr/local/lib/sloth/$script ] || /usr/local/lib/sloth/$script state; done
+  # When the first process began, a little early: a container has the uptime of its host.
   read -r up _ </proc/uptime
   echo "booted=$(date -u -d "$((${up%.*} - $(cut -d' ' -f22 /proc/1/stat) / 100 + 1)) seconds ago" +%FT%TZ)" ;;
 *) firewall
   ss -Hltunp 2>/dev/null | while read -r proto _ _ _ socket _ who; do
     for port in @PORTS@; do
       [ "$proto:${socket##*:}" = "$port" ] || continue
+      [ "$proto" = tcp ] || [ "$(wg show @INTERFACE@ listen-port 2>/dev/null)" != @MESH@ ] || continue
       who=${who#*\"}
+      [ -n "$who" ] || [ "$proto" = tcp ] || who="the kernel's WireGuard"
       echo "port.${port#*:}=${who%%\"*}"
     done
   done ;;
 esac
+@HOST@
 @MORE@
 echo "clock=$(date +%s.%N)"

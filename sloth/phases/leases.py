@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
+from sloth.mesh.layout import OWN
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Keep, PhaseRun
 from sloth.model.record import Record
@@ -35,6 +36,8 @@ class Leases:
             record = replace(record, ssh_key=private, ssh_public_key=public)
         if record.mesh_seed is None:
             record = replace(record, mesh_seed=self.make_seed())
+        if not record.founded and not any(node.mesh_public_key for node in record.nodes.values()):
+            record = replace(record, mesh_interface=OWN.interface)
         if record.engine_key is None:
             record = replace(record, engine_key=self.make_seed())
         for lease in cluster.plan.remove:

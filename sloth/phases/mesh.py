@@ -6,7 +6,8 @@ from collections.abc import Generator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from sloth.mesh.host import MANAGED, READ_PEERS, all_peers, changed_peers, listed, read_key, setup
+from sloth.mesh.host import all_peers, changed_peers, listed, managed, read_key, read_peers, setup
+from sloth.mesh.layout import layout_of
 from sloth.mesh.wireguard import MeshView, files_digest, fitting_mtu, peer_files, settings
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
@@ -15,6 +16,7 @@ from sloth.model.phase import Each, Keep, Order, PhaseRun
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Script
+from sloth.phases.inventory import take_inventory
 from sloth.phases.mesh_check import check
 from sloth.phases.outbound import update_outbound
 from sloth.phases.stamp import digest, stamped
@@ -45,13 +47,15 @@ class Mesh:
 
     def set_up(self, cluster: Cluster) -> Generator[Order, Any, tuple[Cluster, frozenset[str]]]:
         """Install tools, key, script and unit if the stamp is outdated. Nodes report their own public keys."""
+        yield from take_inventory(cluster)
         yield from update_outbound(cluster)
         keys = {node.name: cluster.fact(node.name).get("mesh.public_key") for node in cluster.nodes}
         view, scripts = view_of(cluster), {}
         for node in cluster.nodes:
-            steps = setup(settings(node, view))
+            steps = setup(settings(node, view), view.layout)
             if not keys[node.name] or not cluster.fact(node.name).stamped(STAMP, digest(steps)):
-                scripts[node.name] = _set_up(node.name, [*stamped(STAMP, steps, MANAGED), read_key(node.name)])
+                steps = stamped(STAMP, steps, managed(view.layout))
+                scripts[node.name] = _set_up(node.name, [*steps, read_key(node.name, view.layout)])
         keys |= yield Each(title="set up the mesh", scripts=scripts)
         if any(cluster.record.node(name).mesh_public_key != key for name, key in keys.items()):
             cluster = replace(cluster, record=(yield Keep(change=lambda record: _with_keys(record, keys))))
@@ -63,7 +67,12 @@ def view_of(cluster: Cluster) -> MeshView:
     mesh = cluster.spec.mesh
     keys = {node.name: cluster.record.node(node.name).mesh_public_key for node in cluster.nodes}
     return MeshView(
-        nodes=cluster.nodes, keys=keys, seed=cluster.record.mesh_seed or Secret(""), port=mesh.port, mtu=mesh.mtu or 1420
+        nodes=cluster.nodes,
+        keys=keys,
+        seed=cluster.record.mesh_seed or Secret(""),
+        port=mesh.port,
+        mtu=mesh.mtu or 1420,
+        layout=layout_of(cluster.record),
     )
 
 
@@ -97,9 +106,9 @@ def in_force(node: Node, view: MeshView, fact: Facts) -> bool:
 def give_peers(node: Node, view: MeshView, fact: Facts) -> Script[bool]:
     """Update the node's peers. Returns whether one is new, so that the pair must be tested."""
     if not fact.get("mesh.files"):
-        yield all_peers(lambda: peer_files(node, view))
+        yield all_peers(lambda: peer_files(node, view), view.layout)
         return True
-    result = yield READ_PEERS
-    steps = changed_peers(peer_files(node, view), listed(result.out))  # type: ignore[union-attr]  # one step was yielded
+    result = yield read_peers(view.layout)
+    steps = changed_peers(peer_files(node, view), listed(result.out), view.layout)  # type: ignore[union-attr]
     yield steps
     return not all(isinstance(step, Do) for step in steps)

@@ -8,10 +8,12 @@ from dataclasses import dataclass, replace
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import JoinsTogether
 from sloth.model.cluster import Cluster
+from sloth.model.facts import Facts
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Put, Script, Step, Upload, once
 from sloth.phases.architectures import recorded
+from sloth.phases.inventory import announce_replaced, prepare_notes
 from sloth.phases.stamp import digest, stamped
 
 STAMP = "prepare"
@@ -30,6 +32,7 @@ class Prepare:
         cluster = yield from recorded(cluster)
         only_founder = self.founder_first and start_together(self.distribution, cluster)
         scripts = preparations(self.distribution, cluster.control_plane[:1] if only_founder else cluster.nodes, cluster)
+        yield from announce_replaced(self.distribution, cluster)
         yield Each(title=self.title, scripts=scripts)
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
 
@@ -41,13 +44,21 @@ def start_together(distribution: Distribution, cluster: Cluster) -> bool:
 
 
 def preparations(distribution: Distribution, nodes: Sequence[Node], cluster: Cluster) -> dict[str, Script[None]]:
-    """A script for each of `nodes` whose stamp is outdated."""
+    """A script for each of `nodes` whose stamp is outdated, or on which something undid the preparation."""
     scripts = {}
     for node in nodes:
         steps = list(distribution.prepare(node, cluster.at(node.name)))
-        if not cluster.fact(node.name).stamped(STAMP, digest(steps)):
+        steps = [*prepare_notes(distribution, node, cluster.at(node.name), steps), *steps]
+        fact = cluster.fact(node.name)
+        if not fact.stamped(STAMP, digest(steps)) or _drifted(fact):
             scripts[node.name] = once(stamped(STAMP, steps, managed_paths(steps)))
     return scripts
+
+
+def _drifted(fact: Facts) -> bool:
+    """Stamps know files only. This is the state of a member's kernel and services."""
+    stopped = any(state in ("inactive", "failed") for state in fact.below("unit.").values())
+    return fact.get("kube.state") == "joined" and (stopped or bool(fact.below("drift.")))
 
 
 def managed_paths(steps: list[Step]) -> list[str]:

@@ -1,7 +1,8 @@
 """Provider `ssh` and the mirror on real nodes: hosts that were there before, with nothing baked in, get all they need from
 `sloth mirror serve`; what is missing or altered in the mirror is named; `down` leaves the hosts as they were.
 
-The hosts are containers of the plain node image. What containers need beyond ordinary hosts (kubelet's cgroup settings) is
+The hosts are lived-in containers of the plain node image: `a` runs Docker, `b` does not.
+ What containers need beyond ordinary hosts (kubelet's cgroup settings) is
 added to the provider's answer by a driver; everything else is the product's own way. The tests build on each other.
 """
 
@@ -13,6 +14,8 @@ import sys
 import pytest
 
 from tests.e2e.cluster import SLOTH, docker, newest
+from tests.lab import lived_in
+from tests.lab.mesh_lab import eventually
 
 DRIVER = """
 import dataclasses, sys
@@ -119,6 +122,10 @@ def hosts(bed):
     made = Hosts(bed)
     try:
         made.make()
+        made.containers = {name: container_at(made, name) for name in "ab"}
+        for name, container in made.containers.items():
+            lived_in.furnish(container, with_docker=name == "a")
+        made.before = {name: lived_in.describe(container) for name, container in made.containers.items()}
         made.serve()
         made.write("b")
         yield made
@@ -139,6 +146,27 @@ def codes(envelope):
 
 def files_of(hosts, name):
     return newest(hosts.mirror / name)
+
+
+def assert_as_before(hosts, *names):
+    assert {name: lived_in.differences(hosts.before[name], hosts.containers[name]) for name in names} == {
+        name: [] for name in names
+    }
+
+
+def test_refused_up_and_down_change_nothing(hosts):
+    theirs = {"a": "/var/lib/etcd/member", "b": "/var/lib/kubelet/config.yaml"}
+    for name, path in theirs.items():
+        docker("exec", hosts.containers[name], "touch", path)
+    answer = hosts.sloth("up", "--yes")
+    assert [(error["code"], error["summary"].split()[-1]) for error in answer["errors"]] == [
+        ("node/in-use", path) for path in theirs.values()
+    ]
+    assert hosts.sloth("down", "--yes")["ok"]
+    for name, path in theirs.items():
+        docker("exec", hosts.containers[name], "rm", path)
+    assert_as_before(hosts, "a", "b")
+    lived_in.hold_apt_locks(hosts.containers["b"])
 
 
 def test_a_file_missing_in_the_mirror_is_named(hosts):
@@ -182,19 +210,52 @@ def test_existing_hosts_become_a_cluster(hosts):
     assert {row["name"]: row["ready"] for row in status["nodes"]} == {"c-a": "Ready", "w-b": "Ready"}
 
 
+def test_vpn_and_docker_run_beside_the_node(hosts):
+    lost = [line for line in lived_in.differences(hosts.before["a"], hosts.containers["a"]) if line.startswith("-")]
+    assert {line.split()[1] if line.split()[1].startswith("/") else line.split()[-1] for line in lost} == {
+        "/usr/local/bin/kubectl",
+        "/opt/cni/bin/bridge",
+    }
+    docker("exec", hosts.containers["a"], "docker", "run", "--rm", "mine:1", "/usr/bin/sleep", "0")
+
+
+def test_health_names_and_up_mends_what_the_host_undid(hosts):
+    undo = "systemctl stop sloth-pod-network && sysctl -qw net.ipv4.ip_forward=0"
+    docker("exec", hosts.containers["b"], "sh", "-c", undo)
+    findings = str(hosts.sloth("health")["data"]["findings"])
+    assert "net.ipv4.ip_forward is 0, as set in /etc/sysctl.d/99-hardening.conf" in findings
+    assert "rules for masquerading" in findings
+    assert hosts.sloth("up", "--yes")["data"]["changed"] == ["w-b"]
+    assert [each for each in hosts.sloth("health")["data"]["findings"] if each["area"] == "host"] == []
+
+
+def test_rules_return_after_a_flush(hosts):
+    def rules():
+        command = "nft list tables; iptables -S FORWARD"
+        text = docker("exec", hosts.containers["b"], "sh", "-c", command)
+        return all(name in text for name in ("sloth_pods", "kube-proxy", "KUBE-ROUTER-FORWARD"))
+
+    eventually(rules, timeout=120)
+    eventually(
+        lambda: docker("exec", hosts.containers["b"], "sh", "-c", "ls /run/sloth | grep -c '^rules' || true") == "2", timeout=60
+    )
+    # Not `flush ruleset`: Docker's resolver in this container has rules in table nat, which a host has not.
+    docker("exec", hosts.containers["b"], "nft", "delete table ip sloth_pods; delete table ip kube-proxy; delete table ip filter")
+    eventually(rules, timeout=120)
+
+
 def test_a_host_that_leaves_is_left_as_it_was(hosts):
     hosts.write()
     answer = hosts.sloth("up", "--yes")
     assert answer["ok"], answer["errors"]
     assert answer["data"]["nodes"] == ["c-a"]
-    assert_clean(container_at(hosts, "b"))
+    assert_as_before(hosts, "b")
 
 
 def test_down_leaves_the_hosts_as_they_were(hosts):
     answer = hosts.sloth("down", "--yes")
     assert answer["ok"], answer["errors"]
-    for container in docker("ps", "-q", "--filter", f"label=sloth.cluster={hosts.bed.name}").split():
-        assert_clean(container)
+    assert_as_before(hosts, "a", "b")
 
 
 def container_at(hosts, name):
@@ -202,11 +263,3 @@ def container_at(hosts, name):
         if f'"{hosts.addresses[name]}"' in docker("inspect", "--format", "{{json .NetworkSettings.Networks}}", container):
             return container
     raise AssertionError(f"no container has the address of {name}")
-
-
-def assert_clean(container):
-    processes = docker("exec", container, "ps", "-eo", "comm")
-    assert not {"kubelet", "containerd", "etcd", "kube-apiserver", "wireguard-go", "haproxy"} & set(processes.split())
-    kept = "/etc/kubernetes /var/lib/etcd /etc/sloth /var/lib/sloth /etc/wireguard/peers.d"
-    assert docker("exec", container, "sh", "-c", f"ls -d {kept} 2>/dev/null; true") == ""
-    assert "wg0" not in docker("exec", container, "ip", "-br", "link")

@@ -133,17 +133,21 @@ def test_status_is_healthy(ha):
 
 def test_one_more_worker_touches_only_itself(ha):
     before = {node: ha.container(node) for node in NODES}
-    handshakes = ha.sloth("ssh", "work-1", "--", "stat", "-c", "%Y", "/etc/wireguard/peers.d/control-1.conf").stdout
+    handshakes = ha.sloth("ssh", "work-1", "--", "stat", "-c", "%Y", "/etc/wireguard/sloth/peers.d/control-1.conf").stdout
     ha.write(control=3, workers=3)
     data = ha.up()
     assert "work-3" in data["nodes"]
     assert {node: ha.container(node) for node in NODES} == before
-    assert ha.sloth("ssh", "work-1", "--", "stat", "-c", "%Y", "/etc/wireguard/peers.d/control-1.conf").stdout == handshakes
+    assert ha.sloth("ssh", "work-1", "--", "stat", "-c", "%Y", "/etc/wireguard/sloth/peers.d/control-1.conf").stdout == handshakes
     journal = [json.loads(line) for line in next((ha.folder / "data").rglob("journal.jsonl")).read_text().splitlines()]
     done = [line for line in journal if line["run"] == journal[-1]["run"] and line["kind"] == "after" and line["changed"]]
     others = {(line["node"], line["step"]) for line in done if line["node"] not in ("work-3", "control-1")}
     # One peer file each, put in force and tried; the control plane's first node also makes the join token and settles.
-    assert {step for _, step in others} <= {"write /etc/wireguard/peers.d/work-3.conf", "apply the peers", "test mesh peers"}
+    assert {step for _, step in others} <= {
+        "write /etc/wireguard/sloth/peers.d/work-3.conf",
+        "apply the peers",
+        "test mesh peers",
+    }
 
 
 def test_one_worker_less_drains_and_forgets_it(ha):
@@ -152,7 +156,7 @@ def test_one_worker_less_drains_and_forgets_it(ha):
     assert data["nodes"] == NODES
     assert ha.container("work-3") == ""
     assert sorted(item["metadata"]["name"] for item in json.loads(ha.kubectl("get", "nodes", "-o", "json"))["items"]) == NODES
-    peers = ha.sloth("ssh", "work-1", "--", "ls", "/etc/wireguard/peers.d").stdout
+    peers = ha.sloth("ssh", "work-1", "--", "ls", "/etc/wireguard/sloth/peers.d").stdout
     assert "work-3" not in peers
 
 

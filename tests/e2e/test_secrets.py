@@ -25,7 +25,7 @@ def record_secrets(bed):
 
 def node_secrets(bed, node):
     """Mesh keys, preshared keys, join tokens and private keys of Kubernetes, as they are on a node."""
-    found = bed.inside(node, "cat /etc/wireguard/private.key; sed -n 's/^PresharedKey *= *//p' /etc/wireguard/peers.d/*").split()
+    found = bed.inside(node, "cd /etc/wireguard/sloth && cat private.key && sed -n 's/^PresharedKey *= *//p' peers.d/*").split()
     found += bed.inside(node, "cat /etc/kubernetes/pki/*.key 2>/dev/null | grep -v -- ----- ; true").split()
     if node.startswith("control"):
         tokens = bed.inside(node, "kubeadm token list -o json 2>/dev/null --kubeconfig /etc/kubernetes/admin.conf")

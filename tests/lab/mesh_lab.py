@@ -16,6 +16,7 @@ from sloth.contracts.transport import Session
 from sloth.engine.adapters import Adapters
 from sloth.engine.runner import run_phases
 from sloth.engine.shell import parse, render
+from sloth.mesh.layout import OWN
 from sloth.model.artifact import Delivery
 from sloth.model.cluster import Cluster
 from sloth.model.event import Event
@@ -88,7 +89,7 @@ class Lab:
         self.prefix = f"mesh-{secrets.token_hex(3)}"
         self.transport = ExecTransport(self.prefix)
         self.state = MemoryState()
-        self.state.save(Record(cluster="lab", mesh_seed=Secret(secrets.token_hex(32))))
+        self.state.save(Record(cluster="lab", mesh_interface=OWN.interface, mesh_seed=Secret(secrets.token_hex(32))))
         self.events: list[Event] = []
         local = type(registry.provider("local")).__module__
         part = {name: importlib.import_module(f"{local}.{name}") for name in ("docker", "image", "profile")}

@@ -7,9 +7,8 @@ import re
 import pytest
 
 from sloth.errors import ConnectError
-from sloth.mesh.host import removal
-from sloth.model.phase import Each
-from tests.lab.mesh_lab import Lab, LogIn, docker, eventually
+from sloth.health.mesh import PROBE
+from tests.lab.mesh_lab import Lab, docker, eventually
 
 pytestmark = pytest.mark.lab
 
@@ -27,11 +26,11 @@ def lab():
 
 
 def keys(lab, node):
-    return lab.inside(node, "cat /etc/wireguard/private.key")
+    return lab.inside(node, "cat /etc/wireguard/sloth/private.key")
 
 
 def handshakes(lab, node):
-    rows = (line.split("\t") for line in lab.inside(node, "wg show wg0 latest-handshakes").splitlines())
+    rows = (line.split("\t") for line in lab.inside(node, "wg show sloth0 latest-handshakes").splitlines())
     return {key: int(age) for key, age in rows}
 
 
@@ -43,26 +42,26 @@ def test_three_hosts_are_joined_and_proven(lab):
     assert lab.first.changed == {"n-1", "n-2", "n-3"}
     assert len({keys(lab, node) for node in ("n-1", "n-2", "n-3")}) == 3
     kept = lab.state.load().nodes
-    assert all(kept[node].mesh_public_key == lab.inside(node, "wg show wg0 public-key") for node in ("n-1", "n-2", "n-3"))
+    assert all(kept[node].mesh_public_key == lab.inside(node, "wg show sloth0 public-key") for node in ("n-1", "n-2", "n-3"))
 
 
 def test_a_fresh_host_costs_four_round_trips(lab):
     titles = [
         ["inspect the node"],
         ["begin mesh", "install the WireGuard tools", "generate the node's mesh key"],
-        ["write /etc/wireguard/peers.incoming", "apply the peers"],
+        ["write /etc/wireguard/sloth/peers.incoming", "apply the peers"],
         ["test mesh peers"],
     ]
     assert [trip[: len(want)] for trip, want in zip(lab.trips("n-2"), titles, strict=True)] == titles
 
 
 def test_no_private_key_or_preshared_key_is_readable_by_others(lab):
-    assert lab.inside("n-1", "find /etc/wireguard -type f -perm /077 ! -name public.key") == ""
-    assert lab.inside("n-1", "ls -A /etc/wireguard/peers.d") == "n-2.conf\nn-3.conf"
+    assert lab.inside("n-1", "find /etc/wireguard/sloth -type f -perm /077 ! -name public.key") == ""
+    assert lab.inside("n-1", "ls -A /etc/wireguard/sloth/peers.d") == "n-2.conf\nn-3.conf"
 
 
 def test_pod_networks_are_routed_and_a_node_never_routes_its_own(lab):
-    routes = lab.inside("n-1", "ip -4 route show dev wg0").splitlines()
+    routes = lab.inside("n-1", "ip -4 route show dev sloth0").splitlines()
     assert sorted(line.split()[0] for line in routes) == ["10.212.0.2", "10.212.0.3", "10.213.1.0/24", "10.213.2.0/24"]
     lab.inside("n-2", "ip address add 10.213.1.1/24 dev lo")
     lab.inside("n-1", "ping -c1 -W2 -M do -s 1392 10.213.1.1")
@@ -70,14 +69,12 @@ def test_pod_networks_are_routed_and_a_node_never_routes_its_own(lab):
 
 
 def test_a_second_run_changes_nothing_and_asks_once(lab):
-    before = {
-        node: lab.inside(node, "stat -c '%n %Y' /etc/wireguard/* /etc/wireguard/peers.d/*") for node in ("n-1", "n-2", "n-3")
-    }
+    before = {node: lab.inside(node, "cd /etc/wireguard/sloth && stat -c '%n %Y' * peers.d/*") for node in ("n-1", "n-2", "n-3")}
     done = lab.up(3)
     assert done.changed == frozenset()
     assert [lab.trips(node) for node in ("n-1", "n-2", "n-3")] == [[["inspect the node"]]] * 3
     for node, files in before.items():
-        assert lab.inside(node, "stat -c '%n %Y' /etc/wireguard/* /etc/wireguard/peers.d/*") == files
+        assert lab.inside(node, "cd /etc/wireguard/sloth && stat -c '%n %Y' * peers.d/*") == files
 
 
 def test_a_fourth_host_disturbs_nobody(lab):
@@ -86,7 +83,7 @@ def test_a_fourth_host_disturbs_nobody(lab):
     done = lab.up(4)
     assert done.changed == {"n-1", "n-2", "n-3", "n-4"}
     put = [title for trip in lab.trips("n-1") for title in trip if title.startswith("write")]
-    assert put == ["write /etc/wireguard/peers.d/n-4.conf"]
+    assert put == ["write /etc/wireguard/sloth/peers.d/n-4.conf"]
     assert len(lab.trips("n-1")) == 4
     lab.inside("n-1", "kill -INT $(cat /tmp/ping.pid)")
     eventually(lambda: "packet loss" in lab.inside("n-1", "cat /tmp/ping"), timeout=5)
@@ -107,7 +104,7 @@ def test_a_restarted_host_finds_back_by_itself(lab):
     took = eventually(lambda: "1 received" in lab.inside("n-3", "ping -c1 -W1 10.212.0.1", check=False), timeout=20)
     print(f"the mesh of a restarted host works {took:.1f} s after its boot")
     assert keys(lab, "n-3") == key
-    routes = lab.inside("n-3", "ip -4 route show dev wg0").splitlines()
+    routes = lab.inside("n-3", "ip -4 route show dev sloth0").splitlines()
     assert len(routes) == 6
     done = lab.up(4)
     assert done.changed == frozenset()
@@ -115,21 +112,21 @@ def test_a_restarted_host_finds_back_by_itself(lab):
 
 
 def test_a_lost_interface_is_brought_back(lab):
-    lab.inside("n-4", "ip link delete wg0")
+    lab.inside("n-4", "ip link delete sloth0")
     done = lab.up(4)
     assert done.changed == {"n-4"}
     lab.inside("n-4", "ping -c1 -W2 -M do -s 1392 10.212.0.1")
-    lab.inside("n-4", "ip route del 10.213.1.0/24 dev wg0")
+    lab.inside("n-4", "ip route del 10.213.1.0/24 dev sloth0")
     assert lab.up(4).changed == {"n-4"}
-    assert "10.213.1.0/24" in lab.inside("n-4", "ip -4 route show dev wg0")
+    assert "10.213.1.0/24" in lab.inside("n-4", "ip -4 route show dev sloth0")
 
 
 def test_a_pair_that_has_just_shaken_hands_is_given_the_time_to_do_it_again(lab):
     # Only handshakes get through (148 and 92 bytes, the first pings 128 of them) until a minute has passed.
     lab.inside("n-1", "nft add table inet t && nft 'add chain inet t in { type filter hook input priority 0; }'")
     lab.inside("n-1", f"nft add rule inet t in ip saddr {lab.address('n-2')} udp dport 51820 udp length != {{ 100, 156 }} drop")
-    peer = lab.inside("n-2", "wg show wg0 public-key")
-    lab.inside("n-1", f"wg set wg0 peer {peer} remove; sloth-mesh sync; ping -c1 -W1 10.212.0.2", check=False)
+    peer = lab.inside("n-2", "wg show sloth0 public-key")
+    lab.inside("n-1", f"wg set sloth0 peer {peer} remove; sloth-mesh sync; ping -c1 -W1 10.212.0.2", check=False)
     lab.inside("n-1", "nohup sh -c 'sleep 8; nft delete table inet t' >/dev/null 2>&1 &")
     assert "peer n-2 ok" in lab.inside("n-1", "PATIENCE=3 sloth-mesh check n-2")
 
@@ -175,35 +172,52 @@ def test_packets_that_are_too_large_are_told_apart(lab):
     assert caught.value.hint == "set spec.mesh.mtu: 1320 and run sloth up"
     lab.inside("n-4", "nft delete table inet t")
     lab.up(4, mtu=1320)
-    assert lab.inside("n-3", "cat /sys/class/net/wg0/mtu") == "1320"
+    assert lab.inside("n-3", "cat /sys/class/net/sloth0/mtu") == "1320"
     lab.up(4)
-    assert lab.inside("n-3", "cat /sys/class/net/wg0/mtu") == "1420"
+    assert lab.inside("n-3", "cat /sys/class/net/sloth0/mtu") == "1420"
 
 
 def test_a_removed_node_is_forgotten_by_all(lab):
     done = lab.up(3)
     assert done.changed == {"n-1", "n-2", "n-3"}
-    assert lab.inside("n-1", "ls /etc/wireguard/peers.d") == "n-2.conf\nn-3.conf"
-    assert "10.213.3.0/24" not in lab.inside("n-1", "ip -4 route show dev wg0")
+    assert lab.inside("n-1", "ls /etc/wireguard/sloth/peers.d") == "n-2.conf\nn-3.conf"
+    assert "10.213.3.0/24" not in lab.inside("n-1", "ip -4 route show dev sloth0")
     assert [title for trip in lab.trips("n-1") for title in trip] == [
         "inspect the node", "list peers", "remove peer n-4", "apply the peers",
     ]  # fmt: skip
     assert lab.up(3).changed == frozenset()
 
 
-def test_a_host_that_leaves_keeps_nothing_of_the_mesh(lab):
-    class Leave:
-        title = "Leave"
-
-        def run(self, cluster):
-            yield Each(title="leave", scripts={"n-3": _once(removal())})
-            return cluster
-
-    lab.phases(lab.cluster(3), LogIn(), Leave())
-    assert lab.inside("n-3", "ls -A /etc/wireguard") == ""
-    assert "wg0" not in lab.inside("n-3", "ip -br link")
-    assert lab.inside("n-3", "systemctl list-unit-files 'sloth-mesh*' --no-legend --plain", check=False) == ""
+def test_health_reads_the_age_of_handshakes(lab):
+    ages = dict(line.split("=") for line in lab.inside("n-1", PROBE).splitlines())
+    assert ages.keys() == {"mesh.seen.n-2", "mesh.seen.n-3"} and all(age.isdigit() for age in ages.values())
 
 
-def _once(steps):
-    yield steps
+def endpoint_of(lab, node, peer):
+    key = lab.inside(peer, "wg show sloth0 public-key")
+    return dict(line.split("\t") for line in lab.inside(node, "wg show sloth0 endpoints").splitlines())[key]
+
+
+def test_learned_endpoint_survives_sync_and_restart(lab):
+    """As behind NAT, n-2's packets come from another port than its file says."""
+    lab.inside("n-2", "wg set sloth0 listen-port 40000 && ping -c1 -W5 10.212.0.1")
+    for command in ("sloth-mesh sync", "systemctl restart sloth-mesh"):
+        lab.inside("n-1", command)
+        assert endpoint_of(lab, "n-1", "n-2") == f"{lab.address('n-2')}:40000"
+    lab.up(3)
+
+
+def test_unresolved_name_costs_one_pair_until_it_resolves(lab):
+    lab.inside("n-1", "sed -i 's/^Endpoint = .*/Endpoint = later.invalid:51820/' /etc/wireguard/sloth/peers.d/n-2.conf")
+    lab.inside("n-1", "cp /etc/nsswitch.conf /root/ && sed -i 's/^hosts:.*/hosts: files/' /etc/nsswitch.conf")
+    lab.inside("n-1", "systemctl restart sloth-mesh && ping -c1 -w20 10.212.0.3")
+    lab.inside("n-1", f"echo '{lab.address('n-2')} later.invalid' >>/etc/hosts")
+    eventually(lambda: lab.inside("n-1", "cat /run/sloth/mesh.names") == "", timeout=60)
+    lab.inside("n-1", "mv /root/nsswitch.conf /etc/ && ping -c1 -w20 10.212.0.2")
+    lab.up(3)
+
+
+def test_without_the_interface_nothing_takes_the_default_route(lab):
+    lab.inside("n-3", "systemctl stop sloth-mesh")
+    for address in ("10.212.0.1", "10.213.0.7"):
+        assert "No route to host" in lab.inside("n-3", f"ip route get {address} 2>&1", check=False)

@@ -86,9 +86,9 @@ data:
           "fieldConfig": {"defaults": {"unit": "Bps", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{node}} {{interface}} received",
-             "expr": "rate(container_network_receive_bytes_total{id='/', interface!~'wg0|cni0', node=~'$node'}[$__rate_interval])"},
+             "expr": "rate(container_network_receive_bytes_total{id='/', interface!~'sloth0|wg0|cni0', node=~'$node'}[$__rate_interval])"},
             {"refId": "B", "legendFormat": "{{node}} {{interface}} sent",
-             "expr": "rate(container_network_transmit_bytes_total{id='/', interface!~'wg0|cni0', node=~'$node'}[$__rate_interval])"}
+             "expr": "rate(container_network_transmit_bytes_total{id='/', interface!~'sloth0|wg0|cni0', node=~'$node'}[$__rate_interval])"}
           ]
         },
         {
@@ -137,7 +137,7 @@ data:
           "fieldConfig": {"defaults": {"unit": "Bps"}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "all nodes", "instant": true,
-             "expr": "sum(rate(container_network_receive_bytes_total{id='/', interface='wg0'}[$__rate_interval]))"}
+             "expr": "sum(rate(container_network_receive_bytes_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval]))"}
           ]
         },
         {
@@ -145,7 +145,7 @@ data:
           "fieldConfig": {"defaults": {"unit": "Bps", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{node}}",
-             "expr": "rate(container_network_receive_bytes_total{id='/', interface='wg0'}[$__rate_interval])"}
+             "expr": "rate(container_network_receive_bytes_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval])"}
           ]
         },
         {
@@ -153,7 +153,7 @@ data:
           "fieldConfig": {"defaults": {"unit": "Bps", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{node}}",
-             "expr": "rate(container_network_transmit_bytes_total{id='/', interface='wg0'}[$__rate_interval])"}
+             "expr": "rate(container_network_transmit_bytes_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval])"}
           ]
         },
         {
@@ -161,9 +161,9 @@ data:
           "fieldConfig": {"defaults": {"unit": "pps", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{node}} received",
-             "expr": "rate(container_network_receive_packets_dropped_total{id='/', interface='wg0'}[$__rate_interval])"},
+             "expr": "rate(container_network_receive_packets_dropped_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval])"},
             {"refId": "B", "legendFormat": "{{node}} sent",
-             "expr": "rate(container_network_transmit_packets_dropped_total{id='/', interface='wg0'}[$__rate_interval])"}
+             "expr": "rate(container_network_transmit_packets_dropped_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval])"}
           ]
         },
         {
@@ -171,9 +171,9 @@ data:
           "fieldConfig": {"defaults": {"unit": "pps", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{node}} received",
-             "expr": "rate(container_network_receive_errors_total{id='/', interface='wg0'}[$__rate_interval])"},
+             "expr": "rate(container_network_receive_errors_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval])"},
             {"refId": "B", "legendFormat": "{{node}} sent",
-             "expr": "rate(container_network_transmit_errors_total{id='/', interface='wg0'}[$__rate_interval])"}
+             "expr": "rate(container_network_transmit_errors_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval])"}
           ]
         },
         {

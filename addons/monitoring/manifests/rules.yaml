@@ -50,9 +50,9 @@ data:
               next: "sloth certs check"
           - alert: MeshDropsPackets
             expr: |
-              sum by (node) (rate(container_network_transmit_errors_total{id="/", interface="wg0"}[5m])
-                + rate(container_network_transmit_packets_dropped_total{id="/", interface="wg0"}[5m]))
-              > 0.01 * sum by (node) (rate(container_network_transmit_packets_total{id="/", interface="wg0"}[5m]))
+              sum by (node) (rate(container_network_transmit_errors_total{id="/", interface=~"sloth0|wg0"}[5m])
+                + rate(container_network_transmit_packets_dropped_total{id="/", interface=~"sloth0|wg0"}[5m]))
+              > 0.01 * sum by (node) (rate(container_network_transmit_packets_total{id="/", interface=~"sloth0|wg0"}[5m]))
             for: 10m
             labels: {severity: warning}
             annotations: {summary: "{{ $labels.node }} loses more than 1 % of its packets to the mesh", next: "sloth health"}

@@ -10,7 +10,7 @@ short() { # etcd's lines without their JSON; what is long ends at a word
 for unit in containerd sloth-api-balancer kubelet; do
   echo "unit $unit: $(systemctl is-active "$unit" 2>/dev/null)"
 done
-full=$(df -P /var/lib/containerd /var/lib/kubelet /var/lib/etcd 2>/dev/null | awk 'NR > 1 && $5 + 0 >= 90 {print $6, $5}' | sort -u)
+full=$(df -P /var/lib/*containerd /var/lib/kubelet /var/lib/etcd 2>/dev/null | awk 'NR > 1 && $5 + 0 >= 90 {print $6, $5}' | sort -u)
 [ -n "$full" ] && echo "disk nearly full: $full"
 if [ -s "$KUBECONFIG" ]; then
   kube get nodes -o wide --no-headers | awk '$2 != "Ready"' | head -n 5

@@ -14,8 +14,9 @@ if now=$(stat -c %s:%Y /usr/local/bin/kubelet 2>/dev/null); then
   [ "$seen" = "$now" ] || version=$(/usr/local/bin/kubelet --version | cut -d' ' -f2)
   echo "kube.version=$version"
 fi
-systemctl is-active kubelet containerd sloth-api-balancer 2>/dev/null | {
-  for unit in kubelet containerd sloth-api-balancer; do
+[ -e /etc/sloth/containerd.toml ] && runtime=sloth-containerd || runtime=containerd
+systemctl is-active kubelet $runtime sloth-api-balancer 2>/dev/null | {
+  for unit in kubelet $runtime sloth-api-balancer; do
     read -r active && echo "unit.$unit=$active"
   done
 }

@@ -9,5 +9,5 @@ if [ -n '@PEERS@' ] && [ -s "$pki/healthcheck-client.key" ]; then
 fi
 systemctl stop kubelet
 rm -f /etc/sloth/kubeadm/member
-kubeadm reset --force --skip-phases=remove-etcd-member --cri-socket=unix:///run/containerd/containerd.sock --cleanup-tmp-dir >/dev/null &&
-  rm -rf /var/lib/etcd/member /etc/kubernetes/pki /var/lib/cni /run/sloth/ipam
+@RESET@ &&
+  rm -rf /var/lib/etcd/member /etc/kubernetes/pki /var/lib/cni /run/sloth/ipam && @PUT_BACK@

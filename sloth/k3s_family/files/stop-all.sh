@@ -16,3 +16,4 @@ done
 ip -o link show master cni0 2>/dev/null | sed -E 's/^[0-9]+: ([^:@]+).*/\1/' | while read -r link; do ip link delete "$link"; done
 for link in cni0 kube-ipvs0; do ip link delete $link 2>/dev/null; done
 rm -rf /run/k3s /run/netns/cni-* /run/sloth/ipam /var/lib/cni
+@PUT_BACK@

@@ -1,17 +1,18 @@
 #!/bin/sh
-# Usage: pod-network up|down. Pod traffic that leaves the cluster gets the host's address; pods, services and mesh see the
-# pod's own. A host whose FORWARD policy is DROP (Docker, ufw) would eat pod traffic, so it is accepted there by name.
+# Usage: pod-network up|down|watch|repair|state. Pod traffic that leaves the cluster gets the host's address; pods, services and
+# mesh see the pod's own. A host whose FORWARD policy is DROP (Docker, ufw) would eat pod traffic, so it is accepted there by name.
+# A reload of the host's firewall deletes these rules and those of Kubernetes: `watch` brings them back, `state` names them.
 set -u
 pods=@PODS@
+seen=/run/sloth/rules # what other programs had written at the last look
 accept() { # $1 = -s or -d; $2 = its place: NetworkPolicies, which kube-router enforces in the first rule, come before it
   iptables -w -C FORWARD "$1" "$pods" -j ACCEPT 2>/dev/null || iptables -w -I FORWARD "$2" "$1" "$pods" -j ACCEPT
 }
 forget() {
   while iptables -w -D FORWARD "$1" "$pods" -j ACCEPT 2>/dev/null; do :; done
 }
-case "$1" in
-up)
-  nft -f - <<NFT || exit 1
+up() {
+  nft -f - <<NFT || return
 table ip sloth_pods {}
 delete table ip sloth_pods
 table ip sloth_pods {
@@ -27,7 +28,40 @@ NFT
   *'-P FORWARD DROP'*KUBE-ROUTER-FORWARD*) accept -s 2 && accept -d 2 ;;
   *'-P FORWARD DROP'*) accept -s 1 && accept -d 1 ;;
   esac
-  ;;
+}
+# Sets `lost` to what is missing, and `forward` and `tables` to what is there.
+look() {
+  lost='' tables=$(nft list tables) forward=$(iptables -w -S FORWARD 2>/dev/null)
+  case $tables in *sloth_pods*) ;; *) lost=masquerading ;; esac
+  case $tables in *kube-proxy*) ;; *) [ ! -e $seen.services ] || lost="$lost services" ;; esac
+  case $forward in *KUBE-ROUTER-FORWARD*) ;; *) [ ! -e $seen.policies ] || lost="$lost policies" ;; esac
+  case $forward in *"-s $pods -j ACCEPT"*) ;; *'-P FORWARD DROP'*) lost="$lost forwarding" ;; esac
+}
+# They would write their rules again only after minutes. Their pods use the host's network, and the kubelet restarts them.
+restart() { pkill --ns 1 --nslist net -x "$1"; }
+# The rules for pods' host ports are written once, when a pod starts.
+keep_host_ports() {
+  if iptables -w -t nat -S CNI-HOSTPORT-DNAT >/dev/null 2>&1; then
+    iptables -w -t nat -S | grep -e ' CNI-HOSTPORT-' -e ' CNI-DN-' >$seen.ports
+  elif [ -s $seen.ports ]; then
+    { echo '*nat' && cat $seen.ports && echo COMMIT; } | iptables-restore -w --noflush
+  fi
+}
+repair() {
+  look
+  [ -z "$lost" ] || echo "restoring the rules for:" $lost
+  case $lost in *masquerading* | *forwarding*) up || return ;; esac
+  case $lost in *services*) rm $seen.services && restart kube-proxy ;; esac
+  case $lost in *policies*) rm $seen.policies && restart kube-router ;; esac
+  case $tables in *kube-proxy*) : >$seen.services ;; esac
+  case $forward in *KUBE-ROUTER-FORWARD*) : >$seen.policies ;; esac
+  keep_host_ports
+}
+case "$1" in
+up) mkdir -p /run/sloth; up ;;
+repair) repair ;;
+watch) while :; do repair; sleep 5; done ;;
+state) look && [ -z "$lost" ] || echo "drift.rules=${lost# }" ;;
 down)
   nft delete table ip sloth_pods 2>/dev/null
   forget -s

@@ -8,8 +8,8 @@ from shlex import quote
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import RevokesTokens
 from sloth.errors import UsageError
-from sloth.mesh.host import PUBLIC_KEY, read_key
-from sloth.mesh.wireguard import PRIVATE_KEY
+from sloth.mesh.host import read_key
+from sloth.mesh.layout import Layout, layout_of
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
@@ -59,7 +59,8 @@ class RotateMeshKey:
         """Skips nodes that are not running."""
         if self.name not in cluster.facts:
             return cluster
-        made = yield Each(title=f"generate a new mesh key on {self.name}", scripts={self.name: _new_key(self.name)})
+        script = _new_key(self.name, layout_of(cluster.record))
+        made = yield Each(title=f"generate a new mesh key on {self.name}", scripts={self.name: script})
         values = {**cluster.fact(self.name).values, "mesh.public_key": made[self.name]}
         for key in ("mesh.applied", "mesh.passed", "stamp.mesh"):
             values.pop(key, None)
@@ -67,14 +68,15 @@ class RotateMeshKey:
         return (yield from Mesh().run(replace(cluster, facts=facts)))
 
 
-def _new_key(name: str) -> Script[str]:
+def _new_key(name: str, layout: Layout) -> Script[str]:
+    private, public = layout.private_key, layout.public_key
     results = yield [
         Do(
             title="generate a new mesh key",
-            run=f"umask 077; wg genkey >{PRIVATE_KEY}.new && wg pubkey <{PRIVATE_KEY}.new >{PUBLIC_KEY}.new && "
-            f"mv -fT {PRIVATE_KEY}.new {PRIVATE_KEY} && mv -fT {PUBLIC_KEY}.new {PUBLIC_KEY}",
+            run=f"umask 077; wg genkey >{private}.new && wg pubkey <{private}.new >{public}.new && "
+            f"mv -fT {private}.new {private} && mv -fT {public}.new {public}",
         ),
-        read_key(name),
+        read_key(name, layout),
     ]
     assert isinstance(results, list)  # noqa: S101  a list was yielded
     return results[-1].out.strip()

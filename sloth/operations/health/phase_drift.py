@@ -60,7 +60,7 @@ class MeshDrift:
         scripts = {}
         for node in seen(cluster):
             fact = cluster.fact(node.name)
-            scripts[node.name] = collect(_list([*apt_settings(cluster.spec), *setup(settings(node, view))]))
+            scripts[node.name] = collect(_list([*apt_settings(cluster.spec), *setup(settings(node, view), view.layout)]))
             key = cluster.record.node(node.name).mesh_public_key
             if fact.get("mesh.public_key") != key:
                 self.tell(Drifted(layer="mesh", node=node.name, what="its mesh key differs from the record"))

@@ -21,6 +21,9 @@ FACTS = {
     "node/clock-skew": lambda: f"clock={time.time() + 100}",
     "node/disk-full": lambda: "disk_free=100",
     "node/firewall": lambda: "firewall.ufw=51820/udp wg0 cni0",
+    "node/in-use": lambda: "host.uses.etcd=/var/lib/etcd/member",
+    "node/network-overlap": lambda: "host.route.10.42.7.0/24=tun0",
+    "node/other-owner": lambda: "host.owner=shop work-1 0123",
     "node/port-taken": lambda: "port.10250=nginx",
 }
 

@@ -46,9 +46,9 @@ def test_another_encryption_key(bed):
 
 
 def test_other_mesh_keys_ssh_key_and_no_more_tokens(bed):
-    keys = {name: bed.inside(name, "wg show wg0 public-key") for name in ("control-1", "work-1")}
+    keys = {name: bed.inside(name, "wg show sloth0 public-key") for name in ("control-1", "work-1")}
     bed.sloth("certs", "rotate", "--mesh-keys", "--yes")
-    assert all(bed.inside(name, "wg show wg0 public-key") != key for name, key in keys.items())
+    assert all(bed.inside(name, "wg show sloth0 public-key") != key for name, key in keys.items())
     was = bed.inside("work-1", "cat /root/.ssh/authorized_keys")
     bed.sloth("certs", "rotate", "--ssh-key", "--yes")
     now = bed.inside("work-1", "cat /root/.ssh/authorized_keys")

@@ -76,7 +76,7 @@ class Forgetful(UpFlow):
     def run(self) -> None:
         for host in self.world.living().values():
             for name in ("private", "public"):
-                host.files.pop(f"/etc/wireguard/{name}.key", None)
+                host.files.pop(f"/etc/wireguard/sloth/{name}.key", None)
         super().run()
 
 

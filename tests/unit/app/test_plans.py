@@ -298,7 +298,7 @@ def leaving(world):
 
 def mesh_is_another(world):
     host = world.host("work-2")
-    host.write("/etc/wireguard/peers.d/cp-1.conf", "changed by hand")
+    host.write("/etc/wireguard/sloth/peers.d/cp-1.conf", "changed by hand")
     host._save()
     return "work-2: Mesh: "
 

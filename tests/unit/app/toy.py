@@ -13,8 +13,7 @@ import time
 from pathlib import Path
 
 from sloth.contracts.distribution import Distribution, JoinInfo
-from sloth.mesh.host import PUBLIC_KEY
-from sloth.mesh.wireguard import INCOMING, PEERS, PRIVATE_KEY, SETTINGS
+from sloth.mesh.layout import OWN, SHARED
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Wait
 from sloth.phases.stamp import FOLDER as STAMPS
@@ -103,6 +102,11 @@ class ToyHost(FakeHost):
     def _store(self) -> Path:
         return self.directory / "disk.json"
 
+    @property
+    def mesh(self):
+        """Where its mesh is, as `sloth-mesh` finds out."""
+        return SHARED if self.has(SHARED.private_key) else OWN
+
     def has(self, path: str) -> bool:
         return path in self.files
 
@@ -133,7 +137,7 @@ def _stamps(host):
 
 
 def _peers(host):
-    return {path: host.text(path) for path in sorted(host.files) if path.startswith(f"{PEERS}/")}
+    return {path: host.text(path) for path in sorted(host.files) if path.startswith(f"{host.mesh.peers}/")}
 
 
 def _sums(host):
@@ -141,7 +145,7 @@ def _sums(host):
 
 
 def _wanted(host):
-    own = host.text(SETTINGS) if host.has(SETTINGS) else ""
+    own = host.text(host.mesh.settings) if host.has(host.mesh.settings) else ""
     return hashlib.sha256("".join([own, *_peers(host).values()]).encode()).hexdigest()
 
 
@@ -149,7 +153,7 @@ def _apply(host, _match):
     """What `sloth-mesh sync` does with files."""
     name = ""
     texts = {}
-    for line in host.text(INCOMING).splitlines(keepends=True) if host.has(INCOMING) else ():
+    for line in host.text(host.mesh.incoming).splitlines(keepends=True) if host.has(host.mesh.incoming) else ():
         if line == "#clear\n":
             for path in _peers(host):
                 host.files.pop(path)
@@ -159,15 +163,15 @@ def _apply(host, _match):
         else:
             texts[name] += line
     for name, text in texts.items():
-        host.write(f"{PEERS}/{name}.conf", text, 0o600)
-    host.files.pop(INCOMING, None)
+        host.write(f"{host.mesh.peers}/{name}.conf", text, 0o600)
+    host.files.pop(host.mesh.incoming, None)
     host.facts["applied"] = _wanted(host)
 
 
 def _mesh(host):
-    if not host.has(PRIVATE_KEY):
+    if not host.has(host.mesh.private_key):
         return
-    yield f"mesh.public_key={host.text(PUBLIC_KEY)}"
+    yield f"mesh.public_key={host.text(host.mesh.public_key)}"
     yield f"mesh.files={_wanted(host)}"
     if host.facts.get("applied") == _wanted(host):
         yield "mesh.applied=ok"
@@ -175,19 +179,23 @@ def _mesh(host):
         yield "mesh.passed=ok"
 
 
-def _mesh_key(host, _match):
-    if not host.has(PRIVATE_KEY):
-        host.write(PRIVATE_KEY, secrets.token_hex(16), 0o600)
-    host.write(PUBLIC_KEY, hashlib.sha256(host.read(PRIVATE_KEY)).hexdigest())
+def _mesh_key(host, match):
+    if not host.has(f"{match[1]}/private.key"):
+        host.write(f"{match[1]}/private.key", secrets.token_hex(16), 0o600)
+    host.write(host.mesh.public_key, hashlib.sha256(host.read(host.mesh.private_key)).hexdigest())
 
 
 def _check(host, _match):
     """A pair works if each has the other's key."""
-    lines = [f"self {host.text(PUBLIC_KEY)} 51820"]
+    lines = [f"self {host.text(host.mesh.public_key)} 51820"]
     for path, text in _peers(host).items():
         name = path.rpartition("/")[2].removesuffix(".conf")
         peer = host.others().get(name)
-        fine = peer and f"PublicKey = {peer.text(PUBLIC_KEY)}\n" in text and f"{PEERS}/{host.name}.conf" in peer.files
+        fine = (
+            peer
+            and f"PublicKey = {peer.text(peer.mesh.public_key)}\n" in text
+            and f"{host.mesh.peers}/{host.name}.conf" in peer.files
+        )
         lines.append(f"peer {name} ok" if fine else f"peer {name} silent 0 never 0 0 none")
     if not any("silent" in line for line in lines):
         host.facts["passed"] = _sums(host)
@@ -276,14 +284,16 @@ HANDLERS = [
         rf"mkdir -p -m 0700 {STAMPS} && \{{ echo (?P<digest>\w+)(?P<stat> && stat .*)?; \}} >{STAMPS}/\.(?P<name>\w+) && mv .*",
         _stamp,
     ),
-    (r"! for tool in .*", _yes),
-    (rf"\[ -s {PRIVATE_KEY} \].*", lambda host, _: 0 if host.has(PUBLIC_KEY) else 1),
-    (rf"umask 077; mkdir -p {PEERS} .*", _mesh_key),
+    (r"! (\{ )?for tool in .*", _yes),
+    (r"\[ -s \S+/private.key \].*", lambda host, _: 0 if host.has(host.mesh.public_key) else 1),
+    (r"umask 077; mkdir -p (\S+)/peers.d .*", _mesh_key),
     (r"systemctl is-enabled -q sloth-mesh .*", lambda host, _: 0 if host.facts.get("enabled") else 1),
     (r".*; systemctl enable -q --no-reload sloth-mesh", lambda host, _: host.facts.update(enabled=True)),
     (r"sha256sum \S+/\*\.conf", lambda host, _: "\n".join(f"{digest}  {path}" for path, digest in _sums(host).items())),
     (r"if systemctl is-active -q sloth-mesh .*", _apply),
     (r"PATIENCE=\$\(\(.*\)\) \S+/sloth-mesh check.*", _check),
+    (r"sh /var/lib/sloth/inventory/sloth-host note .*", _yes),
+    (r"for path in .*; do \[ ! -f .*", _yes),
     (r": \w+", _yes),
     (r"toy restart", _yes),
     (r"toy install", lambda host, _: host.write("/usr/bin/toy", "program")),

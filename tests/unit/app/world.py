@@ -170,9 +170,7 @@ class World:
             "ssh key": record.ssh_public_key if record else "",
             "mesh seed": record.mesh_seed.reveal() if record and record.mesh_seed else "",
             "machines": {m.name: m.id for m in self.machines.survey()},
-            "mesh keys": {
-                n: h.text("/etc/wireguard/private.key") for n, h in hosts.items() if h.has("/etc/wireguard/private.key")
-            },
+            "mesh keys": {n: h.text(h.mesh.private_key) for n, h in hosts.items() if h.has(h.mesh.private_key)},
             "members": {n: "yes" for n, h in hosts.items() if h.has("/var/lib/toy/member")},
             "kubeconfig": record.kubeconfig.reveal() if record and record.kubeconfig else "",
         }

@@ -199,13 +199,13 @@ def test_the_cis_profile_makes_its_host_first() -> None:
     assert config(RKE2, of, of.nodes[1])["profile"] == "cis", "agents check their kernel settings, too"
     titles = [step.title for step in RKE2.prepare(of.nodes[0], of)]
     assert titles.index("create the user etcd") < titles.index("start rke2-server")
-    assert "vm.overcommit_memory = 1" in files(RKE2, of)["/etc/sysctl.d/90-sloth.conf"]
+    assert "vm.overcommit_memory = 1" in files(RKE2, of)["/etc/sysctl.d/zz-sloth.conf"]
     worker = RKE2.prepare(of.nodes[1], of)
     assert (
         "useradd" not in commands(list(worker))
-        and "kernel.panic = 10" in files(RKE2, of, of.nodes[1])["/etc/sysctl.d/90-sloth.conf"]
+        and "kernel.panic = 10" in files(RKE2, of, of.nodes[1])["/etc/sysctl.d/zz-sloth.conf"]
     )
-    assert "vm.overcommit_memory" not in files(RKE2, cluster(RKE2))["/etc/sysctl.d/90-sloth.conf"]
+    assert "vm.overcommit_memory" not in files(RKE2, cluster(RKE2))["/etc/sysctl.d/zz-sloth.conf"]
 
 
 @both

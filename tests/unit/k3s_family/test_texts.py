@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import os
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 from shlex import quote
 
@@ -17,6 +18,7 @@ from sloth.model.node import Node
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Result, Step, Wait
 from sloth.node_setup.balancer import BALANCER_CONFIG
+from sloth.phases.inventory import mesh_notes, prepare_notes
 from sloth.testing.contract import check_steps
 from tests.unit.distributions.kubeadm.clusters import kubernetes
 from tests.unit.distributions.kubeadm.run import run
@@ -191,24 +193,22 @@ def test_the_version_is_read_from_the_note_and_asked_where_the_binary_changed(pl
 
 @both
 def test_nothing_that_was_put_on_a_host_stays(plugin: Distribution) -> None:
-    """Every file that any script writes is below something that removal deletes."""
+    """Every file that any script writes is below something that the inventory notes."""
     of = cluster(plugin, 3, 2, CONTAINER)
-    (step,) = run(plugin.remove(of.nodes[0], of)).steps
-    assert isinstance(step, Do)
-    deleted = [line for line in step.run.splitlines() if line.startswith("rm -rf /")][-1].split()[2:]
-    assert all(path in step.unless for path in deleted)
+    noted = set()
+    for node in of.nodes:
+        host = replace(node, machine=replace(node.machine, existing=True))
+        for steps in (mesh_notes(host, of), prepare_notes(plugin, host, of, plugin.prepare(host, of))):
+            noted |= set(steps[-1].run.split())
     written = {each.path for each in everything(plugin) if isinstance(each, Put)}
-    written |= {each.path for each in of.delivery.artifacts} | {"/usr/local/bin/kubectl", "/run/netns"} - {"/run/netns"}
-    kept = {"/var/lib/sloth/", "/etc/containerd/certs.d"}  # the first goes with the host's own clean-up
-    left = [path for path in written if not any(path == gone or path.startswith(f"{gone}/") for gone in deleted)]
-    assert [path for path in left if not any(path.startswith(prefix) for prefix in kept)] == []
+    assert [path for path in written if not noted & {path, *map(str, Path(path).parents)}] == []
 
 
 @both
-def test_removal_ends_processes_mounts_and_interfaces_before_it_deletes(plugin: Distribution) -> None:
+def test_removal_ends_processes_before_mounts_and_interfaces(plugin: Distribution) -> None:
     of = cluster(plugin, 1, 1)
-    text = run(plugin.remove(of.nodes[0], of)).text(f"delete all files of {plugin.name}")
-    order = ["disable -q --now", "containerd-shim", "umount -l", "link delete", "iptables", "rm -rf /etc/systemd"]
+    text = "".join(step.run for step in run(plugin.remove(of.nodes[0], of)).steps)
+    order = ["systemctl stop", "containerd-shim", "umount -l", "link delete", "iptables"]
     assert [text.index(each) for each in order] == sorted(text.index(each) for each in order)
 
 

@@ -5,7 +5,8 @@ import subprocess
 
 import pytest
 
-from sloth.mesh.host import FEW, READ_PEERS, all_peers, changed_peers, listed, read_key, removal, setup
+from sloth.mesh.host import FEW, all_peers, changed_peers, listed, read_key, read_peers, setup, stop
+from sloth.mesh.layout import OWN
 from sloth.model.secret import Secret
 from sloth.model.step import Put
 from sloth.testing.contract import check_steps
@@ -20,35 +21,38 @@ def titles(steps):
 
 
 def test_nothing_known_means_one_text():
-    steps = all_peers(lambda: {"b-1": "B\n", "a-1": "A\n"})
-    assert titles(steps) == ["write /etc/wireguard/peers.incoming", "apply the peers"]
+    steps = all_peers(lambda: {"b-1": "B\n", "a-1": "A\n"}, OWN)
+    assert titles(steps) == ["write /etc/wireguard/sloth/peers.incoming", "apply the peers"]
     assert steps[0].content.reveal() == "#clear\n#put a-1\nA\n#put b-1\nB\n" and steps[0].mode == 0o600
 
 
 def test_a_few_changes_are_named():
-    steps = changed_peers({"a-1": "A\n", "b-1": "B\n"}, {"a-1": digest("A\n"), "c-1": "x"})
-    assert titles(steps) == ["write /etc/wireguard/peers.d/b-1.conf", "remove peer c-1", "apply the peers"]
+    steps = changed_peers({"a-1": "A\n", "b-1": "B\n"}, {"a-1": digest("A\n"), "c-1": "x"}, OWN)
+    assert titles(steps) == ["write /etc/wireguard/sloth/peers.d/b-1.conf", "remove peer c-1", "apply the peers"]
     assert isinstance(steps[0], Put) and isinstance(steps[0].content, Secret) and steps[0].mode == 0o600
 
 
 def test_many_changes_are_one_text():
-    steps = changed_peers({f"n-{i}": f"{i}\n" for i in range(FEW + 1)}, {})
-    assert titles(steps) == ["write /etc/wireguard/peers.incoming", "apply the peers"]
+    steps = changed_peers({f"n-{i}": f"{i}\n" for i in range(FEW + 1)}, {}, OWN)
+    assert titles(steps) == ["write /etc/wireguard/sloth/peers.incoming", "apply the peers"]
 
 
 def test_listing():
-    assert listed("ab  /etc/wireguard/peers.d/work-1.conf\ncd  /etc/wireguard/peers.d/x.conf") == {"work-1": "ab", "x": "cd"}
+    assert listed("ab  /peers.d/work-1.conf\ncd  /peers.d/x.conf") == {
+        "work-1": "ab",
+        "x": "cd",
+    }
     assert listed("") == {}
 
 
 def test_steps_keep_the_habits():
-    steps = [*setup("NAME=a-1\n"), *changed_peers({"a-1": "A\n"}, {}), *removal(), READ_PEERS, read_key("a-1")]
+    steps = [*setup("NAME=a-1\n", OWN), *changed_peers({"a-1": "A\n"}, {}, OWN), stop(OWN), read_peers(OWN), read_key("a-1", OWN)]
     assert check_steps(steps) == []
     assert sum(isinstance(step, Put) for step in steps) == 4
 
 
 @pytest.mark.parametrize(
-    "step", [*setup("NAME=a-1\n"), *changed_peers({}, {"a-1": "x"}), *removal()], ids=lambda step: step.title
+    "step", [*setup("NAME=a-1\n", OWN), *changed_peers({}, {"a-1": "x"}, OWN), stop(OWN)], ids=lambda step: step.title
 )
 def test_every_shell_text_is_well_formed(step):
     texts = (

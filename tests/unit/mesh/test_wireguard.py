@@ -106,3 +106,11 @@ def test_bulk_is_not_learnt_by_the_masker_but_is_not_shown_either():
 )
 def test_mtu(wanted, links, mtu):
     assert fitting_mtu(wanted, links) == mtu
+
+
+@pytest.mark.parametrize(("address", "kept"), [("192.168.12.10", True), ("home.example.org", True), ("203.0.113.5", False)])
+def test_host_that_may_be_behind_nat_keeps_its_way_open(address, kept):
+    host, cloud = node("h-1", 1, address=address), node("c-1", 2, network="net", private_address="10.0.0.2")
+    mesh = MeshView(nodes=[host, cloud], keys={"h-1": "H", "c-1": "C"}, seed=Secret("the seed"), port=51820, mtu=1420)
+    assert ("PersistentKeepalive" in peer_files(host, mesh)["c-1"]) == kept
+    assert "PersistentKeepalive" not in peer_files(cloud, mesh)["h-1"]

@@ -92,7 +92,7 @@ def node(name: str, number: int = 1, role: Any = "worker", **machine: Any) -> No
 def cluster(nodes: list[Node], record: Record | None = None, facts: dict[str, Any] | None = None, mtu: int = 0) -> Cluster:
     pools = tuple(PoolSpec(name=name, role="worker", provider="local", count=1) for name in {n.lease.pool for n in nodes})
     leases = tuple(n.lease for n in nodes)
-    record = record or Record(cluster="c", mesh_seed=Secret("seed-of-the-cluster"), leases=leases)
+    record = record or Record(cluster="c", mesh_seed=Secret("seed-of-the-cluster"), leases=leases, mesh_interface="sloth0")
     seen = {name: Facts(values=values) for name, values in (facts or {}).items()}
     spec = ClusterSpec(name="c", pools=pools, mesh=MeshSpec(mtu=mtu))
     return Cluster(spec=spec, record=record, plan=Plan(leases=leases), nodes=tuple(nodes), facts=seen)

@@ -5,19 +5,12 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.model.phase import DestroyMachines, Each, Keep
+from sloth.model.phase import DestroyMachines, Keep
 from sloth.model.secret import Secret
-from sloth.model.step import Do
 from sloth.phases.clean import CleanHosts
 from sloth.phases.destroy import Destroy
+from tests.unit.phases.driving import Driver
 from tests.unit.phases.orders import Player, cluster, lease
-
-
-class Removing:
-    """A distribution that only removes itself."""
-
-    def remove(self, node, cluster):
-        yield Do(title=f"reset {node.name}", run="reset")
 
 
 def test_everything_goes_and_is_forgotten():
@@ -46,13 +39,9 @@ def test_existing_hosts_are_cleaned_workers_first():
     start = cluster("cp-1", "work-1", "work-2")
     kept = {"cp-1", "work-1"}
     nodes = tuple(replace(node, machine=replace(node.machine, existing=node.name in kept)) for node in start.nodes)
-    orders = list(CleanHosts(Removing()).run(replace(start, nodes=nodes)))
-    assert all(isinstance(order, Each) for order in orders)
-    assert [list(order.scripts) for order in orders] == [["work-1"], ["cp-1"]]
-    trips = list(orders[0].scripts["work-1"])
-    flat = [step for trip in trips for step in (trip if isinstance(trip, list) else [trip])]
-    assert flat[0].title == "reset work-1"
-    assert any("/var/lib/sloth" in step.run for step in flat)
+    driver = Driver(record=start.record)
+    driver.follow(CleanHosts(None).run(replace(start, nodes=nodes)))
+    assert [list(order.scripts) for order in driver.orders] == [["work-1"], ["cp-1"]]
 
 
 def test_where_nodes_were_is_forgotten_with_them():

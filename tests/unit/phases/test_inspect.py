@@ -36,7 +36,7 @@ def inspect(**more):
 
 
 def test_the_question_is_one_that_a_shell_answers():
-    asked = question(node("a-1", role="control-plane", address="it's; here"), 51820, Bare().probe())
+    asked = question(node("a-1", role="control-plane", address="it's; here"), cluster([]), Bare().probe())
     assert reads_only(asked)
     done = subprocess.run(["sh", "-s"], input=asked, capture_output=True, text=True, check=False, timeout=30)
     assert done.returncode == 0 and done.stderr == ""
@@ -54,7 +54,7 @@ def test_a_port_in_use_is_seen_with_its_process():
     listener = subprocess.Popen(["/usr/bin/env", "python3", "-c", code], stdout=subprocess.PIPE, text=True)
     try:
         port = int(listener.stdout.readline())
-        asked = question(node("a-1"), 51820, Bare().probe()).replace("tcp:10250", f"tcp:{port}")
+        asked = question(node("a-1"), cluster([]), Bare().probe()).replace("tcp:10250", f"tcp:{port}")
         out = subprocess.run(["sh", "-s"], input=asked, capture_output=True, text=True, check=True, timeout=30).stdout
         assert f"port.{port}=python3" in out
         out = subprocess.run(
@@ -77,7 +77,7 @@ To                         Action      From
 22/tcp                     ALLOW IN    Anywhere
 """
 OPEN = """51820/udp                  ALLOW IN    Anywhere
-Anywhere on wg0            ALLOW IN    Anywhere
+Anywhere on sloth0          ALLOW IN    Anywhere
 Anywhere on cni0           ALLOW IN    Anywhere
 """
 
@@ -88,7 +88,7 @@ def firewall(tmp_path, **programs):
     for name, script in programs.items():
         (tmp_path / name.replace("_", "-")).write_text(f"#!/bin/sh\n{script}\n")
         (tmp_path / name.replace("_", "-")).chmod(0o755)
-    asked = question(node("a-1"), 51820, Bare().probe()).replace("/etc/ufw/ufw.conf", f"{tmp_path}/ufw.conf")
+    asked = question(node("a-1"), cluster([]), Bare().probe()).replace("/etc/ufw/ufw.conf", f"{tmp_path}/ufw.conf")
     path = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
     done = subprocess.run(["sh", "-s"], input=asked, capture_output=True, text=True, check=True, timeout=30, env=path)
     assert done.stderr == ""
@@ -98,10 +98,10 @@ def firewall(tmp_path, **programs):
 @pytest.mark.parametrize(
     ("rules", "shut"),
     [
-        (UFW, "51820/udp wg0 cni0"),
+        (UFW, "51820/udp sloth0 cni0"),
         (UFW + OPEN, ""),
         (UFW + OPEN.replace("51820/udp ", "51820     "), ""),
-        (UFW + OPEN.replace("Anywhere on wg0  ", "Anywhere on wg01 "), "wg0"),
+        (UFW + OPEN.replace("Anywhere on sloth0", "Anywhere on sloth01"), "sloth0"),
         (UFW.replace("deny (incoming)", "allow (incoming)"), ""),
         ("Status: inactive", ""),
     ],
@@ -114,7 +114,7 @@ def test_what_ufw_shuts_out_is_seen(tmp_path, rules, shut):
 def test_what_firewalld_shuts_out_is_seen(tmp_path):
     """Its questions answer with their exit code (firewall-cmd(1))."""
     public = 'case "$*" in *--state*) exit 0 ;; *default-zone*) echo public ;; *interface=cni0*) exit 0 ;; *) exit 1 ;; esac'
-    assert firewall(tmp_path, firewall_cmd=public) == {"firewall.firewalld": "51820/udp wg0"}
+    assert firewall(tmp_path, firewall_cmd=public) == {"firewall.firewalld": "51820/udp sloth0"}
     assert firewall(tmp_path, firewall_cmd=public.replace("echo public", "echo trusted")) == {}
     assert firewall(tmp_path, firewall_cmd="exit 252") == {}  # not running
 
@@ -129,13 +129,16 @@ def test_a_firewall_in_the_way_is_refused_with_the_commands_that_open_it():
         assert found.code == "node/firewall"
         return found.hint
 
-    assert hint(host, firewall_ufw="51820/udp wg0") == "sloth ssh w-1 -- 'sudo ufw allow 51820/udp && sudo ufw allow in on wg0'"
+    assert (
+        hint(host, firewall_ufw="51820/udp sloth0")
+        == "sloth ssh w-1 -- 'sudo ufw allow 51820/udp && sudo ufw allow in on sloth0'"
+    )
     host = replace(host, machine=replace(host.machine, user="root"))
     assert hint(host, firewall_firewalld="51820/udp cni0") == (
         "sloth ssh w-1 -- 'firewall-cmd --permanent --add-port=51820/udp && "
         "firewall-cmd --permanent --zone=trusted --add-interface=cni0 && firewall-cmd --reload'"
     )
-    member = Facts(values={**GOOD, "firewall.ufw": "wg0", "kube.state": "joined"}, asked_at=1000.0)
+    member = Facts(values={**GOOD, "firewall.ufw": "sloth0", "kube.state": "joined"}, asked_at=1000.0)
     assert problems(WORKER, member) == []  # it works with rules of its own
 
 

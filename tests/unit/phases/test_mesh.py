@@ -37,9 +37,9 @@ class Host:
 
     def do(self, step):
         match step:
-            case Put(path="/etc/wireguard/sloth-mesh.env"):
+            case Put(path="/etc/wireguard/sloth/sloth-mesh.env"):
                 self.settings = step.content
-            case Put(path="/etc/wireguard/peers.incoming"):
+            case Put(path="/etc/wireguard/sloth/peers.incoming"):
                 parts = step.content.reveal().removeprefix("#clear\n").split("#put ")[1:]
                 self.peers = {name: text for name, _, text in (part.partition("\n") for part in parts)}
             case Put() if "/peers.d/" in step.path:
@@ -57,7 +57,7 @@ class Host:
             return f"key-of-{self.name}"
         if step.title == "list peers":
             return "\n".join(
-                f"{hashlib.sha256(t.encode()).hexdigest()}  /etc/wireguard/peers.d/{n}.conf" for n, t in self.peers.items()
+                f"{hashlib.sha256(t.encode()).hexdigest()}  /etc/wireguard/sloth/peers.d/{n}.conf" for n, t in self.peers.items()
             )
         return ""
 
@@ -73,7 +73,7 @@ class Host:
 
 class Fleet:
     def __init__(self, *names):
-        self.hosts, self.record = {}, Record(cluster="c", mesh_seed=Secret("the-seed-of-the-fleet"))
+        self.hosts, self.record = {}, Record(cluster="c", mesh_seed=Secret("the-seed-of-the-fleet"), mesh_interface="sloth0")
         self.up(*names)
 
     def up(self, *names, facts=None, mtu=0):
@@ -97,7 +97,10 @@ def test_a_fresh_mesh():
     fleet = Fleet("n-1", "n-2", "n-3")
     assert fleet.done.changed == {"n-1", "n-2", "n-3"}
     assert [len(fleet.driver.titles(name)) for name in fleet.hosts] == [3, 3, 3]
-    assert fleet.driver.titles("n-1")[1:] == [["write /etc/wireguard/peers.incoming", "apply the peers"], ["test mesh peers"]]
+    assert fleet.driver.titles("n-1")[1:] == [
+        ["write /etc/wireguard/sloth/peers.incoming", "apply the peers"],
+        ["test mesh peers"],
+    ]
     assert fleet.record.node("n-2").mesh_public_key == "key-of-n-2"
     assert set(fleet.hosts["n-1"].peers) == {"n-2", "n-3"}
     assert "PublicKey = key-of-n-2" in fleet.hosts["n-1"].peers["n-2"]
@@ -119,7 +122,7 @@ def test_a_single_node_tries_nobody():
 def test_a_node_more_is_one_file_for_each_other():
     fleet = Fleet("n-1", "n-2")
     fleet.up("n-1", "n-2", "n-3")
-    want = [["list peers"], ["write /etc/wireguard/peers.d/n-3.conf", "apply the peers"], ["test mesh peers"]]
+    want = [["list peers"], ["write /etc/wireguard/sloth/peers.d/n-3.conf", "apply the peers"], ["test mesh peers"]]
     assert fleet.driver.titles("n-1") == want and fleet.driver.titles("n-2") == want
     fleet.up("n-1", "n-2", "n-3")
     assert fleet.driver.trips == []
@@ -141,7 +144,7 @@ def test_a_host_made_anew_has_a_new_key_which_all_get():
     fleet.up("n-1", "n-2", "n-3")
     assert "PublicKey = new-key" in fleet.hosts["n-1"].peers["n-2"]
     assert fleet.record.node("n-2").mesh_public_key == "new-key"
-    assert fleet.driver.titles("n-1")[1] == ["write /etc/wireguard/peers.d/n-2.conf", "apply the peers"]
+    assert fleet.driver.titles("n-1")[1] == ["write /etc/wireguard/sloth/peers.d/n-2.conf", "apply the peers"]
 
 
 def test_drift_and_what_is_not_in_force_is_healed():
@@ -258,7 +261,7 @@ def test_a_rehearsal_of_new_nodes_says_what_would_be_done():
 
     driver = Driver(record=fleet.record, answer=answer)
     driver.follow(Mesh().run(cluster(nodes, fleet.record, facts)))
-    assert driver.titles("n-1")[1] == ["write /etc/wireguard/peers.d/n-3.conf", "apply the peers"]
+    assert driver.titles("n-1")[1] == ["write /etc/wireguard/sloth/peers.d/n-3.conf", "apply the peers"]
     assert len(driver.titles("n-3")) == 3
 
 
@@ -271,7 +274,7 @@ def test_peer_secrets_are_secrets():
 
 def test_a_plan_of_five_hundred_new_nodes_is_quick():
     nodes = [node(f"n-{number}", number) for number in range(1, 501)]
-    record = Record(cluster="c", mesh_seed=Secret("the-seed-of-the-fleet"))
+    record = Record(cluster="c", mesh_seed=Secret("the-seed-of-the-fleet"), mesh_interface="sloth0")
     driver = Driver(record=record, answer=lambda _n, step: Result(out=getattr(step, "expected", ""), predicted=True))
     started = time.process_time()
     driver.follow(Mesh().run(cluster(nodes, record)))

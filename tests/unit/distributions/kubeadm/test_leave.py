@@ -79,9 +79,7 @@ def test_a_removed_lease_is_found_in_etcd_by_its_address() -> None:
 
 
 def test_remove_deletes_every_binary_that_was_delivered() -> None:
-    done = run(KUBEADM.remove(OF.nodes[-1], OF))
-    text = done.text("delete the remains of Kubernetes")
-    for need in KUBEADM.needs("v1.36.3"):
-        if need.kind == "binary" and not need.optional:
-            assert f" {need.path} " in f"{text} "
+    done = run(KUBEADM.remove(OF.nodes[0], OF))
+    programs = {need.path for need in KUBEADM.needs("v1.36.3") if need.kind == "binary" and not need.optional}
+    assert programs <= set(KUBEADM.host_paths(OF.nodes[0], OF))
     assert len(done.trips) == 1

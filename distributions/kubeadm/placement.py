@@ -1,0 +1,44 @@
+"""Where a node's containerd lives: in the usual place, or beside the one that the host has for Docker."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from sloth.api import Artifact, Cluster, Node
+
+_PROGRAMS = ("containerd", "containerd-shim-runc-v2", "ctr")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Placement:
+    """Names of containerd's unit and folders."""
+
+    unit: str
+    programs: str
+    config: str
+
+    @property
+    def root(self) -> str:
+        return f"/var/lib/{self.unit}"
+
+    @property
+    def state(self) -> str:
+        return f"/run/{self.unit}"
+
+    @property
+    def socket(self) -> str:
+        return f"{self.state}/containerd.sock"
+
+    def placed(self, artifact: Artifact) -> Artifact:
+        """Containerd's programs must not hide the host's in its PATH."""
+        return replace(artifact, path=f"{self.programs}/{artifact.name}") if artifact.name in _PROGRAMS else artifact
+
+
+USUAL = Placement(unit="containerd", programs="/usr/local/bin", config="/etc/containerd/config.toml")
+BESIDE = Placement(unit="sloth-containerd", programs="/usr/local/lib/sloth/containerd", config="/etc/sloth/containerd.toml")
+# Shell text for the socket of either, for scripts that do not know their node.
+SOCKET = f"$([ -e {BESIDE.config} ] && echo {BESIDE.socket} || echo {USUAL.socket})"
+
+
+def placement_of(node: Node, cluster: Cluster) -> Placement:
+    return BESIDE if cluster.fact(node.name).get("host.containerd") else USUAL

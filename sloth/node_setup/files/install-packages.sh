@@ -1,0 +1,28 @@
+# Installs the packages named in $missing, and nothing that is there already. Notes them where the host has an inventory.
+command -v apt-get >/dev/null || { echo 'this host has no apt-get: only Debian and Ubuntu are supported' >&2; exit 1; }
+export DEBIAN_FRONTEND=noninteractive
+# DPkg::Lock::Timeout covers neither the lock of the lists nor that of the archives, which the daily update holds.
+apt_get() {
+  until said=$(apt-get -q -o Acquire::Retries=3 "$@" 2>&1); do
+    case $said in
+    *'Could not get lock'*) # said once: output counts as progress
+      held=$(printf '%s\n' "$said" | sed -n 's/^E: Could not get lock/waiting for/p')
+      [ "$held" = "${last:-}" ] || echo "$held" >&2
+      last=$held
+      sleep 3 ;;
+    *) printf '%s\n' "$said" >&2 && return 100 ;;
+    esac
+  done
+}
+apt_get update # a package source that is broken need not be one of ours
+set -- install -y --no-install-recommends --no-remove $missing
+if [ -e @LIST@ ]; then
+  apt_get --simulate "$@" || exit
+  for name in $(printf '%s\n' "$said" | sed -n 's/^Inst \([^ ]*\) (.*/\1/p'); do
+    [ "$(dpkg-query -W -f '${db:Status-Status}' "$name" 2>/dev/null)" = config-files ] && kind=reinstalled || kind=package
+    grep -qx "$kind $name" @LIST@ || echo "$kind $name" >>@LIST@
+  done
+fi
+apt_get "$@" || exit
+# sloth runs haproxy in a unit of its own.
+case " $missing " in *' haproxy '*) systemctl disable -q --now haproxy ;; esac

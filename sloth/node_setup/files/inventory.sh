@@ -1,0 +1,236 @@
+#!/bin/sh
+# What sloth changed on this host, and what was there before. Usage, as root:
+#   sh /var/lib/sloth/inventory/sloth-host uninstall    stop the node, delete its data, and restore the host
+# For sloth itself:
+#   note STAGE PATH..   before a stage changes these paths; a last part with `*` means only entries with such names
+#   put-back            restore the host's files that `kubeadm reset` deleted
+#   undo                the second half of uninstall
+#
+# `list` has one line for each thing, in the order of noting:
+#   made PATH           did not exist                      folder PATH     a missing parent: removed if empty
+#   file PATH           the host's, with a copy in saved/  shared PATH     the host's folder, whose entries are listed in saved/
+#   package NAME        installed by sloth                 reinstalled NAME  likewise, but its old configuration was there
+#   sysctl KEY VALUE    swap DEVICE PRIORITY    module NAME    had containerd|cni-chains    stage NAME
+#   unnoted STAGE       done by a sloth that took no notes; it began here at `since SECONDS`, so what is older is the host's
+set -uf
+export LC_ALL=C
+umask 077
+dir=/var/lib/sloth/inventory
+list=$dir/list
+
+add() { echo "$*" >>"$list"; }
+has() { grep -qxF "$*" "$list"; }
+values() { sed -n "s/^$1 //p" "$list"; }
+saved() { echo "$dir/saved/$(echo "$1" | tr '/*' '%+')"; }
+exists() { [ -e "$1" ] || [ -L "$1" ]; }
+was_there() { exists "$1" && { [ -z "$since" ] || [ "$(stat -c %W -- "$1")" -lt "$since" ]; }; }
+
+note() {
+  stage=$1 since=''
+  shift
+  if [ ! -e "$list" ]; then
+    mkdir -p "$dir/saved" && chmod 700 "$dir" && unnoted_past >"$list.new" && mv "$list.new" "$list" || return
+  fi
+  ! has "unnoted $stage" || has "stage $stage" || since=$(values since)
+  for path; do is_noted "$path" || note_path "$path" || return; done
+  if ! has "stage $stage"; then
+    [ "$stage" != prepare ] || [ -n "$since" ] || note_kernel
+    add stage "$stage"
+  fi
+  sync -f "$list"
+}
+
+# The folder of peers was the first thing that such a sloth made.
+unnoted_past() {
+  [ -e /etc/wireguard/sloth-mesh.env ] || return 0
+  echo "since $(stat -c %W /etc/wireguard/peers.d)"
+  echo unnoted mesh
+  if [ -d /usr/local/lib/sloth ] || [ -d /var/lib/sloth/artifacts ]; then echo unnoted prepare; fi
+}
+
+is_noted() {
+  while read -r kind known; do
+    case $kind:$1 in
+    "made:$known" | "file:$known" | "shared:$known" | "made:$known"/*) return 0 ;;
+    "shared:$known"/*) grep -zqxF ".${1#"$known"}" "$(saved "$known").list" || return 0 ;;
+    esac
+  done <"$list"
+  return 1
+}
+
+note_path() {
+  note_parent "${1%/*}"
+  case $1 in *\*) note_entries "$1"; return ;; esac
+  if ! was_there "$1"; then add made "$1"
+  elif [ -d "$1" ]; then note_entries "$1"
+  else cp -aT -- "$1" "$(saved "$1")" && add file "$1"
+  fi
+}
+
+note_parent() {
+  [ -n "$1" ] && ! was_there "$1" && ! has "folder $1" || return 0
+  note_parent "${1%/*}"
+  add folder "$1"
+}
+
+# PATH: sets `base` and `names`, the folder and the pattern of its entries.
+split() { case $1 in *\*) base=${1%/*} names=${1##*/} ;; *) base=$1 names='*' ;; esac; }
+
+entries() { (cd "$base" 2>/dev/null && find . -xdev -path "./$names" -print0); }
+
+note_entries() {
+  split "$1"
+  copy=$(saved "$1")
+  rm -rf "$copy" && mkdir "$copy" || return
+  if [ -z "$since" ]; then entries; else entries | older; fi | sort -z >"$copy.list" || return
+  [ "$base" != "$1" ] || like "$base" "$copy" || return
+  case $1 in /etc/kubernetes | /var/lib/kubelet | /var/lib/cni) # `kubeadm reset` and sloth's own reset empty these
+    [ ! -s "$copy.list" ] || copy_listed "$base" "$copy" "$copy.list" || return ;;
+  esac
+  add shared "$1"
+}
+
+# Of paths below `base`, those that were made before `since`. A line without a path marks that time in the sorted list.
+older() {
+  { printf '%s \0' "$since" && cd "$base" && xargs -0r stat --printf '%W %n\0' --; } 2>/dev/null | sort -zn |
+    sed -z "/^$since \$/,\$d; s/^[^ ]* //"
+}
+
+# FROM TO LIST: files that exist are not overwritten.
+copy_listed() { tar -c -C "$1" --null --no-recursion --ignore-failed-read -T "$3" | tar -x -p --skip-old-files -C "$2"; }
+
+note_kernel() {
+  for key in @SYSCTL@; do
+    value=$(sysctl -n "$key" 2>/dev/null) && add sysctl "$key" "$value"
+  done
+  sed 1d /proc/swaps | while read -r device _ _ _ priority; do printf 'swap %s %s\n' "$device" "$priority" >>"$list"; done
+  [ -e /proc/sys/net/bridge/bridge-nf-call-iptables ] || add module br_netfilter
+  ! iptables-save 2>/dev/null | grep -q '^:CNI-' || add had cni-chains
+  ! { @CONTAINERD@; } || add had containerd
+}
+
+put_back() {
+  values shared | while read -r path; do restore_missing "$path" || exit; done
+}
+
+restore_missing() {
+  case $1 in *\*) return ;; esac
+  copy=$(saved "$1")
+  mkdir -p "$1" && like "$copy" "$1" && { [ -z "$(ls -A "$copy")" ] || copy_listed "$copy" "$1" "$copy.list"; }
+}
+
+like() { chown --reference="$1" "$2" && chmod --reference="$1" "$2"; }
+
+# A bind mount below a folder would lead `rm` into the data of volumes.
+unmount_below() {
+  top=$(realpath "$base") || return
+  findmnt -rn -o TARGET | sort -r | while read -r point; do
+    case $point in "$top"/*) point=$(env printf %b "$point") ;; *) continue ;; esac
+    case ${point#"$top"/} in $names) ;; *) continue ;; esac
+    grep -zqxF ".${point#"$top"}" "$1" || umount -l "$point" || exit
+  done
+}
+
+# PATH LIST: delete the entries of a folder that are not in the list.
+empty_folder() {
+  split "$1"
+  [ -d "$base" ] || return 0
+  unmount_below "$2" || return
+  entries | sort -z | comm -z -23 - "$2" | sort -rz | (cd "$base" && xargs -0r rm -df --)
+}
+
+undo_path() {
+  case $1:$2 in made:/var/lib/containerd | made:/run/containerd | shared:/var/lib/containerd | shared:/run/containerd)
+    [ ! -d "$2" ] || [ ! -e /usr/bin/containerd ] || { echo "kept $2: the host's own containerd uses it too"; return; } ;;
+  esac
+  case $1 in
+  made) { [ -L "$2" ] || empty_folder "$2" /dev/null; } && { mountpoint -q "$2" || rm -df -- "$2"; } ;;
+  shared) empty_folder "$2" "$(saved "$2").list" && restore_missing "$2" ;;
+  file) mkdir -p "${2%/*}" && cp -aT -- "$(saved "$2")" "$2.sloth-old" && mv -fT -- "$2.sloth-old" "$2" ;;
+  folder) rmdir -- "$2" 2>/dev/null || true ;;
+  esac
+}
+
+undo_kernel() {
+  values sysctl | while read -r key value; do
+    # Docker turns forwarding on when it starts, and never again.
+    [ "$key" != net.ipv4.ip_forward ] || ! pgrep -x dockerd >/dev/null || continue
+    [ "$(sysctl -n "$key" 2>/dev/null)" = "$value" ] || sysctl -q -w "$key=$value"
+  done
+  for module in $(values module); do pgrep -x dockerd >/dev/null || modprobe -qr "$module"; done
+  ! grep -qs '^# sloth: ' /etc/fstab || { sed -i 's/^# sloth: //' /etc/fstab && swapon -a; }
+  values swap | while read -r escaped priority; do
+    ! cut -d' ' -f1 /proc/swaps | grep -qxF "$escaped" || continue
+    device=$(printf '%s\n' "$escaped" | sed 's/\\040/ /g')
+    case $priority in -*) priority='' ;; esac # chosen by the kernel
+    systemctl start "$(systemd-escape --path --suffix=swap "$device")" 2>/dev/null ||
+      swapon ${priority:+--priority="$priority"} "$device" || echo "could not turn on swap on $device again"
+  done
+}
+
+# The owner has begun to use it: one of its services runs, or its configuration was edited.
+in_use() {
+  dpkg --verify "$1" 2>/dev/null | grep -q '^..5.* c /' && return
+  for unit in $(dpkg -L "$1" | sed -n 's,.*/systemd/system/\([^/]*\.service\)$,\1,p' | sed 's/@\./@*./'); do
+    [ -z "$(systemctl list-units --no-legend --state=active "$unit")" ] || return 0
+  done
+  return 1
+}
+
+installed() { dpkg-query -W -f '${db:Status-Status}\n' "$1" 2>/dev/null | grep -qvx 'not-installed\|config-files'; }
+
+# dpkg refuses to remove what another package needs; apt would remove that one too.
+undo_packages() {
+  going=''
+  for name in $(values package) $(values reinstalled); do
+    ! installed "$name" || in_use "$name" || going="$going $name"
+  done
+  [ -z "$going" ] || dpkg_unlocked --remove $going
+  for name in $(values package) $(values reinstalled); do
+    if installed "$name"; then
+      echo "$name install" | dpkg --set-selections
+      echo "kept the package $name: it is in use"
+    elif has "package $name" && dpkg-query -s "$name" >/dev/null 2>&1; then dpkg_unlocked --purge "$name"
+    fi
+  done
+}
+
+dpkg_unlocked() {
+  while DEBIAN_FRONTEND=noninteractive dpkg "$@" 2>&1 >/dev/null | grep -E 'lock.* locked by' >/dev/null; do sleep 5; done
+}
+
+undo() {
+  [ -e "$list" ] || { forget; return; }
+  units=$(values made | sed -nE 's,^/etc/systemd/system/([^/]*\.(service|timer))$,\1,p' | tac)
+  for unit in $units; do
+    [ ! -e "/etc/systemd/system/$unit" ] || systemctl disable -q --now --no-reload "$unit" || return
+  done
+  undo_kernel
+  tac "$list" | while read -r kind path; do undo_path "$kind" "$path" || exit; done || return
+  systemctl daemon-reload
+  [ -z "$units" ] || systemctl reset-failed $units 2>/dev/null
+  undo_packages
+  values folder | tac | while read -r path; do rmdir -- "$path" 2>/dev/null; done
+  forget
+}
+
+# The list goes first: without it, the copies mean nothing.
+forget() {
+  rm -f "$list" && rm -rf "$dir" || return
+  rmdir /var/lib/sloth 2>/dev/null || true
+}
+
+uninstall() {
+  for stage in prepare mesh; do
+    ! has "stage $stage" 2>/dev/null || sh "$dir/stop-$stage" || return
+  done
+  undo
+}
+
+verb=${1:-}
+[ $# = 0 ] || shift
+case $verb in
+note | undo | uninstall) "$verb" "$@" ;;
+put-back) put_back ;;
+*) echo "usage: sh $0 uninstall" >&2; exit 2 ;;
+esac

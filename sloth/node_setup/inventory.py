@@ -1,0 +1,68 @@
+"""The inventory of an existing host: whose it is, what sloth changed on it, and what was there before.
+
+A stage notes its paths before it changes them; `files/inventory.sh` keeps the notes on the host and undoes exactly these.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable, Sequence
+from shlex import quote
+
+from sloth.model.cluster import Cluster
+from sloth.model.node import Node
+from sloth.model.step import Do, Put, Step, Upload
+from sloth.node_setup.text import HOSTING
+
+FOLDER = "/var/lib/sloth/inventory"
+LIST = f"{FOLDER}/list"
+SCRIPT = f"{FOLDER}/sloth-host"
+UNINSTALL = f"sh {SCRIPT} uninstall"
+PUT_BACK = f"{{ [ ! -e {LIST} ] || sh {SCRIPT} put-back; }}"
+# Shell condition: the host has a containerd of its own, such as Docker's, or the data of one.
+HAS_CONTAINERD = (
+    "command -v containerd >/dev/null || command -v dockerd >/dev/null || [ -S /run/containerd/containerd.sock ] || "
+    "[ -e /etc/containerd/config.toml ] || [ -d /var/lib/containerd/io.containerd.metadata.v1.bolt ]"
+)
+# What sloth, the kubelet and kube-proxy set.
+_SYSCTL = (
+    "net.ipv4.ip_forward net.ipv4.conf.all.route_localnet net.bridge.bridge-nf-call-iptables fs.inotify.max_user_instances "
+    "vm.overcommit_memory vm.panic_on_oom kernel.panic kernel.panic_on_oops kernel.keys.root_maxkeys kernel.keys.root_maxbytes "
+    "net.netfilter.nf_conntrack_max net.netfilter.nf_conntrack_tcp_timeout_established "
+    "net.netfilter.nf_conntrack_tcp_timeout_close_wait"
+)
+
+
+def owner(node: Node, cluster: Cluster) -> str:
+    """`CLUSTER NODE ID`. The id tells clusters of the same name apart, such as that of a colleague with another record."""
+    seed = cluster.record.mesh_seed.reveal() if cluster.record.mesh_seed else ""
+    return f"{cluster.spec.name} {node.name} {hashlib.sha256(f'owner {seed}'.encode()).hexdigest()[:16]}"
+
+
+def note_steps(stage: str, node: Node, cluster: Cluster, paths: Iterable[str], stop: Sequence[Do]) -> list[Step]:
+    """Steps that note `paths` before a stage changes them. `stop` ends what the stage starts, if the owner uninstalls by hand."""
+    if not node.machine.existing:
+        return []
+    # Folders first: what lies in a new one needs no note.
+    ordered = sorted(set(paths), key=lambda path: (path.count("/"), path))
+    stop_text = "".join(f"( {step.unless or 'false'} ) >/dev/null 2>&1 || (\n{step.run}\n) || exit\n" for step in stop)
+    return [
+        Put(path=f"{FOLDER}/owner", content=f"{owner(node, cluster)}\n", mode=0o600),
+        Put(path=SCRIPT, content=HOSTING.text("inventory.sh", SYSCTL=_SYSCTL, CONTAINERD=HAS_CONTAINERD), mode=0o700),
+        Put(path=f"{FOLDER}/stop-{stage}", content=stop_text, mode=0o600),
+        Do(title="note what the host has", run=f"sh {SCRIPT} note {stage} {' '.join(map(quote, ordered))}"),
+    ]
+
+
+def written_paths(steps: Iterable[Step]) -> list[str]:
+    return [step.path for step in steps if isinstance(step, (Put, Upload))]
+
+
+def undo_step() -> Do:
+    """Restore the host. Prints a line for each thing that stays."""
+    return Do(
+        title="remove what sloth installed, restore what was there",
+        run=f"if [ -e {SCRIPT} ]; then sh {SCRIPT} undo; else rm -rf {FOLDER}; fi",
+        timeout=900.0,
+        hint="sloth down",
+    )

@@ -1,0 +1,102 @@
+"""Whose an existing host is, and what of its own a node would harm. Pure functions; `node_setup/files/host-use.sh` asks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from ipaddress import IPv4Network
+
+from sloth.errors import SlothError, StepError
+from sloth.mesh.layout import SHARED, layout_of
+from sloth.model.cluster import Cluster
+from sloth.model.facts import Facts
+from sloth.model.node import Node
+from sloth.node_setup.inventory import HAS_CONTAINERD, UNINSTALL, owner
+from sloth.node_setup.network import CONF_DIR, cni_path
+from sloth.node_setup.text import HOSTING
+
+# Kind of use -> what the host has, and what to do about it.
+_USES = {
+    "kubernetes": ("Kubernetes of its own", "uninstall it with the tool that installed it, or use another host"),
+    "etcd": ("data of an etcd of its own", "move that folder elsewhere, or use another host"),
+    "cni": ("a container network of its own, which pods would get", "remove it, or rename its file to begin with `90-`"),
+    "wireguard": ("a WireGuard interface or key where this cluster keeps its mesh", "give the host's own another name"),
+}
+
+
+def use_question(node: Node, cluster: Cluster) -> str:
+    """Shell text that prints the facts `host.*`; empty for machines that sloth made."""
+    if not node.machine.existing:
+        return ""
+    layout = layout_of(cluster.record)
+    return HOSTING.text(
+        "host-use.sh",
+        CONTAINERD=HAS_CONTAINERD,
+        ETCD="/var/lib/etcd/*/member" if node.is_control_plane else "",
+        # The runtime takes the first file by name. Other pod networks choose their own names.
+        CNI=cni_path() if cluster.spec.network.cni == "mesh" else f"{CONF_DIR}/11",
+        INTERFACE=layout.interface,
+        KEY=layout.private_key,
+    )
+
+
+def is_ours(node: Node, facts: Facts, cluster: Cluster) -> bool:
+    """Whether this cluster has changed the host."""
+    if noted := facts.get("host.owner"):
+        return noted == owner(node, cluster)
+    # An older sloth left only the node's name.
+    return facts.get("host.unnoted") == node.name and layout_of(cluster.record) == SHARED
+
+
+def other_owner(node: Node, facts: Facts, cluster: Cluster) -> str:
+    """The other node that the host is, in words; "" if it is free or ours."""
+    if is_ours(node, facts, cluster):
+        return ""
+    if noted := facts.get("host.owner").split():
+        name, other = noted[0], " ".join(noted[1:2])
+        same_record = noted[2:] == owner(node, cluster).split()[2:]
+        return f"{'this cluster' if same_record else f'another cluster, {name},'} as node {other}"
+    return f"another cluster as node {other}" if (other := facts.get("host.unnoted")) else ""
+
+
+def conflicts(node: Node, facts: Facts, cluster: Cluster) -> Iterator[SlothError]:
+    """Why the host cannot become this node without harm."""
+    if other := other_owner(node, facts, cluster):
+        by_hand = f"; if its record is lost, `sudo {UNINSTALL}` on the host deletes the node" if facts.get("host.owner") else ""
+        yield StepError(
+            "node/other-owner",
+            f"{node.name}: the host belongs to {other}",
+            detail=f"nothing was changed; remove it from there first{by_hand}",
+            where=node.name,
+            hint="sloth state list",
+        )
+        return
+    for kind, path in facts.below("host.uses.").items():
+        what, advice = _USES[kind]
+        yield StepError(
+            "node/in-use",
+            f"{node.name}: the host has {what}: {path}",
+            detail=f"nothing of it was changed; {advice}",
+            where=node.name,
+            hint=f"sloth ssh {node.name} -- ls -ld {path}",
+        )
+    yield from _overlaps(node, facts, cluster)
+
+
+def _overlaps(node: Node, facts: Facts, cluster: Cluster) -> Iterator[SlothError]:
+    """The cluster would take over the host's networks that lie in one of its own. A wider route only loses that part."""
+    spec = cluster.spec
+    ranges = {
+        "spec.mesh.cidr": spec.mesh.cidr,
+        "spec.network.pods": spec.network.pods,
+        "spec.network.services": spec.network.services,
+    }
+    for route, device in facts.below("host.route.").items():
+        for field, cidr in ranges.items():
+            if IPv4Network(route, strict=False).subnet_of(IPv4Network(cidr, strict=False)):
+                yield StepError(
+                    "node/network-overlap",
+                    f"{node.name}: its network {route} on {device} lies in {field}, {cidr}",
+                    detail=f"nothing was changed; choose another range for {field}, or change the host's network",
+                    where=node.name,
+                    hint=f"sloth ssh {node.name} -- ip -4 route",
+                )

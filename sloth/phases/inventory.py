@@ -1,0 +1,108 @@
+"""Notes on existing hosts what the mesh and the preparation are about to change, so that `down` can undo exactly that."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Sequence
+from contextlib import suppress
+from shlex import quote
+from typing import Any
+
+from sloth.backup_store.timer import withdrawn
+from sloth.contracts.distribution import Distribution
+from sloth.mesh import host as mesh
+from sloth.mesh.layout import layout_of
+from sloth.model.cluster import Cluster
+from sloth.model.node import Node
+from sloth.model.phase import Each, Order, Say
+from sloth.model.step import Ask, Do, Result, Script, Step, once
+from sloth.node_setup.balancer import BALANCER_CONFIG, BALANCER_UNIT
+from sloth.node_setup.host import HOST_FILES
+from sloth.node_setup.inventory import note_steps, written_paths
+from sloth.node_setup.network import CONF_DIR, POD_NETWORK_UNITS, cni_path
+from sloth.node_setup.outbound import OUTBOUND_FILES, outbound_removal
+from sloth.phases.stamp import FOLDER, digest, stamped
+
+_STAMP = "inventory"
+# What nodes of every distribution get. sloth's folders are named by their parts: a host may keep sloth's state or specs there.
+_NODE_PATHS = (
+    *(f"/var/lib/sloth/{name}" for name in ("artifacts", "aside", "backup", "images", "restore", "snapshots")),
+    *(f"/etc/sloth/{name}" for name in ("apiserver", "backup", "registries")),
+    *(f"/etc/systemd/system/{unit}.service" for unit in (BALANCER_UNIT, *POD_NETWORK_UNITS)),
+    *HOST_FILES,
+    BALANCER_CONFIG,
+    cni_path(),
+    "/var/lib/kubelet",
+    "/var/lib/cni",
+    "/var/log/pods",
+    "/var/log/containers",
+    "/usr/libexec/kubernetes",
+    "/opt/local-path-provisioner/pvc-*",
+)
+_CNI_PATHS = (CONF_DIR, "/opt/cni/bin")  # filled by the pods of another pod network
+
+
+def take_inventory(cluster: Cluster) -> Generator[Order, Any, None]:
+    """The first change on an existing host: from here on it belongs to this cluster."""
+    scripts = {}
+    for node in cluster.nodes:
+        steps = mesh_notes(node, cluster)
+        if steps and not cluster.fact(node.name).stamped(_STAMP, digest(steps)):
+            scripts[node.name] = once(stamped(_STAMP, steps, written_paths(steps)))
+    if scripts:
+        yield Each(title="take the inventory of existing hosts", scripts=scripts)
+
+
+def mesh_notes(node: Node, cluster: Cluster) -> list[Step]:
+    paths = (FOLDER, "/usr/local/lib/sloth", *OUTBOUND_FILES, *mesh.host_paths(layout_of(cluster.record)))
+    return note_steps("mesh", node, cluster, paths, mesh_stop(cluster))
+
+
+def mesh_stop(cluster: Cluster) -> list[Do]:
+    return [mesh.stop(layout_of(cluster.record)), *outbound_removal()]
+
+
+def prepare_notes(distribution: Distribution, node: Node, cluster: Cluster, steps: Sequence[Step]) -> list[Step]:
+    """What must precede the `steps` of a preparation."""
+    if not node.machine.existing:
+        return []
+    paths = [
+        *_NODE_PATHS,
+        *_paths(distribution, node, cluster, steps),
+        *(_CNI_PATHS if cluster.spec.network.cni != "mesh" else ()),
+    ]
+    return note_steps("prepare", node, cluster, paths, [*_commands(distribution.remove(node, cluster)), withdrawn()])
+
+
+def announce_replaced(distribution: Distribution, cluster: Cluster) -> Generator[Order, Any, None]:
+    """Before a host's first preparation, name its files that sloth will put aside."""
+    scripts = {}
+    for node in cluster.nodes:
+        if node.machine.existing and not cluster.fact(node.name).get("host.prepared"):
+            there = cluster.at(node.name)
+            scripts[node.name] = _files_among(_paths(distribution, node, there, distribution.prepare(node, there)))
+    found = (yield Each(title="look for files in the way", scripts=scripts)) if scripts else {}
+    for name, files in found.items():
+        if files:
+            yield Say(text=f"{name}: sloth replaces {', '.join(files)}, and puts them back when the host leaves", warning=True)
+
+
+def _paths(distribution: Distribution, node: Node, cluster: Cluster, steps: Sequence[Step]) -> list[str]:
+    return [*distribution.host_paths(node, cluster), *written_paths(steps)]
+
+
+def _files_among(paths: Sequence[str]) -> Script[list[str]]:
+    words = " ".join(map(quote, sorted(set(paths))))
+    result = yield Ask(title="look for files in the way", run=f'for path in {words}; do [ ! -f "$path" ] || echo "$path"; done')
+    assert isinstance(result, Result)  # noqa: S101  one step, one result
+    return result.out.splitlines()
+
+
+def _commands(script: Script[None]) -> list[Do]:
+    """The commands of a script whose steps all succeed."""
+    found: list[Step] = []
+    with suppress(StopIteration):
+        wanted = next(script)
+        while True:
+            found += wanted if isinstance(wanted, list) else [wanted]
+            wanted = script.send([Result() for _ in wanted] if isinstance(wanted, list) else Result())
+    return [step for step in found if isinstance(step, Do)]

@@ -1,0 +1,131 @@
+"""The inventory of existing hosts on a real, lived-in host, without Kubernetes. Each test leaves the host as it found it."""
+
+from dataclasses import replace
+
+import pytest
+
+from sloth.errors import StepError
+from sloth.mesh.layout import SHARED
+from sloth.model.secret import Secret
+from sloth.model.step import Do, Put
+from sloth.node_setup.inventory import PUT_BACK, UNINSTALL
+from sloth.phases.clean import CleanHosts
+from sloth.phases.inspect import Inspect
+from sloth.phases.mesh import Mesh
+from sloth.phases.prepare import Prepare
+from tests.lab import lived_in
+from tests.lab.mesh_lab import Bare, Lab, LogIn
+
+pytestmark = pytest.mark.lab
+
+
+class Tiny(Bare):
+    """Replaces a file of the host and fills folders, as a kubelet does."""
+
+    def prepare(self, node, cluster):
+        fill = (
+            "mkdir -p /var/lib/kubelet/pods/a /var/lib/tiny /opt/local-path-provisioner/pvc-new && touch /etc/kubernetes/pki/key"
+        )
+        return [
+            Put(path="/usr/local/bin/kubectl", content="sloth's\n"),
+            Put(path="/usr/local/lib/sloth/kube-why", content=""),
+            Put(path="/etc/tiny/deep/file", content=""),
+            Do(title="fill", run=fill),
+        ]
+
+    def host_paths(self, node, cluster):
+        return ["/etc/kubernetes", "/var/lib/tiny", "/usr/local/bin/kubectl", "/etc/tiny/deep/file"]
+
+    def remove(self, node, cluster):
+        yield Do(title="as kubeadm reset", run="rm -rf /etc/kubernetes/pki")
+
+
+@pytest.fixture(scope="module")
+def lab():
+    made = Lab()
+    try:
+        made.cluster(1)
+        lived_in.furnish(made.container("n-1"), with_docker=False)
+        made.before = lived_in.describe(made.container("n-1"))
+        yield made
+    finally:
+        made.close()
+
+
+def view(lab, *, existing=True, **record):
+    cluster = lab.cluster(1)
+    nodes = tuple(replace(node, machine=replace(node.machine, existing=existing)) for node in cluster.nodes)
+    return replace(cluster, nodes=nodes, record=lab.state.save(replace(cluster.record, **record)))
+
+
+def up(lab, **how):
+    return lab.phases(view(lab, **how), LogIn(), Inspect(Tiny()), Mesh(), Prepare(Tiny()))
+
+
+def down(lab, **how):
+    lab.phases(view(lab, **how), LogIn(), CleanHosts(Tiny()))
+
+
+def changes(lab):
+    return lived_in.differences(lab.before, lab.container("n-1"))
+
+
+def test_owner_uninstalls_by_hand(lab):
+    up(lab)
+    assert up(lab).changed == frozenset()
+    lab.inside("n-1", UNINSTALL)
+    assert changes(lab) == []
+
+
+def test_down_spares_later_files_and_mounted_data(lab):
+    up(lab)
+    later = "/etc/tiny/mine /var/lib/sloth/record /opt/local-path-provisioner/mine /srv/data/file"
+    lab.inside(
+        "n-1", f"mkdir /srv/data '/var/lib/kubelet/pods/a b' && touch {later} && mount --bind /srv/data /var/lib/kubelet/pods/a?b"
+    )
+    down(lab)
+    lab.inside("n-1", f"rm {later} && rmdir /etc/tiny")
+    assert changes(lab) == []
+
+
+def test_files_come_back_after_a_reset(lab):
+    up(lab)
+    assert lab.inside("n-1", f"rm -r /var/lib/kubelet && {PUT_BACK} && cat /var/lib/kubelet/.my*") == "mine in /var/lib/kubelet"
+    down(lab)
+    assert changes(lab) == []
+
+
+def test_namesake_is_refused_and_deletes_nothing(lab):
+    seed = up(lab).record.mesh_seed
+    with pytest.raises(StepError, match="belongs to another cluster"):
+        up(lab, mesh_seed=Secret("the seed of a colleague"))
+    down(lab)
+    assert lab.inside("n-1", "cat /usr/local/bin/kubectl && wg show interfaces").split() == ["sloth's", "sloth0", "wg0"]
+    down(lab, mesh_seed=seed)
+    assert changes(lab) == []
+
+
+def test_mesh_port_of_the_vpn_is_refused(lab):
+    cluster = view(lab)
+    with pytest.raises(StepError, match="51821 by"):
+        lab.phases(replace(cluster, spec=lab.spec(1, port=51821)), LogIn(), Inspect(Tiny()))
+
+
+def test_older_cluster_does_not_take_the_vpn(lab):
+    with pytest.raises(StepError, match="WireGuard interface"):
+        up(lab, mesh_interface=SHARED.interface)
+    down(lab)
+    assert changes(lab) == []
+
+
+@pytest.mark.parametrize("updated", [False, True])
+def test_host_without_notes_keeps_what_is_older(lab, updated):
+    """Machines that sloth made get no inventory, like existing hosts in earlier releases."""
+    lab.inside("n-1", "systemctl stop wg-quick@wg0 && cp -a /usr/local/bin/kubectl /srv/ && sleep 1")
+    up(lab, existing=False, mesh_interface=SHARED.interface)
+    if updated:
+        up(lab)
+    down(lab)
+    # What such a release overwrote is lost.
+    lab.inside("n-1", "mv /srv/kubectl /usr/local/bin/ && systemctl start wg-quick@wg0")
+    assert changes(lab) == []

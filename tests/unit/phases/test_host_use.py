@@ -1,0 +1,100 @@
+"""Whose an existing host is, and when it is refused. tests/lab/test_inventory.py asks real hosts."""
+
+from dataclasses import replace
+
+import pytest
+
+from sloth.model.facts import Facts
+from sloth.model.phase import Say
+from sloth.model.secret import Secret
+from sloth.model.step import Do, Put
+from sloth.node_setup.inventory import owner
+from sloth.phases.clean import CleanHosts
+from sloth.phases.host_requirements import problems
+from sloth.phases.host_use import conflicts, use_question
+from sloth.phases.prepare import Prepare
+from sloth.testing.contract import reads_only
+from tests.unit.phases.driving import Driver, cluster, node
+
+HOST = node("w-1", existing=True)
+OURS = cluster([HOST])
+NAMESAKE = replace(OURS, record=replace(OURS.record, mesh_seed=Secret("another seed")))
+OLDER = replace(OURS, record=replace(OURS.record, mesh_interface="wg0"))
+
+
+class Tiny:
+    def prepare(self, node, cluster):
+        return [Put(path="/usr/local/bin/tiny", content="")]
+
+    def host_paths(self, node, cluster):
+        return ["/var/lib/tiny"]
+
+    def remove(self, node, cluster):
+        yield Do(title="stop tiny", run="tiny stop")
+
+
+def said(driver):
+    return [order.text for order in driver.orders if isinstance(order, Say)]
+
+
+def clean(answer, of=OURS):
+    driver = Driver(record=of.record, answer=lambda name, step: answer if step.title == "ask whose the host is" else "")
+    driver.follow(CleanHosts(Tiny()).run(of))
+    return driver
+
+
+@pytest.mark.parametrize(
+    ("facts", "code", "words"),
+    [
+        ({"host.uses.etcd": "/var/lib/etcd/member"}, "node/in-use", "etcd of its own: /var/lib/etcd/member"),
+        ({"host.uses.wireguard": "/sys/class/net/wg0"}, "node/in-use", "WireGuard"),
+        ({"host.owner": owner(HOST, NAMESAKE)}, "node/other-owner", "another cluster, c, as node w-1"),
+        ({"host.owner": owner(node("old-1"), OURS)}, "node/other-owner", "this cluster as node old-1"),
+        ({"host.unnoted": "w-1"}, "node/other-owner", "another cluster as node w-1"),
+        ({"host.route.10.42.7.0/24": "tun0"}, "node/network-overlap", "10.42.7.0/24 on tun0 lies in spec.network.pods"),
+    ],
+)
+def test_refusal_names_the_cause(facts, code, words):
+    (found,) = conflicts(HOST, Facts(values=facts), OURS)
+    assert found.code == code and words in found.summary
+
+
+@pytest.mark.parametrize(
+    ("facts", "of"),
+    [({"host.owner": owner(HOST, OURS)}, OURS), ({"host.unnoted": "w-1"}, OLDER), ({"host.route.10.0.0.0/8": "tun0"}, OURS)],
+)
+def test_own_hosts_and_wide_routes_are_accepted(facts, of):
+    assert list(conflicts(HOST, Facts(values=facts), of)) == []
+
+
+def test_etcd_on_its_port_is_foreign_until_the_host_is_prepared():
+    server = node("c-1", role="control-plane", existing=True)
+    assert [each.code for each in problems(server, Facts(values={"port.2379": "etcd"}))] == ["node/port-taken"]
+    assert problems(server, Facts(values={"port.2379": "etcd", "host.prepared": "yes"})) == []
+
+
+def test_only_existing_hosts_are_asked():
+    assert reads_only(use_question(HOST, OURS)) and use_question(node("w-2"), OURS) == ""
+
+
+@pytest.mark.parametrize("answer", ["", f"host.owner={owner(HOST, NAMESAKE)}\nhost.prepared=yes", "host.unnoted=w-1"])
+def test_down_only_reads_hosts_that_are_not_ours(answer):
+    driver = clean(answer)
+    assert driver.titles("w-1") == [["ask whose the host is"]]
+    assert bool(said(driver)) == bool(answer)
+
+
+@pytest.mark.parametrize("prepared", ["", "yes"])
+def test_distribution_is_stopped_only_on_prepared_hosts(prepared):
+    titles = clean(f"host.owner={owner(HOST, OURS)}\nhost.prepared={prepared}").titles("w-1")
+    assert (["stop tiny"] in titles) == bool(prepared)
+    assert titles[-1][-1] == "remove what sloth installed, restore what was there"
+
+
+def test_prepare_notes_paths_first_and_announces_replaced_files():
+    driver = Driver(record=OURS.record, answer=lambda name, step: "/usr/local/bin/tiny" if "in the way" in step.title else "")
+    driver.follow(Prepare(Tiny()).run(OURS))
+    assert said(driver) == ["w-1: sloth replaces /usr/local/bin/tiny, and puts them back when the host leaves"]
+    steps = {step.title: step for step in driver.trips[-1][1]}
+    assert list(steps).index("note what the host has") < list(steps).index("write /usr/local/bin/tiny")
+    assert {"/usr/local/bin/tiny", "/var/lib/tiny"} <= set(steps["note what the host has"].run.split())
