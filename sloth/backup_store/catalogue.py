@@ -332,7 +332,8 @@ def sending(spec: ClusterSpec) -> Sending:
             where="spec.backup", hint="set spec.backup.accessKey and secretKey to {env: NAME}, and ?region= in spec.backup.to",
         )  # fmt: skip
     user = f"{keys['access_key_id']}:{keys['secret_access_key']}".replace("\\", "\\\\").replace('"', '\\"')
-    return Sending(send_to_s3(_url(address, region)), Secret(f'aws-sigv4 = "aws:amz:{region}:s3"\nuser = "{user}"\n'))
+    program = send_to_s3(_url(address, region), proxy=spec.network.proxy is not None)
+    return Sending(program, Secret(f'aws-sigv4 = "aws:amz:{region}:s3"\nuser = "{user}"\n'))
 
 
 def _url(address: StateUrl, region: str) -> str:

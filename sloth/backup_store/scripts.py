@@ -69,9 +69,9 @@ def send_to_folder(folder: str) -> str:
     return _filled("send_folder.sh", FOLDER=quote(folder), MARK=MARK)
 
 
-def send_to_s3(url: str) -> str:
+def send_to_s3(url: str, *, proxy: bool = False) -> str:
     """Script that uploads a backup to a bucket; `url` is that of the folder in it."""
-    return _filled("send_s3.sh", URL=quote(url))
+    return (_text("use_proxy.sh") if proxy else "") + _filled("send_s3.sh", URL=quote(url))
 
 
 def verification(folder: str, revision: int, begin: str, end: str) -> str:

@@ -1,6 +1,6 @@
 """How a node reaches the outside: `spec.network.proxy` and `spec.network.certificateAuthorities`.
 
-Only apt and containerd get the proxy, so no traffic of Kubernetes can go there. Sources: apt-transport-http(1),
+Only apt, containerd and uploads of backups get the proxy, never Kubernetes. Sources: apt-transport-http(1),
 update-ca-certificates(8), and golang.org/x/net/http/httpproxy for the meaning of NO_PROXY.
 """
 

@@ -2,6 +2,8 @@
 
 import os
 import subprocess
+from dataclasses import replace
+from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 
 import pytest
@@ -10,8 +12,10 @@ from sloth.backup_store.catalogue import sending
 from sloth.backup_store.names import ARCHIVE, MANIFEST, backups_in
 from sloth.backup_store.places import BucketPlace, FolderPlace, place_at
 from sloth.errors import ConfigError, StateError, UsageError
-from sloth.model.spec import BackupSpec, ClusterSpec
+from sloth.model.secret import Reference, Secret
+from sloth.model.spec import BackupSpec, ClusterSpec, NetworkSpec, ProxySpec
 from sloth.object_store.url import parse_url
+from tests.kube.trust.loopback import serving
 from tests.unit.state.aws_server import BUCKET, AwsServer
 
 
@@ -96,6 +100,7 @@ def spec(**fields):
 def sent(sending, folder: Path, name: str):
     """Run what a node would run, with its files here."""
     text = sending.program.replace("/etc/sloth/backup/place.curl", str(folder / "place.curl"))
+    text = text.replace("/etc/sloth/proxy.env", str(folder / "proxy.env"))
     (folder / "send").write_text(text)
     (folder / "place.curl").write_text(sending.curl.reveal())
     return subprocess.run(
@@ -138,6 +143,30 @@ def test_a_bucket_that_refuses_gets_no_manifest(aws, tmp_path, monkeypatch):
     )
     assert done.returncode != 0
     assert aws.objects() == {}
+
+
+@pytest.mark.parametrize("prefix", ["", "CONTAINERD_"])
+def test_node_uploads_through_its_proxy(tmp_path, monkeypatch, prefix):
+    asked = []
+
+    class Proxy(BaseHTTPRequestHandler):
+        def do_PUT(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            asked.append(self.path)
+            self.send_response_only(200)
+            self.end_headers()
+
+    monkeypatch.setenv("K", "key-of-a-node")
+    for name in ("no_proxy", "NO_PROXY"):
+        monkeypatch.delenv(name, raising=False)
+    for suffix in (ARCHIVE, MANIFEST):
+        (tmp_path / f"shop{suffix}").touch()
+    plain = spec(to="s3://bucket?endpoint=http://127.0.0.1:1", access_key={"env": "K"}, secret_key={"env": "K"})
+    with serving(Proxy) as address:
+        (tmp_path / "proxy.env").write_text(f"{prefix}HTTP_PROXY={address}\n{prefix}NO_PROXY=.svc\n")
+        network = NetworkSpec(proxy=ProxySpec(url=Reference(address, Secret)))
+        done = sent(sending(replace(plain, network=network)), tmp_path, "shop")
+    assert asked == [f"http://127.0.0.1:1/bucket/shop{suffix}" for suffix in (ARCHIVE, MANIFEST)], done.stderr
 
 
 def test_addresses_of_buckets_at_aws(monkeypatch):
