@@ -8,6 +8,7 @@ from typing import Any
 
 from sloth.api import ClusterSpec, ConfigError, Delivery, Emit, Machines, PoolSpec, Provider, SlothError
 
+from . import limits, mounts, published
 from .docker import Docker
 from .engine import unsupported
 from .image import NodeImage
@@ -28,11 +29,20 @@ class LocalProvider(Provider):
             "examples": ["10.213.0.0/22"],
         }
         return {
-            "provider": {"type": "object", "additionalProperties": False, "properties": {"network": network}},
-            "pool": {"type": "object", "additionalProperties": False, "properties": {}},
+            "provider": {
+                "type": "object",
+                "additionalProperties": False,
+                "properties": {"network": network, "ports": published.SCHEMA},
+            },
+            "pool": {"type": "object", "additionalProperties": False, "properties": {**limits.SCHEMA, "mounts": mounts.SCHEMA}},
         }
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
+        pools = [pool for pool in spec.pools if pool.provider == self.name]
+        of_pools = [problem for pool in pools for problem in (*limits.check(pool), *mounts.check(pool))]
+        return [*self._check_network(spec), *published.check(spec), *of_pools]
+
+    def _check_network(self, spec: ClusterSpec) -> Sequence[SlothError]:
         """Check the network option, and that it has an address for each node."""
         count = sum(pool.most for pool in spec.pools if pool.provider == self.name)
         text = self.networks(spec).get("spec.providers.local.network")

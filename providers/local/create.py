@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Network
 from itertools import islice
+from typing import Any
 
 from sloth.api import ClusterSpec, MachineRequest, MachinesError
 
-from . import labels
+from . import labels, limits, mounts
 from .docker import Docker
 from .image import NodeImage
 from .labels import Container, container_name, listing
+from .limits import Resources
 from .network import network_name, next_address
 from .ports import free_ports
 from .profile import run_options
+from .published import Port
 from .seed import seed
 
 _TRIES = 5  # each time with other ports; more than one run can want the same at the same moment
@@ -32,6 +35,7 @@ class Place:
     proxy_mode: str
     cgroup: str
     cpu_share: int
+    limits: Resources
 
 
 def places(
@@ -42,10 +46,13 @@ def places(
     *,
     mode: str,
     proxy_mode: str,
+    chosen: Sequence[Port],
+    limited: Callable[[Mapping[str, Any]], Resources],
 ) -> dict[str, Place]:
-    """A free address and ports for each missing node, across all clusters."""
+    """A free address and ports for each missing node, across all clusters. `limited` gives the limits of a pool's options."""
     used = {container.address for container in have}
     ports = {port for container in listing(docker, labels.CLUSTER) for port in container.ports}
+    ports.update(port.host_port for port in chosen)
     cpus, _, cgroup = docker.call("info", "--format", "{{.NCPU}} {{.CgroupVersion}}").partition(" ")
     share = math.ceil(int(cpus) / (len(have) + len(missing)))
     found = {}
@@ -54,9 +61,11 @@ def places(
         used.add(address)
         choice = list(islice(free_ports(f"{request.cluster}/{request.name}", ports), 2 * _TRIES))
         ports.update(choice)
+        limit = limited(request.options)
+        threads = min(share, math.ceil(limit.millicpus / 1000) or share)
         pairs = tuple(zip(choice[::2], choice[1::2], strict=True))
         found[request.name] = Place(
-            address=address, ports=pairs, mode=mode, proxy_mode=proxy_mode, cgroup=cgroup or "1", cpu_share=share
+            address=address, ports=pairs, mode=mode, proxy_mode=proxy_mode, cgroup=cgroup or "1", cpu_share=threads, limits=limit
         )
     return found
 
@@ -84,12 +93,13 @@ def seed_and_start(docker: Docker, request: MachineRequest, container: str) -> N
 def _arguments(spec: ClusterSpec, request: MachineRequest, image: NodeImage, place: Place, ports: tuple[int, int]) -> list[str]:
     ssh, api = ports
     server = request.role == "control-plane"
+    folders = mounts.mounts_of(request.options)
     marks = {
         **{key: value for key, value in spec.labels.items() if not key.startswith("sloth.")},
         labels.CLUSTER: spec.name, labels.NODE: request.name, labels.ROLE: request.role, labels.POOL: request.pool,
         labels.ADDRESS: place.address, labels.SSH: str(ssh), labels.API: str(api) if server else "",
         labels.IMAGE: image.key, labels.MODE: place.mode, labels.CGROUP: place.cgroup, labels.CPU_SHARE: str(place.cpu_share),
-        labels.PROXY_MODE: place.proxy_mode,
+        labels.PROXY_MODE: place.proxy_mode, labels.MOUNTS: mounts.to_label(folders),
     }  # fmt: skip
     publish = [f"127.0.0.1:{ssh}:22"] + ([f"127.0.0.1:{api}:6443"] if server else [])
     return [
@@ -103,6 +113,7 @@ def _arguments(spec: ClusterSpec, request: MachineRequest, image: NodeImage, pla
             word for folder in ("/var/lib/containerd", "/var/lib/rancher")
             for word in ("--mount", f"type=volume,dst={folder},volume-label={labels.CLUSTER}={spec.name}")
         ),
+        *mounts.docker_options(folders), *limits.docker_options(place.limits, Resources(), Resources()),
         *(word for key, value in marks.items() for word in ("--label", f"{key}={value}")),
         image.ref, f"systemd.setenv=GOMAXPROCS={place.cpu_share}",  # for all services: docs/decisions/0028-quick-start.md
     ]  # fmt: skip

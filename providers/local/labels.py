@@ -12,6 +12,7 @@ ROLE, POOL, ADDRESS, SSH, API, IMAGE, MODE, CGROUP = (
     "sloth.role", "sloth.pool", "sloth.address", "sloth.ssh", "sloth.api", "sloth.image", "sloth.mode", "sloth.cgroup",
 )  # fmt: skip
 HTTP, HTTPS, CPU_SHARE, PROXY_MODE = "sloth.http", "sloth.https", "sloth.cpu-share", "sloth.proxy-mode"
+MOUNTS, PUBLISHED, DIGEST = "sloth.mounts", "sloth.published", "sloth.digest"
 GONE = ("dead", "removing")  # states of containers that Docker has begun to remove and that never start again
 
 
@@ -23,8 +24,9 @@ class Container:
     state: str  # `created`, `running`, `paused`, `exited`, `dead`, …
     cluster: str = ""
     node: str = ""  # "" for one that forwards to nodes
-    balancer: str = ""  # its name: `api` or `ingress`
+    balancer: str = ""  # its name: `api`, `ingress` or `ports`
     role: str = ""
+    pool: str = ""
     address: str = ""  # on the cluster's network
     ssh: int = 0  # port on 127.0.0.1; 0 = none
     api: int = 0
@@ -36,6 +38,9 @@ class Container:
     proxy_mode: str = ""  # of kube-proxy; "" = made by a version that knew only nftables
     cgroup: str = ""  # `1` or `2`, the engine's when this was made
     cpu_share: int = 0  # 0 = made by a version without shares
+    mounts: str = ""  # JSON: mounts.py
+    published: str = ""  # JSON: published.py
+    digest: str = ""  # of its configuration
 
     @property
     def name(self) -> str:
@@ -48,7 +53,7 @@ class Container:
 
 
 def container_name(cluster: str, node: str) -> str:
-    """Name of a node's container (`api` and `ingress` for what forwards to them: no node has such a name)."""
+    """Name of a node's container (`api`, `ingress` and `ports` for what forwards to them: no node has such a name)."""
     return f"sloth-{cluster}-{node}"
 
 
@@ -56,6 +61,7 @@ def listing(docker: Docker, label: str) -> list[Container]:
     """All containers with this label (`key` or `key=value`) by name, in one call."""
     fields = {"cluster": CLUSTER, "node": NODE, "balancer": BALANCER, "role": ROLE, "address": ADDRESS}
     fields |= {"image": IMAGE, "cgroup": CGROUP, "mode": MODE, "proxy_mode": PROXY_MODE}
+    fields |= {"pool": POOL, "mounts": MOUNTS, "published": PUBLISHED, "digest": DIGEST}
     numeric = {"ssh": SSH, "api": API, "http": HTTP, "https": HTTPS, "cpu_share": CPU_SHARE}
     rows = docker.rows(
         "ps", "--all", "--no-trunc", "--filter", f"label={label}",

@@ -1,22 +1,26 @@
-"""Implements `Machines`, `Balancer` and `Exposes` for one cluster's containers."""
+"""Implements `Machines` and its optional abilities for one cluster's containers."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from functools import cached_property, partial
+from typing import Any
 
-from sloth.api import ClusterSpec, Emit, Event, Machine, MachineRequest, Machines, MachinesError
+from sloth.api import ClusterSpec, Emit, Event, Machine, MachineChange, MachineRequest, Machines, MachinesError
 
-from . import balancer, ingress, network
+from . import balancer, ingress, limits, mounts, network, published
 from .create import Place, create, places, seed_and_start
 from .docker import Docker
 from .image import NodeImage
 from .kernel import prepare_kernel
 from .labels import CLUSTER, GONE, Container, container_name, listing
+from .limits import Resources
 from .profile import NFTABLES, profile
 
 _WIDTH = 8  # containers started at once; the engine does not get faster with more
+_SHUTDOWN = 30  # seconds until a node that still runs is killed
 
 
 @dataclass(frozen=True)
@@ -29,8 +33,11 @@ class LocalMachines(Machines):
     docker: Docker = field(default_factory=Docker)
 
     def apply(self, wanted: Sequence[MachineRequest]) -> Sequence[Machine]:
-        """Create missing and start stopped containers; one listing call if there is nothing to do."""
-        have = self._nodes()
+        """Create missing and start stopped containers; update their limits."""
+        containers = self._containers()
+        have = _nodes_among(containers)
+        self._check(wanted, containers)
+        self._update_limits(wanted, have)
         todo = [request for request in wanted if request.name not in have or have[request.name].state != "running"]
         if todo:
             self._bring_up(todo, have)
@@ -71,8 +78,82 @@ class LocalMachines(Machines):
         ingress.expose(self.docker, self.spec, self._containers(), targets)
 
     def exposed(self) -> Mapping[str, str]:
-        """Its ports."""
-        return ingress.exposed(self._containers())
+        """Its ports, or those that the spec has chosen for the same."""
+        containers = self._containers()
+        automatic = ingress.exposed(containers)
+        return {**automatic, **published.ingress_addresses(containers)} if automatic else {}
+
+    def forward(self, mesh_addresses: Mapping[str, str]) -> None:
+        """An HAProxy container for the ports that the spec chooses."""
+        if published.publish(self.docker, self.spec, self._containers(), mesh_addresses):
+            detail = ", ".join(map(str, published.ports_of(self.spec))) or "closed"
+            self.emit(Event(kind="machine", title="ports", detail=detail, changed=True))
+
+    def preview(self, wanted: Sequence[MachineRequest], leaving: Sequence[str]) -> Sequence[MachineChange]:
+        """Changes of limits and ports; machines themselves follow from the survey."""
+        containers = self._containers()
+        self._check(wanted, containers)
+        change = partial(MachineChange, provider="local")
+        changes = [
+            change(node=node.node, action="update", kind="limits of", name=node.node, detail=str(after))
+            for node, _, after in self._changed_limits(wanted, _nodes_among(containers))
+        ]
+        before, ports = published.open_ports(containers), published.ports_of(self.spec) if wanted else []
+        if before != ports:
+            name = ", ".join(map(str, ports or before))
+            changes.append(
+                change(node="", action="delete" if not ports else "update" if before else "create", kind="ports", name=name)
+            )
+        return changes
+
+    def stop_all(self) -> Sequence[str]:
+        """Shut down all containers at once, so that no node sees the others fail and moves their pods."""
+        active = [container for container in self._containers() if container.state in ("running", "paused", "restarting")]
+        if active:
+            self.docker.call("stop", "-t", str(_SHUTDOWN), *(container.id for container in active), timeout=_SHUTDOWN + 300)
+        return [container.node for container in active if container.node]
+
+    def start_all(self) -> Sequence[str]:
+        """Start the containers as they are, with the same addresses and ports."""
+        stopped = [container for container in self._containers() if container.state in ("exited", "paused")]
+        nodes = [container for container in stopped if container.node]
+        for node in nodes:
+            mounts.require_sources(node.node, mounts.from_label(node.mounts))
+        if nodes:
+            prepare_kernel(self.docker, nodes[0].image_ref, nodes[0].mode)
+        _in_parallel([partial(self._resume, container) for container in stopped])
+        return [node.node for node in nodes]
+
+    def _check(self, wanted: Sequence[MachineRequest], containers: Sequence[Container]) -> None:
+        """Raise MachinesError, before anything changes, if a folder is missing or a port is in use."""
+        have = _nodes_among(containers)
+        for request in wanted:
+            if (known := have.get(request.name)) is None:
+                mounts.require_sources(request.name, mounts.mounts_of(request.options))
+            elif known.state != "running":
+                mounts.require_sources(request.name, mounts.from_label(known.mounts))
+        published.require_free(self.spec, containers)
+
+    @cached_property
+    def _engine(self) -> Resources:
+        return limits.engine_resources(self.docker)
+
+    def _limits(self, options: Mapping[str, Any]) -> Resources:
+        wanted = limits.limits_of(options)
+        return wanted.within(self._engine) if wanted else wanted
+
+    def _changed_limits(
+        self, wanted: Sequence[MachineRequest], have: Mapping[str, Container]
+    ) -> list[tuple[Container, Resources, Resources]]:
+        """Existing nodes whose limits differ: each with those that it has, and those of the spec."""
+        asked = {have[request.name]: self._limits(request.options) for request in wanted if request.name in have}
+        found = limits.current(self.docker, [node.id for node in asked]) if asked else []
+        return [(node, before, after) for (node, after), before in zip(asked.items(), found, strict=True) if before != after]
+
+    def _update_limits(self, wanted: Sequence[MachineRequest], have: Mapping[str, Container]) -> None:
+        for node, before, after in self._changed_limits(wanted, have):
+            self.docker.call("update", *limits.docker_options(after, before, self._engine), node.id)
+            self.emit(Event(kind="machine", node=node.node, title="limits", detail=str(after), changed=True))
 
     def _bring_up(self, todo: Sequence[MachineRequest], have: dict[str, Container]) -> None:
         missing = [request for request in todo if request.name not in have]
@@ -82,33 +163,42 @@ class LocalMachines(Machines):
             mode = self.image.ensure()
             proxy_mode = prepare_kernel(self.docker, self.image.ref, mode)
             subnet = network.ensure(self.docker, self.spec)
-            where = places(self.docker, missing, subnet, list(have.values()), mode=mode, proxy_mode=proxy_mode)
+            where = places(
+                self.docker,
+                missing,
+                subnet,
+                list(have.values()),
+                mode=mode,
+                proxy_mode=proxy_mode,
+                chosen=published.ports_of(self.spec),
+                limited=self._limits,
+            )
         else:
             stopped = have[todo[0].name]
             prepare_kernel(self.docker, stopped.image_ref, stopped.mode)
-        jobs = [lambda r=request: self._bring_one(r, have.get(r.name), where) for request in todo]
-        with ThreadPoolExecutor(_WIDTH) as pool:
-            futures = [pool.submit(job) for job in jobs]
-        problems = [error for future in futures if (error := future.exception())]
-        if problems:
-            for other in problems[1:]:
-                problems[0].add_note(str(other))
-            raise problems[0]
+        _in_parallel([partial(self._bring_one, request, have.get(request.name), where) for request in todo])
 
     def _bring_one(self, request: MachineRequest, known: Container | None, where: dict[str, Place]) -> None:
         if known is None:
             create(self.docker, self.spec, request, self.image, where[request.name])
             detail = "created"
-        elif known.state == "paused":
-            self.docker.call("unpause", known.id)
-            detail = "continued"
         elif known.state == "created":  # an earlier run was killed before it could start this one
             seed_and_start(self.docker, request, known.id)
             detail = "started"
         else:
-            self._start(known)
-            detail = "started"
+            self._resume(known)
+            return
         self.emit(Event(kind="machine", node=request.name, title="container", detail=detail, changed=True))
+
+    def _resume(self, known: Container) -> None:
+        if known.state == "paused":
+            self.docker.call("unpause", known.id)
+        else:
+            self._start(known)
+        detail = "continued" if known.state == "paused" else "started"
+        self.emit(
+            Event(kind="machine", node=known.node, title="container" if known.node else "balancer", detail=detail, changed=True)
+        )
 
     def _start(self, known: Container) -> None:
         try:
@@ -116,9 +206,10 @@ class LocalMachines(Machines):
         except MachinesError as error:
             if "port is already allocated" not in error.detail and "address already in use" not in error.detail:
                 raise
+            ports = "|".join(map(str, (*known.ports, *(port.host_port for port in published.from_label(known.published)))))
             raise MachinesError(
-                "local/port-taken", f"node `{known.node}` cannot start: another program uses one of its ports",
-                detail=error.detail, hint=f"find the program: ss -ltnp | grep -E '{known.ssh}|{known.api or known.ssh}'",
+                "local/port-taken", f"container `{known.name}` cannot start: another program uses one of its ports",
+                detail=error.detail, hint=f"find the program: ss -ltnp | grep -E '{ports}'",
             ) from None  # fmt: skip
 
     def _stopped(self, name: str) -> MachinesError:
@@ -151,13 +242,16 @@ class LocalMachines(Machines):
         return listing(self.docker, f"{CLUSTER}={self.spec.name}")
 
     def _nodes(self, *, gone: bool = False) -> dict[str, Container]:
-        return {c.node: c for c in self._containers() if c.node and (gone or c.state not in GONE)}
+        return _nodes_among(self._containers(), gone=gone)
 
     def _labelled(self, kind: str) -> list[str]:
         return self.docker.call(kind, "ls", "--filter", f"label={CLUSTER}={self.spec.name}", "--format", "{{.Name}}").split()
 
     def _machine(self, container: Container, host_key: str = "") -> Machine:
         baked = bool(self.image.delivery.artifacts) and container.image == self.image.key
+        pool = next((pool for pool in self.spec.pools if pool.name == container.pool), None)
+        limit = self._limits(pool.options) if pool else Resources()
+        reserved = limits.reserved(limit, self._engine) if limit else {}
         return Machine(
             name=container.node,
             id=container.id,
@@ -168,7 +262,27 @@ class LocalMachines(Machines):
             host_key=host_key,
             running=container.state == "running",
             profile=profile(
-                container.cgroup, baked=baked, cpu_share=container.cpu_share, proxy_mode=container.proxy_mode or NFTABLES
+                container.cgroup,
+                baked=baked,
+                cpu_share=container.cpu_share,
+                proxy_mode=container.proxy_mode or NFTABLES,
+                reserved=reserved,
             ),
             sans=("127.0.0.1", container.address),
+            outdated=mounts.difference(mounts.from_label(container.mounts), mounts.mounts_of(pool.options)) if pool else "",
         )
+
+
+def _nodes_among(containers: Sequence[Container], *, gone: bool = False) -> dict[str, Container]:
+    return {each.node: each for each in containers if each.node and (gone or each.state not in GONE)}
+
+
+def _in_parallel(jobs: Sequence[Callable[[], None]]) -> None:
+    """Run all jobs to their end, then raise the first error, with the others as its notes."""
+    with ThreadPoolExecutor(_WIDTH) as pool:
+        futures = [pool.submit(job) for job in jobs]
+    problems = [error for future in futures if (error := future.exception())]
+    if problems:
+        for other in problems[1:]:
+            problems[0].add_note(str(other))
+        raise problems[0]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import socket
 import zlib
 from collections.abc import Collection, Iterator
@@ -20,7 +21,7 @@ def free_ports(name: str, taken: Collection[int]) -> Iterator[int]:
     start = zlib.crc32(name.encode()) % COUNT
     for index in range(COUNT):
         port = FIRST + (start + index) % COUNT
-        if port not in taken and _is_free(port):
+        if port not in taken and not is_in_use("127.0.0.1", port):
             yield port
     raise MachinesError(
         "local/no-port", f"no free port between {FIRST} and {FIRST + COUNT} on 127.0.0.1",
@@ -28,11 +29,12 @@ def free_ports(name: str, taken: Collection[int]) -> Iterator[int]:
     )  # fmt: skip
 
 
-def _is_free(port: int) -> bool:
+def is_in_use(address: str, port: int) -> bool:
+    """Whether a program has it. Docker can bind ports below 1024 that this user cannot."""
     with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-    return True
+            probe.bind((address, port))
+        except OSError as error:
+            return error.errno == errno.EADDRINUSE
+    return False

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 from sloth.api import Profile
@@ -42,9 +43,11 @@ def run_options(mode: str) -> list[str]:
     ]  # fmt: skip
 
 
-def profile(cgroup: str, *, baked: bool, cpu_share: int = 0, proxy_mode: str = NFTABLES) -> Profile:
+def profile(
+    cgroup: str, *, baked: bool, cpu_share: int = 0, proxy_mode: str = NFTABLES, reserved: Mapping[str, str] | None = None
+) -> Profile:
     """The profile for an engine with this cgroup version (`1` or `2`)."""
-    kubelet = {**_KUBELET, **(_KUBELET_CGROUP_V1 if cgroup == "1" else {})}
+    kubelet = {**_KUBELET, **(_KUBELET_CGROUP_V1 if cgroup == "1" else {}), **({"systemReserved": reserved} if reserved else {})}
     return Profile(
         kubelet=kubelet,
         kube_proxy={"mode": proxy_mode, "conntrack": {"maxPerCore": 0}},

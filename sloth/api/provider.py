@@ -15,7 +15,7 @@ from sloth.model.event import Event
 from sloth.model.facts import Facts
 from sloth.model.limits import SHELL_FACTOR, stretched, with_larger_factor
 from sloth.model.node import Lease, Login, Machine, Node, Profile
-from sloth.model.plan import MachineRequest
+from sloth.model.plan import MachineChange, MachineRequest
 from sloth.model.secret import Secret, mask
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
 from sloth.model.step import Ask, Do, Put, Result, Retry, Script, Step, Upload, Wait
@@ -40,6 +40,7 @@ __all__ = [
     "Login",
     "LoginOptions",
     "Machine",
+    "MachineChange",
     "MachineRequest",
     "Machines",
     "MachinesError",

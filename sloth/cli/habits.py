@@ -9,7 +9,7 @@ from typer.core import TyperGroup
 
 _ELSEWHERE = {
     "list": "state list", "ls": "state list", "clusters": "state list", "create": "up", "apply": "up", "delete": "down",
-    "destroy": "down", "start": "up", "shell": "ssh NODE", "restore": "backup restore", "version": "--version",
+    "destroy": "down", "shell": "ssh NODE", "restore": "backup restore", "version": "--version",
     "get": "kube get",
 }  # fmt: skip
 

@@ -21,6 +21,7 @@ from sloth.operations.export import command as export
 from sloth.operations.health import health_command as health
 from sloth.operations.health import status_command as status
 from sloth.operations.outdated import command as outdated
+from sloth.operations.power import command as power
 from sloth.operations.recover import command as recover
 from sloth.operations.state import unlock_command as unlock
 from sloth.runtime.run_command import output_lost, ready_streams
@@ -71,6 +72,7 @@ def _root(
 
 for module in (init, validate, plan, up, status, health, recover, ssh, kubeconfig, export, down, doctor, unlock, explain):
     module.register(app)
+power.register(app)
 outdated.register(app)
 for name, (home, text) in GROUPS.items():
     add_group(app, name, home, text)

@@ -17,6 +17,7 @@ from sloth.phases.inspect import Inspect
 from sloth.phases.kubeconfig import Kubeconfig
 from sloth.phases.latency import Latency
 from sloth.phases.leases import Leases
+from sloth.phases.loaded_images import LoadedImages
 from sloth.phases.machines import Machines
 from sloth.phases.mesh import Mesh
 from sloth.phases.nothing_under_way import NothingUnderWay
@@ -37,7 +38,7 @@ def phases(tools: Tools) -> list[Phase]:
         NothingUnderWay(),
         Leases(tools.make_key, tools.make_seed),
         Preflight(),
-        Machines(tools.make_key),
+        Machines(tools.make_key, strict=True),
         Connect(tools.login_for),
         Inspect(tools.distribution),
         Versions(),
@@ -47,9 +48,11 @@ def phases(tools: Tools) -> list[Phase]:
         Latency(),
         EncryptionKey(tools.distribution, tools.make_seed),
         Prepare(tools.distribution, founder_first=True),
+        LoadedImages(tools.distribution, tools.kept_images),
         ControlPlane(tools.distribution, tools.newest_backup),
         Settings(tools.distribution),
         Workers(tools.distribution),
+        LoadedImages(tools.distribution, tools.kept_images, joined=True),
         EncryptSecrets(tools.distribution),
         Kubeconfig(tools.distribution),
         StartAddons(tools),

@@ -42,6 +42,7 @@ def load(paths: Sequence[FilePath | str], *, env: str | None = None, texts: Mapp
 
     `texts` = contents that replace those of files, by name. Raises ConfigError with all problems.
     """
+    from sloth.config.host_paths import with_absolute_host_paths
     from sloth.config.merge import merge
     from sloth.config.reader import read
 
@@ -54,6 +55,7 @@ def load(paths: Sequence[FilePath | str], *, env: str | None = None, texts: Mapp
     merged = trees[0][0]
     for over, _ in trees[1:]:
         merged = merge(merged, over)
+    merged = with_absolute_host_paths(merged, str(FilePath(names[0]).parent.resolve()))
     return replace(_loaded(merged, names), warnings=tuple(use.warning for use in uses))
 
 

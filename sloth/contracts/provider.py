@@ -73,6 +73,25 @@ class Exposes(Protocol):
 
 
 @runtime_checkable
+class Forwards(Protocol):
+    """Optional for Machines: the spec can choose ports of this machine that lead to the nodes."""
+
+    def forward(self, mesh_addresses: Mapping[str, str]) -> None:
+        """Ensure that exactly those ports lead to these nodes (name -> mesh address)."""
+
+
+@runtime_checkable
+class Stops(Protocol):
+    """Optional for Machines: `sloth stop` and `sloth start`. Disks, addresses and ports stay."""
+
+    def stop_all(self) -> Sequence[str]:
+        """Shut down the machines and what belongs to them; return the nodes that were running."""
+
+    def start_all(self) -> Sequence[str]:
+        """Start what is stopped and create nothing; return the nodes that were stopped."""
+
+
+@runtime_checkable
 class Ends(Protocol):
     """Optional for Machines: background work must be stopped after an interruption."""
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from sloth.contracts.provider import Balancer, Exposes, Prepares, Publishes
+from sloth.contracts.provider import Balancer, Exposes, Forwards, Prepares, Publishes
 from sloth.engine.adapters import Adapters
 from sloth.engine.api_requests import ApiRequests
 from sloth.engine.drive import Sessions, drive
@@ -234,6 +234,8 @@ class _Run:
         machines = self._rig.machines(order.provider)
         if order.ingress is not None and isinstance(machines, Exposes):
             machines.expose(order.ingress)
+        if order.forward is not None and isinstance(machines, Forwards):
+            machines.forward(order.forward)
         return machines.balance(order.targets) if isinstance(machines, Balancer) else ""
 
     def _publish(self, order: Publish) -> None:

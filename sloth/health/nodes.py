@@ -52,11 +52,15 @@ def machines(view: View) -> Iterator[Finding]:
     """Every machine must be running."""
     if not view.leases:
         yield critical("machines", "", "this cluster has no nodes", "sloth up")
+    if view.switched_off:
+        yield critical("machines", "", "the cluster is stopped", "sloth start")
     for name in view.names:
         if name in view.running:
             yield healthy("machines", name, "running")
         else:
-            yield critical("machines", name, f"its machine is {view.machine(name)}", "sloth up")
+            yield critical(
+                "machines", name, f"its machine is {view.machine(name)}", "sloth start" if view.switched_off else "sloth up"
+            )
 
 
 def nodes(view: View) -> Iterator[Finding]:

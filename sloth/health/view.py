@@ -34,6 +34,7 @@ class View:
     version: str  # Kubernetes that the spec asks for, `v1.36.3`
     now: float  # Unix seconds on this machine
     stopped: frozenset[str] = frozenset()  # those whose machine exists and does not run
+    switched_off: bool = False  # all are stopped, and `sloth start` can start them
     facts: Mapping[str, Facts] = field(default_factory=lambda: EMPTY)
     certificates: Sequence[CertificateFile] = ()  # what the distribution keeps on nodes
     etcd: bool = False  # whether the distribution says how etcd is asked

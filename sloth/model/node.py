@@ -60,6 +60,7 @@ class Machine:
     provider_id: str = ""  # `spec.providerID` of its Kubernetes node; "" = none: no cloud
     jump: Machine | None = None  # the machine through which this one is reached, where it has no public address
     existing: bool = False  # a host that was there before sloth and stays: what sloth installed is removed on the way out
+    outdated: str = ""  # how it differs from its pool in the spec, where only a new machine can follow
 
 
 @dataclass(frozen=True, kw_only=True)

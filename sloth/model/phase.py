@@ -122,6 +122,7 @@ class Balance:
     provider: str
     targets: tuple[str, ...]  # node names
     ingress: tuple[str, ...] | None = None  # nodes whose ports 80 and 443 this machine shall reach; None = leave that as it is
+    forward: Mapping[str, str] | None = None  # node -> mesh address, for the ports that the spec chooses; None = leave them
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -29,7 +29,8 @@ class Kubeconfig:
             return cluster
         targets = tuple(node.name for node in cluster.control_plane)
         doors = tuple(node.name for node in cluster.nodes) if has_ingress(cluster.spec) else ()
-        balanced: str = yield Balance(provider=server.lease.provider, targets=targets, ingress=doors)
+        mesh = {node.name: node.mesh_address for node in cluster.nodes}
+        balanced: str = yield Balance(provider=server.lease.provider, targets=targets, ingress=doors, forward=mesh)
         endpoint = balanced or f"{cluster.spec.kubernetes.hostname or server.machine.address}:{API_PORT}"
         kept = cluster.record.kubeconfig
         if kept is None or f"https://{endpoint}" not in kept.reveal().split():

@@ -14,6 +14,7 @@ from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
 from sloth.phases.clean import remember
 from sloth.phases.leases import MakeKey
+from sloth.phases.outdated_machines import report_outdated
 
 
 @dataclass(frozen=True)
@@ -22,6 +23,7 @@ class Machines:
 
     make_key: MakeKey
     title: str = "Machines"
+    strict: bool = False  # refuse a spec that existing machines cannot follow, where a warning would be all that happens
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Survey and apply at all providers in parallel. Nodes with a new or restarted machine become `fresh`."""
@@ -30,6 +32,7 @@ class Machines:
             by_provider[lease.provider].append(lease)
         surveys = yield Together(orders=tuple(SurveyMachines(provider=provider) for provider in by_provider))
         before = {machine.name: machine for survey in surveys for machine in survey}
+        yield from report_outdated(cluster, before, strict=self.strict)
         cluster = yield from self._give_boot_keys(cluster, [x.name for x in cluster.plan.leases if x.name not in before])
         orders = tuple(
             MakeMachines(provider=provider, wanted=tuple(request(lease, cluster) for lease in leases))

@@ -16,7 +16,7 @@ from sloth.phases.tools import Tools
 
 @dataclass(frozen=True)
 class StartAddons:
-    """metrics-server is ready only after its second measurement, ten seconds after its start. `Addons` waits for that."""
+    """Only creates their objects; `Addons` waits until they are ready."""
 
     tools: Tools
     title: str = "Start addons"

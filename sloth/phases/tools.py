@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from sloth.catalogue.choice import RenderExternal
 from sloth.contracts.distribution import Distribution
+from sloth.model.kept_image import KeptImage
 from sloth.model.node import Login, Node
 from sloth.model.record import Record
 from sloth.phases.leases import MakeKey, MakeSeed
@@ -29,5 +30,6 @@ class Tools:
     make_seed: MakeSeed
     login_for: Callable[[Node, Record], Login]
     newest_backup: Callable[[], str] = str  # its name, "" for none that can be used
+    kept_images: Callable[[], Sequence[KeptImage]] = tuple
     seal: Seal | None = None  # encrypts Secrets in the histories of addons; None = no histories
     render_external: RenderExternal = _nothing  # objects of addons that are not in the catalogue

@@ -20,6 +20,7 @@ from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.versions import allows, minor
 from sloth.runtime.architectures import expected, refuse_other_tags
+from sloth.runtime.local_engine import refuse_unsupported_engines
 
 if TYPE_CHECKING:
     from sloth.artifacts.registry_access import Registries
@@ -64,6 +65,8 @@ def supplies(loaded: Loaded, verb: str, emit: Emit, record: Record | None = None
     """
     if verb not in ("up", "plan", "addons", "down", "certs", "recover", "restore"):
         return {}
+    if record:
+        refuse_unsupported_engines(loaded.spec, record, verb)
     wanted = [version_of(loaded.spec, record), *([str(record.upgrade["to"])] if record and record.upgrade else [])]
     if verb == "up" and not (record and record.founded):
         require_helm(chosen(loaded.spec, wanted[0]))

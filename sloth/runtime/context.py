@@ -47,7 +47,7 @@ from sloth.phases.plan import plan
 from sloth.phases.tools import Tools
 from sloth.runtime.artifacts import NEEDING, deliver, lock_path, pin_images, pinned_images, spec_folder, version_of
 from sloth.runtime.cloud_engine import cloud_machines, forget_engine
-from sloth.runtime.local_engine import refuse_unsupported_engines
+from sloth.runtime.kept_images import KeptImages
 from sloth.runtime.logins import login_for, make_key, make_seed
 from sloth.runtime.spec import data_root, state_of
 
@@ -116,6 +116,7 @@ class RunContext:
             make_seed=make_seed,
             login_for=lambda node, record: login_for(node, record, spec),
             newest_backup=self._newest_backup,
+            kept_images=KeptImages(data_root(self.options), spec.name).read,
             seal=KeySeal(data_root(self.options)),
             render_external=ExternalAddons(spec_folder(self.loaded), pins),
         )
@@ -288,7 +289,6 @@ def run_context(
         context = RunContext(options, with_addons(loaded, record), adapters, record, Delivery(), transport)
         stack.callback(context.end)
         try:
-            refuse_unsupported_engines(spec, record, verb)
             context.supplied(supplies(context.loaded, verb, bus.emit, record))
             if rehearse:
                 context.adapters, context.rehearsal = rehearsing(adapters)

@@ -61,12 +61,14 @@ def main(wanted: list[str]) -> None:
             "clouds": clouds.run,
             "clusters": clusters.run,
             "up": clusters.run_up,
+            "demo": clusters.demo_beside_by_hand,
+            "no-op": clusters.no_op_of_five,
             "streams": lambda: streams.run(sloth, python),
             "upgrade": upgrade.run,
         }
         for name in wanted or list(parts):
             work = parts[name]
-            if name in ("clusters", "up", "streams", "upgrade"):
+            if name in ("clusters", "up", "demo", "no-op", "streams", "upgrade"):
                 with_engine(lambda work=work: results.update(work()))  # type: ignore[misc]
             else:
                 results.update(work())

@@ -31,21 +31,32 @@ def node_image() -> str:
     return str(registry.provider("local").machines(loaded.spec, lambda event: None, delivery).image.ref)  # type: ignore[attr-defined]
 
 
+def _by_hand(image: str, control: int) -> float:
+    name, network = f"floor{secrets.token_hex(2)}", f"10.{secrets.randbelow(50) + 150}.7"
+    try:
+        return once(["sh", str(HERE / "floor_up.sh"), image, name, network, str(control)]).wall
+    finally:
+        once(["sh", str(HERE / "floor_down.sh"), name])
+
+
+def demo_beside_by_hand(runs: int = 3) -> dict[str, object]:
+    """The README's demo, 1 + 2 nodes with the default addons, and the script, which installs none, in turn; medians."""
+    _one_up(workers=0)  # builds the node image
+    image = node_image()
+    ours, floor = zip(*((_one_up(), _by_hand(image, 1)) for _ in range(runs)), strict=True)
+    wall, base = statistics.median(ours), statistics.median(floor)
+    return {"up-demo": {"wall": wall, "floor": base, "ratio": wall / base, "asked": 0.6, "all": [ours, floor]}}
+
+
 def up_beside_by_hand(control: int, runs: int = 3) -> dict[str, object]:
-    """sloth without addons, the script, which installs none, and the demo with its addons, in turn; medians."""
-    bare, floor, whole = [], [], []
+    """sloth without addons, and the script, in turn; medians."""
+    bare, floor = [], []
     image = node_image()
     for _ in range(runs):
         bare.append(_one_up(control, extra=NO_ADDONS))
-        name, network = f"floor{secrets.token_hex(2)}", f"10.{secrets.randbelow(50) + 150}.7"
-        try:
-            floor.append(once(["sh", str(HERE / "floor_up.sh"), image, name, network, str(control)]).wall)
-        finally:
-            once(["sh", str(HERE / "floor_down.sh"), name])
-        whole += [_one_up(control)] if control == 1 else []
+        floor.append(_by_hand(image, control))
     wall, base = map(statistics.median, (bare, floor))
-    addons = {"with addons": statistics.median(whole)} if whole else {}
-    result = {"wall": wall, "floor": base, "ratio": wall / base, **addons, "all": [bare, floor, whole]}
+    result = {"wall": wall, "floor": base, "ratio": wall / base, "all": [bare, floor]}
     return {f"up-{control + 2}": result}
 
 
@@ -78,7 +89,7 @@ def no_op_of_five(runs: int = 7) -> dict[str, object]:
             bed.destroy()
     wall, base = statistics.median(ours[1:]), statistics.median(floor[1:])
     return {
-        "no-op-5": {"wall": wall, "floor": base, "ratio": wall / base, "asked": 2.5},
+        "no-op-5": {"wall": wall, "floor": base, "ratio": wall / base, "asked": 1.3},
         "no-op-5 round trips per node": {"most": max(trips.values()), "asked": 2},
     }
 
@@ -126,13 +137,13 @@ def second_beside_first() -> dict[str, object]:
 
 
 def run() -> dict[str, object]:
-    """The second cluster, and the no-op."""
+    """The second cluster."""
     os.environ.setdefault("PYTHONWARNINGS", "ignore")
-    return {**second_beside_first(), **no_op_of_five()}
+    return second_beside_first()
 
 
 def run_up() -> dict[str, object]:
     """New clusters of 1 + 2 and of 3 + 2 nodes."""
-    for extra in (NO_ADDONS, ""):  # builds the node images
+    for extra in (NO_ADDONS, ""):  # builds the node images; the script uses the second
         _one_up(workers=0, extra=extra)
     return {**up_beside_by_hand(1), **up_beside_by_hand(3)}

@@ -73,13 +73,14 @@ NOT_OF_A_TOY |= {("tenants", verb) for verb in ("create", "list", "show", "delet
 NOT_OF_A_TOY |= {("volumes", "reset")}  # tests/cli/volumes
 NOT_OF_A_TOY |= {("images", verb) for verb in ("load", "list", "remove")}  # tests/unit/images
 NOT_OF_A_TOY |= {("autoscaler", "serve"), ("outdated",)}  # tests/unit/autoscaler, tests/cli/test_outdated.py
+NOT_OF_A_TOY |= {("stop",), ("start",)}  # tests/cli/test_stop_start.py
 
 
 def test_all_verbs_are_there():
     assert {" ".join(words) for words in VERBS} == {
         "backup create", "backup list", "backup verify", "backup restore", "backup schedule", "backup prune",
         "init", "validate", "plan", "up", "status", "health", "certs check", "certs rotate", "recover", "nodes list", "ssh",
-        "upgrade plan", "upgrade apply",
+        "upgrade plan", "upgrade apply", "stop", "start",
         "audit show", "audit verify", "kubeconfig", "down", "doctor", "unlock",
         "config show", "config migrate", "config schema", "mirror create", "mirror serve", "providers list", "providers show",
         "state list", "state show", "state diff", "export", "state export", "state import", "state rollback",

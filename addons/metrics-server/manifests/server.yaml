@@ -38,7 +38,8 @@ spec:
           ports:
             - {name: https, containerPort: 10250}
           readinessProbe:
-            httpGet: {path: /readyz, port: https, scheme: HTTPS}
+            # Ready before its second measurement: until then its API would break discovery and the deletion of namespaces.
+            httpGet: {path: "/readyz?exclude=metric-storage-ready", port: https, scheme: HTTPS}
             periodSeconds: 1
             failureThreshold: 6
           livenessProbe:

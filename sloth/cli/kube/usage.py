@@ -34,12 +34,32 @@ class Usage:
 def top_nodes(client: Client, labels: str = "") -> list[Usage]:
     """What every node uses and has. Raises KubernetesError (no metrics API), ApiError."""
     measured = _measured(client, "NodeMetrics", None, labels)
+    if not measured:
+        _require_measurements(client)
     return node_usage(measured, client.list("nodes", labels=labels))
 
 
 def top_pods(client: Client, namespace: str | None = None, labels: str = "", *, containers: bool = False) -> list[Usage]:
     """What every pod uses, or every container. Raises KubernetesError (no metrics API), ApiError."""
-    return pod_usage(_measured(client, "PodMetrics", namespace, labels), containers=containers)
+    measured = _measured(client, "PodMetrics", namespace, labels)
+    if not measured:
+        _require_measurements(client)
+    return pod_usage(measured, containers=containers)
+
+
+def _require_measurements(client: Client) -> None:
+    """Raise KubernetesError if not even a node has been measured: an empty table would look like an idle cluster."""
+    try:
+        measured = _measured(client, "NodeMetrics", None, "")
+    except ApiError:  # a tenant may not see nodes
+        return
+    if not measured:
+        raise KubernetesError(
+            "kube/not-measured",
+            "no metrics yet: metrics-server needs two measurements, about 20 s after its start",
+            detail="if it has run for longer, it cannot reach the kubelets; its log says why",
+            hint="run the same command again in a few seconds",
+        )
 
 
 def _measured(client: Client, kind: str, namespace: str | None, labels: str) -> list[Object]:

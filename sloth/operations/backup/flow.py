@@ -17,6 +17,7 @@ from sloth.phases.encryption import EncryptSecrets
 from sloth.phases.inspect import Inspect
 from sloth.phases.kubeconfig import Kubeconfig
 from sloth.phases.leases import Leases
+from sloth.phases.loaded_images import LoadedImages
 from sloth.phases.machines import Machines
 from sloth.phases.mesh import Mesh
 from sloth.phases.preflight import Preflight
@@ -58,12 +59,14 @@ def restore(tools: Tools, wish: Restoring, backup: Opened | None) -> list[Phase]
         Inspect(tools.distribution),
         Mesh(),
         Prepare(tools.distribution),
+        LoadedImages(tools.distribution, tools.kept_images),
         Begin(wish),
         PutBack(tools.distribution, backup),
         Revive(tools.distribution),
         Inspect(tools.distribution, title="Inspect nodes again"),
         ControlPlane(tools.distribution),
         Workers(tools.distribution),
+        LoadedImages(tools.distribution, tools.kept_images, joined=True),
         EncryptSecrets(tools.distribution),
         Settle(tools.distribution),
         Kubeconfig(tools.distribution),

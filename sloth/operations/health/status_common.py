@@ -49,6 +49,7 @@ def look_from(context: RunContext, more: Sequence[Finding] = ()) -> tuple[dict[s
     tools = context.tools
     cluster = context.run(phases(tools), context.cluster(as_recorded=True))
     view = view_of(cluster, tools.distribution, time.time())
+    view = replace(view, switched_off=_is_switched_off(context, view))
     report = assess(view, more)
     report = Report(
         findings=[replace(each, hint=led(at_cluster(each.hint, cluster.spec.name), context.options)) for each in report.findings]
@@ -68,6 +69,13 @@ def look_from(context: RunContext, more: Sequence[Finding] = ()) -> tuple[dict[s
         "backup": summary(cluster.record, time.time()),
     }
     return data, report
+
+
+def _is_switched_off(context: RunContext, view: View) -> bool:
+    from sloth.contracts.provider import Stops
+
+    startable = (lease.name in view.stopped and isinstance(context.machines(lease.provider), Stops) for lease in view.leases)
+    return bool(view.leases) and all(startable)
 
 
 def _ingress(context: RunContext, spec: ClusterSpec) -> dict[str, str] | None:

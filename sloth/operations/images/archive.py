@@ -7,14 +7,16 @@ import json
 import shutil
 import subprocess
 import tarfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
 from sloth.errors import UsageError
+from sloth.model.kept_image import KeptImage
 
 _ENGINES = ("docker", "podman", "nerdctl")
 _NAME = "io.containerd.image.name"  # annotation of an OCI archive
@@ -25,9 +27,10 @@ class Archive:
     """An archive that nodes can import."""
 
     path: Path
+    given: str = ""  # the image or file as the user named it
     names: tuple[str, ...]  # as nodes call the images: `docker.io/library/shop:dev`
 
-    @property
+    @cached_property
     def architectures(self) -> frozenset[str]:
         """Those of its images; empty if it does not tell. Configurations are its only small JSON files with `rootfs`."""
         found = set()
@@ -39,22 +42,36 @@ class Archive:
                         found.add(str(config.get("architecture") or "unknown"))
         return frozenset(found - {"unknown"})  # attestations of BuildKit
 
-    @property
+    @cached_property
     def sha256(self) -> str:
         with self.path.open("rb") as stream:
             return hashlib.file_digest(stream, "sha256").hexdigest()
+
+    def to_keep(self, nodes: Sequence[str]) -> list[KeptImage]:
+        """Its images, for these nodes; without any, for all."""
+        return [
+            KeptImage(
+                name=name,
+                sha256=self.sha256,
+                path=str(self.path),
+                archive_names=self.names,
+                architectures=tuple(sorted(self.architectures)),
+                nodes=tuple(nodes),
+            )
+            for name in self.names
+        ]
 
 
 @contextmanager
 def archive(image: str) -> Iterator[Archive]:
     """The archive at that path, or of that image in this machine's container engine. Raises UsageError."""
     if Path(image).is_file():
-        yield Archive(path=Path(image), names=_names(Path(image)))
+        yield Archive(path=Path(image), given=image, names=_names(Path(image)))
         return
     with TemporaryDirectory(prefix="sloth-image-") as folder:
         path = Path(folder) / "image.tar"
         _save(image, path)
-        yield Archive(path=path, names=_names(path))
+        yield Archive(path=path, given=image, names=_names(path))
 
 
 def _save(image: str, path: Path) -> None:

@@ -15,8 +15,9 @@ if TYPE_CHECKING:
     from sloth.model.cluster import Cluster
     from sloth.model.phase import Phase
     from sloth.phases.tools import Tools
+    from sloth.runtime.kept_images import KeptImages
 
-Image = Annotated[str, typer.Argument(metavar="IMAGE", help="An image of this machine's container engine, or an archive.")]
+Images = Annotated[list[str], typer.Argument(metavar="IMAGE...", help="Images of this machine's container engine, or archives.")]
 Name = Annotated[str, typer.Argument(metavar="IMAGE", help="An image from `sloth images list`.")]
 Nodes = Annotated[list[str] | None, typer.Option("--node", help="Only this node; can be repeated.", show_default=False)]
 
@@ -25,9 +26,9 @@ def register(group: typer.Typer) -> None:
     """Add the verbs of the group."""
 
     @verb(group, "load")
-    def load(options: Options, image: Image, *, node: Nodes = None) -> Outcome:
-        """Copy an image to all nodes: sloth images load shop:dev"""
-        return load_image(options, image, node or ())
+    def load(options: Options, images: Images, *, node: Nodes = None) -> Outcome:
+        """Copy images to all nodes, also to later ones: sloth images load shop:dev"""
+        return load_images(options, images, node or ())
 
     @verb(group, "list")
     def list_(options: Options) -> Outcome:
@@ -40,41 +41,44 @@ def register(group: typer.Typer) -> None:
         return remove_image(options, image, node or ())
 
 
-def _run(options: Options, verb_name: str, phase: Callable[[Tools], Phase]) -> Cluster:
-    """Run one phase on the running nodes. `phase` is made with the tools of the run. Raises SlothError."""
+def _run(
+    options: Options, verb_name: str, phase: Callable[[Tools], Phase], then: Callable[[KeptImages], None] = lambda _: None
+) -> Cluster:
+    """Run one phase on the running nodes, `then` update the kept archives under the same lock. Raises SlothError."""
     from sloth.phases.looks import reach
     from sloth.runtime.context import run_context
-    from sloth.runtime.spec import known_spec
+    from sloth.runtime.kept_images import KeptImages
+    from sloth.runtime.spec import data_root, known_spec
 
     with run_context(options, known_spec(options), verb_name) as context:
-        return context.run([*reach(context.tools), phase(context.tools)], context.cluster(as_recorded=True))
+        cluster = context.run([*reach(context.tools), phase(context.tools)], context.cluster(as_recorded=True))
+        then(KeptImages(data_root(options), cluster.spec.name))
+        return cluster
 
 
-def load_image(options: Options, image: str, nodes: Sequence[str]) -> Outcome:
-    """Run the command. Raises SlothError."""
+def load_images(options: Options, images: Sequence[str], nodes: Sequence[str]) -> Outcome:
+    """Run the command. Nothing is loaded unless all images are found. Raises SlothError."""
+    from contextlib import ExitStack
+
     from sloth.operations.images.archive import archive
     from sloth.operations.images.phases import Load
     from sloth.runtime.spec import known_spec
 
     known_spec(options)  # what is wrong with it is said before a large image is saved
-    with archive(image) as found:
-
-        def phase(tools: Tools) -> Phase:
-            return Load(
-                distribution=tools.distribution,
-                path=str(found.path),
-                sha256=found.sha256,
-                images=found.names,
-                nodes=nodes,
-                given=image,
-                architectures=found.architectures,
-            )
-
-        cluster = _run(options, "images-load", phase)
+    with ExitStack() as stack:
+        archives = [stack.enter_context(archive(image)) for image in dict.fromkeys(images)]
+        cluster = _run(
+            options,
+            "images-load",
+            lambda tools: Load(distribution=tools.distribution, archives=archives, nodes=nodes),
+            lambda kept: kept.add([image for each in archives for image in each.to_keep(nodes)]),
+        )
+    names = list(dict.fromkeys(name for each in archives for name in each.names))
     on = list(nodes or (node.name for node in cluster.nodes))
-    data = {"cluster": cluster.spec.name, "images": list(found.names), "nodes": on}
-    text = f"{', '.join(found.names)}: on {', '.join(on)}\nuse it in pods with imagePullPolicy: IfNotPresent"
-    return Outcome("ImagesLoaded", data=data, text=text)
+    missed = () if nodes else tuple(f"{name} is stopped: load again when it runs" for name in sorted(cluster.stopped))
+    data = {"cluster": cluster.spec.name, "images": names, "nodes": on}
+    lines = [f"{', '.join(names)}: on {', '.join(on)}", *missed, "use it in pods with imagePullPolicy: IfNotPresent"]
+    return Outcome("ImagesLoaded", data=data, text="\n".join(lines), warnings=missed)
 
 
 def list_images(options: Options) -> Outcome:
@@ -99,16 +103,23 @@ def remove_image(options: Options, image: str, nodes: Sequence[str]) -> Outcome:
     """Run the command. Raises SlothError."""
     from sloth.operations.images.archive import full_name
     from sloth.operations.images.phases import Remove
+    from sloth.runtime.kept_images import KeptImages
+    from sloth.runtime.spec import data_root
 
     name = full_name(image)
-    _, found = _loaded(options)
-    if name not in found:
+    owner, found = _loaded(options)
+    if name not in found and all(each.name != name for each in KeptImages(data_root(options), owner).read()):
         raise UsageError(
             "images/not-loaded",
             f"{name} was not loaded into a node",
             detail=f"loaded: {', '.join(sorted(found)) or 'none'}",
             hint="sloth images list",
         )
-    cluster = _run(options, "images-remove", lambda tools: Remove(distribution=tools.distribution, image=name, nodes=nodes))
+    cluster = _run(
+        options,
+        "images-remove",
+        lambda tools: Remove(distribution=tools.distribution, image=name, nodes=nodes),
+        lambda kept: kept.remove(name, nodes),
+    )
     data = {"cluster": cluster.spec.name, "image": name}
     return Outcome("ImageRemoved", data=data, text=f"{cluster.spec.name}: {name} removed")

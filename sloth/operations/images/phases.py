@@ -13,55 +13,48 @@ from sloth.errors import UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Ask, Do, Result, Script, Upload, once
+from sloth.model.step import Ask, Do, Result, Script, once
+from sloth.operations.images.archive import Archive
+from sloth.phases.loaded_images import LABEL, import_steps, mark, read_marks
 from sloth.phases.server import running
-
-_LABEL = "sloth.dev/loaded"
-_FOLDER = "/var/lib/sloth/images"
 
 
 @dataclass(frozen=True, kw_only=True)
 class Load:
-    """Copy an archive to the nodes and import it. Nodes that have exactly this one are skipped."""
+    """Copy archives to the nodes and import them. A node skips those that it has already."""
 
     distribution: Distribution
-    path: str
-    sha256: str
-    images: Sequence[str]
+    archives: Sequence[Archive]
     nodes: Collection[str] = ()  # empty = all
-    given: str = ""  # the image or file as the user named it
-    architectures: Collection[str] = ()  # empty = unknown
     title: str = "Load images"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         nodes = _chosen(cluster, self.nodes)
-        self._refuse_others({node.name: cluster.architecture(node.name) for node in nodes})
+        for archive in self.archives:
+            self._refuse_others(archive, {node.name: cluster.architecture(node.name) for node in nodes})
         yield Each(title=self.title, scripts={node.name: self._script() for node in nodes})
         return cluster
 
-    def _refuse_others(self, nodes: Mapping[str, str]) -> None:
-        odd = {name: kind for name, kind in nodes.items() if self.architectures and kind not in self.architectures}
+    def _refuse_others(self, archive: Archive, nodes: Mapping[str, str]) -> None:
+        odd = {name: kind for name, kind in nodes.items() if archive.architectures and kind not in archive.architectures}
         if odd:
             able = "".join(f" --node {name}" for name in nodes if name not in odd)
-            build = f"docker build --platform linux/{min(odd.values())} --tag {quote(self.images[0])} ."
+            build = f"docker build --platform linux/{min(odd.values())} --tag {quote(archive.names[0])} ."
             raise UsageError(
                 "images/architecture",
-                f"{', '.join(self.images)} is for {', '.join(sorted(self.architectures))} only: nothing was loaded",
+                f"{', '.join(archive.names)} is for {', '.join(sorted(archive.architectures))} only: nothing was loaded",
                 detail="\n".join(f"{name} is {kind}" for name, kind in odd.items()),
-                hint=f"sloth images load {quote(self.given)}{able}" if able else build,
+                hint=f"sloth images load {quote(archive.given)}{able}" if able else build,
             )
 
     def _script(self) -> Script[None]:
-        ctr, target = ctr_of(self.distribution), f"{_FOLDER}/{self.sha256[:16]}.tar"
-        mark = f"{_LABEL}={self.sha256[:16]}"
-        there = " && ".join(f"{ctr} images ls name=={quote(name)} | grep -qF {mark}" for name in self.images)
-        known = cast(Result, (yield Ask(title="look for the images", run=there, check=False)))
-        if known.ok:
-            return
-        yield Upload(path=target, source=self.path, sha256=self.sha256, mode=0o600)
-        # Pinned: the kubelet must not collect an image that no registry gives back.
-        labels = f"--label io.cri-containerd.pinned=pinned --label {mark}"
-        yield Do(title=f"import {', '.join(self.images)}", run=f"{ctr} images import {labels} {target} >/dev/null && rm {target}")
+        ctr = ctr_of(self.distribution)
+        for archive in self.archives:
+            label = f"{LABEL}={mark(archive.sha256)}"
+            there = " && ".join(f"{ctr} images ls name=={quote(name)} | grep -qF {label}" for name in archive.names)
+            known = cast(Result, (yield Ask(title="look for the images", run=there, check=False)))
+            if not known.ok:
+                yield import_steps(ctr, str(archive.path), archive.sha256, archive.names)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -74,16 +67,16 @@ class List:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """One question per node."""
-        answers = yield Each(title=self.title, scripts={node.name: self._script() for node in cluster.nodes})
+        answers = yield Each(title=self.title, scripts={node.name: self._script() for node in _chosen(cluster, ())})
         for node, names in answers.items():
             for name in names:
                 self.found.setdefault(name, []).append(node)
         return cluster
 
     def _script(self) -> Script[list[str]]:
-        command = f"{ctr_of(self.distribution)} images ls | grep -F {_LABEL}= || true"
+        command = f"{ctr_of(self.distribution)} images ls | grep -F {LABEL}= || true"
         answer = cast(Result, (yield Ask(title="list images", run=command)))
-        return [line.split()[0] for line in answer.out.splitlines()]
+        return list(read_marks(answer.out))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -105,6 +98,8 @@ class Remove:
 
 def _chosen(cluster: Cluster, names: Collection[str]) -> Sequence[Node]:
     """Running nodes, or those with these names. Raises UsageError."""
+    if not cluster.nodes:
+        raise UsageError("usage/not-running", f"no node of {cluster.spec.name} is running", hint="sloth up")
     return running(cluster, names) if names else cluster.nodes
 
 

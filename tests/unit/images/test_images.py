@@ -4,6 +4,7 @@ import io
 import json
 import tarfile
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -11,7 +12,7 @@ from sloth.errors import UsageError
 from sloth.model.options import Options
 from sloth.model.step import Ask, Do, Result, Upload
 from sloth.operations.images import command
-from sloth.operations.images.archive import archive, full_name
+from sloth.operations.images.archive import Archive, archive, full_name
 from sloth.operations.images.phases import List, Load, Remove, ctr_of
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 
@@ -88,10 +89,11 @@ def steps(script, *answers):
         return found
 
 
-def test_a_node_that_has_the_image_gets_nothing():
-    load = Load(distribution=KUBEADM, path="/a.tar", sha256="c" * 64, images=("x.org/a:1",))
-    assert [type(step) for step in steps(load._script(), Result(exit=1))] == [Ask, Upload, Do]
-    assert [type(step) for step in steps(load._script(), Result())] == [Ask]
+def test_a_node_gets_only_the_archives_that_it_lacks(tmp_path):
+    archives = [Archive(path=Path(saved(tmp_path / name, manifest=[name])), names=(name,)) for name in ("a", "b")]
+    first, second, (upload, do) = steps(Load(distribution=KUBEADM, archives=archives)._script(), Result(), Result(exit=1))
+    assert [type(step) for step in (first, second, upload, do)] == [Ask, Ask, Upload, Do]
+    assert upload.source == str(tmp_path / "b")
 
 
 def test_listing_and_removal():
@@ -109,19 +111,17 @@ def test_a_distribution_without_containerd_is_told():
     assert caught.value.code == "usage/not-able"
 
 
-def test_an_image_that_no_node_has_is_not_removed(monkeypatch):
+def test_an_image_that_no_node_has_is_not_removed(monkeypatch, tmp_path):
     monkeypatch.setattr(command, "_loaded", lambda options: ("demo", {"docker.io/library/shop:1": ["work-1"]}))
     with pytest.raises(UsageError) as caught:
-        command.remove_image(Options(), "shop:2", ())
+        command.remove_image(Options(state_dir=tmp_path), "shop:2", ())
     assert (caught.value.code, caught.value.detail) == ("images/not-loaded", "loaded: docker.io/library/shop:1")
 
 
 def test_an_image_is_not_sent_to_nodes_that_cannot_run_it(tmp_path):
     path = saved(tmp_path / "a.tar", manifest=[{"RepoTags": ["shop:dev"]}], config={"architecture": "arm64", "rootfs": {}})
     with archive(path) as found:
-        load = Load(
-            distribution=KUBEADM, path=path, sha256="", images=found.names, given="a.tar", architectures=found.architectures
-        )
+        load = Load(distribution=KUBEADM, archives=[replace(found, given="a.tar")])
     amd = replace(cluster(workers=1), facts={})
     name = amd.nodes[0].name
     mixed = replace(amd, record=amd.record.with_architectures({name: "arm64"}))

@@ -170,6 +170,14 @@ def info(state, options, rest):
     return template.replace("{{.NCPU}}", "8").replace("{{.CgroupVersion}}", state["cgroup"])
 
 
+def container(state, options, rest):
+    """`container inspect`, for limits: tests/lab has nodes with some."""
+    verb, *rest, _, _ = rest  # the last two: --format TEMPLATE
+    if verb != "inspect":
+        raise Unexpected(verb)
+    return "\n".join(json.dumps({"CpuQuota": 0, "Memory": 0, "MemorySwap": 0}) for key in rest if find(state, key))
+
+
 def network(state, options, rest):
     verb, *rest = rest
     options, rest = parse(rest)
@@ -291,7 +299,7 @@ def commit(state, options, rest):
 VERBS = {
     "ps": ps, "create": create, "cp": cp, "start": start, "rm": rm, "unpause": unpause, "kill": kill, "logs": logs,
     "info": info, "network": network, "volume": volume, "image": image, "build": build, "import": import_, "tag": tag,
-    "run": run, "exec": exec_, "commit": commit, "version": version,
+    "run": run, "exec": exec_, "commit": commit, "version": version, "container": container,
 }  # fmt: skip
 
 

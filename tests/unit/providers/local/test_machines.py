@@ -44,12 +44,12 @@ def test_no_secret_is_in_any_argument(baked: Engine, delivery: Delivery) -> None
     assert "BOOT-KEY-TEXT" not in json.dumps(baked.state["calls"])
 
 
-def test_second_apply_is_one_listing(baked: Engine, delivery: Delivery) -> None:
+def test_second_apply_only_reads(baked: Engine, delivery: Delivery) -> None:
     cluster = Cluster(delivery)
     first = cluster.up("control-1", "work-1")
     baked.set(calls=[])
     assert cluster.up("control-1", "work-1") == first
-    assert baked.verbs() == ["ps"]
+    assert baked.verbs() == ["ps", "container"]
 
 
 @pytest.mark.parametrize(("state", "verb"), [("exited", "start"), ("paused", "unpause")])
@@ -60,7 +60,7 @@ def test_a_stopped_node_runs_again_where_it_was(baked: Engine, delivery: Deliver
     assert [machine.running for machine in cluster.machines.survey()] == [False]
     baked.set(calls=[])
     assert cluster.up("work-1") == [before]
-    assert baked.verbs() == ["ps", "run", verb, "ps"]
+    assert baked.verbs() == ["ps", "container", "run", verb, "ps"]
 
 
 def test_a_node_that_was_never_started_gets_its_seed_again(baked: Engine, delivery: Delivery) -> None:

@@ -1,0 +1,184 @@
+"""Ports of this machine that the spec chooses: `ports` of the provider. One HAProxy container forwards them to all nodes.
+
+Nodes publish none of them, so they can change without a new node.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import astuple, dataclass
+from importlib.resources import files
+from string import Template
+from typing import Any
+
+from sloth.api import ClusterSpec, ConfigError, MachinesError
+
+from . import labels
+from .docker import Docker
+from .labels import Container, container_name
+from .network import ensure, network_name
+from .ports import is_in_use
+from .seed import archive
+
+NAME = "ports"
+_HOST = 4  # its address on the cluster's network
+_LOOPBACK, _EVERY_ADDRESS = "127.0.0.1", "0.0.0.0"  # noqa: S104  only compared
+_NUMBER = {"type": "integer", "minimum": 1, "maximum": 65535}
+SCHEMA: Mapping[str, Any] = {
+    "type": "array",
+    "description": "TCP ports of this machine that lead to the local nodes.",
+    "examples": [[{"hostPort": 8080, "nodePort": 80}]],
+    "items": {
+        "type": "object",
+        "additionalProperties": False,
+        "required": ["hostPort", "nodePort"],
+        "properties": {
+            "hostPort": {**_NUMBER, "description": "Port on this machine.", "examples": [8080]},
+            "nodePort": {
+                **_NUMBER,
+                "description": "Port of the nodes: 80 or 443 of the Ingress controller, a Service's NodePort, a pod's hostPort.",
+                "examples": [80],
+            },
+            "listenAddress": {
+                "type": "string",
+                "format": "ipv4",
+                "description": "Address of this machine. 0.0.0.0 opens the port to its networks.",
+                "default": _LOOPBACK,
+                "examples": [_EVERY_ADDRESS],
+            },
+        },
+    },
+}
+
+
+@dataclass(frozen=True, order=True)
+class Port:
+    """One entry of `ports`."""
+
+    host_port: int
+    address: str
+    node_port: int
+
+    def __str__(self) -> str:
+        return f"{self.address}:{self.host_port} -> {self.node_port}"
+
+    def collides(self, other: Port) -> bool:
+        addresses = {self.address, other.address}
+        return self.host_port == other.host_port and (len(addresses) == 1 or _EVERY_ADDRESS in addresses)
+
+
+def ports_of(spec: ClusterSpec) -> list[Port]:
+    entries = spec.providers.get("local", {}).get("ports", ())
+    return [Port(each["hostPort"], each.get("listenAddress", _LOOPBACK), each["nodePort"]) for each in entries]
+
+
+def check(spec: ClusterSpec) -> Iterator[ConfigError]:
+    """Refuse a port of this machine that is named twice. Ports come with the API's address, from the control plane's provider."""
+    ports = ports_of(spec)
+    if ports and any(pool.role == "control-plane" and pool.provider != "local" for pool in spec.pools):
+        yield ConfigError(
+            "local/ports-option",
+            "ports of this machine need a control plane of local nodes",
+            where="spec.providers.local.ports",
+            hint="remove `ports`, and use `sloth kube port-forward`",
+        )
+    for index, port in enumerate(ports):
+        if any(port.collides(earlier) for earlier in ports[:index]):
+            yield ConfigError(
+                "local/ports-option",
+                f"hostPort {port.host_port} is used twice",
+                where=f"spec.providers.local.ports[{index}].hostPort",
+                hint="use another hostPort",
+            )
+
+
+def own_container(have: Sequence[Container]) -> Container | None:
+    return next((container for container in have if container.balancer == NAME), None)
+
+
+def open_ports(have: Sequence[Container]) -> list[Port]:
+    """Those that are forwarded now."""
+    own = own_container(have)
+    return from_label(own.published) if own and own.state == "running" else []
+
+
+def from_label(label: str) -> list[Port]:
+    return [Port(*fields) for fields in json.loads(label or "[]")]
+
+
+def ingress_addresses(have: Sequence[Container]) -> dict[str, str]:
+    """`host:port` for `http` and `https`, where the spec has chosen them."""
+    schemes = {80: "http", 443: "https"}
+    return {
+        schemes[port.node_port]: f"{_LOOPBACK if port.address == _EVERY_ADDRESS else port.address}:{port.host_port}"
+        for port in reversed(open_ports(have))
+        if port.node_port in schemes
+    }
+
+
+def require_free(spec: ClusterSpec, have: Sequence[Container]) -> None:
+    """Raise MachinesError if another program has one of the ports."""
+    ours = {port.host_port for port in open_ports(have)}
+    for port in ports_of(spec):
+        if port.host_port not in ours and is_in_use(port.address, port.host_port):
+            raise MachinesError(
+                "local/port-taken",
+                f"spec.providers.local.ports: another program uses {port.address}:{port.host_port}",
+                hint=f"find the program: ss -ltnp | grep :{port.host_port}",
+            )
+
+
+def publish(docker: Docker, spec: ClusterSpec, have: Sequence[Container], mesh_addresses: Mapping[str, str]) -> bool:
+    """Forward the spec's ports to these nodes (name -> mesh address); return whether anything changed."""
+    own, ports = own_container(have), ports_of(spec)
+    nodes = [container for container in have if container.node in mesh_addresses]
+    contents = _files(ports, {mesh_addresses[node.node]: node.address for node in nodes}) if ports and nodes else {}
+    digest = hashlib.sha256(json.dumps([contents, [astuple(port) for port in ports]]).encode()).hexdigest()[:16]
+    if own and own.digest == digest and own.state == "running":
+        return False
+    if own:
+        docker.call("rm", "--force", own.id)
+    if contents:
+        container = docker.call("create", *_arguments(spec, ports, str(ensure(docker, spec)[_HOST]), digest, nodes[0].image_ref))
+        try:
+            docker.call("cp", "-", f"{container}:/", stdin=archive({path: (text, 0o644) for path, text in contents.items()}))
+            docker.call("start", container)
+        except MachinesError:
+            docker.attempt("rm", "--force", container)
+            raise
+    return bool(own or contents)
+
+
+def _files(ports: Sequence[Port], gateways: Mapping[str, str]) -> dict[str, str]:
+    """NodePorts answer only on a node's mesh address, so each gets a route through the node's container."""
+    sections = [
+        f"listen port-{port}\n    bind :{port}\n" + "".join(f"    server {each} {each}:{port}\n" for each in sorted(gateways))
+        for port in sorted({port.node_port for port in ports})
+    ]
+    template = Template((files("sloth.templates") / "local" / "ports.cfg").read_text(encoding="utf-8"))
+    return {
+        "etc/haproxy/sloth.cfg": template.substitute(retries=3 * len(gateways), sections="\n".join(sections)),
+        "etc/haproxy/routes": "".join(f"route replace {mesh} via {gateway}\n" for mesh, gateway in sorted(gateways.items())),
+    }
+
+
+def _arguments(spec: ClusterSpec, ports: Sequence[Port], address: str, digest: str, image: str) -> list[str]:
+    marks = {
+        labels.CLUSTER: spec.name,
+        labels.NODE: "",
+        labels.BALANCER: NAME,
+        labels.ADDRESS: address,
+        labels.DIGEST: digest,
+        labels.PUBLISHED: json.dumps([astuple(port) for port in ports]),
+    }
+    return [
+        *("--name", container_name(spec.name, NAME), "--hostname", NAME, "--network", network_name(spec.name), "--ip", address),
+        *(word for port in ports for word in ("--publish", f"{port.address}:{port.host_port}:{port.node_port}")),
+        # Root sets the routes. HAProxy's worker then gives it up, and its master must still be able to stop it.
+        *("--cap-drop", "ALL", *(word for name in ("NET_ADMIN", "SETUID", "SETGID", "KILL") for word in ("--cap-add", name))),
+        *("--security-opt", "no-new-privileges", "--stop-signal", "SIGTERM"),
+        *(word for key, value in marks.items() for word in ("--label", f"{key}={value}")),
+        *("--entrypoint", "sh", image, "-c", "ip -batch /etc/haproxy/routes && exec haproxy -W -db -f /etc/haproxy/sloth.cfg"),
+    ]

@@ -1,0 +1,23 @@
+"""Makes `hostPath` of a pool's `mounts` absolute, so that the recorded spec means the same folder from anywhere."""
+
+from __future__ import annotations
+
+import os
+from dataclasses import replace
+
+from sloth.config.tree import Path, Tree
+
+
+def with_absolute_host_paths(tree: Tree, folder: str, path: Path = ()) -> Tree:
+    """The tree with `~` expanded and relative paths joined to `folder`. Values of other forms are left to the schema."""
+    value = tree.value
+    match path, value:
+        case ("spec", "pools", int(), "mounts", int(), "hostPath"), str() if value and value.isprintable():
+            return replace(tree, value=os.path.abspath(os.path.join(folder, os.path.expanduser(value))))
+        case ((() | ("spec",) | ("spec", "pools", *_)), dict()):
+            children = {name: with_absolute_host_paths(child, folder, (*path, name)) for name, child in value.items()}
+            return replace(tree, value=children)
+        case ("spec", "pools", *_), list():
+            items = [with_absolute_host_paths(child, folder, (*path, index)) for index, child in enumerate(value)]
+            return replace(tree, value=items)
+    return tree

@@ -1,0 +1,26 @@
+"""`sloth stop` and `sloth start`."""
+
+from __future__ import annotations
+
+import typer
+
+from sloth.model.options import Options, Outcome
+from sloth.runtime.command import verb
+
+
+def register(app: typer.Typer) -> None:
+    """Add the verbs."""
+
+    @verb(app, "stop")
+    def stop(options: Options) -> Outcome:
+        """Shut down a local cluster's nodes to free CPU and memory. All data stays."""
+        from sloth.operations.power.switch import stop_cluster
+
+        return stop_cluster(options)
+
+    @verb(app, "start")
+    def start(options: Options) -> Outcome:
+        """Start a local cluster after `sloth stop` or a reboot, and wait until it is Ready."""
+        from sloth.operations.power.switch import start_cluster
+
+        return start_cluster(options)

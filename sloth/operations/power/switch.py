@@ -1,0 +1,110 @@
+"""Stops and starts all machines of a cluster. Neither applies changes of the spec: `up` does."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from sloth import registry
+from sloth.config.load import from_document
+from sloth.contracts.cloud import Cloud
+from sloth.contracts.provider import Stops
+from sloth.errors import UsageError
+from sloth.model.cluster import Cluster
+from sloth.model.options import Options, Outcome
+from sloth.model.phase import Phase, PhaseRun
+from sloth.model.words import counted
+from sloth.phases.connect import Connect
+from sloth.phases.inspect import Inspect
+from sloth.phases.nothing_under_way import NothingUnderWay
+from sloth.phases.server import running, server_of
+from sloth.phases.settle import Settle
+from sloth.phases.survey import Survey
+from sloth.phases.tools import Tools
+from sloth.runtime.artifacts import with_addons
+from sloth.runtime.context import RunContext, run_context
+from sloth.runtime.spec import known_spec
+
+
+def stop_cluster(options: Options) -> Outcome:
+    """Run `sloth stop`. Raises SlothError."""
+    with run_context(options, known_spec(options), "stop") as context:
+        stopped = [name for machines in _stoppable(context, "stop") for name in machines.stop_all()]
+        name = context.record.cluster
+    state = f"{counted(len(stopped), 'node')} stopped" if stopped else "already stopped"
+    return Outcome("Stopped", data={"cluster": name, "stopped": stopped}, text=f"{name}: {state}\nnext: sloth start")
+
+
+def start_cluster(options: Options) -> Outcome:
+    """Run `sloth start`. Raises SlothError."""
+    with run_context(options, known_spec(options), "start") as context:
+        if context.record.document:
+            context.loaded = with_addons(from_document(context.record.document), context.record)
+        started = [name for machines in _stoppable(context, "start") for name in machines.start_all()]
+        fresh = frozenset(started)
+        cluster = context.run(_phases(context.tools), replace(context.cluster(as_recorded=True), fresh=fresh, changed=fresh))
+        seconds = round(context.elapsed, 1)
+    name, nodes = cluster.spec.name, [node.name for node in cluster.nodes]
+    news = f"started: {', '.join(started)}" if started else "already running"
+    data = {"cluster": name, "started": started, "nodes": nodes, "seconds": seconds}
+    return Outcome("Started", data=data, text=f"{name}: {counted(len(nodes), 'node')} Ready; {news} ({seconds} s)")
+
+
+def _phases(tools: Tools) -> list[Phase]:
+    return [
+        NothingUnderWay(),
+        Survey(),
+        _RequireMembers(),
+        Connect(tools.login_for, rotate=False),
+        Inspect(tools.distribution),
+        _RequireServer(),
+        Settle(tools.distribution),
+    ]
+
+
+@dataclass(frozen=True)
+class _RequireMembers:
+    """Waiting is useless for a node whose machine is gone or that never joined."""
+
+    title: str = "Check the nodes"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        names = [lease.name for lease in cluster.record.leases]
+        running(cluster, names)
+        if unfinished := [name for name in names if not cluster.record.node(name).joined]:
+            raise UsageError("usage/not-running", f"{', '.join(unfinished)} never joined the cluster", hint="sloth up")
+        return cluster
+        yield  # makes this a generator, as phases are
+
+
+@dataclass(frozen=True)
+class _RequireServer:
+    """`Settle` would wait for nothing without one."""
+
+    title: str = "Find a control-plane node"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        server_of(cluster)
+        return cluster
+        yield
+
+
+def _stoppable(context: RunContext, verb: str) -> list[Stops]:
+    """The machines of all providers. Raises UsageError unless all can be stopped: half a cluster would lose its quorum."""
+    record = context.record
+    if not record.leases:
+        raise UsageError("usage/not-running", f"{record.cluster} has no nodes", hint="sloth up")
+    found: list[Stops] = []
+    for provider in dict.fromkeys(lease.provider for lease in record.leases):
+        # A cloud's machines would need its credentials only to say that they cannot.
+        machines = None if isinstance(registry.provider(provider), Cloud) else context.machines(provider)
+        if not isinstance(machines, Stops):
+            raise UsageError(
+                "usage/cannot-stop",
+                f"provider {provider} cannot {verb} its machines; nothing was changed",
+                detail="`stop` and `start` are for clusters whose nodes are all local",
+                hint="sloth up"
+                if verb == "start"
+                else "switch the machines off where they run, or delete them with `sloth down`",
+            )
+        found.append(machines)
+    return found

@@ -1,0 +1,110 @@
+"""Phase: give new nodes the images of `sloth images load`, which no registry has."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from shlex import quote
+from typing import cast
+
+from sloth.contracts.distribution import Distribution
+from sloth.contracts.lifecycle import HasContainerd
+from sloth.model.cluster import Cluster
+from sloth.model.kept_image import KeptImage
+from sloth.model.phase import Each, PhaseRun, Say
+from sloth.model.step import Ask, Do, Result, Script, Step, Upload, once
+
+LABEL = "sloth.dev/loaded"  # of an image on a node: the start of its archive's digest
+_FOLDER = "/var/lib/sloth/images"
+Marks = Mapping[str, str]  # image -> value of its label
+
+
+@dataclass(frozen=True)
+class LoadedImages:
+    """Runs before nodes join, so that no pod comes first, and after: K3s and RKE2 start containerd only when they join."""
+
+    distribution: Distribution
+    kept: Callable[[], Sequence[KeptImage]]
+    joined: bool = False
+    title: str = "Loaded images"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        """Asks nothing unless nodes join a cluster that has members."""
+        new = [node.name for node in cluster.nodes if _is_new(node.name, cluster)]
+        members = [node.name for node in cluster.nodes if node.name not in new and _was_member(node.name, cluster)]
+        if not new or not isinstance(self.distribution, HasContainerd):
+            return cluster
+        kept, ctr = self.kept(), self.distribution.ctr()
+        if not kept and not (self.joined and members):
+            return cluster
+        answers = yield Each(title=self.title, scripts={name: self._marks(ctr, name in new) for name in (*new, *members)})
+        elsewhere = [answers[name] for name in members if answers[name] is not None]
+        usable = [image for image in kept if not _superseded(image, elsewhere)]
+        wanted = {name: _newest(usable, name, cluster) for name in new if answers[name] is not None}
+        steps = {name: _missing_steps(ctr, images, answers[name]) for name, images in wanted.items()}
+        yield Each(title=self.title, scripts={name: once(each) for name, each in steps.items() if each})
+        everywhere = set(elsewhere[0]).intersection(*elsewhere) if elsewhere else set()
+        for image in sorted(everywhere - {each.name for each in usable}) if self.joined else ():
+            if lacking := [name for name in wanted if image not in answers[name]]:
+                text = f"{image} is missing on {', '.join(lacking)}, and this machine has no current copy"
+                yield Say(text=f"{text}: sloth images load {image}", warning=True)
+        return cluster
+
+    def _marks(self, ctr: str, new: bool) -> Script[Marks | None]:
+        """None if containerd does not answer. In a plan, the images of a node to come are named once."""
+        expected = "REF" if new and not self.joined else ""
+        result = cast(Result, (yield Ask(title="list images", run=f"{ctr} images ls", check=False, expected=expected)))
+        return read_marks(result.out) if result.ok else None
+
+
+def read_marks(listing: str) -> dict[str, str]:
+    """Loaded images in the output of `ctr images ls`."""
+    lines = (line for line in listing.splitlines() if f"{LABEL}=" in line)
+    return {line.split()[0]: line.partition(f"{LABEL}=")[2].split(",")[0].strip() for line in lines}
+
+
+def mark(sha256: str) -> str:
+    return sha256[:16]
+
+
+def import_steps(ctr: str, path: str, sha256: str, names: Sequence[str]) -> list[Step]:
+    """Upload an archive and import it. Pinned: the kubelet must not collect an image that no registry gives back."""
+    target = f"{_FOLDER}/{mark(sha256)}.tar"
+    labels = f"--label io.cri-containerd.pinned=pinned --label {LABEL}={mark(sha256)}"
+    return [
+        Upload(path=target, source=path, sha256=sha256, mode=0o600),
+        Do(title=f"import {', '.join(names)}", run=f"{ctr} images import {labels} {target} >/dev/null && rm {target}"),
+    ]
+
+
+def _is_new(name: str, cluster: Cluster) -> bool:
+    fact = cluster.fact(name)
+    return fact.get("kube.state", "none" if fact.predicted else "") in ("none", "broken")
+
+
+def _was_member(name: str, cluster: Cluster) -> bool:
+    """Before this run: the phases that join nodes also write `kube.state`, but only the inspection `booted`."""
+    return bool(cluster.fact(name).get("booted"))
+
+
+def _superseded(image: KeptImage, members: Sequence[Marks]) -> bool:
+    """Whether somebody has loaded another build since, from another machine."""
+    marks = {each[image.name] for each in members if image.name in each}
+    return not image.nodes and bool(marks) and mark(image.sha256) not in marks
+
+
+def _newest(kept: Sequence[KeptImage], node: str, cluster: Cluster) -> list[KeptImage]:
+    """The last image of each name that is for this node, in the order in which they were loaded."""
+    last = {image.name: image for image in kept if image.is_for(node, cluster.architecture(node))}
+    return [image for image in kept if last.get(image.name) is image]
+
+
+def _missing_steps(ctr: str, images: Sequence[KeptImage], marks: Marks) -> list[Step]:
+    """All archives in their order if one is missing, because a later one may replace a name in an earlier one."""
+    if all(marks.get(image.name) == mark(image.sha256) for image in images):
+        return []
+    archives = {image.sha256: image for image in images}.values()
+    steps = [step for image in archives for step in import_steps(ctr, image.path, image.sha256, image.archive_names)]
+    if removed := sorted({name for image in archives for name in image.archive_names} - {image.name for image in images}):
+        steps.append(Do(title=f"remove {', '.join(removed)}", run=f"{ctr} images rm {' '.join(map(quote, removed))}"))
+    return steps

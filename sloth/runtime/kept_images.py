@@ -1,0 +1,80 @@
+"""The archives of loaded images, in the cluster's folder of the data directory. `sloth down` deletes them with it."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from collections.abc import Collection, Sequence
+from dataclasses import asdict, dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from sloth.errors import StateError
+from sloth.files.durable import explained
+from sloth.files.folders import private
+from sloth.files.paths import cluster_dir
+from sloth.model.kept_image import KeptImage
+
+
+@dataclass(frozen=True)
+class KeptImages:
+    """Change it only under the cluster's lock. Every method can raise StateError."""
+
+    root: Path
+    cluster: str
+
+    @property
+    def _folder(self) -> Path:
+        return cluster_dir(self.root, self.cluster) / "images"
+
+    def read(self) -> list[KeptImage]:
+        """Oldest first, without those whose archive was deleted to free space."""
+        index = self._folder / "index.json"
+        try:
+            entries = json.loads(index.read_text(encoding="utf-8"))
+            images = [_image(entry) for entry in entries]
+        except FileNotFoundError:
+            return []
+        except (OSError, ValueError, TypeError, AttributeError) as error:
+            raise StateError("images/index", f"cannot read {index}", detail=str(error), hint=f"rm -r {self._folder}") from None
+        located = [replace(image, path=str(self._archive(image))) for image in images]
+        return [image for image in located if Path(image.path).is_file()]
+
+    def add(self, images: Sequence[KeptImage]) -> None:
+        """Copy their archives. They replace earlier images of the same name, on the nodes that they are for."""
+        for image in images:
+            with explained(self._folder):
+                if not (target := self._archive(image)).is_file():
+                    shutil.copyfile(image.path, private(self._folder) / "incoming").replace(target)
+            self._write([*_without(self.read(), image.name, image.nodes), image])
+
+    def remove(self, name: str, nodes: Collection[str]) -> None:
+        """Forget an image. With `nodes`, only where it was loaded for just these."""
+        if images := self.read():
+            self._write(_without(images, name, nodes))
+
+    def _archive(self, image: KeptImage) -> Path:
+        return self._folder / f"{image.sha256}.tar"
+
+    def _write(self, images: Sequence[KeptImage]) -> None:
+        with explained(self._folder):
+            fresh = self._folder / "index.new"
+            fresh.write_text(json.dumps([asdict(replace(image, path="")) for image in images]), encoding="utf-8")
+            fresh.replace(self._folder / "index.json")
+            for unused in set(self._folder.glob("*.tar")) - {self._archive(image) for image in images}:
+                unused.unlink()
+
+
+def _image(entry: dict[str, Any]) -> KeptImage:
+    lists: dict[str, Any] = {key: tuple(value) for key, value in entry.items() if isinstance(value, list)}
+    return KeptImage(**(entry | lists))
+
+
+def _without(images: Sequence[KeptImage], name: str, nodes: Collection[str]) -> list[KeptImage]:
+    kept = []
+    for image in images:
+        if image.name != name or (nodes and not image.nodes):
+            kept.append(image)
+        elif nodes and (others := tuple(node for node in image.nodes if node not in nodes)):
+            kept.append(replace(image, nodes=others))
+    return kept
