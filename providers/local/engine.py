@@ -6,8 +6,6 @@ from sloth.api import MachinesError
 
 from .docker import Docker
 
-_HINT = "use Docker Desktop, or Docker Engine as root without userns-remap; list your engines: docker context ls"
-
 
 def unsupported(docker: Docker) -> MachinesError | None:
     """Why this engine cannot run nodes. None if it can, or if it does not answer: other errors say that."""
@@ -32,4 +30,9 @@ def _without_context(output: bytes) -> bytes:
 
 
 def _refuse(engine: str, why: str) -> MachinesError:
-    return MachinesError("local/engine-unsupported", f"local nodes do not run in {engine}", detail=why, hint=_HINT)
+    return MachinesError(
+        "local/engine-unsupported",
+        f"local nodes do not run in {engine}",
+        detail=f"{why}\nuse Docker Desktop, or Docker Engine as root without userns-remap",
+        hint="docker context ls",
+    )

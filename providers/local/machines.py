@@ -31,6 +31,8 @@ class LocalMachines(Machines):
     emit: Emit
     image: NodeImage
     docker: Docker = field(default_factory=Docker)
+    # `expose`, `forward` and `balance` come in a row, and each changes only its own container: they share one listing.
+    _listed: list[list[Container]] = field(default_factory=list, compare=False)
 
     def apply(self, wanted: Sequence[MachineRequest]) -> Sequence[Machine]:
         """Create missing and start stopped containers; update their limits."""
@@ -71,11 +73,13 @@ class LocalMachines(Machines):
 
     def balance(self, targets: Sequence[str]) -> str:
         """One control-plane node: its own published port. More: an HAProxy container in front of them."""
-        return balancer.balance(self.docker, self.spec, self._containers(), targets)
+        containers = self._listed.pop() if self._listed else self._containers()
+        return balancer.balance(self.docker, self.spec, containers, targets)
 
     def expose(self, targets: Sequence[str]) -> None:
         """An HAProxy container in front of ports 80 and 443 of the nodes, which may come and go."""
-        ingress.expose(self.docker, self.spec, self._containers(), targets)
+        self._listed[:] = [self._containers()]
+        ingress.expose(self.docker, self.spec, self._listed[0], targets)
 
     def exposed(self) -> Mapping[str, str]:
         """Its ports, or those that the spec has chosen for the same."""
@@ -85,7 +89,8 @@ class LocalMachines(Machines):
 
     def forward(self, mesh_addresses: Mapping[str, str]) -> None:
         """An HAProxy container for the ports that the spec chooses."""
-        if published.publish(self.docker, self.spec, self._containers(), mesh_addresses):
+        containers = self._listed[0] if self._listed else self._containers()
+        if published.publish(self.docker, self.spec, containers, mesh_addresses):
             detail = ", ".join(map(str, published.ports_of(self.spec))) or "closed"
             self.emit(Event(kind="machine", title="ports", detail=detail, changed=True))
 
@@ -239,6 +244,7 @@ class LocalMachines(Machines):
                 raise
 
     def _containers(self) -> list[Container]:
+        self._listed.clear()
         return listing(self.docker, f"{CLUSTER}={self.spec.name}")
 
     def _nodes(self, *, gone: bool = False) -> dict[str, Container]:

@@ -31,10 +31,8 @@ class Lock:
 
     def pin(self, variant: Variant) -> Entry | None:
         """Return the pin of that variant, or None. A pin belongs to a file, whose name contains version and architecture."""
-        for each in self.entries:
-            if (each.name, each.kind, each.file) == (variant.need.name, variant.need.kind, variant.file):
-                return each
-        return None
+        wanted = (variant.need.name, variant.need.kind, variant.file)
+        return next((each for each in self.entries if (each.name, each.kind, each.file) == wanted), None)
 
     def architectures(self) -> list[str]:
         """Those for which artifacts of nodes are pinned."""

@@ -94,7 +94,6 @@ def bring_up(
     whose removal is confirmed.
     """
     from sloth.cluster.rehearsal import rehearse, still_true
-    from sloth.cluster.summary import up_lines, volume_lines
     from sloth.cluster.summary_file import summarized
     from sloth.cluster.volume_loss import with_advice
     from sloth.runtime.spec import load
@@ -114,7 +113,10 @@ def bring_up(
         data, nodes, record, lost = _run(
             options, loaded, targets, then, anew=anew, yes=yes, lose_volumes=lose_volumes, prepare=prepare
         )
-        page.lines = [*up_lines(data, nodes), *volume_lines(lost)]
+        if summary:  # its tables are slow to import
+            from sloth.cluster.summary import up_lines, volume_lines
+
+            page.lines = [*up_lines(data, nodes), *volume_lines(lost)]
     changed = data["changed"]
     what = f"{data['cluster']}: {counted(len(nodes), 'node')} Ready, Kubernetes {data['kubernetes']}"
     news = f"changed: {', '.join(changed)}" if changed else "nothing to change"

@@ -76,7 +76,8 @@ def mask(text: str) -> str:
     """
     parts, begin, at = [], 0, 0
     while at <= len(text) - _SHORTEST_MASKED:
-        found = next((x for x in _by_head.get(text[at : at + _SHORTEST_MASKED], ()) if text.startswith(x, at)), "")
+        candidates = _by_head.get(text[at : at + _SHORTEST_MASKED])
+        found = next((x for x in candidates if text.startswith(x, at)), "") if candidates else ""
         if found:
             parts += [text[begin:at], MASK]
             begin = at + len(found)

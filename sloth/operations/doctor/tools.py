@@ -59,7 +59,7 @@ def docker_kind(context: Context) -> Finding:
         id="docker-kind",
         title="the engine can run nodes",
         ok=problem is None,
-        detail=f"{problem.summary}: {problem.detail}" if problem else "",
+        detail="; ".join([problem.summary, *problem.detail.splitlines()]) if problem else "",
         hint=problem.hint if problem else "",
     )
 

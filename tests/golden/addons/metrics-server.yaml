@@ -151,7 +151,7 @@ spec:
           containerPort: 10250
         readinessProbe:
           httpGet:
-            path: /readyz
+            path: /readyz?exclude=metric-storage-ready
             port: https
             scheme: HTTPS
           periodSeconds: 1
