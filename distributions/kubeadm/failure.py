@@ -19,9 +19,10 @@ _LAST = re.compile(r"^error: (?:error execution phase (?P<phase>[\w/-]+): )?(?P<
 _WAITING = re.compile(r"^kubeadm was at: (.+)", re.M | re.S)
 _SLOW = re.compile(r"context deadline exceeded|Client\.Timeout exceeded|TLS handshake timeout|etcdserver: request timed out")
 _NO_KUBELET = "the kubelet does not start"
+_NO_CERTIFICATE = "the kubelet got no certificate: the control plane is too slow, or no controller signs"
 _MEANING = (
     ("too many learner members", "another new etcd member is still a learner, and only one is allowed at a time"),
-    ("TLS [Bb]ootstrap", "the kubelet got no certificate"),
+    ("TLS [Bb]ootstrap", _NO_CERTIFICATE),
     (r"waiting for the kubelet to start|\[kubelet-check\] Waiting", _NO_KUBELET),
     (r"\[(control-plane|api)-check\]", "the control plane did not become healthy"),
     ("in sync with leader", "the new etcd member is still a learner"),
@@ -80,6 +81,8 @@ def _meaning(words: str) -> str:
 
 
 def _hint(error: StepError, means: str, node: str) -> str:
+    if means == _NO_CERTIFICATE:
+        return with_larger_factor("sloth up")
     return f"sloth ssh {node} -- journalctl -u kubelet -n 50" if means == _NO_KUBELET else error.hint
 
 

@@ -30,7 +30,7 @@ from sloth.api import (
 from . import encryption
 from .config import init_text, join_text
 from .failure import explained, kubeadm
-from .layout import API_ANSWERS, CONFIG, JOIN_CONFIG, JOINING, OWN_API_ANSWERS, QUICK
+from .layout import API_ANSWERS, BALANCER, CONFIG, JOIN_CONFIG, JOINING, OWN_API_ANSWERS, QUICK
 from .leaving import ETCD
 from .reset import reset
 from .resume import read_state
@@ -169,7 +169,8 @@ def _join(node: Node, cluster: Cluster, info: JoinInfo, *, title: str = "kubeadm
     return [
         Wait(
             title="wait for the Kubernetes API",
-            until=API_ANSWERS,
+            # This node cannot see that the control plane is starved, so its request is patient from the start.
+            until=f'[ "$(curl -sk -m 30 https://{BALANCER}/readyz)" = ok ]',
             diagnose="systemctl --no-pager status sloth-api-balancer; journalctl -u sloth-api-balancer -n 20 --no-pager -o cat",
             hint="sloth status",
         ),
