@@ -56,7 +56,7 @@ def _take_down(options: Options, page: Page, *, yes: bool, forget_backups: bool)
     from sloth.cluster.volume_loss import find_loss
     from sloth.model.event import Event
     from sloth.runtime.context import run_context
-    from sloth.runtime.prompts import type_name
+    from sloth.runtime.prompts import has_terminal, type_name
     from sloth.runtime.spec import known_spec
 
     loaded = known_spec(options)
@@ -77,8 +77,10 @@ def _take_down(options: Options, page: Page, *, yes: bool, forget_backups: bool)
         backups = outliving(options, spec, context.record, forget=forget_backups)
         existing = any(pool.hosts for pool in spec.pools)
         loss = find_loss(context, [lease.name for lease in context.record.leases] if going or existing else [])
-        if (going or loss.text or (backups and forget_backups)) and not yes:
-            type_name(spec.name, going, "\n".join(filter(None, [loss.text.rstrip(), *made.staying, backups])))
+        # Scripts may rely on it: without a terminal, existing hosts alone need no --yes.
+        hosts = [f"the node on host {lease.name}" for lease in context.record.leases if not lease.ordinal and has_terminal()]
+        if (going or hosts or loss.text or (backups and forget_backups)) and not yes:
+            type_name(spec.name, [*going, *hosts], "\n".join(filter(None, [loss.text.rstrip(), *made.staying, backups])))
         elif loss.text:
             context.adapters.emit(Event(kind="warning", title=loss.text.rstrip()))
         kubeconfig = context.record.kubeconfig

@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING
 
 from sloth.errors import UsageError
-
-if TYPE_CHECKING:
-    pass
 
 
 def say(text: str) -> None:
@@ -16,9 +12,13 @@ def say(text: str) -> None:
     sys.stderr.write(text + "\n")
 
 
+def has_terminal() -> bool:
+    return sys.stdin.isatty()
+
+
 def need_terminal(question: str) -> None:
     """Require a terminal for questions. Raises UsageError in CI and pipes."""
-    if not sys.stdin.isatty():
+    if not has_terminal():
         raise UsageError(
             "usage/no-terminal",
             "a confirmation is needed, but there is no terminal: nothing was changed",

@@ -45,6 +45,8 @@ rm -f /etc/apt/sources.list.d/*
 echo 'deb [trusted=yes] copy:/srv/packages ./' >/etc/apt/sources.list
 """
 _DOCKER = """
+# The container's root is an overlay, which cannot hold another one.
+mkdir /var/lib/rancher/disk /var/lib/sloth-containerd && mount --bind /var/lib/rancher/disk /var/lib/sloth-containerd
 mkdir -p /etc/docker && echo '{"storage-driver": "vfs", "bip": "192.168.231.1/24"}' >/etc/docker/daemon.json
 cd /srv/packages && dpkg --force-unsafe-io --install containerd_*.deb docker.io_*.deb tini_*.deb >/dev/null
 systemctl start docker

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 from dataclasses import replace
+from dataclasses import replace
 
 import pytest
 
@@ -130,3 +131,16 @@ def test_a_record_of_the_time_before_an_upgrade_is_no_reason_to_refuse_a_backup(
     assert world.state.load().kubernetes_version == record.kubernetes_version
     assert world.living()["cp-1"].text(DATA) == "of the backup"
     assert bring_up(world.options, yes=True).data["changed"] == []
+
+
+def test_existing_hosts_are_named_before_they_are_cleaned(world, monkeypatch, capsys):
+    """Their provider has no resources to list."""
+    record = world.state.load()
+    world.state.save(replace(record, leases=tuple(replace(lease, ordinal=0) for lease in record.leases)))
+    monkeypatch.setattr(type(world.machines), "leftovers", lambda _: ())
+    asked = io.StringIO("another\n")
+    asked.isatty = lambda: True
+    monkeypatch.setattr("sys.stdin", asked)
+    with pytest.raises(UsageError):
+        take_down(world.options, yes=False)
+    assert "the node on host cp-1" in capsys.readouterr().err
