@@ -30,7 +30,7 @@ from sloth.api import (
 from . import encryption
 from .config import init_text, join_text
 from .failure import explained, kubeadm
-from .layout import API_ANSWERS, BALANCER, CONFIG, JOIN_CONFIG, JOINING, OWN_API_ANSWERS, QUICK
+from .layout import API_ANSWERS, ATTEMPT, BALANCER, CONFIG, JOIN_CONFIG, OWN_API_ANSWERS, QUICK
 from .leaving import ETCD
 from .reset import reset
 from .resume import read_state
@@ -124,7 +124,7 @@ def join(node: Node, cluster: Cluster, info: JoinInfo) -> Script[None]:
             raise error
         yield from explained([*_join(node, cluster, info), member("joined")], node.name)
         return
-    unfinished = "started" in seen and f"joining {info.ca_hash}" in seen
+    unfinished = "started" in seen and f"attempt {info.ca_hash}" in seen
     if (unfinished and (yield from _continue(node, cluster, info))) or cast(Result, (yield _works(node))).ok:
         yield member("joined")
         return
@@ -175,7 +175,7 @@ def _join(node: Node, cluster: Cluster, info: JoinInfo, *, title: str = "kubeadm
             hint="sloth status",
         ),
         *(encryption.files(cluster) if node.is_control_plane else []),
-        Put(path=JOINING, content=f"{info.ca_hash}\n"),
+        Put(path=ATTEMPT, content=f"{info.ca_hash}\n"),
         Put(path=JOIN_CONFIG, content=join_text(node, cluster, info), mode=0o600),
         kubeadm(
             title,

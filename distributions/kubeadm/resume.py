@@ -6,7 +6,7 @@ from typing import cast
 
 from sloth.api import API_STATE, CONTROL_PLANE_PORTS, Ask, Do, Result, Script, listeners
 
-from .layout import CONFIG, JOINING, MEMBER
+from .layout import ATTEMPT, MEMBER
 
 _STARTED = "[ -s /var/lib/kubelet/config.yaml ]"  # kubeadm writes it after certificates and manifests
 
@@ -15,7 +15,7 @@ def read_state() -> Script[list[str]]:
     """The node's state, one word or pair in each line.
 
     `member`; `answers` or `slow` (its API server); `left` (incomplete data); `started` (kubeadm got as far as the kubelet);
-    `config SHA256` (of the last init); `joining CA-HASH` (of an unfinished join); `port N NAME`.
+    `attempt ID` (of an unfinished init or join); `port N NAME`.
     """
     seen = cast(Result, (yield _look())).out.splitlines()
     if "member" in seen or "left" not in seen:
@@ -38,8 +38,7 @@ def _look() -> Ask:
         "ls -d /etc/kubernetes/manifests/*.yaml /etc/kubernetes/pki /etc/kubernetes/*.conf /var/lib/etcd/member "
         "/var/lib/kubelet/config.yaml 2>/dev/null | grep -q . && echo left; "
         f"{_STARTED} && echo started; "
-        f'[ -s {CONFIG} ] && echo "config $(sha256sum <{CONFIG} | cut -c1-64)"; '
-        f'[ -s {JOINING} ] && echo "joining $(cat {JOINING})"; '
+        f'[ -s {ATTEMPT} ] && echo "attempt $(cat {ATTEMPT})"; '
         f"{listeners(CONTROL_PLANE_PORTS)}",
         check=False,
         expected="",

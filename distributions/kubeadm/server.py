@@ -22,7 +22,7 @@ from sloth.api import (
 from . import encryption, startup
 from .config import init_text
 from .failure import explained, kubeadm
-from .layout import CONFIG, JOINING, MEMBER, OWN_API_ANSWERS, QUICK
+from .layout import ATTEMPT, CONFIG, MEMBER, OWN_API_ANSWERS, QUICK
 from .reset import reset
 from .resume import read_state
 
@@ -45,13 +45,13 @@ def first_server(node: Node, cluster: Cluster) -> Script[None]:
             raise error
         # Nothing of value can be lost: no node but this one was ever a member, and its API never answered.
         before: list[Step] = [reset(node, cluster)] if "left" in seen else []
-        steps = [*before, config, *encryption.files(cluster), _init(cluster), _done(), *startup.learners(node, cluster)]
+        steps = [*before, config, *encryption.files(cluster), _init(cluster, text), _done(), *startup.learners(node, cluster)]
         yield from explained(steps, node.name)
 
 
 def _is_starting(seen: list[str], text: str) -> bool:
     """Whether an earlier attempt is worth waiting for. One with another spec is not: the user may have corrected its cause."""
-    same = f"config {hashlib.sha256(text.encode()).hexdigest()}" in seen
+    same = f"attempt {_digest(text)}" in seen
     return "started" in seen and (same or "slow" in seen)
 
 
@@ -60,9 +60,13 @@ def _last_run() -> Wait:
     return Wait(title=title, until=API_ANSWERS_EVENTUALLY, timeout=240.0, diagnose=WHY, hint="sloth up")
 
 
-def _init(cluster: Cluster) -> Do:
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()
+
+
+def _init(cluster: Cluster, text: str) -> Do:
     command = f"kubeadm init --config {CONFIG} --skip-token-print --skip-certificate-key-print"
-    return kubeadm("kubeadm init", command, before=startup.lengthen_leases(cluster))
+    return kubeadm("kubeadm init", command, before=f"echo {_digest(text)} >{ATTEMPT}; {startup.lengthen_leases(cluster)}")
 
 
 def _phase(name: str) -> Do:
@@ -85,7 +89,7 @@ def member(how: str) -> Do:
         title="record the membership",
         unless=f"[ -s {MEMBER} ]",
         run=f"mkdir -p {MEMBER.rpartition('/')[0]} && echo {how} >{MEMBER}.new && sync {MEMBER}.new && mv {MEMBER}.new {MEMBER}"
-        f" && rm -f {JOINING}",
+        f" && rm -f {ATTEMPT}",
     )
 
 

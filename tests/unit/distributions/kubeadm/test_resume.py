@@ -51,7 +51,7 @@ def test_a_half_made_node_is_made_anew() -> None:
 def starting(text: str | None = None) -> str:
     """The state of a node on which `kubeadm init` started the kubelet, with this configuration or that of the spec."""
     (put,) = [step for step in init("").steps if isinstance(step, Put)]
-    return f"left\nstarted\nconfig {hashlib.sha256((text or str(put.content)).encode()).hexdigest()}"
+    return f"left\nstarted\nattempt {hashlib.sha256((text or str(put.content)).encode()).hexdigest()}"
 
 
 WAIT, SLOW = "wait for the control plane of the last run", "check whether the API server is slow"
@@ -61,6 +61,7 @@ TOO_SLOW = TooSlow("step/timed-out", "too slow", hint="sloth up --timeout-factor
 
 @pytest.mark.parametrize("seen", [starting(), starting("another spec") + "\nslow"], ids=["not listening yet", "slow"])
 def test_init_continues_a_control_plane_that_is_coming_up(seen: str) -> None:
+    assert starting().rpartition(" ")[2] in init("").text("kubeadm init"), "an attempt leaves its digest"
     titles = init(seen).titles
     assert RESET not in titles and "kubeadm init" not in titles
     assert titles.index(WAIT) < titles.index("kubeadm init phase addon kube-proxy") < titles.index("record the membership")
@@ -113,7 +114,7 @@ CONTINUE = "continue kubeadm join"
 
 
 def rejoin(node: object, answers: dict[str, Result | str | StepError], ca_hash: str = "sha256:cafe") -> Run:
-    given = {LOOK: f"left\nstarted\njoining {ca_hash}", "check whether the membership works": Result(exit=1), **answers}
+    given = {LOOK: f"left\nstarted\nattempt {ca_hash}", "check whether the membership works": Result(exit=1), **answers}
     return run(KUBEADM.join(node, OF, INFO), given)  # type: ignore[arg-type]
 
 
