@@ -1,4 +1,4 @@
-"""The real containerd and apt of a node behind a proxy, with registries that want a login and have the company's authority.
+"""A running cluster whose spec gets a proxy, logins and an authority, and loses them again. Details: tests/lab.
 
 The tests build on each other, in order.
 """
@@ -10,8 +10,8 @@ from urllib.parse import quote
 import pytest
 
 from tests.e2e.cluster import docker, eventually
-from tests.e2e.long.company import LOGIN, NAMES, PROXY_LOGIN, company_network
 from tests.kube.trust.loopback import authority
+from tests.lab.company import LOGIN, NAMES, PROXY_LOGIN, company_network
 
 NODE = "control-1"
 ADDONS = [{"name": name, "enabled": False} for name in ("metrics-server", "local-path", "network-policy")]
@@ -66,21 +66,6 @@ def test_pods_pull_through_proxy_with_logins(bed, company):
     assert company.pulled == company.proxied == {"registry.corp.test", "mirror.corp.test", "registry-1.docker.io"}
 
 
-def test_exception_is_pulled_directly(bed, company):
-    run_pod(bed, "direct", f"{company.direct}/shop:1")
-    assert company.direct in company.pulled and company.origin[0] not in company.proxied
-
-
-@pytest.mark.parametrize("direct", [False, True])
-def test_apt_uses_proxy_and_authority(bed, company, direct):
-    host = company.direct if direct else "apt.corp.test"
-    company.proxied.clear()
-    only = "-o Dir::Etc::sourcelist=/tmp/company.list -o Dir::Etc::sourceparts=/dev/null -o APT::Update::Error-Mode=any"
-    bed.inside(NODE, f"echo 'deb [trusted=yes] https://{host}/ ./' >/tmp/company.list && apt-get {only} update")
-    assert "of-the-company" in bed.inside(NODE, "cat /var/lib/apt/lists/*Packages")
-    assert company.proxied == (set() if direct else {host})
-
-
 def test_passwords_are_only_in_private_files(bed, company):
     patterns = " ".join(f"-e {word}" for word in PASSWORDS)
     files = bed.inside(NODE, f"grep -rlsI {patterns} /etc /usr/local/lib /var/lib/sloth /run/sloth | xargs stat -c '%a %n'")
@@ -104,12 +89,6 @@ def test_kubernetes_never_sees_proxy(bed, company):
 def test_second_run_changes_nothing(bed, company):
     assert bed.up()["changed"] == []
     assert bed.json("status", "--drift")["data"]["drift"] == []
-
-
-def test_new_password_reaches_containerd(bed, company):
-    set_proxy(bed, company, "pr0xy-second")
-    bed.up()
-    assert "pr0xy-second" in bed.inside(NODE, "cat /proc/$(pgrep -x containerd)/environ")
 
 
 def test_removed_fields_leave_node(bed, company):
