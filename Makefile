@@ -7,7 +7,7 @@ DEMO := templates/specs/demo.yaml
 CODE := sloth providers distributions addons templates tests integrations
 export SLOTH_CHECKOUT := $(CURDIR)
 
-.PHONY: help install setup up down test check lint types imports unit coverage explore clouds deep lab e2e long installs integrations distributions bench docs picture sync descriptors kubelet lock release fmt clean
+.PHONY: help install setup up down test check lint types imports unit coverage explore clouds deep lab e2e vm vm-laptop long installs integrations distributions bench docs picture sync descriptors kubelet lock release fmt clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -76,6 +76,12 @@ lab: setup ## tests with real containers, no Kubernetes
 
 e2e: setup ## tests with real clusters
 	$(BIN)/python -m tests.run e2e
+
+vm: setup ## a virtual machine with Debian's kernel joins a cluster over SSH (needs root; CI runs it when it has time)
+	$(BIN)/python -m tests.run vm
+
+vm-laptop: setup ## a local cluster inside a virtual machine, as on a Linux laptop (needs root)
+	$(BIN)/python -m tests.run vm-laptop
 
 long: setup ## kills at every moment; upgrades, restores, rotations and addons on real clusters
 	$(BIN)/python -m tests.run long

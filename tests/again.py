@@ -31,7 +31,7 @@ def pytest(command: Sequence[str], alone: Sequence[str], env: Mapping[str, str],
 
 def _repeatable(test: str) -> str:
     """Tests on real nodes build on the earlier ones in their module."""
-    return test.partition("::")[0] if test.startswith(("tests/e2e/", "tests/lab/")) else test
+    return test.partition("::")[0] if test.startswith(("tests/e2e/", "tests/lab/", "tests/vm/")) else test
 
 
 def _failed(cache: Path) -> list[str]:

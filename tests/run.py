@@ -198,6 +198,11 @@ def distributions() -> None:
     run(str(BIN / "pytest"), "-q", "--durations=15", "tests/standins", STORY)
 
 
+def vm(module: str) -> None:
+    """One suite in a virtual machine. Each of its tests takes minutes and needs the earlier ones: the first failure ends it."""
+    _parallel("loadfile", "--exitfirst", f"tests/vm/{module}.py", workers=1)
+
+
 def installs() -> None:
     """A dry run of a release, installed in every way; its container image runs the demo."""
     _parallel("loadfile", INSTALLS, workers=1)
@@ -233,6 +238,8 @@ def main(stage: str) -> None:
         "kube": lambda: with_engine(kube),
         "lab": lambda: with_engine(lab),
         "e2e": lambda: with_engine(e2e),
+        "vm": lambda: with_engine(lambda: vm("test_ssh_host")),
+        "vm-laptop": lambda: with_engine(lambda: vm("test_laptop")),
         "long": long,
         "installs": lambda: with_engine(installs),
         "integrations": lambda: with_engine(integrations),
