@@ -20,6 +20,7 @@ _PATHS = (
     "/etc/systemd/system/kubelet.service",
     "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf",
     "/run/containerd/runc/k8s.io",
+    "/var/lib/sloth/kubeadm-upgrade.log",
 )
 
 

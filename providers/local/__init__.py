@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from ipaddress import ip_network
 from typing import Any
@@ -15,6 +16,7 @@ from .image import NodeImage
 from .machines import LocalMachines
 
 _MOST_NODES = 1000  # what the smallest subnet that sloth takes by itself has room for
+_LOOPBACK = re.compile(r"[/@](localhost|127\.[0-9.]+|\[::1\])(:[0-9]+)?/?$")
 
 
 class LocalProvider(Provider):
@@ -40,7 +42,7 @@ class LocalProvider(Provider):
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
         pools = [pool for pool in spec.pools if pool.provider == self.name]
         of_pools = [problem for pool in pools for problem in (*limits.check(pool), *mounts.check(pool))]
-        return [*self._check_network(spec), *published.check(spec), *of_pools]
+        return [*self._check_network(spec), *published.check(spec), *of_pools, *(_check_proxy(spec) if pools else ())]
 
     def _check_network(self, spec: ClusterSpec) -> Sequence[SlothError]:
         """Check the network option, and that it has an address for each node."""
@@ -76,6 +78,14 @@ class LocalProvider(Provider):
         """The network if the spec sets it; otherwise sloth chooses a free one."""
         network = spec.providers.get(self.name, {}).get("network")
         return {"spec.providers.local.network": str(network)} if network else {}
+
+
+def _check_proxy(spec: ClusterSpec) -> Sequence[SlothError]:
+    url = spec.network.proxy.url.source if spec.network.proxy else ""
+    if not isinstance(url, str) or not _LOOPBACK.search(url):
+        return []
+    hint = "use an address of this machine that containers reach, such as host.docker.internal with Docker Desktop"
+    return [ConfigError("local/proxy-on-loopback", "spec.network.proxy.url: on a local node, that is the node itself", hint=hint)]
 
 
 def _bad_network(text: str, why: str) -> ConfigError:

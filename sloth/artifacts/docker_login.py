@@ -76,7 +76,7 @@ def _from_file(entry: Mapping[str, str]) -> Login | None:
         return Login(secret=Secret(entry["identitytoken"]))
     username, password = entry.get("username", ""), entry.get("password", "")
     if entry.get("auth"):
-        username, _, password = base64.b64decode(entry["auth"], validate=True).decode().partition(":")
+        username, _, password = base64.b64decode("".join(entry["auth"].splitlines()), validate=True).decode().partition(":")
     return Login(username=username, secret=Secret(password)) if username else None
 
 

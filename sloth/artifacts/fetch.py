@@ -10,7 +10,7 @@ import urllib.request
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from ssl import SSLContext, create_default_context
+from ssl import VERIFY_X509_STRICT, SSLContext, create_default_context
 from typing import Any
 from urllib.parse import urlencode, urlsplit
 
@@ -83,8 +83,8 @@ class Http:
         """Send one request and follow redirects. Raises Refused, MachinesError, OSError."""
         self.check(url)
         handlers: list[urllib.request.BaseHandler] = [_Redirects(self)]
-        if self.context:
-            handlers.append(urllib.request.HTTPSHandler(context=self.context))
+        if self.context or url.startswith("https:"):
+            handlers.append(urllib.request.HTTPSHandler(context=self.context or _context()))
         request = urllib.request.Request(url, body, headers={"User-Agent": "sloth", **headers}, method=method)  # noqa: S310
         try:
             with urllib.request.build_opener(*handlers).open(request, timeout=stretched(self.timeout)) as response:
@@ -105,10 +105,15 @@ class Http:
 
 def trusting(authorities: str) -> SSLContext | None:
     """A context with this machine's certificate authorities and these (PEM); None if there are no further ones."""
-    if not authorities:
-        return None
+    return _context(authorities) if authorities else None
+
+
+def _context(authorities: str = "") -> SSLContext:
     context = create_default_context()
-    context.load_verify_locations(cadata=authorities)
+    # Python 3.13 began to refuse authorities that curl and Docker accept, such as those of many companies' proxies.
+    context.verify_flags &= ~VERIFY_X509_STRICT
+    if authorities:
+        context.load_verify_locations(cadata=authorities)
     return context
 
 

@@ -65,18 +65,20 @@ def _kubernetes(given: Mapping[str, Any]) -> KubernetesSpec:
         load_balancer=given["api"]["loadBalancer"],
         encryption=given["encryption"]["enabled"],
         kubelet=copy.deepcopy(given["kubelet"]["config"]),
-        registries={name: tuple(urls) for name, urls in given["registries"]["mirrors"].items()},
+        registries={_registry(name): tuple(urls) for name, urls in given["registries"]["mirrors"].items()},
         logins=_logins(given["registries"].get("logins", {})),
         args={name: {flag: _flag(value) for flag, value in given[name]["args"].items()} for name in COMPONENTS},
         options={name: copy.deepcopy(value) for name, value in given.items() if name not in common},
     )
 
 
+def _registry(name: str) -> str:
+    return "docker.io" if name in _DOCKER_HUB else name
+
+
 def _logins(given: Mapping[str, Any]) -> dict[str, RegistryLogin]:
     return {
-        "docker.io" if host in _DOCKER_HUB else host: RegistryLogin(
-            username=login["username"], password=Reference(login["password"], resolve)
-        )
+        _registry(host): RegistryLogin(username=login["username"], password=Reference(login["password"], resolve))
         for host, login in given.items()
     }
 

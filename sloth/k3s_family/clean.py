@@ -15,12 +15,13 @@ from sloth.model.node import Node
 from sloth.model.step import Do, Script
 from sloth.node_setup.inventory import PUT_BACK
 from sloth.node_setup.sweep import sweep_network
+from sloth.node_setup.text import HOSTING
 
 
 def stop_all(flavour: K3sVariant) -> str:
     """Shell text that stops its processes and removes its mounts and interfaces."""
     units = f"{flavour.server_unit} {flavour.agent_unit}"
-    return TEXTS.text("stop-all.sh", UNITS=units, DATA=flavour.data, PUT_BACK=PUT_BACK)
+    return TEXTS.text("stop-all.sh", UNITS=units, DATA=flavour.data, PUT_BACK=PUT_BACK, MOUNTS=HOSTING.text("mounts.sh"))
 
 
 def reset(node: Node, cluster: Cluster, flavour: K3sVariant) -> Do:

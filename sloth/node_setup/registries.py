@@ -62,7 +62,9 @@ def registries_steps(spec: ClusterSpec) -> list[Step]:
     """Write a hosts.toml per registry, which containerd reads for every pull, and delete old ones."""
     mirrors = spec.kubernetes.registries
     wanted = " ".join(sorted(mirrors))
-    keep = f'case " {wanted} " in *" $name "*) ;; *) rm -rf "{_FOLDER}/$name" ;; esac'
+    keep = (
+        f'case " {wanted} " in *" $name "*) ;; *) rm -f "{_FOLDER}/$name/hosts.toml"; rmdir "{_FOLDER}/$name" 2>/dev/null ;; esac'
+    )
     drop = f"for name in $(cat {_LIST} 2>/dev/null); do {keep}; done"
     forget = Do(
         title="remove old registry mirrors",

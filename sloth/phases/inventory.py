@@ -20,6 +20,7 @@ from sloth.node_setup.host import HOST_FILES
 from sloth.node_setup.inventory import note_steps, written_paths
 from sloth.node_setup.network import CONF_DIR, POD_NETWORK_UNITS, cni_path
 from sloth.node_setup.outbound import OUTBOUND_FILES, outbound_removal
+from sloth.node_setup.packages import BEGUN
 from sloth.phases.stamp import FOLDER, digest, stamped
 
 _STAMP = "inventory"
@@ -53,7 +54,7 @@ def take_inventory(cluster: Cluster) -> Generator[Order, Any, None]:
 
 
 def mesh_notes(node: Node, cluster: Cluster) -> list[Step]:
-    paths = (FOLDER, "/usr/local/lib/sloth", *OUTBOUND_FILES, *mesh.host_paths(layout_of(cluster.record)))
+    paths = (FOLDER, BEGUN, "/usr/local/lib/sloth", *OUTBOUND_FILES, *mesh.host_paths(layout_of(cluster.record)))
     return note_steps("mesh", node, cluster, paths, mesh_stop(cluster))
 
 

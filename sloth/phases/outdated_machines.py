@@ -30,5 +30,7 @@ def report_outdated(cluster: Cluster, machines: Mapping[str, Machine], *, strict
 
 def _remedy(cluster: Cluster, name: str) -> str:
     if [lease.name for lease in cluster.plan.leases if lease.role == "control-plane"] == [name] or not cluster.record.founded:
-        return "undo the change, or recreate the cluster with `sloth down` and `sloth up`"
+        return (
+            "undo the change (a moved spec moves its relative mounts), or recreate the cluster with `sloth down` and `sloth up`"
+        )
     return f"sloth nodes replace {name}"

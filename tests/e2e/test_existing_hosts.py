@@ -211,7 +211,8 @@ def test_existing_hosts_become_a_cluster(hosts):
 
 
 def test_vpn_and_docker_run_beside_the_node(hosts):
-    lost = [line for line in lived_in.differences(hosts.before["a"], hosts.containers["a"]) if line.startswith("-")]
+    changes = lived_in.differences(hosts.before["a"], hosts.containers["a"])
+    lost = [line for line in changes if line.startswith("-") and "/var/log/" not in line]  # the kubelet tidies its logs
     assert {line.split()[1] if line.split()[1].startswith("/") else line.split()[-1] for line in lost} == {
         "/usr/local/bin/kubectl",
         "/opt/cni/bin/bridge",

@@ -1,6 +1,7 @@
 """The inventory of existing hosts on a real, lived-in host, without Kubernetes. Each test leaves the host as it found it."""
 
 from dataclasses import replace
+from shlex import quote
 
 import pytest
 
@@ -8,7 +9,10 @@ from sloth.errors import StepError
 from sloth.mesh.layout import SHARED
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Put
-from sloth.node_setup.inventory import PUT_BACK, UNINSTALL
+from sloth.node_setup.inventory import LIST, PUT_BACK, UNINSTALL
+from sloth.node_setup.packages import BEGUN, install_packages
+from sloth.node_setup.sweep import forget_rules
+from sloth.node_setup.text import HOSTING
 from sloth.phases.clean import CleanHosts
 from sloth.phases.inspect import Inspect
 from sloth.phases.mesh import Mesh
@@ -85,6 +89,63 @@ def test_down_spares_later_files_and_mounted_data(lab):
     )
     down(lab)
     lab.inside("n-1", f"rm {later} && rmdir /etc/tiny")
+    assert changes(lab) == []
+
+
+def test_down_spares_data_mounted_below_a_linked_folder(lab):
+    disk = "'/srv/ma données'"
+    lab.inside("n-1", f"mv /var/lib/kubelet {disk} && ln -s {disk} /var/lib/kubelet")
+    up(lab)
+    lab.inside("n-1", "mkdir /srv/volume && touch /srv/volume/file && mount --bind /srv/volume /var/lib/kubelet/pods/a")
+    down(lab)
+    lab.inside("n-1", f"rm /srv/volume/file /var/lib/kubelet && mv {disk} /var/lib/kubelet")
+    assert changes(lab) == []
+
+
+def test_down_keeps_what_the_owner_changed_later(lab):
+    lab.inside("n-1", "cp -a /usr/local/bin/kubectl /srv/ && sysctl -qw net.ipv4.ip_forward=0")
+    up(lab)
+    lab.inside(
+        "n-1", "echo newer >/usr/local/bin/kubectl && echo net.ipv4.ip_forward=1 | tee /etc/sysctl.d/99-vpn.conf | sysctl -p-"
+    )
+    down(lab)
+    assert lab.inside("n-1", "cat /usr/local/bin/kubectl /proc/sys/net/ipv4/ip_forward").split() == ["newer", "1"]
+    lab.inside("n-1", "mv /srv/kubectl /usr/local/bin/ && rm /etc/sysctl.d/99-vpn.conf")
+
+
+def test_host_ports_return_after_their_rules_were_flushed(lab):
+    script = HOSTING.text(
+        "pod-network.sh", PODS="10.42.0.0/16", SERVICES="10.43.0.0/16", MESH="10.90.0.0/16", NODE_PODS="10.42.1.0/24"
+    )
+    # As the plugin portmap writes them (containernetworking/plugins, plugins/meta/portmap/README.md).
+    rules = ["-N CNI-HOSTPORT-DNAT", "-N CNI-DN-1", "-A PREROUTING -m addrtype --dst-type LOCAL -j CNI-HOSTPORT-DNAT"]
+    rules += [
+        "-A CNI-HOSTPORT-DNAT -p tcp -m multiport --dports 80 -j CNI-DN-1",
+        "-A CNI-DN-1 -p tcp -j DNAT --to-destination 10.42.1.5:80",
+    ]
+
+    def run(verb):
+        return lab.inside("n-1", f"sh -c {quote(script)} - {verb}")
+
+    lab.inside("n-1", " && ".join(f"iptables -t nat {rule}" for rule in rules))
+    run("up")
+    run("repair")
+    lab.inside("n-1", "iptables -t nat -F PREROUTING && iptables -t nat -F CNI-DN-1")
+    assert run("state") == "drift.rules=ports"
+    run("repair")
+    assert sorted(lab.inside("n-1", "iptables -t nat -S | grep CNI-").splitlines()) == sorted(rules)
+    run("down")
+    lab.inside("n-1", f"rm -r /run/sloth; {forget_rules('CNI-')}")
+
+
+def test_interrupted_installation_is_finished(lab):
+    up(lab)
+    install = install_packages("install", {lived_in.MISSING: lived_in.MISSING})
+    # As after a power cut: unpacked, not configured, and dpkg's journal is not empty.
+    cut = f"dpkg --unpack /srv/packages/{lived_in.MISSING}_*.deb && touch /var/lib/dpkg/updates/0000"
+    lab.inside("n-1", f"echo package {lived_in.MISSING} >>{LIST} && echo {lived_in.MISSING} >{BEGUN} && {cut}")
+    assert lab.inside("n-1", f"{install.unless} || ({install.run}); {install.unless} && dpkg --audit && echo done") == "done"
+    down(lab)
     assert changes(lab) == []
 
 

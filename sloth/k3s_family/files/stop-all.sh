@@ -6,14 +6,17 @@ children() { # the process and all below it
     children $(ps -o pid= --ppid "$pid")
   done
 }
+spaces='' # the pods' network namespaces; Podman's have names of the same form
 for shim in $(pgrep -f '^@DATA@/data/[^/]*/bin/containerd-shim'); do
-  kill -9 $(children "$shim") 2>/dev/null
+  pids=$(children "$shim")
+  spaces="$spaces $(for pid in $pids; do ip netns identify "$pid" 2>/dev/null; done | sort -u)"
+  kill -9 $pids 2>/dev/null
 done
 systemctl kill --signal=KILL @UNITS@ 2>/dev/null # containerd and the kubelet, where they outlive their supervisor
-for below in /run/k3s @DATA@/ /var/lib/kubelet/ /run/netns/cni-; do
-  awk -v below="$below" 'index($2, below) == 1 {print $2}' /proc/mounts | sort -r | while read -r at; do umount -l "$at"; done
-done
+for name in $spaces; do ip netns delete "$name"; done
+@MOUNTS@for folder in /run/k3s @DATA@ /var/lib/kubelet; do mounts_below $folder; done |
+  while read -r point; do umount -l "$point" || exit; done || exit
 ip -o link show master cni0 2>/dev/null | sed -E 's/^[0-9]+: ([^:@]+).*/\1/' | while read -r link; do ip link delete "$link"; done
 for link in cni0 kube-ipvs0; do ip link delete $link 2>/dev/null; done
-rm -rf /run/k3s /run/netns/cni-* /run/sloth/ipam /var/lib/cni
+rm -rf /run/k3s /run/sloth/ipam /var/lib/cni
 @PUT_BACK@

@@ -1,6 +1,6 @@
 # Installs the packages named in $missing, and nothing that is there already. Notes them where the host has an inventory.
 command -v apt-get >/dev/null || { echo 'this host has no apt-get: only Debian and Ubuntu are supported' >&2; exit 1; }
-export DEBIAN_FRONTEND=noninteractive
+export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 # Ubuntu's hook would restart the host's services
 # DPkg::Lock::Timeout covers neither the lock of the lists nor that of the archives, which the daily update holds.
 apt_get() {
   until said=$(apt-get -q -o Acquire::Retries=3 "$@" 2>&1); do
@@ -14,8 +14,13 @@ apt_get() {
     esac
   done
 }
+# What an interrupted run has begun is finished first.
+if [ -e @BEGUN@ ]; then
+  missing="$missing $(cat @BEGUN@)"
+  dpkg --configure -a >/dev/null
+fi
 apt_get update # a package source that is broken need not be one of ours
-set -- install -y --no-install-recommends --no-remove $missing
+set -- install -y --no-install-recommends --no-remove --no-upgrade $missing
 if [ -e @LIST@ ]; then
   apt_get --simulate "$@" || exit
   for name in $(printf '%s\n' "$said" | sed -n 's/^Inst \([^ ]*\) (.*/\1/p'); do
@@ -23,6 +28,7 @@ if [ -e @LIST@ ]; then
     grep -qx "$kind $name" @LIST@ || echo "$kind $name" >>@LIST@
   done
 fi
-apt_get "$@" || exit
+mkdir -p "$(dirname @BEGUN@)" && echo "$missing" >@BEGUN@ && apt_get "$@" || exit
 # sloth runs haproxy in a unit of its own.
-case " $missing " in *' haproxy '*) systemctl disable -q --now haproxy ;; esac
+case " $missing " in *' haproxy '*) systemctl disable -q --now haproxy || exit ;; esac
+rm @BEGUN@

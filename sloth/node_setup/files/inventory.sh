@@ -23,7 +23,7 @@ has() { grep -qxF "$*" "$list"; }
 values() { sed -n "s/^$1 //p" "$list"; }
 saved() { echo "$dir/saved/$(echo "$1" | tr '/*' '%+')"; }
 exists() { [ -e "$1" ] || [ -L "$1" ]; }
-was_there() { exists "$1" && { [ -z "$since" ] || [ "$(stat -c %W -- "$1")" -lt "$since" ]; }; }
+was_there() { exists "$1" && { [ -z "$since" ] || [ "$(stat -c "$made" -- "$1")" -lt "$since" ]; }; }
 
 note() {
   stage=$1 since=''
@@ -32,6 +32,7 @@ note() {
     mkdir -p "$dir/saved" && chmod 700 "$dir" && unnoted_past >"$list.new" && mv "$list.new" "$list" || return
   fi
   ! has "unnoted $stage" || has "stage $stage" || since=$(values since)
+  has no-birth-times && made=%Y || made=%W
   for path; do is_noted "$path" || note_path "$path" || return; done
   if ! has "stage $stage"; then
     [ "$stage" != prepare ] || [ -n "$since" ] || note_kernel
@@ -43,7 +44,10 @@ note() {
 # The folder of peers was the first thing that such a sloth made.
 unnoted_past() {
   [ -e /etc/wireguard/sloth-mesh.env ] || return 0
-  echo "since $(stat -c %W /etc/wireguard/peers.d)"
+  birth=$(stat -c %W /etc/wireguard/peers.d)
+  if [ "${birth:-0}" != 0 ]; then echo "since $birth"
+  else echo no-birth-times && echo "since $(stat -c %Y /etc/wireguard/public.key /usr/local/sbin/sloth-mesh | sort -n | head -n 1)"
+  fi
   echo unnoted mesh
   if [ -d /usr/local/lib/sloth ] || [ -d /var/lib/sloth/artifacts ]; then echo unnoted prepare; fi
 }
@@ -84,7 +88,7 @@ note_entries() {
   rm -rf "$copy" && mkdir "$copy" || return
   if [ -z "$since" ]; then entries; else entries | older; fi | sort -z >"$copy.list" || return
   [ "$base" != "$1" ] || like "$base" "$copy" || return
-  case $1 in /etc/kubernetes | /var/lib/kubelet | /var/lib/cni) # `kubeadm reset` and sloth's own reset empty these
+  case $1 in /etc/kubernetes | /var/lib/kubelet | /var/lib/cni | /var/log/pods | /var/log/containers) # resets and the kubelet empty these
     [ ! -s "$copy.list" ] || copy_listed "$base" "$copy" "$copy.list" || return ;;
   esac
   add shared "$1"
@@ -92,7 +96,7 @@ note_entries() {
 
 # Of paths below `base`, those that were made before `since`. A line without a path marks that time in the sorted list.
 older() {
-  { printf '%s \0' "$since" && cd "$base" && xargs -0r stat --printf '%W %n\0' --; } 2>/dev/null | sort -zn |
+  { printf '%s \0' "$since" && cd "$base" && xargs -0r stat --printf "$made %n\0" --; } 2>/dev/null | sort -zn |
     sed -z "/^$since \$/,\$d; s/^[^ ]* //"
 }
 
@@ -121,11 +125,11 @@ restore_missing() {
 
 like() { chown --reference="$1" "$2" && chmod --reference="$1" "$2"; }
 
-# A bind mount below a folder would lead `rm` into the data of volumes.
+@MOUNTS@
+# LIST: unmount what lies below `base` and is not in the list.
 unmount_below() {
   top=$(realpath "$base") || return
-  findmnt -rn -o TARGET | sort -r | while read -r point; do
-    case $point in "$top"/*) point=$(env printf %b "$point") ;; *) continue ;; esac
+  mounts_below "$base" | while read -r point; do
     case ${point#"$top"/} in $names) ;; *) continue ;; esac
     grep -zqxF ".${point#"$top"}" "$1" || umount -l "$point" || exit
   done
@@ -139,9 +143,14 @@ empty_folder() {
   entries | sort -z | comm -z -23 - "$2" | sort -rz | (cd "$base" && xargs -0r rm -df --)
 }
 
+replaced_by_owner() { [ -n "$(find "$1" -maxdepth 0 -cnewer /var/lib/sloth/stamps/prepare 2>/dev/null)" ]; }
+
 undo_path() {
   case $1:$2 in made:/var/lib/containerd | made:/run/containerd | shared:/var/lib/containerd | shared:/run/containerd)
     [ ! -d "$2" ] || [ ! -e /usr/bin/containerd ] || { echo "kept $2: the host's own containerd uses it too"; return; } ;;
+  esac
+  case $1:$2 in file:* | made:/usr/local/bin/* | made:/opt/cni/bin/*)
+    ! replaced_by_owner "$2" || { echo "kept $2: it was replaced after sloth had written it"; return; } ;;
   esac
   case $1 in
   made) { [ -L "$2" ] || empty_folder "$2" /dev/null; } && { mountpoint -q "$2" || rm -df -- "$2"; } ;;
@@ -153,9 +162,11 @@ undo_path() {
 
 undo_kernel() {
   values sysctl | while read -r key value; do
-    # Docker turns forwarding on when it starts, and never again.
-    [ "$key" != net.ipv4.ip_forward ] || ! pgrep -x dockerd >/dev/null || continue
-    [ "$(sysctl -n "$key" 2>/dev/null)" = "$value" ] || sysctl -q -w "$key=$value"
+    # These turn forwarding on when they start, and never again.
+    [ "$key" != net.ipv4.ip_forward ] || ! pgrep -x 'dockerd|conmon|libvirtd|incusd|lxd' >/dev/null || continue
+    now=$(sysctl -n "$key" 2>/dev/null) && [ "$now" != "$value" ] || continue
+    # The owner may want it by now, as for a VPN's routes.
+    grep -Rqs --exclude='*sloth*' -E "^[ -]*$key *= *$now *$" /etc/sysctl.conf /etc/sysctl.d || sysctl -q -w "$key=$value"
   done
   for module in $(values module); do pgrep -x dockerd >/dev/null || modprobe -qr "$module"; done
   ! grep -qs '^# sloth: ' /etc/fstab || { sed -i 's/^# sloth: //' /etc/fstab && swapon -a; }
@@ -209,6 +220,8 @@ undo() {
   tac "$list" | while read -r kind path; do undo_path "$kind" "$path" || exit; done || return
   systemctl daemon-reload
   [ -z "$units" ] || systemctl reset-failed $units 2>/dev/null
+  # Ours hid the unit of a containerd that Docker brought, and dockerd does not start that one again.
+  ! has made /etc/systemd/system/containerd.service || [ ! -e /usr/bin/containerd ] || systemctl enable -q --now containerd
   undo_packages
   values folder | tac | while read -r path; do rmdir -- "$path" 2>/dev/null; done
   forget

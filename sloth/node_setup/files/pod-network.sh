@@ -29,24 +29,20 @@ NFT
   *'-P FORWARD DROP'*) accept -s 1 && accept -d 1 ;;
   esac
 }
-# Sets `lost` to what is missing, and `forward` and `tables` to what is there.
+# Sets `lost` to what is missing, and `tables`, `forward` and `ports` to what is there.
 look() {
   lost='' tables=$(nft list tables) forward=$(iptables -w -S FORWARD 2>/dev/null)
+  ports=$(iptables -w -t nat -S 2>/dev/null | grep -e ' CNI-HOSTPORT-' -e ' CNI-DN-')
   case $tables in *sloth_pods*) ;; *) lost=masquerading ;; esac
   case $tables in *kube-proxy*) ;; *) [ ! -e $seen.services ] || lost="$lost services" ;; esac
   case $forward in *KUBE-ROUTER-FORWARD*) ;; *) [ ! -e $seen.policies ] || lost="$lost policies" ;; esac
   case $forward in *"-s $pods -j ACCEPT"*) ;; *'-P FORWARD DROP'*) lost="$lost forwarding" ;; esac
+  case $ports in *'-A PREROUTING'*) ;; *) [ ! -s $seen.ports ] || lost="$lost ports" ;; esac
 }
 # They would write their rules again only after minutes. Their pods use the host's network, and the kubelet restarts them.
 restart() { pkill --ns 1 --nslist net -x "$1"; }
-# The rules for pods' host ports are written once, when a pod starts.
-keep_host_ports() {
-  if iptables -w -t nat -S CNI-HOSTPORT-DNAT >/dev/null 2>&1; then
-    iptables -w -t nat -S | grep -e ' CNI-HOSTPORT-' -e ' CNI-DN-' >$seen.ports
-  elif [ -s $seen.ports ]; then
-    { echo '*nat' && cat $seen.ports && echo COMMIT; } | iptables-restore -w --noflush
-  fi
-}
+# The rules for pods' host ports are written once, when a pod starts. Naming a chain empties it.
+restore_ports() { { echo '*nat' && sed 's/^-N \(.*\)/:\1 - [0:0]/' $seen.ports && echo COMMIT; } | iptables-restore -w --noflush; }
 repair() {
   look
   [ -z "$lost" ] || echo "restoring the rules for:" $lost
@@ -55,7 +51,7 @@ repair() {
   case $lost in *policies*) rm $seen.policies && restart kube-router ;; esac
   case $tables in *kube-proxy*) : >$seen.services ;; esac
   case $forward in *KUBE-ROUTER-FORWARD*) : >$seen.policies ;; esac
-  keep_host_ports
+  case $lost:$ports in *ports:*) restore_ports ;; *'-A PREROUTING'*) printf '%s\n' "$ports" >$seen.ports ;; esac
 }
 case "$1" in
 up) mkdir -p /run/sloth; up ;;

@@ -7,6 +7,7 @@ import json
 import shutil
 import subprocess
 import tarfile
+import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -71,7 +72,7 @@ def archive(image: str) -> Iterator[Archive]:
     with TemporaryDirectory(prefix="sloth-image-") as folder:
         path = Path(folder) / "image.tar"
         _save(image, path)
-        yield Archive(path=path, given=image, names=_names(path))
+        yield Archive(path=path, given=image, names=_names(path, image))
 
 
 def _save(image: str, path: Path) -> None:
@@ -83,7 +84,9 @@ def _save(image: str, path: Path) -> None:
             detail=f"searched PATH for {', '.join(_ENGINES)}",
             hint="fill in `sloth images load FILE`",
         )
-    done = subprocess.run([engine, "save", "--output", str(path), image], capture_output=True, text=True, check=False)
+    # Without a tag, `docker save` takes all tags of that name.
+    tagged = image if ":" in image.rpartition("/")[2] else f"{image}:latest"
+    done = subprocess.run([engine, "save", "--output", str(path), tagged], capture_output=True, text=True, check=False)
     if done.returncode:
         raise UsageError(
             "images/not-found",
@@ -93,16 +96,22 @@ def _save(image: str, path: Path) -> None:
         )
 
 
-def _names(path: Path) -> tuple[str, ...]:
+def _names(path: Path, image: str = "") -> tuple[str, ...]:
     """Names in the archive. Raises UsageError if there are none."""
     try:
         with tarfile.open(path) as tar:
             documents = {name: _json(tar, name) for name in ("manifest.json", "index.json") if name in tar.getnames()}
         tags = [tag for each in documents.get("manifest.json", ()) for tag in each.get("RepoTags") or ()]
         notes = [each.get("annotations", {}).get(_NAME) for each in documents.get("index.json", {}).get("manifests", ())]
-    except (tarfile.TarError, ValueError, AttributeError, OSError) as error:
+    except (tarfile.TarError, ValueError, AttributeError, OSError, EOFError, zlib.error) as error:
         raise _useless(path, str(error)) from None
     found = dict.fromkeys(full_name(name) for name in (*tags, *notes) if name)
+    if not found and image:
+        raise UsageError(
+            "images/not-an-archive",
+            f"{image} has no tag, by which pods could name it",
+            hint=f"fill in `docker tag {image} NAME:TAG`",
+        )
     if not found:
         raise _useless(path, "it contains no image with a name")
     return tuple(found)

@@ -70,6 +70,7 @@ def receivers(internet):
     [
         {HUB_KEY: STORED},
         {"docker.io": STORED},
+        {HUB_KEY: {"auth": f"{STORED['auth'][:8]}\n{STORED['auth'][8:]}\n"}},
         {HUB_KEY: {"username": "ann", "password": PASSWORD}},
         {HUB_KEY: {"auth": "dXNlcjo=", "identitytoken": IDENTITY}},
         {f"{HUB_KEY}access-token": {"auth": "b3RoZXI6dG9rZW4="}, HUB_KEY: STORED},

@@ -1,5 +1,6 @@
 """`sloth images`: archives, and what is done with them on nodes."""
 
+import gzip
 import io
 import json
 import tarfile
@@ -130,3 +131,19 @@ def test_an_image_is_not_sent_to_nodes_that_cannot_run_it(tmp_path):
             next(load.run(nodes))
         assert caught.value.hint.startswith(hint)
     assert list(next(replace(load, nodes=[name]).run(mixed)).scripts) == [name]
+
+
+def test_name_without_tag_saves_only_latest(tmp_path, monkeypatch):
+    made = saved(tmp_path / "a.tar", manifest=[{"RepoTags": ["localhost:5000/shop:latest"]}])
+    (tmp_path / "docker").write_text(f'#!/bin/sh\n[ "$4" = localhost:5000/shop:latest ] && /bin/cp {made} "$3"\n')
+    (tmp_path / "docker").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with archive("localhost:5000/shop") as found:
+        assert found.names == ("localhost:5000/shop:latest",)
+
+
+def test_truncated_compressed_archive_is_refused(tmp_path):
+    whole = gzip.compress(Path(saved(tmp_path / "a.tar", manifest=[{"RepoTags": [str(n) for n in range(9999)]}])).read_bytes())
+    (tmp_path / "a.tgz").write_bytes(whole[: len(whole) // 2])
+    with pytest.raises(UsageError, match="not an image archive"), archive(str(tmp_path / "a.tgz")):
+        pass

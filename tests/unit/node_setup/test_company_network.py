@@ -227,3 +227,13 @@ def test_cloud_init_installs_nothing_behind_proxy():
         _user_data(registry.provider("hcloud"), of.spec, request).reveal() for of in (loaded(), loaded(network=NETWORK))
     )
     assert '"wireguard-tools"' in plain and '"wireguard-tools"' not in proxied and "s3cr" not in proxied
+
+
+def test_mirror_of_docker_hub_under_another_name():
+    mirrors = {"registries": {"mirrors": {"index.docker.io": ["https://mirror.example.com"]}}}
+    assert "mirror.example.com" in file(prepare("kubeadm", kubernetes=mirrors), "/certs.d/docker.io/hosts.toml")
+
+
+def test_proxy_on_loopback_is_refused_for_local_nodes():
+    with pytest.raises(ConfigError, match="the node itself"):
+        loaded(network={"proxy": {"url": "http://127.0.0.1:7890"}})
