@@ -6,6 +6,7 @@ from shlex import quote
 import pytest
 
 from sloth.errors import StepError
+from sloth.k3s_family.clean import stop_all
 from sloth.mesh.layout import SHARED
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Put
@@ -18,7 +19,8 @@ from sloth.phases.inspect import Inspect
 from sloth.phases.mesh import Mesh
 from sloth.phases.prepare import Prepare
 from tests.lab import lived_in
-from tests.lab.mesh_lab import Bare, Lab, LogIn
+from tests.lab.mesh_lab import Bare, Lab, LogIn, eventually
+from tests.unit.k3s_family.clusters import K3S
 
 pytestmark = pytest.mark.lab
 
@@ -146,6 +148,24 @@ def test_interrupted_installation_is_finished(lab):
     lab.inside("n-1", f"echo package {lived_in.MISSING} >>{LIST} && echo {lived_in.MISSING} >{BEGUN} && {cut}")
     assert lab.inside("n-1", f"{install.unless} || ({install.run}); {install.unless} && dpkg --audit && echo done") == "done"
     down(lab)
+    assert changes(lab) == []
+
+
+def test_k3s_stops_only_its_own_pods_and_unmounts_their_volumes(lab):
+    shim = "/var/lib/rancher/k3s/data/1/bin/containerd-shim"
+    for command in (
+        f"mkdir -p {shim.rpartition('/')[0]} /srv/k3s-volume && cp /usr/bin/timeout {shim}",
+        "mv /var/lib/kubelet '/srv/a b' && ln -s '/srv/a b' /var/lib/kubelet",
+        "mkdir /var/lib/kubelet/pods && mount --bind /srv/k3s-volume /var/lib/kubelet/pods",
+        "ip netns add cni-pod && ip netns add cni-podman",
+        f"setsid -f {shim} 600 ip netns exec cni-pod sleep 600 >/dev/null 2>&1",
+    ):
+        lab.inside("n-1", command)
+    eventually(lambda: lab.inside("n-1", "ip netns pids cni-pod"), timeout=30)
+    lab.inside("n-1", f"cp -a /var/lib/cni /srv/ && sh -c {quote(stop_all(K3S.flavour))} && mv /srv/cni /var/lib/")
+    assert lab.inside("n-1", "ls /run/netns") == "cni-podman"
+    lab.inside("n-1", "rmdir /var/lib/kubelet/pods && rm /var/lib/kubelet && mv '/srv/a b' /var/lib/kubelet")
+    lab.inside("n-1", "ip netns delete cni-podman && umount /run/netns && rm -r /var/lib/rancher")
     assert changes(lab) == []
 
 
