@@ -22,6 +22,7 @@ SCHEMA: Mapping[str, Any] = {
         "type": "string",
         "description": "Memory limit of each node, in Mi or Gi. Default: none.",
         "pattern": r"^[0-9]{1,7}(\.[0-9]{1,3})?[MG]i$",
+        "x-rule": "a size such as 2Gi or 512Mi",
         "examples": ["2Gi"],
     },
 }

@@ -49,6 +49,13 @@ class LocalMachines(Machines):
             raise self._stopped(lost[0])
         return [self._machine(have[request.name], request.boot_key_public) for request in wanted]
 
+    def preflight(self, new: Sequence[str], known: Mapping[str, Mapping[str, Any]]) -> Mapping[str, Mapping[str, Any]]:
+        """Nothing is placed. A missing folder must show before a node is deleted for the sake of its mount."""
+        for pool in self.spec.pools:
+            if pool.provider == "local" and pool.most:
+                mounts.require_sources(f"pool {pool.name}", mounts.mounts_of(pool.options))
+        return {}
+
     def delete(self, names: Sequence[str]) -> None:
         """Remove these nodes' containers with their volumes."""
         have = self._nodes(gone=True)

@@ -34,6 +34,7 @@ SCHEMA: Mapping[str, Any] = {
                 "type": "string",
                 "description": "Absolute path in the node.",
                 "pattern": r"^/[^\x00-\x1f]*$",
+                "x-rule": "an absolute path such as /src",
                 "examples": ["/src"],
             },
             "readOnly": {"type": "boolean", "description": "Nodes cannot change it.", "default": False, "examples": [True]},

@@ -44,6 +44,7 @@ SCHEMA: Mapping[str, Any] = {
             "listenAddress": {
                 "type": "string",
                 "format": "ipv4",
+                "x-rule": "an IPv4 address such as 127.0.0.1",
                 "description": "Address of this machine. 0.0.0.0 opens the port to its networks.",
                 "default": _LOOPBACK,
                 "examples": [_EVERY_ADDRESS],

@@ -197,6 +197,7 @@ def _take_out(context: RunContext, names: Sequence[str], *, yes: bool, lose_volu
     from sloth.cluster.versions import refuse_other_version
     from sloth.cluster.volume_loss import check_loss
     from sloth.phases.plan import with_counts
+    from sloth.phases.preflight import Preflight
     from sloth.runtime.prompts import confirm
 
     refuse_other_version(context.cluster())
@@ -207,7 +208,7 @@ def _take_out(context: RunContext, names: Sequence[str], *, yes: bool, lose_volu
     if not names:
         return []
     cluster = leaving(context.cluster(), names)
-    context.run(may_leave(context.tools, names), context.cluster(as_recorded=True))
+    context.run([Preflight(), *may_leave(context.tools, names)], context.cluster(as_recorded=True))
     going = dict.fromkeys([*names, *(lease.name for lease in context.cluster().plan.remove)])
     loss = check_loss(context, going, allowed=lose_volumes)
     if not yes:

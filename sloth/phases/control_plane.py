@@ -118,6 +118,13 @@ def _founder(distribution: Distribution, cluster: Cluster, newest_backup: Callab
     members = [node.name for node in cluster.control_plane if cluster.record.node(node.name).joined]
     if not members:
         return cluster.control_plane[0]
+    if stopped := [name for name in members if not cluster.node(name).machine.running]:  # only a rehearsal leaves them so
+        raise KubernetesError(
+            "kubernetes/no-server",
+            f"cannot plan while the control plane of {cluster.spec.name} is stopped: {', '.join(stopped)}",
+            detail="a plan starts no machine; their data is kept",
+            hint="sloth status",
+        )
     broken = [name for name in members if cluster.fact(name).get("kube.state") == "broken"]
     lines = [f"{name}: {'broken' if name in broken else 'its data is gone'}" for name in members]
     backup = newest_backup()

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from sloth.errors import MachinesError
 from sloth.model.plan import MachineRequest
 
 
@@ -66,3 +67,20 @@ def test_outdated_machines_are_refused_and_can_be_replaced_one_by_one(world, slo
             assert (error["code"], error["hint"]) == ("plan/machine-fixed", f"sloth nodes replace {name}")
         assert sloth("nodes", "replace", name, "--yes").exit_code == 0
     assert sloth("up").exit_code == 0
+
+
+def test_plan_does_not_take_a_stopped_cluster_for_lost(stoppable, sloth, envelope):
+    sloth("stop")
+    [error] = envelope("plan")[1]["errors"]
+    assert error["code"] == "kubernetes/no-server" and "is stopped" in error["summary"]
+
+
+def test_replace_deletes_nothing_if_the_provider_cannot_make_the_new_machine(world, sloth, envelope):
+    def refuse(new, known):
+        raise MachinesError("local/mount-missing", "no such folder", hint="mkdir -p src")
+
+    sloth("up")
+    before = world.machines.survey()
+    world.machines.preflight = refuse
+    assert envelope("nodes", "replace", "work-1", "--yes")[1]["errors"][0]["code"] == "local/mount-missing"
+    assert world.machines.survey() == before
