@@ -418,9 +418,9 @@ data:
           "fieldConfig": {"defaults": {"unit": "Bps", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{node}} {{interface}} received",
-             "expr": "rate(container_network_receive_bytes_total{id='/', interface!~'wg0|cni0', node=~'$node'}[$__rate_interval])"},
+             "expr": "rate(container_network_receive_bytes_total{id='/', interface!~'sloth0|wg0|cni0', node=~'$node'}[$__rate_interval])"},
             {"refId": "B", "legendFormat": "{{node}} {{interface}} sent",
-             "expr": "rate(container_network_transmit_bytes_total{id='/', interface!~'wg0|cni0', node=~'$node'}[$__rate_interval])"}
+             "expr": "rate(container_network_transmit_bytes_total{id='/', interface!~'sloth0|wg0|cni0', node=~'$node'}[$__rate_interval])"}
           ]
         },
         {
@@ -469,7 +469,7 @@ data:
           "fieldConfig": {"defaults": {"unit": "Bps"}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "all nodes", "instant": true,
-             "expr": "sum(rate(container_network_receive_bytes_total{id='/', interface='wg0'}[$__rate_interval]))"}
+             "expr": "sum(rate(container_network_receive_bytes_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval]))"}
           ]
         },
         {
@@ -477,7 +477,7 @@ data:
           "fieldConfig": {"defaults": {"unit": "Bps", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{node}}",
-             "expr": "rate(container_network_receive_bytes_total{id='/', interface='wg0'}[$__rate_interval])"}
+             "expr": "rate(container_network_receive_bytes_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval])"}
           ]
         },
         {
@@ -485,7 +485,7 @@ data:
           "fieldConfig": {"defaults": {"unit": "Bps", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{node}}",
-             "expr": "rate(container_network_transmit_bytes_total{id='/', interface='wg0'}[$__rate_interval])"}
+             "expr": "rate(container_network_transmit_bytes_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval])"}
           ]
         },
         {
@@ -493,9 +493,9 @@ data:
           "fieldConfig": {"defaults": {"unit": "pps", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{node}} received",
-             "expr": "rate(container_network_receive_packets_dropped_total{id='/', interface='wg0'}[$__rate_interval])"},
+             "expr": "rate(container_network_receive_packets_dropped_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval])"},
             {"refId": "B", "legendFormat": "{{node}} sent",
-             "expr": "rate(container_network_transmit_packets_dropped_total{id='/', interface='wg0'}[$__rate_interval])"}
+             "expr": "rate(container_network_transmit_packets_dropped_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval])"}
           ]
         },
         {
@@ -503,9 +503,9 @@ data:
           "fieldConfig": {"defaults": {"unit": "pps", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{node}} received",
-             "expr": "rate(container_network_receive_errors_total{id='/', interface='wg0'}[$__rate_interval])"},
+             "expr": "rate(container_network_receive_errors_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval])"},
             {"refId": "B", "legendFormat": "{{node}} sent",
-             "expr": "rate(container_network_transmit_errors_total{id='/', interface='wg0'}[$__rate_interval])"}
+             "expr": "rate(container_network_transmit_errors_total{id='/', interface=~'sloth0|wg0'}[$__rate_interval])"}
           ]
         },
         {
@@ -1122,7 +1122,7 @@ spec:
       labels:
         app: prometheus
       annotations:
-        sloth.dev/config: 4abb034c5ad1e3cc
+        sloth.dev/config: 5a186425e716461c
     spec:
       serviceAccountName: prometheus
       enableServiceLinks: false
@@ -1283,9 +1283,9 @@ data:
               next: "sloth certs check"
           - alert: MeshDropsPackets
             expr: |
-              sum by (node) (rate(container_network_transmit_errors_total{id="/", interface="wg0"}[5m])
-                + rate(container_network_transmit_packets_dropped_total{id="/", interface="wg0"}[5m]))
-              > 0.01 * sum by (node) (rate(container_network_transmit_packets_total{id="/", interface="wg0"}[5m]))
+              sum by (node) (rate(container_network_transmit_errors_total{id="/", interface=~"sloth0|wg0"}[5m])
+                + rate(container_network_transmit_packets_dropped_total{id="/", interface=~"sloth0|wg0"}[5m]))
+              > 0.01 * sum by (node) (rate(container_network_transmit_packets_total{id="/", interface=~"sloth0|wg0"}[5m]))
             for: 10m
             labels: {severity: warning}
             annotations: {summary: "{{ $labels.node }} loses more than 1 % of its packets to the mesh", next: "sloth health"}
