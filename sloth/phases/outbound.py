@@ -21,7 +21,7 @@ def update_outbound(cluster: Cluster) -> Generator[Order, Any, None]:
     if wanted:
         scripts = {name: once(_install(wanted)) for name, fact in facts.items() if not fact.stamped(STAMP, digest(wanted))}
     else:
-        removal = [*outbound_removal(), Do(title=f"remove stamp {STAMP}", run=f"rm -f {FOLDER}/{STAMP}")]
+        removal: list[Step] = [*outbound_removal(), Do(title=f"remove stamp {STAMP}", run=f"rm -f {FOLDER}/{STAMP}")]
         scripts = {name: once(removal) for name, fact in facts.items() if fact.get(f"stamp.{STAMP}")}
     if scripts:
         yield Each(title="update proxy and certificate authorities", scripts=scripts)
