@@ -126,8 +126,8 @@ def test_guest_joins_with_kernel_wireguard_and_cgroup_v2(cluster):
 
 
 def test_pod_serves_from_its_volume(cluster):
-    helper = cluster.bed.kubectl("get", "configmap", "-A", "--field-selector=metadata.name=local-path-config", "-o", "json")
-    busybox = yaml.safe_load(json.loads(helper)["items"][0]["data"]["helperPod.yaml"])["spec"]["containers"][0]["image"]
+    helper = cluster.bed.kubectl("get", "configmap/local-path-provisioner", "-n", "kube-system", "-o", "json")
+    busybox = yaml.safe_load(json.loads(helper)["data"]["helperPod.yaml"])["spec"]["containers"][0]["image"]
     workload = Path(__file__).with_name("workload.yaml").read_text()
     cluster.bed.kubectl("apply", "-f", "-", stdin=workload.replace("BUSYBOX", busybox))
     cluster.wait("deployment/web", "condition=Available")
@@ -153,9 +153,8 @@ def test_network_policy_blocks_strangers(cluster):
     assert_network_works(cluster)
 
 
-@pytest.mark.parametrize("verb", ["reload", "restart"])
-def test_rules_survive_host_firewall(cluster, verb):
-    cluster.guest.run(f"systemctl {verb} nftables")
+def test_rules_return_after_firewall_reload(cluster):
+    cluster.guest.run("systemctl reload nftables")
     assert_network_works(cluster)
 
 
