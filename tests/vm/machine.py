@@ -24,7 +24,7 @@ _OWN_TIME = ("-icount", "shift=0")
 _KVM = ("-accel", "kvm", "-cpu", "host")
 _KERNEL_OPTIONS = (
     "root=/dev/vda rw console=ttyS0 net.ifnames=0 quiet mitigations=off cryptomgr.notests no_timer_check nosoftlockup "
-    # On a busy machine the kernel would give up the TSC for the HPET, whose every reading is a system call and an emulated device.
+    # On a busy machine the kernel would give up the TSC for the HPET, which takes a system call for each reading.
     "tsc=reliable "
     f"systemd.default_timeout_start_sec={PATIENCE} systemd.default_device_timeout_sec={PATIENCE}"
 )
