@@ -70,7 +70,9 @@ def conflicts(node: Node, facts: Facts, cluster: Cluster) -> Iterator[SlothError
             hint="sloth state list",
         )
         return
-    for kind, path in facts.below("host.uses.").items():
+    uses = facts.below("host.uses.")
+    # Another Kubernetes explains all the rest.
+    for kind, path in ({"kubernetes": uses["kubernetes"]} if "kubernetes" in uses else uses).items():
         what, advice = _USES[kind]
         yield StepError(
             "node/in-use",
@@ -79,7 +81,8 @@ def conflicts(node: Node, facts: Facts, cluster: Cluster) -> Iterator[SlothError
             where=node.name,
             hint=f"sloth ssh {node.name} -- ls -ld {path}",
         )
-    yield from _overlaps(node, facts, cluster)
+    if "kubernetes" not in uses:
+        yield from _overlaps(node, facts, cluster)
 
 
 def _overlaps(node: Node, facts: Facts, cluster: Cluster) -> Iterator[SlothError]:

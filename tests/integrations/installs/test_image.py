@@ -121,4 +121,5 @@ def existing_host(home, sloth):
     }
     document = {"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": "hosts"}, "spec": spec}
     (home / "work/hosts.yaml").write_text(json.dumps(document))
-    assert "old-a" in sloth("plan", "--file", "hosts.yaml")
+    with pytest.raises(AssertionError, match="old-a: the host has Kubernetes of its own"):  # seen only after a login
+        sloth("plan", "--file", "hosts.yaml")

@@ -47,6 +47,7 @@ def clean(answer, of=OURS):
     ("facts", "code", "words"),
     [
         ({"host.uses.etcd": "/var/lib/etcd/member"}, "node/in-use", "etcd of its own: /var/lib/etcd/member"),
+        ({"host.uses.kubernetes": "/a", "host.uses.cni": "/b", "host.route.10.42.7.0/24": "cni0"}, "node/in-use", "Kubernetes"),
         ({"host.uses.wireguard": "/sys/class/net/wg0"}, "node/in-use", "WireGuard"),
         ({"host.owner": owner(HOST, NAMESAKE)}, "node/other-owner", "another cluster, c, as node w-1"),
         ({"host.owner": owner(node("old-1"), OURS)}, "node/other-owner", "this cluster as node old-1"),
