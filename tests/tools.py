@@ -5,11 +5,12 @@ from __future__ import annotations
 import fcntl
 import shutil
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import pytest
 
+from sloth.artifacts.build_from_source.debian import write_layer
 from sloth.files.paths import cache_dir
 
 _ROOT = cache_dir().resolve() / "test-tools"  # read now: tests change the environment
@@ -38,3 +39,39 @@ def conda(package: str, version: str) -> Path:
         assert done.returncode == 0, done.stdout + done.stderr
 
     return cache(f"{package}-{version}", install) / "bin"
+
+
+def debian(package: str) -> Path:
+    """The root folder with the files of a Debian package. None of its scripts runs, and nothing is registered."""
+
+    def install(folder: Path) -> None:
+        _download(folder / "debs", [package])
+        subprocess.run(["dpkg-deb", "--extract", next(folder.glob("debs/*.deb")), folder], check=True)
+        shutil.rmtree(folder / "debs")
+
+    return cache(f"debian-{package}", install)
+
+
+def debian_archives(*packages: str) -> Path:
+    """A folder with the .deb files."""
+    return cache(f"debs-{'-'.join(packages)}", lambda folder: _download(folder, packages))
+
+
+def debian_layer(*packages: str) -> Path:
+    """An image layer with these packages and their dependencies."""
+
+    def install(folder: Path) -> None:
+        folder.mkdir()
+        write_layer(folder / "layer.tar", packages)
+
+    return cache(f"layer-{'-'.join(packages)}", install) / "layer.tar"
+
+
+def _download(folder: Path, packages: Sequence[str]) -> None:
+    if not shutil.which("apt-get"):
+        pytest.skip(f"apt-get is needed to download {', '.join(packages)}")
+    (folder / "lists/partial").mkdir(parents=True)
+    apt = ["apt-get", "-qq", "-o", f"Dir::State::lists={folder / 'lists'}", "-o", f"Dir::Cache={folder / 'lists'}"]
+    subprocess.run([*apt, "update"], check=True)
+    subprocess.run([*apt, "download", *packages], cwd=folder, check=True)
+    shutil.rmtree(folder / "lists")

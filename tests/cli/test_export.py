@@ -1,4 +1,4 @@
-"""`sloth export`, read by the tools that it is for where this machine has them, and `sloth state diff`."""
+"""`sloth export`, read by the tools that it is for, and `sloth state diff`."""
 
 import json
 import shutil
@@ -7,9 +7,7 @@ import subprocess
 import pytest
 import yaml
 
-
-def needs(program):
-    return pytest.mark.skipif(not shutil.which(program), reason=f"needs {program}")
+from tests import tools
 
 
 def read(*words, **settings):
@@ -28,7 +26,7 @@ def made(sloth):
     return export
 
 
-@needs("ssh")
+@pytest.mark.skipif(not shutil.which("ssh"), reason="needs ssh")
 def test_ssh_reads_its_configuration(made, world, tmp_path):
     folder = tmp_path / "with space"
     text = made("ssh-config", "--keys", str(folder))
@@ -54,10 +52,10 @@ def test_an_inventory_has_groups_for_roles_and_pools(made, tmp_path):
     assert with_keys["ansible_ssh_common_args"] == f"-F {tmp_path}/keys/demo.config"
 
 
-@needs("ansible-inventory")
 def test_ansible_reads_its_inventory(made, tmp_path):
     (tmp_path / "inventory.yaml").write_text(made("ansible"))
-    found = json.loads(read("ansible-inventory", "-i", tmp_path / "inventory.yaml", "--list"))
+    program = tools.conda("ansible-core", "2.20.3") / "ansible-inventory"
+    found = json.loads(read(program, "-i", tmp_path / "inventory.yaml", "--list"))
     assert found["pool_work"]["hosts"] == ["work-1", "work-2"]
     assert found["_meta"]["hostvars"]["cp-1"]["mesh_address"].startswith("10.90.")
 
@@ -68,15 +66,13 @@ def test_targets_have_labels(made):
     assert groups[0]["targets"] == ["10.90.0.1:9200"]
 
 
-@needs("promtool")
 def test_prometheus_reads_its_targets(made, tmp_path):
     (tmp_path / "nodes.json").write_text(made("prometheus"))
     jobs = [{"job_name": "nodes", "file_sd_configs": [{"files": ["nodes.json"]}]}]
     (tmp_path / "prometheus.yml").write_text(yaml.safe_dump({"scrape_configs": jobs}))
-    read("promtool", "check", "config", "prometheus.yml", cwd=tmp_path)
+    read(tools.debian("prometheus") / "usr/bin/promtool", "check", "config", "prometheus.yml", cwd=tmp_path)
 
 
-@needs("terraform")
 def test_terraform_reads_its_variables(made, tmp_path, monkeypatch):
     monkeypatch.setenv("CHECKPOINT_DISABLE", "1")
     folder = tmp_path / "module"
@@ -86,8 +82,9 @@ def test_terraform_reads_its_variables(made, tmp_path, monkeypatch):
         'variable "cluster" { type = any }\n'
         'output "mesh" { value = { for name, node in var.cluster.nodes : name => node.mesh_address } }\n'
     )
-    read("terraform", "apply", "-auto-approve", "-no-color", "-var-file=cluster.tfvars.json", cwd=folder)
-    assert json.loads(read("terraform", "output", "-json", "mesh", cwd=folder))["cp-1"] == "10.90.0.1"
+    terraform = tools.conda("terraform", "1.15.5") / "terraform"
+    read(terraform, "apply", "-auto-approve", "-no-color", "-var-file=cluster.tfvars.json", cwd=folder)
+    assert json.loads(read(terraform, "output", "-json", "mesh", cwd=folder))["cp-1"] == "10.90.0.1"
 
 
 def test_a_folder_that_cannot_be_written(sloth, tmp_path):

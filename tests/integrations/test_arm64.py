@@ -13,7 +13,7 @@ from sloth.artifacts.build_from_source import debian
 from sloth.artifacts.ensure import ensure
 from sloth.files.paths import cache_dir
 from sloth.runtime.artifacts import source_dirs
-from tests.integrations.debian_tools import unpacked
+from tests import tools
 
 KUBEADM = registry.distribution("kubeadm")
 VERSION = KUBEADM.versions()[0]
@@ -23,7 +23,7 @@ pytestmark = pytest.mark.timeout(3600)
 
 @pytest.fixture(scope="module")
 def qemu():
-    return unpacked("qemu-user-static") / "usr/bin/qemu-aarch64-static"
+    return tools.debian("qemu-user-static") / "usr/bin/qemu-aarch64-static"
 
 
 def compiled(names, mirror):

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from tests.integrations.debian_tools import unpacked
+from tests import tools
 from tests.integrations.test_arm64 import compiled
 from tests.unit.providers.local.conftest import part
 
@@ -24,7 +24,7 @@ class Arm64Engine(part("docker").Docker):
 @pytest.fixture
 def emulator(tmp_path):
     """Debian's own rule for arm64 programs, under another name and for this test only."""
-    qemu, rules = unpacked("qemu-user-static"), tmp_path / "binfmt"
+    qemu, rules = tools.debian("qemu-user-static"), tmp_path / "binfmt"
     rule = (qemu / "usr/lib/binfmt.d/qemu-aarch64.conf").read_text().strip().split(":")
     rule[1], rule[6] = "sloth-test", f"{qemu}{rule[6]}"
     rules.mkdir()

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import subprocess
 
-from tests.integrations.debian_tools import packages
 from tests.lab.mesh_lab import docker
+from tests.tools import debian_archives
 
 FOLDERS = (
     "/etc/wireguard /etc/sloth /etc/kubernetes /etc/kubernetes/manifests /etc/kubernetes/pki /etc/containerd /etc/cni/net.d "
@@ -94,7 +94,7 @@ fi
 
 def furnish(container: str, *, with_docker: bool) -> None:
     """Give it a VPN, swap in fstab, hardening, foreign files in every folder that sloth uses, and perhaps a busy Docker."""
-    folder = packages(MISSING, "docker.io", "containerd", "tini")
+    folder = debian_archives(MISSING, "docker.io", "containerd", "tini")
     docker("cp", f"{folder}/.", f"{container}:/srv/packages")
     docker("exec", container, "sh", "-ec", _FURNISH + (_DOCKER if with_docker else ""), timeout=300)
 

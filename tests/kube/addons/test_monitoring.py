@@ -6,7 +6,6 @@ those of a real one in tests/e2e/long/addons/test_monitoring.py.
 
 import json
 import re
-import shutil
 import subprocess
 import time
 from pathlib import Path
@@ -15,6 +14,7 @@ import httpx2
 import pytest
 import yaml
 
+from tests import tools
 from tests.kube.addons.test_catalogue import newest
 from tests.ports import free_port
 
@@ -49,16 +49,9 @@ def samples(found, end):
 
 
 @pytest.fixture(scope="module")
-def programs(tmp_path_factory):
+def programs():
     """Folder with `prometheus` and `promtool`."""
-    if not (shutil.which("apt-get") and shutil.which("dpkg-deb")):
-        pytest.skip("needs apt-get, for Debian's Prometheus")
-    folder = tmp_path_factory.mktemp("programs")
-    run("apt-get", "-q", "download", "prometheus", cwd=folder)
-    (archive,) = folder.glob("*.deb")
-    run("dpkg-deb", "-x", archive, folder)
-    archive.unlink()
-    return folder / "usr" / "bin"
+    return tools.debian("prometheus") / "usr/bin"
 
 
 @pytest.fixture(scope="module")
@@ -188,6 +181,6 @@ def test_rules_have_no_flaws(texts, programs, tmp_path):
         run(programs / "promtool", "check", "rules", "--lint=all", "--lint-fatal", tmp_path / name)
 
 
-def run(*words, cwd=None):
-    done = subprocess.run(words, cwd=cwd, capture_output=True, text=True, check=False, timeout=120)
+def run(*words):
+    done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=120)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -1,12 +1,12 @@
-"""`{sops: FILE#KEY}`: with the real programs where this machine has them, else with a stand-in for `sops`."""
+"""`{sops: FILE#KEY}`: with the real sops and age, and with a script that shows its arguments."""
 
-import shutil
 import subprocess
 
 import pytest
 
 from sloth.contracts.secret_ref import resolve
 from sloth.errors import CredentialsError
+from tests import tools
 
 TEXT = "cloud:\n  token: s3cret-of-sops\nlist:\n  - first\n  - s3cret-of-a-list\n"
 
@@ -33,8 +33,9 @@ def test_it_is_not_there_or_the_reference_is_wrong(tmp_path, monkeypatch):
         assert caught.value.code == "credentials/reference"
 
 
-@pytest.mark.skipif(not (shutil.which("sops") and shutil.which("age-keygen")), reason="needs sops and age")
 def test_a_file_encrypted_with_age(tmp_path, monkeypatch):
+    for folder in (tools.conda("go-sops", "3.13.1"), tools.conda("age", "1.3.1")):
+        monkeypatch.setenv("PATH", str(folder), prepend=":")
     monkeypatch.setenv("SOPS_AGE_KEY_FILE", str(tmp_path / "key"))
     made = subprocess.run(["age-keygen", "-o", str(tmp_path / "key")], capture_output=True, text=True, check=True)
     recipient = made.stderr.split()[-1]
