@@ -102,10 +102,10 @@ docs: setup ## regenerate the spec reference and the golden files
 	$(BIN)/pytest -q tests/contract tests/unit tests/kube/addons -m "not kube" --update-golden
 
 .PHONY: site
-site: ## build the documentation site in build/site
+site: setup ## build the documentation site in build/site
 	$(PYTHON) -m venv build/mkdocs
 	build/mkdocs/bin/pip install --quiet --require-hashes -r integrations/site/requirements.txt
-	build/mkdocs/bin/mkdocs build
+	SLOTH_PYTHON=$(BIN)/python build/mkdocs/bin/mkdocs build
 
 sync: setup ## write the sync half of the Kubernetes client from the async one
 	$(BIN)/python -m tests.sync_client

@@ -5,8 +5,10 @@ The site has the layout of the repository, so relative links work in both. A lin
 
 from __future__ import annotations
 
+import json
 import os
 import re
+import subprocess
 from pathlib import Path
 
 from mkdocs.config.defaults import MkDocsConfig
@@ -23,9 +25,11 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
     pages = list(dict.fromkeys(path for pattern in PAGES for path in sorted(ROOT.glob(pattern))))
     config.nav = _navigation(pages)
     site = [file for file in files if file.src_dir != config.docs_dir]  # the theme
-    queue = list(pages)
+    queue, appendices = list(pages), _generate_appendices()
     for path in queue:  # grows meanwhile
         content = path.read_bytes() if path.suffix in IMAGES else _markdown(path, queue)
+        if appendix := appendices.get(_address(path)):
+            content = f"{content}\n{appendix}"
         level = InclusionLevel.INCLUDED if path in pages else InclusionLevel.NOT_IN_NAV
         site.append(File.generated(config, _address(path), content=content, inclusion=level))
     return Files(site)
@@ -34,6 +38,12 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
 def on_page_content(html: str, **_: object) -> str:
     """In a table, GitHub drops the backslash before a pipe in code; Python-Markdown keeps it."""
     return re.sub(r"<td.*?</td>", lambda cell: cell[0].replace("\\|", "|"), html)
+
+
+def _generate_appendices() -> dict[str, str]:
+    """MkDocs has an environment of its own, without sloth: `make site` names sloth's."""
+    python = os.environ["SLOTH_PYTHON"]
+    return json.loads(subprocess.check_output([python, Path(__file__).with_name("generated.py")]))
 
 
 def _address(path: Path) -> str:

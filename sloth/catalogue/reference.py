@@ -1,35 +1,33 @@
-"""docs/reference/addons.md and a page for each addon, from the folders of all addons."""
+"""docs/reference/addons.md and the tables that the documentation site adds to each addon's README."""
 
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from sloth.catalogue.folder import Addon, catalogue
 from sloth.model.artifact import Need
 
-_NOTE = "<!-- Generated from addons/{} by `make docs`: change those files, not this page. -->\n"
+_NOTE = "<!-- Generated from addons/* by `make docs`: change those files, not this page. -->\n"
+_USAGE = "How to use them: [guide](../guide/addons.md). `sloth addons show NAME` prints an addon's versions and values.\n"
 _TESTED = {"run": "run", "rendered": "rendered, not run"}
-_RELATIVE = re.compile(r"\]\((?!\w+:|#)")  # the start of a link to a file
 
 
 def markdown() -> str:
     """The list of all addons."""
-    lines = ["# Addons\n", _NOTE.format("*"), "How to use them: [guide](../guide/addons.md).\n"]
+    lines = ["# Addons\n", _NOTE, _USAGE]
     lines += ["| addon | what it does | version | in sloth's tests |", "|---|---|---|---|"]
     for each in sorted(catalogue(), key=lambda each: each.name):
-        lines.append(f"| [{each.name}](addons/{each.name}.md) | {each.summary} | {each.releases[0].version} | {_tested(each)} |")
+        link = f"[{each.name}](../../addons/{each.name}/README.md)"
+        lines.append(f"| {link} | {each.summary} | {each.releases[0].version} | {_tested(each)} |")
     return "\n".join(lines) + "\n"
 
 
-def page(addon: Addon) -> str:
-    """Its README, and what it declares."""
-    about = (addon.folder / "README.md").read_text(encoding="utf-8").partition("\n")[2].strip()
-    about = _RELATIVE.sub(f"](../../../addons/{addon.name}/", about).replace(f"addons/{addon.name}/../../", "")
-    head = [f"# {addon.name}\n", _NOTE.format(addon.name), f"{addon.summary}. In sloth's tests: {_tested(addon)}.\n", about]
-    return "\n".join([*head, "\n## Reference\n", *_tables(addon), *_artifacts(addon)]) + "\n"
+def declarations(addon: Addon) -> str:
+    """A section with the versions, values and artifacts in its addon.yaml."""
+    head = f"## Reference\n\n{addon.summary}. In sloth's tests: {_tested(addon)}.\n"
+    return "\n".join([head, *_tables(addon), *_artifacts(addon)]) + "\n"
 
 
 def _tested(addon: Addon) -> str:

@@ -1,6 +1,7 @@
 """The documentation site, built by the real MkDocs. tests/packaging/test_docs.py checks the commands of the same pages."""
 
 import hashlib
+import os
 import re
 import shutil
 import subprocess
@@ -21,7 +22,8 @@ def build(tree, site):
         subprocess.run([folder / "bin/pip", "install", "--quiet", "--require-hashes", "-r", PINS], check=True)
 
     mkdocs = cache(f"mkdocs-{hashlib.sha256(PINS.read_bytes()).hexdigest()[:12]}", install) / "bin/mkdocs"
-    return subprocess.run([mkdocs, "build", "--site-dir", site], cwd=tree, capture_output=True, text=True, check=False)
+    env = {**os.environ, "SLOTH_PYTHON": sys.executable}
+    return subprocess.run([mkdocs, "build", "--site-dir", site], cwd=tree, env=env, capture_output=True, text=True, check=False)
 
 
 def test_every_page_is_published_and_every_link_leads_somewhere(tmp_path):
@@ -34,6 +36,9 @@ def test_every_page_is_published_and_every_link_leads_somewhere(tmp_path):
         assert [link for link in links if not (built.parent / unquote(link)).exists()] == [], page
         assert not re.search(r'<(script|link|img)[^>]+"https?:', html), f"{page} loads something from another host"
         assert not re.search(r"^\|[-| ]+\|$", re.sub(r"(?s)<pre.*?</pre>", "", html), re.M), f"{page}: a table is shown as text"
+    commands = (tmp_path / "docs/reference/commands.html").read_text()
+    assert 'id="sloth-backup-create"' in commands and 'id="sloth-kube-rollout-status"' in commands
+    assert "<code>accessLog</code>" in (tmp_path / "addons/traefik/index.html").read_text()
 
 
 @pytest.fixture

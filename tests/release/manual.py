@@ -32,13 +32,13 @@ def _head(name: str, about: str) -> list[str]:
     return [f'.TH {name.upper()} 1 "" "sloth {__version__}"', ".SH NAME", f"{roff(name)} \\- {roff(about)}"]
 
 
-def _commands(command: Any, name: str) -> Iterator[tuple[str, Any]]:
+def list_commands(command: Any, name: str) -> Iterator[tuple[str, Any]]:
     """Every verb with its full name; `kube` has a page of its own."""
     for word, each in sorted(command.commands.items()):
         if word == "kube" or each.hidden:
             continue
         if hasattr(each, "commands"):
-            yield from _commands(each, f"{name} {word}")
+            yield from list_commands(each, f"{name} {word}")
         else:
             yield f"{name} {word}", each
 
@@ -47,7 +47,7 @@ def sloth_page() -> str:
     """sloth(1)."""
     lines = _head("sloth", "create and operate highly available Kubernetes clusters")
     lines += [".SH SYNOPSIS", ".B sloth", "COMMAND [OPTIONS]"]
-    for name, verb in _commands(get_command(app), "sloth"):
+    for name, verb in list_commands(get_command(app), "sloth"):
         lines += [f".SH {roff(name).upper()}", roff(verb.help or "")]
         for option in verb.params:
             words = ", ".join(option.opts) if option.opts[0].startswith("-") else (option.metavar or option.name.upper())

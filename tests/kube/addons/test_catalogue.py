@@ -14,7 +14,7 @@ from sloth.artifacts.layout import Variant
 from sloth.catalogue.choice import Chosen, facts
 from sloth.catalogue.folder import addon, catalogue, sources
 from sloth.catalogue.live import Installation, compare, set_name, settled
-from sloth.catalogue.reference import markdown, origin, page
+from sloth.catalogue.reference import markdown, origin
 from sloth.catalogue.removal import remove
 from sloth.catalogue.render import filled, scope_of
 from sloth.files.yaml_text import yaml_text
@@ -161,11 +161,6 @@ def test_the_catalogue_is_in_the_order_of_installation():
 
 def test_the_reference_is_current(golden):
     golden(ROOT / "docs" / "reference" / "addons.md", markdown())
-
-
-@pytest.mark.parametrize("name", ADDONS)
-def test_its_page_is_current(name, golden):
-    golden(ROOT / "docs" / "reference" / "addons" / f"{name}.md", page(addon(name)))
 
 
 def versions(path):
