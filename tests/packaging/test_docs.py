@@ -147,7 +147,7 @@ def test_exit_codes_are_those_of_the_code():
     kinds = [
         kind for kind in subclasses(errors.SlothError) if kind.__module__ == "sloth.errors" and kind is not errors.SlothError
     ]
-    news = {"0", "3", "4", "5"}  # 3: there is something to do; 4 and 5: what was looked at is not well, or not known
+    news = {"0", "1", "3", "4", "5"}  # 1: no; 3: there is something to do; 4 and 5: what was looked at is not well, or not known
     assert set(rows) == {*news, *(str(kind.exit) for kind in kinds)}
     for kind in kinds:
         said = kind.__doc__.split(".")[0].lower()
