@@ -1,4 +1,4 @@
-"""Make `sloth/testing/merging.gz` anew: Kubernetes' built-in kinds, how their lists and maps are merged, and by which keys.
+"""Make `sloth/kube/merging.gz` again: Kubernetes' built-in kinds, how their lists and maps are merged, and by which keys.
 
     python -m tests.merging v1.36.3
 
@@ -18,7 +18,7 @@ import zipfile
 from pathlib import Path
 from typing import Any
 
-TARGET = Path(__file__).resolve().parents[1] / "sloth" / "testing" / "merging.gz"
+TARGET = Path(__file__).resolve().parents[1] / "sloth" / "kube" / "merging.gz"
 KEPT = ("x-kubernetes-list-map-keys", "x-kubernetes-patch-merge-key")
 PREFIX = "#/definitions/"
 SERVED = re.compile(r"/api(?:s/(?P<group>[^/]+))?/(?P<version>v\d+)/(?P<inside>namespaces/\{namespace\}/)?(?P<plural>[a-z]+)")
@@ -39,8 +39,8 @@ def stripped(said: dict[str, Any], known: set[str]) -> dict[str, Any]:
         found["x-kubernetes-list-type"] = said["x-kubernetes-list-type"]
     if said.get("x-kubernetes-map-type") == "atomic":
         found["x-kubernetes-map-type"] = "atomic"
-    if "merge" in said.get("x-kubernetes-patch-strategy", "").split(","):
-        found["x-kubernetes-patch-strategy"] = "merge"
+    for strategy in {"merge", "replace"}.intersection(said.get("x-kubernetes-patch-strategy", "").split(",")):
+        found["x-kubernetes-patch-strategy"] = strategy
     name = said.get("$ref", "").removeprefix(PREFIX)
     if name in known:
         found["$ref"] = name

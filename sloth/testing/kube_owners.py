@@ -13,8 +13,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
+from sloth.kube.shape import Shape
 from sloth.testing.kube_patch import Refused
-from sloth.testing.kube_shape import Shape
 
 Path: TypeAlias = tuple[str, ...]
 # No manager owns these (apimachinery, pkg/util/managedfields/internal/stripmeta.go).

@@ -1,8 +1,4 @@
-"""How a server changes objects: merge patch (RFC 7396), JSON patch (RFC 6902), strategic merge patch.
-
-Strategic merge follows kubernetes/community: contributors/devel/sig-api-machinery/strategic-merge-patch.md; which lists are
-merged, and by which key, `kube_shape` knows for each field.
-"""
+"""How a server changes objects: merge patch (RFC 7396), JSON patch (RFC 6902), strategic merge patch."""
 
 from __future__ import annotations
 
@@ -10,7 +6,8 @@ import copy
 from collections.abc import Mapping
 from typing import Any
 
-from sloth.testing.kube_shape import Shape
+from sloth.kube.shape import Shape
+from sloth.kube.strategic_merge import PatchError, strategic_merge
 
 
 class Refused(Exception):
@@ -77,49 +74,12 @@ def _take(target: Any, parts: list[str]) -> Any:
     return parent.pop(int(parts[-1]) if isinstance(parent, list) else parts[-1])
 
 
-def strategic(target: Any, patch: Any, shape: Shape = Shape()) -> Any:  # noqa: B008  it is frozen
-    """A strategic merge patch, with `$patch` (replace, delete), `$retainKeys` and `$deleteFromPrimitiveList`."""
-    if isinstance(patch, list):
-        return _strategic_list(target if isinstance(target, list) else [], patch, shape)
-    if not isinstance(patch, dict):
-        return copy.deepcopy(patch)
-    if patch.get("$patch") == "replace":
-        return {key: copy.deepcopy(value) for key, value in patch.items() if key != "$patch"}
-    found = dict(target) if isinstance(target, dict) else {}
-    if "$retainKeys" in patch:
-        found = {key: value for key, value in found.items() if key in patch["$retainKeys"]}
-    for key, value in patch.items():
-        if key.startswith("$deleteFromPrimitiveList/"):
-            field = key.partition("/")[2]
-            found[field] = [each for each in found.get(field, []) if each not in value]
-        elif key.startswith("$"):
-            continue
-        elif value is None or (isinstance(value, dict) and value.get("$patch") == "delete"):
-            found.pop(key, None)
-        else:
-            found[key] = strategic(found.get(key), value, shape.field(key))
-    return found
-
-
-def _strategic_list(target: list[Any], patch: list[Any], shape: Shape) -> list[Any]:
-    key = shape.merge_key
-    if shape.merged and not key:
-        return [*target, *(each for each in patch if each not in target)]
-    if not key:
-        return copy.deepcopy(patch)
-    if any(each.get("$patch") == "replace" for each in patch):
-        return [copy.deepcopy(each) for each in patch if "$patch" not in each]
-    found = list(target)
-    for each in patch:
-        if key not in each:
-            raise Refused(400, "BadRequest", f"map: {each} does not contain declared merge key: {key}")
-        # Of several with one key (a port of two protocols) the first is meant, as by the server.
-        at = next((at for at, old in enumerate(found) if old.get(key) == each[key]), len(found))
-        if each.get("$patch") == "delete":
-            found = [old for old in found if old.get(key) != each[key]]
-        else:
-            found[at : at + 1] = [strategic(found[at] if at < len(found) else None, each, shape.item)]
-    return found
+def strategic(target: Mapping[str, Any], patch: Any, shape: Shape) -> dict[str, Any]:
+    """A strategic merge patch. Raises Refused."""
+    try:
+        return strategic_merge(target, patch, shape)
+    except PatchError as error:
+        raise Refused(400, "BadRequest", str(error)) from error
 
 
 def changed(before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:

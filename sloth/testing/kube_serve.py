@@ -12,10 +12,10 @@ from typing import Any
 from urllib.parse import unquote
 
 from sloth.kube.resource import Resource
+from sloth.kube.shape import Shape, served
 from sloth.testing import kube_discovery, kube_logs, kube_patch, kube_workloads
 from sloth.testing.kube_patch import Refused
 from sloth.testing.kube_select import selected, table
-from sloth.testing.kube_shape import Shape, served
 from sloth.testing.kube_state import Change, State
 
 

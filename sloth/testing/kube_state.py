@@ -10,10 +10,10 @@ from datetime import UTC, datetime
 from typing import Any
 
 from sloth.kube.resource import Resource
-from sloth.testing import kube_owners, kube_patch, kube_shape
+from sloth.kube.shape import Shape, builtin, custom, served
+from sloth.testing import kube_owners, kube_patch
 from sloth.testing.kube_owners import Manager, Owners
 from sloth.testing.kube_patch import Refused
-from sloth.testing.kube_shape import Shape
 
 Key = tuple[str, str, str, str]  # group, plural, namespace, name
 _PHASES = {"Pod": "Pending", "Namespace": "Active"}
@@ -35,7 +35,7 @@ class Change:
 class State:
     """Everything that the server knows. `lock` also tells watches that something happened."""
 
-    resources: list[Resource] = field(default_factory=lambda: list(kube_shape.served()))
+    resources: list[Resource] = field(default_factory=lambda: list(served()))
     objects: dict[Key, dict[str, Any]] = field(default_factory=dict)
     shapes: dict[tuple[str, str], Shape] = field(default_factory=dict)  # of custom kinds, by apiVersion and kind
     history: list[Change] = field(default_factory=list)
@@ -63,7 +63,7 @@ class State:
     def shape(self, resource: Resource) -> Shape:
         """How objects of this kind are merged."""
         key = (resource.api_version, resource.kind)
-        return self.shapes.get(key) or kube_shape.builtin(*key)
+        return self.shapes.get(key) or builtin(*key)
 
     def get(self, resource: Resource, namespace: str, name: str) -> dict[str, Any]:
         """Raises Refused (404)."""
@@ -229,9 +229,9 @@ class State:
         """Custom kinds are those of the CustomResourceDefinitions that are there now."""
         if resource.plural == "customresourcedefinitions":
             crds = [item["spec"] for key, item in self.objects.items() if key[1] == "customresourcedefinitions"]
-            self.resources = [*kube_shape.served(), *(each for spec in crds for each in _custom(spec))]
+            self.resources = [*served(), *(each for spec in crds for each in _custom(spec))]
             self.shapes = {
-                (f"{spec['group']}/{version['name']}", spec["names"]["kind"]): kube_shape.custom(
+                (f"{spec['group']}/{version['name']}", spec["names"]["kind"]): custom(
                     (version.get("schema") or {}).get("openAPIV3Schema") or {}
                 )
                 for spec in crds

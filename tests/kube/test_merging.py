@@ -9,7 +9,7 @@ import json
 import pytest
 
 from sloth.kube import ApiError
-from sloth.testing.kube_shape import builtin, custom
+from sloth.kube.shape import builtin, custom
 from tests.kube.test_contract import deployment
 from tests.merging import TARGET, packed
 

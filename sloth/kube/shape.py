@@ -24,7 +24,7 @@ _DEFAULTS = {"protocol": "TCP"}
 
 @cache
 def _known() -> dict[str, Any]:
-    packed = resources.files("sloth.testing").joinpath("merging.gz").read_bytes()
+    packed = resources.files("sloth.kube").joinpath("merging.gz").read_bytes()
     found: dict[str, Any] = json.loads(gzip.decompress(packed))
     return found
 
@@ -86,6 +86,11 @@ class Shape:
     def merged(self) -> bool:
         """Whether a strategic merge patch adds to a list."""
         return bool(self.said.get("x-kubernetes-patch-strategy") == "merge")
+
+    @property
+    def replaced(self) -> bool:
+        """Whether a strategic merge patch replaces a map as a whole."""
+        return bool(self.said.get("x-kubernetes-patch-strategy") == "replace")
 
     def key(self, item: Any) -> str:
         """What tells an item of the list from others, as `managedFields` write it: `k:{"name":"app"}`."""
