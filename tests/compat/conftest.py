@@ -16,12 +16,18 @@ from tests.kube.world import kubeconfig
 from tests.unit.app.restore_flow import world_in
 
 ROOT = Path(__file__).resolve().parents[2]
-RELEASED = Path(__file__).resolve().parent / "60df9f2"
+RELEASES = [Path(__file__).resolve().parent / commit for commit in ("60df9f2", "47d5082")]
 
 
-def released(name):
+def released(release, name):
     """What `make.py` listed."""
-    return json.loads((RELEASED / f"{name}.json").read_text())
+    return json.loads((release / f"{name}.json").read_text())
+
+
+@pytest.fixture(params=RELEASES, ids=lambda folder: folder.name)
+def release(request):
+    """The folder with the samples of one release."""
+    return request.param
 
 
 @dataclass(frozen=True)
@@ -56,9 +62,9 @@ def sloth(monkeypatch):
 
 
 @pytest.fixture
-def stored(tmp_path, monkeypatch):
+def stored(release, tmp_path, monkeypatch):
     """The data folder of the released sloth, with the machines of its cluster."""
-    shutil.copytree(RELEASED / "stored", tmp_path, dirs_exist_ok=True)
+    shutil.copytree(release / "stored", tmp_path, dirs_exist_ok=True)
     for path in (tmp_path / "data").rglob("*"):  # Git keeps no such modes
         path.chmod(0o700 if path.is_dir() else 0o600)
     (tmp_path / "data").chmod(0o700)

@@ -1,13 +1,13 @@
 """Write samples of everything that a release stores, and lists of its public interface. README.md shows how to run it.
 
-It runs in a checkout of that release, so its imports are those of that release: leave them when modules move. Toy machines
+It runs in a checkout of that release, so its imports are those of 47d5082: leave them when modules move. Toy machines
 and a fake API server are that release's own too: no network, no real secret.
 """
 
 from __future__ import annotations
 
+import argparse
 import contextlib
-import enum
 import json
 import os
 import re
@@ -25,7 +25,10 @@ import typer
 from surface import described, errors, fields, shape
 from typer.testing import CliRunner
 
+from sloth.cli.kube.arguments import VERBS, Parser
+from sloth.cli.kube.command import load
 from sloth.cli.main import app
+from sloth.errors import UsageError
 from tests.kube.world import world as small_cluster
 from tests.unit.app.restore_flow import standing
 
@@ -33,10 +36,15 @@ PASSPHRASE = "sample-passphrase-ü"
 # Modules that the released documentation has people import from.
 MODULES = (
     "sloth.api", "sloth.errors", "sloth.testing", "sloth.testing.kube", "sloth.kube", "sloth.kube.kubeconfig", "sloth.kube.pool",
-    "sloth.kube.vault", "sloth.kube.watch", "sloth.kube.audit.auditor", "sloth.kube.audit.journal", "sloth.kube.audit.log",
-    "sloth.kube.audit.reading", "sloth.kube.telemetry.metrics", "sloth.kube.telemetry.observer", "sloth.kube.telemetry.spans",
-    "sloth.kube.workloads.views", "sloth.adapters.connections", "sloth.model.secret",
+    "sloth.kube.route", "sloth.kube.vault", "sloth.kube.watch", "sloth.kube.wire", "sloth.kube.audit.auditor",
+    "sloth.kube.audit.journal", "sloth.kube.audit.log", "sloth.kube.audit.reading", "sloth.kube.telemetry.metrics",
+    "sloth.kube.telemetry.observer", "sloth.kube.telemetry.spans", "sloth.kube.workloads.views", "sloth.adapters.connections",
+    "sloth.model.secret", "sloth.reach", "sloth.app", "sloth.backup.scripts", "sloth.state.vault", "sloth.state.connections",
+    "sloth.operations.audit.auditor", "sloth.operations.audit.journal", "sloth.operations.audit.log",
+    "sloth.operations.audit.reading", "sloth.contracts.lifecycle", "sloth.registry",
 )  # fmt: skip
+# Helpers in those modules that no page shows.
+INTERNAL = {"sloth.kube.route.no_tls", "sloth.kube.route.shut", "sloth.kube.route.dialled"}
 PAGES = ("reference/kube-api", *(f"guide/{name}" for name in (
     "kube", "kube-clients", "kube-streams", "kube-workloads", "coming-from-python-clients", "coming-from-kubectl", "audit",
 )))  # fmt: skip
@@ -92,9 +100,9 @@ def lines(text: str) -> list[str]:
 
 def cluster(out: Path, patch: pytest.MonkeyPatch) -> Path:
     """A cluster on toy machines with records, journal, keys and a backup, and a saved plan. Returns its folder."""
-    from sloth.adapters.backup_place import FolderPlace
-    from sloth.backup.manifest import split
-    from sloth.backups import mark_verified
+    from sloth.backup_store.catalogue import mark_verified
+    from sloth.backup_store.manifest import split
+    from sloth.backup_store.places import FolderPlace
 
     place = Path(tempfile.mkdtemp())
     world = standing(place, patch)
@@ -134,7 +142,7 @@ def in_a_cluster(place: Path, patch: pytest.MonkeyPatch) -> None:
 
 def artifacts(place: Path) -> None:
     """A mirror of one file, and `sloth.lock`."""
-    from sloth.adapters.artifacts.entries import Entry, dump
+    from sloth.artifacts.entries import Entry, dump
 
     data = b"hello"
     sha256 = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"
@@ -170,6 +178,8 @@ def commands(command: Any, words: tuple[str, ...] = ()) -> Iterator[tuple[str, d
     for name, sub in getattr(command, "commands", {}).items():
         if hasattr(sub, "commands"):
             yield from commands(sub, (*words, name))
+        elif name == "kube":
+            yield from kube_commands()
         else:
             options = [each for each in sub.params if each.param_type_name == "option"]
             flags = {flag: _value(each) for each in options for flag in (*each.opts, *each.secondary_opts)}
@@ -180,10 +190,31 @@ def commands(command: Any, words: tuple[str, ...] = ()) -> Iterator[tuple[str, d
 def _value(option: Any) -> str | None:
     if option.is_flag or getattr(option, "count", False):
         return None
-    kind = option.bare_type
-    if isinstance(kind, type) and issubclass(kind, enum.Enum):
-        return str(next(iter(kind)).value)
-    return "1" if kind in (int, float) else "x"
+    if choices := getattr(option.type, "choices", None):
+        return str(getattr(choices[0], "value", choices[0]))
+    return "1" if re.search("int|float", option.type.name) else "x"
+
+
+def kube_commands() -> Iterator[tuple[str, dict[str, Any]]]:
+    """The same for the verbs of `sloth kube`, which argparse reads."""
+    load()
+    for name, verb in VERBS.items():
+        actions = Parser(verb)._actions
+        flags = {flag: _kube_value(each) for each in actions for flag in each.option_strings}
+        least = sum(each.nargs in (None, "+") for each in actions if not each.option_strings)
+        yield f"kube {name}", {"words": least, "flags": flags}
+
+
+def _kube_value(action: Any) -> str | None:
+    if action.nargs == 0:
+        return None
+    if action.choices:
+        return str(action.choices[0])
+    for example in ("x", "1", "1s"):
+        with contextlib.suppress(ValueError, argparse.ArgumentTypeError, UsageError):
+            action.type(example)
+            return example
+    raise ValueError(f"no example value for {action.option_strings}")
 
 
 def names() -> dict[str, Any]:
@@ -194,7 +225,7 @@ def names() -> dict[str, Any]:
             name for name, each in vars(module).items() if getattr(each, "__module__", "") == module.__name__
         ]
         found |= {f"{module.__name__}.{name}": described(getattr(module, name)) for name in listed if not name.startswith("_")}
-    return found
+    return {name: each for name, each in found.items() if name not in INTERNAL}
 
 
 def programs() -> str:
@@ -222,7 +253,7 @@ def main(out: Path) -> None:
     under_a_passphrase(place)
     in_a_cluster(place, patch)
     artifacts(place)
-    from sloth.adapters.owner import this_process
+    from sloth.state.owner import this_process
 
     lock = place / "data/clusters/shop/lock"
     lock.write_bytes(this_process("up").as_json())  # as a run leaves it that is killed

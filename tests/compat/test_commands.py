@@ -5,22 +5,22 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.conftest import ROOT, released
+from tests.compat.conftest import RELEASES, ROOT, released
 from tests.compat.surface import errors, fields, shape
 from tests.kube.world import world as small_cluster
 
-COMMANDS = released("commands")
-ANSWERS = released("answers")
+COMMANDS = [released(release, "commands") for release in RELEASES]
 # What can go wrong no more: streams lead through proxies, and HTTP/2 is a choice of the async client's library.
 IMPOSSIBLE = {"kube/no-http2", "kube/stream-proxy"}
 STRANGE = "--strange-1"  # no command has it, so the parser names it after it accepted the others
 
 
-@pytest.mark.parametrize("command", COMMANDS)
+@pytest.mark.parametrize("command", sorted(set().union(*COMMANDS)))
 def test_flags(command, sloth):
-    known = COMMANDS[command]
-    given = [word for flag, value in known["flags"].items() for word in (flag, value) if word is not None]
-    done = sloth(*command.split(), *["x"] * known["words"], *given, STRANGE)
+    known = [each[command] for each in COMMANDS if command in each]
+    flags = {flag: value for each in known for flag, value in each["flags"].items()}
+    given = [word for flag, value in flags.items() for word in (flag, value) if word is not None]
+    done = sloth(*command.split(), *["x"] * min(each["words"] for each in known), *given, STRANGE)
     assert (done.exit, STRANGE in done.stderr) == (2, True), done.stderr
 
 
@@ -37,21 +37,21 @@ def same(was, sloth):
     return found
 
 
-def test_answers_about_a_cluster(free, sloth):
-    assert {was["line"]: found for was in ANSWERS["cluster"] if (found := same(was, sloth))} == {}
+def test_answers_about_a_cluster(release, free, sloth):
+    assert {was["line"]: found for was in released(release, "answers")["cluster"] if (found := same(was, sloth))} == {}
 
 
-def test_answers_from_a_cluster(tmp_path, sloth, monkeypatch):
+def test_answers_from_a_cluster(release, tmp_path, sloth, monkeypatch):
     monkeypatch.setenv("SLOTH_DATA_DIR", str(tmp_path / "data"))
     with small_cluster(tmp_path, monkeypatch):
         Path("new.yaml").write_text("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: new}\ndata: {text: hi}\n")
-        assert {was["line"]: found for was in ANSWERS["kube"] if (found := same(was, sloth))} == {}
+        assert {was["line"]: found for was in released(release, "answers")["kube"] if (found := same(was, sloth))} == {}
 
 
-def test_error_codes_and_their_exit_codes():
-    now, then = errors(ROOT), released("errors")
+def test_error_codes_and_their_exit_codes(release):
+    now, then = errors(ROOT), released(release, "errors")
     assert {code: now.get(code) for code in then.keys() - IMPOSSIBLE if now.get(code) != then[code]} == {}
 
 
-def test_fields_of_the_spec(sloth):
-    assert set(released("spec")) - set(fields(json.loads(sloth("config", "schema").stdout))) == set()
+def test_fields_of_the_spec(release, sloth):
+    assert set(released(release, "spec")) - set(fields(json.loads(sloth("config", "schema").stdout))) == set()

@@ -12,10 +12,17 @@ from sloth.artifacts.mirror import Mirror
 from sloth.artifacts.store import Stored
 from sloth.model.artifact import Artifact
 from sloth.state.owner import this_process
+from tests.compat.conftest import RELEASES
 from tests.compat.stores import cluster_with
 
 PLANS = ("--context", "shop")
 NOTE = "sloth.dev/note"
+
+
+@pytest.fixture
+def release():
+    """One release is enough: these tests add the unknown fields themselves."""
+    return RELEASES[-1]
 
 
 def rewrite(path, change):

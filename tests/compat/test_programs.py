@@ -8,17 +8,15 @@ import pytest
 
 from sloth.kube import AsyncClient, AsyncInformer, Client, Informer
 from sloth.kube.retry import Policy
-from tests.compat.conftest import RELEASED, released
+from tests.compat.conftest import RELEASES, released
 from tests.compat.surface import broken, described
 from tests.kube import examples
 from tests.kube.world import PlainSeal, pod, world
 
 BLOCK = re.compile(r"^```(python|pycon)\n(.*?)^```$", re.M | re.S)
-SESSIONS, PROGRAMS = (
-    [text for kind, text in BLOCK.findall((RELEASED / "programs.md").read_text()) if kind == wanted]
-    for wanted in ("pycon", "python")
-)
-NAMES = released("names")
+# An example that several releases show runs once.
+BLOCKS = dict.fromkeys(block for release in RELEASES for block in BLOCK.findall((release / "programs.md").read_text()))
+SESSIONS, PROGRAMS = ([text for kind, text in BLOCKS if kind == wanted] for wanted in ("pycon", "python"))
 
 
 @pytest.fixture
@@ -59,9 +57,9 @@ def test_program(text, server, tmp_path):
     exec(compile(text, "program", "exec"), {})
 
 
-def test_names():
+def test_names(release):
     found = {}
-    for name, then in NAMES.items():
+    for name, then in released(release, "names").items():
         module, _, last = name.rpartition(".")
         thing = getattr(import_module(module), last, None)
         if thing is None or (lost := broken(then, described(thing))):

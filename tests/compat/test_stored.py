@@ -1,6 +1,7 @@
 """Everything that the released sloth stored opens completely, and its cluster can be operated with the current code."""
 
 import json
+import os
 from pathlib import Path
 
 import pytest
@@ -10,10 +11,8 @@ from sloth.artifacts.mirror import Mirror
 from sloth.engine.journal import read
 from sloth.kube import Connection
 from sloth.state.connections import vault_in
-from tests.compat.conftest import RELEASED
 from tests.compat.stores import cluster_with
 
-PLAIN = json.loads((RELEASED / "stored/record.json").read_text())
 PASSPHRASE = "sample-passphrase-ü"
 PLANS = ("--context", "shop")  # sloth.yaml names a cluster, too
 
@@ -27,6 +26,10 @@ def within(old, new):
     return old == new
 
 
+def released_record():
+    return json.loads(Path("record.json").read_text())
+
+
 def exported(sloth, *words):
     """The cluster's record, in plain."""
     assert sloth("state", "export", "now.json", "--reveal-secrets", "--yes", *words).exit == 0
@@ -38,7 +41,7 @@ def test_the_record_and_every_revision(free, sloth):
     assert len(revisions) >= 10
     for revision in revisions:
         assert sloth("state", "show", str(revision), "--output", "json").data["cluster"] == "shop"
-    assert within(PLAIN, exported(sloth))
+    assert within(released_record(), exported(sloth))
 
 
 @pytest.mark.parametrize("file", ["record.json", "record.sloth"])
@@ -46,7 +49,7 @@ def test_an_exported_record_plain_and_under_a_passphrase(file, free, sloth, monk
     monkeypatch.setenv("SLOTH_PASSPHRASE", PASSPHRASE)
     assert sloth("state", "import", file, "--yes", "--state-dir", "other").exit == 0
     found = exported(sloth, "--state-dir", "other")
-    assert within({key: value for key, value in PLAIN.items() if key != "revision"}, found)
+    assert within({key: value for key, value in released_record().items() if key != "revision"}, found)
 
 
 def test_the_cluster_goes_on(free, sloth):
@@ -58,6 +61,7 @@ def test_the_cluster_goes_on(free, sloth):
 
 def test_the_lock_of_a_run_that_was_killed_on_another_machine(stored, sloth, monkeypatch):
     monkeypatch.setattr("sloth.state.lock_file.WATCH", 0.1)
+    os.utime("data/clusters/shop/lock", (0, 0))  # silent for long, however young the sample is
     [cluster] = sloth("state", "list", "--output", "json").data["clusters"]
     assert "somebody on laptop" in cluster["locked"]
     assert sloth("unlock").exit == 0
