@@ -4,7 +4,7 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 DEMO := templates/specs/demo.yaml
-CODE := sloth providers distributions addons templates tests integrations
+CODE := sloth providers distributions addons templates tests tools integrations
 export SLOTH_CHECKOUT := $(CURDIR)
 
 .PHONY: help install setup up down test check lint types imports unit coverage explore clouds deep lab e2e vm vm-laptop long installs integrations distributions bench docs picture sync descriptors kubelet lock release fmt clean
@@ -96,7 +96,7 @@ distributions: setup ## one scenario on kubeadm, K3s and RKE2 stand-ins (half an
 	$(BIN)/python -m tests.run distributions
 
 bench: setup ## run the benchmarks; results in docs/benchmarks/
-	$(BIN)/python -m tests.bench
+	$(BIN)/python -m tools.bench
 
 docs: setup ## regenerate the spec reference and the golden files
 	$(BIN)/pytest -q tests/contract tests/unit tests/kube/addons -m "not kube" --update-golden
@@ -108,16 +108,16 @@ site: setup ## build the documentation site in build/site
 	SLOTH_PYTHON=$(BIN)/python build/mkdocs/bin/mkdocs build
 
 sync: setup ## write the sync half of the Kubernetes client from the async one
-	$(BIN)/python -m tests.sync_client
+	$(BIN)/python -m tools.sync_client
 
 descriptors: setup ## regenerate the messages that the fake API server reads from kubectl (needs Go): make descriptors KUBERNETES=v0.36.0
-	$(BIN)/python -m tests.descriptors $(KUBERNETES)
+	$(BIN)/python -m tools.descriptors $(KUBERNETES)
 
 kubelet: setup ## regenerate the kubelet's fields (needs Go)
-	$(BIN)/python -m tests.kubelet_fields 1.35 1.36
+	$(BIN)/python -m tools.kubelet_fields 1.35 1.36
 
 picture: setup ## record the README's terminal picture from the real program
-	$(BIN)/python -m tests.picture
+	$(BIN)/python -m tools.picture
 
 fmt: setup ## format the code
 	$(BIN)/ruff format $(CODE)
@@ -133,7 +133,7 @@ lock: ## update the pinned dependencies (needs uv)
 	$(UV) --extra hcloud --extra aws --extra state --constraint requirements/dev.txt pyproject.toml -o requirements/image.txt
 
 release: setup ## make a release in dist/, with its commit and tag: make release VERSION=0.2.0 [KEY=~/.ssh/id_ed25519] [URL=https://…]
-	$(BIN)/python -m tests.release $(VERSION) $(if $(KEY),--key $(KEY)) $(if $(URL),--url $(URL))
+	$(BIN)/python -m tools.release $(VERSION) $(if $(KEY),--key $(KEY)) $(if $(URL),--url $(URL))
 
 clean: ## remove generated files
 	rm -rf $(VENV) build dist .coverage .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache

@@ -25,7 +25,7 @@
           dependencies = needs (python pkgs).pkgs;
           # nixpkgs moves at its own pace; the wheel's pins are checked by the project's own lock file.
           pythonRelaxDeps = true;
-          postInstall = "python -m tests.release.manual $out/share";  # man pages and shell completion
+          postInstall = "python -m tools.release.manual $out/share";  # man pages and shell completion
           pythonImportsCheck = [ "sloth" "sloth.registry" "sloth.cli.main" "sloth.kube" ];
           meta.mainProgram = "sloth";  # for `nix run`
         };

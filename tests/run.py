@@ -16,7 +16,7 @@ from tests.homes import memory, new_home
 
 ROOT = Path(__file__).resolve().parent.parent
 BIN = Path(sys.executable).parent
-CODE = ["sloth", "providers", "distributions", "addons", "templates", "tests"]
+CODE = ["sloth", "providers", "distributions", "addons", "templates", "tests", "tools"]
 PLAIN = [
     f"tests/{name}" for name in ("unit", "contract", "cli", "compat", "packaging", "fleet", "kube")
 ]  # what needs no container

@@ -8,7 +8,6 @@ from sloth.certificates.steps import published, restart_workloads
 from sloth.contracts.distribution import Distribution, JoinInfo
 from sloth.etcd.access import POD_WORDS, EtcdAccess
 from sloth.files.yaml_text import yaml_text
-from sloth.kubectl_steps.leave import leave
 from sloth.model.encryption import IDENTITY, Encryption
 from sloth.model.encryption import parse as parse_encryption
 from sloth.node_setup.admin import WHY, Admin
@@ -16,6 +15,7 @@ from sloth.node_setup.balancer import API_PORT, BALANCER_CONFIG, BALANCER_UNIT, 
 from sloth.node_setup.cni import cni_needs
 from sloth.node_setup.host import HOST_FILES, HOST_TOOLS, KUBELET_SYSCTL, host_kernel, host_packages
 from sloth.node_setup.inventory import PUT_BACK
+from sloth.node_setup.kubectl.leave import leave
 from sloth.node_setup.network import POD_NETWORK_UNITS, cni_path, mesh_mtu, pod_network_steps
 from sloth.node_setup.nodes import RESOLVER, kubelet_file, kubelet_settings, node_port_networks, own_labels, taint_text, taints
 from sloth.node_setup.outbound import runtime_settings, runtime_unit_lines

@@ -1,1 +1,1 @@
-"""The former place of `sloth.backup_store`, for programs that import from here."""
+"""Backups: names, manifests, keys, places, what the record remembers of them, and the programs that nodes run."""

@@ -1,5 +1,97 @@
-"""`send_to_folder`, for programs that import it from here: it is in `sloth.backup_store.scripts`."""
+"""Scripts and paths for backups on nodes.
 
-from sloth.backup_store.scripts import send_to_folder
+The format of a backup (docs/decisions/0016-backup-format.md): `tar` of `etcd.db` and `files.tar`, `gzip`, encrypted as CMS
+AuthEnvelopedData (RFC 5083) with AES-256-GCM (RFC 5084) under a random key, which is encrypted with RSA-OAEP and SHA-256 for the
+cluster's certificate. Nodes use `openssl cms` of OpenSSL 3.0 or newer (openssl-cms(1), “-aes-256-gcm”).
+"""
 
-__all__ = ["send_to_folder"]
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cache
+from importlib.resources import files
+from shlex import quote
+
+from sloth.backup.names import MARK
+from sloth.backup.timer import OWN
+from sloth.model.secret import Secret
+
+RUN = "/var/lib/sloth/backup"
+SPOOL = f"{RUN}/spool"  # the newest backup, sealed
+RESTORE = "/var/lib/sloth/restore"  # an opened backup while it is being restored or verified: 0700, deleted afterwards
+PROGRAM = f"{OWN}/backup"
+CERTIFICATE = f"{OWN}/certificate.pem"
+SIGNING_KEY = f"{OWN}/sign.pem"
+_PLACE = re.compile(r"@([A-Z0-9]+)@")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Origin:
+    """Cluster of a backup, and how the node reaches its etcd."""
+
+    cluster: str
+    node: str
+    distribution: str
+    kubernetes: str
+    etcd_flags: str
+    paths: Sequence[str]  # absolute, files and folders; those that are not there are left out
+
+
+@cache
+def _text(name: str) -> str:
+    return files(__package__).joinpath(name).read_text(encoding="utf-8")
+
+
+def _filled(name: str, **values: str) -> str:
+    return _PLACE.sub(lambda found: values[found[1]], _text(name))
+
+
+def program(origin: Origin) -> str:
+    """Script that creates a backup on a control-plane node. Raises ValueError for a relative path."""
+    odd = [path for path in origin.paths if not path.startswith("/") or len(path.split()) != 1]
+    if odd:
+        raise ValueError(f"not a valid path for a backup: {odd[0]!r}")
+    return _filled(
+        "backup.sh",
+        CLUSTER=quote(origin.cluster),
+        NODE=quote(origin.node),
+        DISTRIBUTION=quote(origin.distribution),
+        KUBERNETES=quote(origin.kubernetes),
+        ETCD=origin.etcd_flags,
+        FILES=" ".join(quote(path.lstrip("/")) for path in origin.paths),
+    )
+
+
+def send_to_folder(folder: str) -> str:
+    """Script that copies a backup to a folder of the node."""
+    return _filled("send_folder.sh", FOLDER=quote(folder), MARK=MARK)
+
+
+def send_to_s3(url: str, *, proxy: bool = False) -> str:
+    """Script that uploads a backup to a bucket; `url` is that of the folder in it."""
+    return (_text("use_proxy.sh") if proxy else "") + _filled("send_s3.sh", URL=quote(url))
+
+
+def verification(folder: str, revision: int, begin: str, end: str) -> str:
+    """Script that restores `folder`/etcd.db into a scratch etcd. `begin` sets `$etcd`, `end` undoes its changes."""
+    return _filled("verify.sh", FOLDER=quote(folder), REVISION=str(revision), BEFORE=begin, AFTER=end or ":")
+
+
+def service() -> str:
+    """The systemd service that creates and uploads a backup."""
+    return _text("sloth-backup.service")
+
+
+def timer(on_calendar: str) -> str:
+    """The systemd timer."""
+    return _filled("sloth-backup.timer", CALENDAR=on_calendar)
+
+
+@dataclass(frozen=True)
+class Sending:
+    """How a node stores a backup."""
+
+    program: str
+    curl: Secret | None = None  # configuration of curl with the credentials; none for a folder

@@ -230,6 +230,6 @@ def _field_lines(field: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _table(rows: list[dict[str, Any]], options: Options) -> None:
-    from sloth.ui.tables import providers
+    from sloth.terminal.tables import providers
 
     providers(rows, options)

@@ -51,7 +51,7 @@ def take_down(options: Options, *, yes: bool, forget_backups: bool = False, summ
 
 def _take_down(options: Options, page: Page, *, yes: bool, forget_backups: bool) -> tuple[dict[str, Any], str]:
     """Delete everything; return the result's data and the text about backups."""
-    from sloth.backup_store.catalogue import outliving
+    from sloth.backup.catalogue import outliving
     from sloth.cluster.down import phases
     from sloth.cluster.volume_loss import find_loss
     from sloth.model.event import Event

@@ -13,8 +13,8 @@ from rich.text import Text
 from sloth.model.options import Options
 from sloth.model.plan import SERVER, title_of
 from sloth.model.words import counted
-from sloth.ui.console import print_table, stdout
-from sloth.ui.named import named
+from sloth.terminal.console import print_table, stdout
+from sloth.terminal.named import named
 
 STEPS_IN_FULL = 60  # lines; of a longer plan only the number of steps is shown
 _EACH = 10  # new nodes whose addresses are shown one by one

@@ -14,8 +14,8 @@ from sloth.errors import ManyErrors, SlothError
 from sloth.model.secret import mask
 from sloth.model.volume import Volume, reset_command
 from sloth.model.words import counted
-from sloth.ui.json_view import errors_of
-from sloth.ui.named import named
+from sloth.terminal.json_view import errors_of
+from sloth.terminal.named import named
 
 _ROWS = 200  # of one table; job pages have a limit of 1 MiB
 _FAILURES = 20

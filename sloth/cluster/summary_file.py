@@ -41,7 +41,7 @@ def summarized(path: Path | None, verb: str) -> Iterator[Page]:
 
 def _write(path: Path, title: tuple[str, str], lines: Sequence[str], *, ok: bool, started: float) -> None:
     from sloth.cluster.summary import page_text
-    from sloth.ui.progress import duration
+    from sloth.terminal.progress import duration
 
     _append(path, page_text(*title, lines, ok=ok, took=duration(time.monotonic() - started)))
 

@@ -127,7 +127,7 @@ def bring_up(
 
 def _without_schedule(loaded: Loaded, record: Record, nodes: Sequence[Mapping[str, str]], changed: Sequence[str]) -> list[str]:
     """Control-plane nodes without the current backup schedule, which `sloth backup schedule` installs."""
-    from sloth.backup_store.record import scheduled
+    from sloth.backup.record import scheduled
 
     wish = loaded.spec.backup
     servers = [row["node"] for row in nodes if row["role"] == "control-plane"]

@@ -18,7 +18,6 @@ from sloth.k3s_family.prepare import TEXTS, prepare_steps
 from sloth.k3s_family.releases import Downloads, Release
 from sloth.k3s_family.state import taken_out
 from sloth.k3s_family.variant import K3sVariant
-from sloth.kubectl_steps.leave import leave
 from sloth.model.artifact import Need
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
@@ -28,6 +27,7 @@ from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, Role
 from sloth.model.step import Script, Step
 from sloth.node_setup.host import HOST_TOOLS
+from sloth.node_setup.kubectl.leave import leave
 
 
 class K3sFamily(Distribution):

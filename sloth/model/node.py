@@ -11,6 +11,7 @@ from sloth.model.secret import Secret
 from sloth.model.spec import Role
 
 EMPTY: Mapping[str, Any] = MappingProxyType({})
+HELD = "sloth.dev/cordoned"  # annotation: sloth has cordoned the node for a while; the value says for what
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -56,7 +56,7 @@ class Record:
     join_tokens: Secret | None = None  # the rotation of join tokens under way: sloth.model.join_tokens
     addons: Mapping[str, str] = field(default_factory=lambda: EMPTY)  # installed ones -> version
     default_addons: tuple[str, ...] = ()  # those that were on by default when the cluster was created
-    # backups: keys, last proofs, the restore under way (sloth.backup_store.record)
+    # backups: keys, last proofs, the restore under way (sloth.backup.record)
     backup: Mapping[str, Any] = field(default_factory=lambda: EMPTY)
     # what each provider wants to remember (JSON values)
     providers: Mapping[str, Mapping[str, Any]] = field(default_factory=lambda: EMPTY)

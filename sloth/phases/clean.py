@@ -9,7 +9,7 @@ from collections.abc import Callable, Generator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from sloth.backup_store.timer import withdrawn
+from sloth.backup.timer import withdrawn
 from sloth.contracts.distribution import Distribution
 from sloth.errors import SlothError
 from sloth.model.cluster import Cluster

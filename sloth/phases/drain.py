@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError, SlothError
-from sloth.kubectl_steps.api import see
-from sloth.kubectl_steps.cordon import few
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Api, Each, Order
+from sloth.node_setup.kubectl.api import see
+from sloth.node_setup.kubectl.cordon import few
 from sloth.phases.server import kubectl_of
 
 if TYPE_CHECKING:

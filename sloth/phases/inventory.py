@@ -7,7 +7,7 @@ from contextlib import suppress
 from shlex import quote
 from typing import Any
 
-from sloth.backup_store.timer import withdrawn
+from sloth.backup.timer import withdrawn
 from sloth.contracts.distribution import Distribution
 from sloth.mesh import host as mesh
 from sloth.mesh.layout import layout_of

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.backup_store.record import restoring
+from sloth.backup.record import restoring
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun

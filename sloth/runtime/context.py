@@ -16,7 +16,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sloth import registry
-from sloth.backup_store.record import remains
+from sloth.backup.record import remains
 from sloth.catalogue.choice import defaults
 from sloth.clouds.access import explain_firewall
 from sloth.contracts.cloud import Cloud
@@ -122,7 +122,7 @@ class RunContext:
         )
 
     def _newest_backup(self) -> str:
-        from sloth.backup_store.catalogue import newest_usable
+        from sloth.backup.catalogue import newest_usable
 
         return newest_usable(self.options, self.loaded.spec, self.record)
 
@@ -244,13 +244,13 @@ def run_context(
     options: Options, loaded: Loaded, verb: str, *, rehearse: bool = False, lock: bool = True, quiet: bool = False
 ) -> Iterator[RunContext]:
     """Open everything a run needs; closes lock, connections, views and log at the end. Raises StateError."""
-    from sloth.backup_store.places import sweep
+    from sloth.backup.places import sweep
     from sloth.engine.bus import Bus
     from sloth.engine.journal import Journal
     from sloth.runtime.api_transport import KubeTransport
     from sloth.runtime.artifacts import supplies, with_addons
     from sloth.ssh.session import SshTransport
-    from sloth.ui.streams import LogFile
+    from sloth.terminal.streams import LogFile
 
     spec = loaded.spec
     state = state_of(options, spec.name)
@@ -341,16 +341,16 @@ def views(options: Options, *, quiet: bool) -> list[EventListener]:
     if quiet:
         return []
     if options.log_format == "json":
-        from sloth.ui.streams import JsonLines
+        from sloth.terminal.streams import JsonLines
 
         return [JsonLines(sys.stderr)]
     if sys.stderr.isatty() and not options.debug:
-        from sloth.ui.console import stderr
-        from sloth.ui.rich_view import RichView
+        from sloth.terminal.console import stderr
+        from sloth.terminal.rich_view import RichView
 
         return [RichView(stderr(options))]
-    from sloth.ui.actions_view import ActionsView, on_actions
-    from sloth.ui.streams import PlainView
+    from sloth.terminal.actions_view import ActionsView, on_actions
+    from sloth.terminal.streams import PlainView
 
     if on_actions(sys.stderr):
         return [ActionsView(sys.stderr, debug=options.debug)]

@@ -16,16 +16,16 @@ def report(error: BaseException, options: Options) -> int:
     """Print an error in the selected format and return its exit code."""
     from contextlib import nullcontext
 
-    from sloth.ui.actions_view import annotate, no_commands, on_actions
+    from sloth.terminal.actions_view import annotate, no_commands, on_actions
 
     failure = as_failure(error)
     actions = options.log_format == "text" and on_actions(sys.stderr)
     if options.output == "json":
-        from sloth.ui.json_view import envelope
+        from sloth.terminal.json_view import envelope
 
         sys.stdout.write(envelope("Error", error=failure) + "\n")
     else:
-        from sloth.ui.error_panel import show
+        from sloth.terminal.error_panel import show
 
         with no_commands(sys.stderr) if actions else nullcontext():
             show(failure, options, log_path=getattr(error, "log_path", ""), debug=options.debug)

@@ -83,7 +83,7 @@ def show_outcome(options: Options, outcome: Outcome) -> None:
     if not outcome.kind:
         return
     if options.output == "json":
-        from sloth.ui.json_view import envelope
+        from sloth.terminal.json_view import envelope
 
         text = envelope(outcome.kind, data=outcome.data, warnings=outcome.warnings, error=outcome.failure)
         sys.stdout.write(text + "\n")

@@ -41,7 +41,7 @@ def load(options: Options) -> Loaded:
 def _warn_once(options: Options, text: str) -> None:
     """Some commands load the spec several times."""
     from sloth.model.event import Event
-    from sloth.ui.streams import JsonLines
+    from sloth.terminal.streams import JsonLines
 
     if options.log_format == "json":
         JsonLines(sys.stderr).take(Event(kind="warning", title=text))

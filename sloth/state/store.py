@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Protocol
 
-from sloth.backup_store.record import Keys, keyring, with_keyring
+from sloth.backup.record import Keys, keyring, with_keyring
 from sloth.contracts.state import Version
 from sloth.errors import StateError
 from sloth.install_hints import upgrade_hint

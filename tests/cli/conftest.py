@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 
 from tests.unit.app.world import World
 
-SCHEMA = json.loads(files("sloth.ui").joinpath("envelope.schema.json").read_text())
+SCHEMA = json.loads(files("sloth").joinpath("ui/envelope.schema.json").read_text())
 
 
 # They set up or serve this very machine, or wait a minute for a node that boots.

@@ -441,8 +441,8 @@ def test_no_color(world, sloth, words, env):
 
 def test_the_live_picture_is_for_terminals(world, monkeypatch):
     from sloth.runtime.context import views
-    from sloth.ui.rich_view import RichView
-    from sloth.ui.streams import JsonLines, PlainView
+    from sloth.terminal.rich_view import RichView
+    from sloth.terminal.streams import JsonLines, PlainView
 
     def kinds(**settings):
         made = views(Options(**settings), quiet=False)

@@ -63,7 +63,7 @@ def test_only_views_print():
     calls = [
         f"{path}:{node.lineno}"
         for path, text in sources("sloth")
-        if not str(path).startswith("sloth/ui/")
+        if not str(path).startswith("sloth/terminal/")
         for node in ast.walk(ast.parse(text))
         if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == "print"
     ]
@@ -83,6 +83,6 @@ def test_help_loads_nothing_heavy(words):
     assert loaded & set(HEAVY) <= ({"msgspec"} if words in (["kube", "get", "--help"], ["nonsense"]) else set())
     assert not [
         name
-        for name in loaded - {"sloth.ui.plain_table"}  # 25 lines without imports
-        if name.startswith(("sloth.ssh", "sloth.state", "sloth.pulumi", "sloth.ui.", "sloth.engine", "sloth.providers"))
+        for name in loaded
+        if name.startswith(("sloth.ssh", "sloth.state", "sloth.pulumi", "sloth.terminal.", "sloth.engine", "sloth.providers"))
     ]

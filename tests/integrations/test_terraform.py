@@ -18,9 +18,9 @@ from sloth.config.templates import first_spec
 from sloth.kube import Client
 from sloth.runtime.api_access import connection_in
 from sloth.testing import FakeMachines
-from tests.release import facts, terraform
 from tests.tools import conda
 from tests.unit.app.world import SPEC
+from tools.release import facts, terraform
 
 ROOT = Path(__file__).parents[2]
 EXAMPLE = re.search(r"```hcl\n(.*?)```", (ROOT / "docs/guide/terraform.md").read_text(), re.S)[1]

@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 
 from sloth.config.templates import first_spec
-from tests.release import facts, vscode
 from tests.tools import conda
+from tools.release import facts, vscode
 
 ROOT = Path(__file__).parents[2]
 EXTENSION = ROOT / "integrations/vscode"

@@ -9,8 +9,8 @@ import pytest
 from sloth.kube import Client
 from sloth.kube._sync.manifests import Manifests
 from sloth.kube._sync.rollout import Rollout
-from tests.bench.kube import bench_home
 from tests.kube.world import world
+from tools.bench.kube import bench_home
 
 TEXT = (Path(__file__).resolve().parents[2] / "docs" / "guide" / "coming-from-python-clients.md").read_text()
 PROGRAMS = re.findall(r"^```python\n(.*?)^```\n\n```text\n(.*?)^```$", TEXT, re.M | re.S)

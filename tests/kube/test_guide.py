@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from sloth.testing.kube import FakeKube
-from tests.bench.kube import pod
+from tools.bench.kube import pod
 
 GUIDE = Path(__file__).resolve().parents[2] / "docs" / "guide" / "kube.md"
 EXAMPLES = re.findall(r"^```python\n(.*?)^```$", GUIDE.read_text(), re.M | re.S)

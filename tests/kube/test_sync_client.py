@@ -1,6 +1,6 @@
 """The sync half of the client is what `make sync` writes from the async one."""
 
-from tests.sync_client import SYNC, sync, wanted
+from tools.sync_client import SYNC, sync, wanted
 
 
 def test_the_sync_half_is_current():

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import KubernetesError
+from sloth.kube.plain_table import aligned
 from sloth.model.options import Options
 from sloth.model.words import printable
+from sloth.terminal.error_panel import show
 from sloth.testing.kube import Fault
-from sloth.ui.error_panel import show
-from sloth.ui.plain_table import aligned
 from tests.kube.command import command
 from tests.kube.test_contract import config, deployment
 

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from sloth.cli.kube.kubectl_words import NEEDLESS, NEEDLESS_VALUED, VERBS, instead, spelled, verb_first
-from sloth.cli.kube.label_selectors import selected
 from sloth.kube.connection import Connection
+from sloth.kube.label_selectors import selected
 from sloth.model.secret import Secret
 from tests.kube.command import command
 from tests.kube.test_contract import config, deployment

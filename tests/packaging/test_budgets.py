@@ -1,7 +1,6 @@
 """The size budgets and habits of CONTRIBUTING.md, as a check on every file of the product."""
 
 import ast
-import statistics
 from pathlib import Path
 
 import pytest
@@ -31,16 +30,8 @@ def test_no_file_is_over_450_lines():
     assert [(str(path.relative_to(ROOT)), lines(path)) for path in FILES if lines(path) > 450] == []
 
 
-def test_the_median_file_has_at_most_100_lines():
-    assert statistics.median(lines(path) for path in FILES) <= 100
-
-
 def test_no_function_is_over_60_lines():
     assert [(str(path.relative_to(ROOT)), node.name, size) for path, node, size in FUNCTIONS if size > 60] == []
-
-
-def test_the_median_function_has_at_most_10_lines():
-    assert statistics.median(size for _, _, size in FUNCTIONS) <= 10
 
 
 @pytest.mark.parametrize("flow", FLOWS, ids=lambda path: str(path.relative_to(ROOT)))

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.release.client import build
+from tools.release.client import build
 
 ROOT = Path(__file__).resolve().parents[2]
 # Dependencies without the checkout (no .pth file of theirs is read), then a folder as Python reads site-packages.
@@ -23,7 +23,7 @@ for name in ("pulumi", "paramiko", "cryptography", "typer", "rich", "jsonschema"
 import sloth.kube
 from sloth.kube import AsyncClient, Client, Informer
 for module in pkgutil.walk_packages(sloth.kube.__path__, "sloth.kube."):
-    if not module.name.startswith(("sloth.kube.audit", "sloth.kube.vault")):
+    if module.name != "sloth.kube.vault":
         importlib.import_module(module.name)
 print(json.dumps([sloth.__file__, sloth.kube.__file__]))
 """

@@ -15,7 +15,7 @@ PLANTED = [  # file, line, contract that it breaks
     ("distributions/kubeadm/text.py", "from sloth.ssh import session", DOOR),
     ("sloth/phases/mesh.py", "from sloth.ssh import session", DOWN),
     ("sloth/cluster/up.py", "from sloth.operations.backup import flow", DOWN),
-    ("sloth/files/paths.py", "from sloth.ui import streams", DOWN),
+    ("sloth/files/paths.py", "from sloth.terminal import streams", DOWN),
     ("sloth/model/node.py", "from sloth import registry", DOWN),
     ("sloth/operations/upgrade/flow.py", "from sloth.operations.backup import flow", APART),
 ]

@@ -11,8 +11,8 @@ import zipfile
 import pytest
 import yaml
 
-from tests.release import __main__ as release
-from tests.release import changelog, facts
+from tools.release import __main__ as release
+from tools.release import changelog, facts
 
 ROOT, VERSION = release.ROOT, "99.0.0"
 

@@ -10,8 +10,8 @@ from sloth.cli.kube.multi_cluster import fitted, marked
 from sloth.cli.kube.query import TABLES, Answer, Question, ask, rendered
 from sloth.cli.kube.target import Clusters, KubeTarget
 from sloth.errors import ManyErrors, SlothError, raise_all
+from sloth.kube.plain_table import aligned
 from sloth.model.options import Outcome
-from sloth.ui.plain_table import aligned
 
 WIDE = 16  # clusters at once
 

@@ -17,9 +17,9 @@ from sloth.cli.kube.cluster_names import place
 from sloth.cli.kube.hints import guide
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import ManyErrors, SlothError, flat
+from sloth.kube.plain_table import aligned
 from sloth.kube.wire import Object
 from sloth.model.options import Options, Outcome
-from sloth.ui.plain_table import aligned
 
 WIDE = 16  # clusters at once
 MARK = "sloth.dev/cluster"  # annotation of whole objects: the cluster that they are from

@@ -10,10 +10,10 @@ import msgspec
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
 from sloth.kube.api import EVERY, PAGE, Select
+from sloth.kube.plain_table import aligned, cell
 from sloth.kube.resource import EVERYWHERE, Resource
 from sloth.kube.wire import JSON, Object, Request, document
 from sloth.model.options import Outcome
-from sloth.ui.plain_table import aligned, cell
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -157,8 +157,8 @@ class KubeTarget(msgspec.Struct, frozen=True):
 
     def client(self, **settings: Any) -> "Client":
         """A client with these settings, its discoveries kept in the cache folder. Raises SlothError."""
+        from sloth.kube.audit.log import AuditLog
         from sloth.kube.client import Client
-        from sloth.operations.audit.log import AuditLog
 
         audit = AuditLog(self._audit_folder)
         observers: list[Observer] = [audit, self.once.metrics] if self.once.metrics else [audit]

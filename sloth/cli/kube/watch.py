@@ -17,10 +17,10 @@ from sloth.cli.kube.target import Clusters, KubeTarget
 from sloth.errors import SlothError, UsageError
 from sloth.kube import Client
 from sloth.kube.api import Select
+from sloth.kube.plain_table import NARROWEST, cell
 from sloth.kube.watch import Event, Follow, Relist, Watch
 from sloth.kube.wire import JSON, SILENCE, Object, Pause
 from sloth.model.options import Outcome
-from sloth.ui.plain_table import NARROWEST, cell
 
 HERE = Clusters()  # none but the one that the target means
 

@@ -19,7 +19,7 @@ from sloth.kube.workloads.budgets import Held, allowed, ending, to_delete
 from sloth.kube.workloads.drain_rules import Rules, Say, late, silent, would_be_lost
 from sloth.kube.workloads.listing import controller, selects
 from sloth.kube.workloads.triage import Triage, daemon_sets, triage
-from sloth.kubectl_steps.cordon import HELD
+from sloth.model.node import HELD
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core

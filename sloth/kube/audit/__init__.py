@@ -1,1 +1,1 @@
-"""Earlier places of names that programs may import: the audit log is `sloth.operations.audit`."""
+"""The log of changes: written before and after each call, chained, shown and verified."""

@@ -10,7 +10,7 @@ from rich.text import Text
 
 from sloth.model.options import Options
 from sloth.model.words import counted
-from sloth.ui.console import print_table, stdout
+from sloth.terminal.console import print_table, stdout
 
 _ACTIONS = {"create": "green", "change": "yellow", "recreate": "red", "delete": "red"}
 

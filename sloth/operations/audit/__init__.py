@@ -1,1 +1,1 @@
-"""The log of changes: written before and after each call, chained, shown and verified."""
+"""`sloth audit`. The log itself is `sloth.kube.audit`; the other modules here are its former import paths."""

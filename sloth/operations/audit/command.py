@@ -81,8 +81,8 @@ def log_folder(options: Options) -> Path:
 
 def show_entries(options: Options, wanted: Wanted) -> Outcome:
     """Run the command. Raises SlothError."""
-    from sloth.operations.audit.reading import entries, verify
-    from sloth.ui.plain_table import aligned
+    from sloth.kube.audit.reading import entries, verify
+    from sloth.kube.plain_table import aligned
 
     folder = log_folder(options)
     found = [entry for entry in entries(folder) if wanted.takes(entry)]
@@ -97,7 +97,7 @@ def show_entries(options: Options, wanted: Wanted) -> Outcome:
 def verify_log(options: Options, anchor: str) -> Outcome:
     """Run the command. Raises SlothError, such as StateError (`kube/audit-broken`)."""
     from sloth.errors import StateError
-    from sloth.operations.audit.reading import verify
+    from sloth.kube.audit.reading import verify
 
     folder = log_folder(options)
     verdict = verify(folder, anchor)

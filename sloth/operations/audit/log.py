@@ -1,49 +1,5 @@
-"""The audit log as an observer that costs nothing until something is changed: reading commands load none of it."""
+"""For programs that import it from here: `sloth.kube.audit.log`."""
 
-from __future__ import annotations
+from sloth.kube.audit.log import AuditLog
 
-import threading
-from collections.abc import Callable
-from pathlib import Path
-from typing import TYPE_CHECKING, Any
-
-import msgspec
-
-if TYPE_CHECKING:
-    from sloth.kube.telemetry.observer import About, Begun
-
-_LOCK = threading.Lock()
-
-
-class AuditLog(msgspec.Struct, eq=False):
-    """An `Auditor` with a `Journal` in this folder, made with the first call that changes something.
-
-    The folder may be a function that gives it then.
-    """
-
-    folder: Path | Callable[[], Path]
-    _auditor: Any = None
-
-    only_changes = True
-
-    def waits(self, about: About) -> bool:
-        """For what is written."""
-        return about.subject.changes
-
-    def begin(self, about: About) -> Begun | None:
-        """Write that it is about to be sent. Raises StateError."""
-        return self._made().begin(about) if about.subject.changes else None
-
-    def flush(self) -> None:
-        """Have the last results on the disk. Raises StateError."""
-        if self._auditor:
-            self._auditor.flush()
-
-    def _made(self) -> Any:
-        from sloth.operations.audit.auditor import Auditor
-        from sloth.operations.audit.journal import Journal
-
-        with _LOCK:
-            folder = self.folder() if callable(self.folder) else self.folder
-            self._auditor = self._auditor or Auditor(Journal(folder))
-            return self._auditor
+__all__ = ["AuditLog"]

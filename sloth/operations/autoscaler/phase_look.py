@@ -7,11 +7,11 @@ from dataclasses import dataclass, replace
 
 from sloth.contracts.distribution import Distribution
 from sloth.errors import MachinesError
-from sloth.kubectl_steps.api import see
 from sloth.model.cluster import Cluster
 from sloth.model.node import Machine
 from sloth.model.phase import Each, Phase, PhaseRun, Say, SurveyMachines, Together
 from sloth.model.plan import Plan
+from sloth.node_setup.kubectl.api import see
 from sloth.phases.inspect import Inspect
 from sloth.phases.leave_check import MarkLeaving
 from sloth.phases.machines import node_of

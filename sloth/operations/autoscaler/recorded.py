@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth import registry
-from sloth.backup_store.record import restoring
+from sloth.backup.record import restoring
 from sloth.config.load import Loaded, from_document
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.state import State

@@ -22,8 +22,8 @@ def register(group: typer.Typer) -> None:
 
 def create_backup(options: Options) -> Outcome:
     """Create a backup and store it. Raises SlothError."""
-    from sloth.backup_store.catalogue import place_of, prove
-    from sloth.backup_store.keys import make_keys
+    from sloth.backup.catalogue import place_of, prove
+    from sloth.backup.keys import make_keys
     from sloth.operations.backup.fetch import bring
     from sloth.operations.backup.flow import create
     from sloth.operations.backup.phase_create import Made

@@ -21,8 +21,8 @@ def register(group: typer.Typer) -> None:
 
 def list_backups(options: Options) -> Outcome:
     """List all backups. Raises SlothError."""
-    from sloth.backup_store.catalogue import catalogue, place_of
-    from sloth.backup_store.record import place_used
+    from sloth.backup.catalogue import catalogue, place_of
+    from sloth.backup.record import place_used
     from sloth.model.record import Record
     from sloth.runtime.spec import known_spec, state_of
 

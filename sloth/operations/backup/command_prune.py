@@ -25,9 +25,9 @@ def register(group: typer.Typer) -> None:
 
 def prune_backups(options: Options, *, yes: bool, dry_run: bool) -> Outcome:
     """Delete the backups that retention does not keep. Raises SlothError."""
-    from sloth.backup_store.catalogue import catalogue, nearest, place_of, remove
-    from sloth.backup_store.record import ahead
-    from sloth.backup_store.retention import keep, later_than_dated
+    from sloth.backup.catalogue import catalogue, nearest, place_of, remove
+    from sloth.backup.record import ahead
+    from sloth.backup.retention import keep, later_than_dated
     from sloth.model.record import Record
     from sloth.runtime.prompts import confirm
     from sloth.runtime.spec import known_spec, state_of

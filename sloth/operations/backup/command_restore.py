@@ -15,9 +15,9 @@ from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
 
 if TYPE_CHECKING:
-    from sloth.backup_store.manifest import Manifest
-    from sloth.backup_store.place import Place
-    from sloth.backup_store.record import Restoring
+    from sloth.backup.manifest import Manifest
+    from sloth.backup.place import Place
+    from sloth.backup.record import Restoring
     from sloth.model.cluster import Cluster
     from sloth.runtime.context import RunContext
 
@@ -47,8 +47,8 @@ def register(group: typer.Typer) -> None:
 
 def restore_backup(options: Options, name: str, *, survivor: str, yes: bool) -> Outcome:
     """Restore a backup, or continue with one surviving control-plane node. Raises SlothError."""
-    from sloth.backup_store.catalogue import place_of
-    from sloth.backup_store.record import Proof, restoring, with_restored
+    from sloth.backup.catalogue import place_of
+    from sloth.backup.record import Proof, restoring, with_restored
     from sloth.operations.backup.fetch import opened, secret_keys
     from sloth.operations.backup.flow import restore
     from sloth.runtime.context import run_context
@@ -121,7 +121,7 @@ def _resumed(wish: Restoring) -> Iterator[None]:
 
 def _younger(place: Place, manifest: Manifest) -> list[str]:
     """Backups that are newer than this one, by the nodes' clocks."""
-    from sloth.backup_store.names import backups_in, taken_at
+    from sloth.backup.names import backups_in, taken_at
 
     return [name for name in backups_in(place.names(), manifest.cluster) if taken_at(name) > manifest.taken]
 
@@ -130,8 +130,8 @@ def _wish(
     context: RunContext, place: Place, name: str, survivor: str, under_way: Restoring | None
 ) -> tuple[Manifest | None, Restoring]:
     """Choose the backup and target node; resume an unfinished restore."""
-    from sloth.backup_store.catalogue import choose, fits
-    from sloth.backup_store.record import Restoring
+    from sloth.backup.catalogue import choose, fits
+    from sloth.backup.record import Restoring
 
     cluster = context.cluster()
     servers = [lease.name for lease in cluster.plan.leases if lease.role == "control-plane"]
@@ -201,7 +201,7 @@ def _ask(context: RunContext, wish: Restoring, manifest: Manifest | None) -> Non
 
 def _save_present(context: RunContext, place: Place) -> None:
     """Back up the current data if it is readable."""
-    from sloth.backup_store.keys import make_keys
+    from sloth.backup.keys import make_keys
     from sloth.operations.backup.fetch import bring
     from sloth.operations.backup.flow import create
     from sloth.operations.backup.phase_create import Made

@@ -19,9 +19,9 @@ def register(group: typer.Typer) -> None:
 
 def schedule_backups(options: Options) -> Outcome:
     """Install the backup timers and report their status. Raises SlothError."""
-    from sloth.backup_store.catalogue import mark_mounted, place_of, sending
-    from sloth.backup_store.keys import make_keys
-    from sloth.backup_store.record import with_place, with_scheduled
+    from sloth.backup.catalogue import mark_mounted, place_of, sending
+    from sloth.backup.keys import make_keys
+    from sloth.backup.record import with_place, with_scheduled
     from sloth.model.calendar import calendar
     from sloth.operations.backup.flow import schedule
     from sloth.operations.backup.phase_schedule import Schedule

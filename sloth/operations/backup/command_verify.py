@@ -26,8 +26,8 @@ def register(group: typer.Typer) -> None:
 
 def verify_backup(options: Options, name: str) -> Outcome:
     """Verify one backup. Raises SlothError."""
-    from sloth.backup_store.catalogue import choose, mark_verified, place_of
-    from sloth.backup_store.record import Proof, with_proof
+    from sloth.backup.catalogue import choose, mark_verified, place_of
+    from sloth.backup.record import Proof, with_proof
     from sloth.operations.backup.fetch import opened
     from sloth.operations.backup.flow import verify
     from sloth.runtime.context import run_context

@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sloth.backup_store.catalogue import mark, trusted
-from sloth.backup_store.manifest import Manifest
-from sloth.backup_store.names import ARCHIVE, MANIFEST
-from sloth.backup_store.place import Place
-from sloth.backup_store.record import keyring, with_last, with_place
+from sloth.backup.catalogue import mark, trusted
+from sloth.backup.manifest import Manifest
+from sloth.backup.names import ARCHIVE, MANIFEST
+from sloth.backup.place import Place
+from sloth.backup.record import keyring, with_last, with_place
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import KeepsSecretKeys
 from sloth.errors import KubernetesError
@@ -51,9 +51,9 @@ def bring(context: RunContext, cluster: Cluster, made: Made, place: Place) -> Ma
 @contextmanager
 def opened(context: RunContext, place: Place, manifest: Manifest) -> Iterator[Opened]:
     """Download, verify and decrypt a backup; yields a file that is deleted afterwards. Raises SlothError."""
-    from sloth.backup_store.cms import NotSealed
-    from sloth.backup_store.cms import opened as pieces
-    from sloth.backup_store.keys import fingerprint
+    from sloth.backup.cms import NotSealed
+    from sloth.backup.cms import opened as pieces
+    from sloth.backup.keys import fingerprint
 
     keys = next(keys for keys in keyring(context.record) if fingerprint(keys.certificate) == manifest.sealed_for)
     with scratch(context) as folder:
@@ -111,7 +111,7 @@ def _write(path: Path, pieces: Iterator[bytes]) -> str:
 @contextmanager
 def scratch(context: RunContext) -> Iterator[Path]:
     """A private folder, deleted afterwards. Deletes those of killed runs first, because the lock is held."""
-    from sloth.backup_store.places import OPENED, sweep
+    from sloth.backup.places import OPENED, sweep
 
     root = private(data_root(context.options) / "clusters" / context.loaded.spec.name)
     sweep(root)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from sloth.backup_store.record import Restoring
+from sloth.backup.record import Restoring
 from sloth.model.phase import Phase
 from sloth.operations.backup.phase_create import BackupKeys, Made, MakeBackup, MakeKeys
 from sloth.operations.backup.phase_restore import Begin, Finished, PutBack, Revive

@@ -6,10 +6,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import cast
 
-from sloth.backup_store.names import MANIFEST, cluster_of
-from sloth.backup_store.record import Keys, keys_of, with_keys
-from sloth.backup_store.scripts import CERTIFICATE, PROGRAM, SIGNING_KEY, SPOOL, Origin, program
-from sloth.backup_store.timer import OWN
+from sloth.backup.names import MANIFEST, cluster_of
+from sloth.backup.record import Keys, keys_of, with_keys
+from sloth.backup.scripts import CERTIFICATE, PROGRAM, SIGNING_KEY, SPOOL, Origin, program
+from sloth.backup.timer import OWN
 from sloth.certificates.renew import refuse_half_tokens
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.saves import able

@@ -12,8 +12,8 @@ from dataclasses import dataclass, replace
 from shlex import quote
 from typing import Any, cast
 
-from sloth.backup_store.record import Restoring, restoring, with_restoring
-from sloth.backup_store.scripts import RESTORE, RUN
+from sloth.backup.record import Restoring, restoring, with_restoring
+from sloth.backup.scripts import RESTORE, RUN
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasKubectl, KeepsSecretKeys, Recognizes
 from sloth.contracts.saves import able

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, cast
 
-from sloth.backup_store.scripts import RUN, Sending, service, timer
-from sloth.backup_store.timer import CURL, SEND, UNIT, UNITS, withdrawn
+from sloth.backup.scripts import RUN, Sending, service, timer
+from sloth.backup.timer import CURL, SEND, UNIT, UNITS, withdrawn
 from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node

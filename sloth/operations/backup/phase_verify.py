@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from shlex import quote
 from typing import cast
 
-from sloth.backup_store.manifest import Manifest
-from sloth.backup_store.scripts import RESTORE, verification
+from sloth.backup.manifest import Manifest
+from sloth.backup.scripts import RESTORE, verification
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.saves import able
 from sloth.errors import KubernetesError

@@ -8,8 +8,8 @@ from rich.table import Table
 from rich.text import Text
 
 from sloth.model.options import Options
-from sloth.ui.console import print_table, stdout
-from sloth.ui.times import moment
+from sloth.terminal.console import print_table, stdout
+from sloth.terminal.times import moment
 
 _RIGHT = ("size", "revision", "keys")
 

@@ -9,8 +9,8 @@ from rich.table import Table
 from rich.text import Text
 
 from sloth.model.options import Options
-from sloth.ui.console import print_table, stdout
-from sloth.ui.severity import COLOURS, hints, overall, unhealthy
+from sloth.terminal.console import print_table, stdout
+from sloth.terminal.severity import COLOURS, hints, overall, unhealthy
 
 
 def certs(data: dict[str, Any], options: Options) -> None:

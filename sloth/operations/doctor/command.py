@@ -72,6 +72,6 @@ def _names(options: Options, asked: Sequence[str]) -> tuple[tuple[str, ...], Pat
 
 
 def _show(data: dict[str, object], options: Options) -> None:
-    from sloth.ui.tables import doctor
+    from sloth.terminal.tables import doctor
 
     doctor(data, options)

@@ -40,7 +40,7 @@ def show_status(options: Options, *, quiet: bool = False) -> Outcome:
 
 def _show(data: dict[str, Any], options: Options) -> None:
     from sloth.operations.health.table import ingress, installed, problems, proven
-    from sloth.ui.tables import nodes
+    from sloth.terminal.tables import nodes
 
     nodes(data, options)
     proven(data, options)

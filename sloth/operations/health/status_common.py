@@ -39,7 +39,7 @@ def look(options: Options, verb: str, *, quiet: bool = False) -> tuple[dict[str,
 
 def look_from(context: RunContext, more: Sequence[Finding] = ()) -> tuple[dict[str, Any], Report]:
     """Like `look`, within a running command. `more` = additional findings."""
-    from sloth.backup_store.record import summary
+    from sloth.backup.record import summary
     from sloth.health.etcd import leader, members
     from sloth.health.mesh import pairs
     from sloth.health.report import Report, assess

@@ -10,9 +10,9 @@ from rich.text import Text
 
 from sloth.hints import led, typed
 from sloth.model.options import Options
-from sloth.ui.console import print_table, stdout
-from sloth.ui.severity import COLOURS, hints, overall, unhealthy
-from sloth.ui.times import AHEAD, age, moment
+from sloth.terminal.console import print_table, stdout
+from sloth.terminal.severity import COLOURS, hints, overall, unhealthy
+from sloth.terminal.times import AHEAD, age, moment
 
 
 def findings(data: dict[str, Any], options: Options) -> None:

@@ -49,6 +49,6 @@ def list_nodes(options: Options) -> Outcome:
 
 
 def _show(data: dict[str, Any], options: Options) -> None:
-    from sloth.ui.tables import nodes
+    from sloth.terminal.tables import nodes
 
     nodes(data, options)

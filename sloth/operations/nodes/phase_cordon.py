@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 from sloth.contracts.distribution import Distribution
 from sloth.errors import SlothError
-from sloth.kubectl_steps.api import unknown
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Api, PhaseRun
+from sloth.node_setup.kubectl.api import unknown
 from sloth.phases.drain import emptied
 from sloth.phases.server import doors_to, members, server_of
 

@@ -10,13 +10,13 @@ from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd
 from sloth.errors import ConnectError, InternalError
 from sloth.etcd.steps import wait_healthy
-from sloth.kubectl_steps.api import KUBELET_PORT, unknown, wait_api, wait_ready
-from sloth.kubectl_steps.cordon import release
 from sloth.model.cluster import Cluster
 from sloth.model.node import Login, Machine, Node
 from sloth.model.phase import Connect, Each, MakeMachines, Order, PhaseRun, Say, SurveyMachines, Together
 from sloth.model.record import Record
 from sloth.model.step import Ask, Do, Result, Script, Step, Wait
+from sloth.node_setup.kubectl.api import KUBELET_PORT, unknown, wait_api, wait_ready
+from sloth.node_setup.kubectl.cordon import release
 from sloth.node_setup.restarted import until_reported
 from sloth.phases.connect import accepted
 from sloth.phases.drain import emptied

@@ -77,7 +77,7 @@ def _row(pin: Pin) -> dict[str, str]:
 
 
 def _text(rows: Sequence[dict[str, str]]) -> str:
-    from sloth.ui.plain_table import aligned
+    from sloth.kube.plain_table import aligned
 
     old = [[row[column] or "-" for column in _COLUMNS] for row in rows if row["newest"]]
     table = [aligned([[column.upper() for column in _COLUMNS], *old])] if old else []

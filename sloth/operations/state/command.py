@@ -189,8 +189,8 @@ def export_record(options: Options, file: Path, revision: int, *, reveal: bool, 
 
 def _have_backup_key(state: Kept, name: str) -> None:
     """Create the backup key if there is none, so that this export can decrypt later backups."""
-    from sloth.backup_store.keys import make_keys
-    from sloth.backup_store.record import keyring, with_keys
+    from sloth.backup.keys import make_keys
+    from sloth.backup.record import keyring, with_keys
     from sloth.errors import StateError
 
     try:
@@ -227,7 +227,7 @@ def import_record(options: Options, file: Path, *, yes: bool) -> Outcome:
 
 def import_backup_keys(options: Options, file: Path) -> Outcome:
     """Import the backup keys of an earlier cluster with that name, or of a lost record. Raises SlothError."""
-    from sloth.backup_store.record import keyring, with_keyring
+    from sloth.backup.record import keyring, with_keyring
     from sloth.errors import KubernetesError
     from sloth.model.record import Record
     from sloth.operations.state.record_file import read_export

@@ -8,7 +8,7 @@ from rich.table import Table
 from rich.text import Text
 
 from sloth.model.options import Options
-from sloth.ui.console import print_table, stdout
+from sloth.terminal.console import print_table, stdout
 
 _BAD = {"damaged": "red", "unreadable": "red", "current": "green"}
 

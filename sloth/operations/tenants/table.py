@@ -10,7 +10,7 @@ from rich.table import Table
 from rich.text import Text
 
 from sloth.model.options import Options
-from sloth.ui.console import print_table, stdout
+from sloth.terminal.console import print_table, stdout
 
 _COLUMNS = {"CPU": "requests.cpu", "MEMORY": "requests.memory", "STORAGE": "requests.storage", "PODS": "pods"}
 _DONE = {"create": "created", "change": "changed", "recreate": "recreated", "delete": "deleted"}

@@ -228,7 +228,7 @@ def _plan(cluster: Cluster, how: Pace) -> dict[str, Any]:
 
 
 def _backup(record: Record) -> dict[str, Any] | None:
-    from sloth.backup_store.record import summary
+    from sloth.backup.record import summary
 
     known = summary(record, time.time())
     return {"name": known["name"], "seconds": known["age"]} if known and known["age"] is not None else None

@@ -13,11 +13,11 @@ from typing import Any
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd, Preloads
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, flat
-from sloth.kubectl_steps.cordon import few, release_all
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, Say
 from sloth.model.step import Script, Wait, once
+from sloth.node_setup.kubectl.cordon import few, release_all
 from sloth.operations.upgrade.batches import batches
 from sloth.operations.upgrade.gate import nodes_are_well, pause, workloads_are_well
 from sloth.operations.upgrade.look import HOLDS

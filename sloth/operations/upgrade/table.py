@@ -11,7 +11,7 @@ from rich.text import Text
 from sloth.hints import led, typed, with_next
 from sloth.model.options import Options
 from sloth.operations.upgrade.checks import age
-from sloth.ui.console import print_table, stdout
+from sloth.terminal.console import print_table, stdout
 
 _MARKS = {"blocks": ("✗ ", "red"), "unknown": ("? ", "yellow"), "warns": ("! ", "yellow")}
 _COLOUR = {"Ready": "green", "NotReady": "red", "unknown": "yellow"}

@@ -1,4 +1,4 @@
-"""The messages of Kubernetes' built-in kinds, from `kinds.gz`; `python -m tests.descriptors VERSION` makes that file.
+"""The messages of Kubernetes' built-in kinds, from `kinds.gz`; `python -m tools.descriptors VERSION` makes that file.
 
 Which one it is: `VERSION` and `DIGEST`, which a test compares with the file. Derived from the Go modules k8s.io/api,
 apimachinery, apiextensions-apiserver and kube-aggregator (Apache License 2.0).

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.backup_store.names import ARCHIVE
+from sloth.backup.names import ARCHIVE
 from sloth.catalogue import folder
 from sloth.testing.kube import FakeKube
 from tests.cli.entries.typist import Somebody

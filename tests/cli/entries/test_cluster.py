@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup_store.names import ARCHIVE
-from sloth.backup_store.record import Restoring, keyring, with_restoring
+from sloth.backup.names import ARCHIVE
+from sloth.backup.record import Restoring, keyring, with_restoring
 from tests.unit.app import member_flow
 from tests.unit.app.restore_flow import SERVERS
 

@@ -34,8 +34,8 @@ LOADED = (
     "sloth.config.load",
     "sloth.runtime.context",
     "sloth.cluster.plan_table",
-    "sloth.ui.error_panel",
-    "sloth.ui.json_view",
+    "sloth.terminal.error_panel",
+    "sloth.terminal.json_view",
 )
 
 

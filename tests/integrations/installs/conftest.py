@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.release import __main__ as release
-from tests.release import image, terraform, vscode
 from tests.tools import cache
+from tools.release import __main__ as release
+from tools.release import image, terraform, vscode
 
 VERSION = "99.0.0"
 

@@ -12,8 +12,8 @@ from sloth import registry
 from sloth.model.options import Options
 from sloth.operations.mirror.command import make_mirror
 from tests.integrations.installs.conftest import VERSION, run, timed
-from tests.release.__main__ import ROOT
 from tests.unit.providers.local.conftest import part
+from tools.release.__main__ import ROOT
 
 IMAGE = f"sloth-kubernetes:{VERSION}"
 SOCKET = Path("/var/run/docker.sock")

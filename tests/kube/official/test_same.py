@@ -14,12 +14,12 @@ import pytest
 from sloth.kube import Client
 from sloth.testing import kube_logs
 from sloth.testing.kube import FakeKube
-from tests.bench.kube import bench_home
 from tests.kube.conftest import QUICK
 from tests.kube.official import ours
 from tests.kube.test_contract import CRD, wait_for
 from tests.kube.workloads.conftest import make_node, node
 from tests.kube.workloads.kubelet import Kubelet
+from tools.bench.kube import bench_home
 
 PROGRAM = Path(__file__).with_name("theirs.py")
 NAMES = [name for name, _ in ours.corpus(None, None, "s")]

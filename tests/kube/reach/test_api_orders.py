@@ -11,9 +11,8 @@ from sloth.engine.journal import Journal, read
 from sloth.engine.rehearse import rehearsing
 from sloth.engine.runner import run_phases
 from sloth.errors import ConnectError, InternalError, KubernetesError, UsageError
-from sloth.kubectl_steps.cordon import HELD
 from sloth.model.cluster import Cluster
-from sloth.model.node import Lease, Machine, Node
+from sloth.model.node import HELD, Lease, Machine, Node
 from sloth.model.phase import Api, Connect
 from sloth.model.plan import Plan
 from sloth.model.record import NodeRecord, Record

@@ -12,9 +12,9 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from sloth.errors import StateError
-from sloth.operations.audit.chain import Mark, mark_of
-from sloth.operations.audit.journal import Journal
-from sloth.operations.audit.reading import entries, verify
+from sloth.kube.audit.chain import Mark, mark_of
+from sloth.kube.audit.journal import Journal
+from sloth.kube.audit.reading import entries, verify
 
 MANY = settings(deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 
@@ -244,7 +244,7 @@ def test_threads_share_one_log(tmp_path):
 WRITER = """
 import sys
 from pathlib import Path
-from sloth.operations.audit.journal import Journal
+from sloth.kube.audit.journal import Journal
 journal = Journal(Path(sys.argv[1]), limit=8000)
 for number in range(40):
     journal.append({"event": "call", "id": f"{sys.argv[2]}-{number}", "result": None}, durable=number % 5 == 0)

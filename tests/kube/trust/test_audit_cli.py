@@ -8,7 +8,7 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.operations.audit.journal import Journal
+from sloth.kube.audit.journal import Journal
 
 GUIDES = Path(__file__).resolve().parents[3] / "docs" / "guide"
 MAP = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: greeting}\ndata: {text: hello}\n"

@@ -12,14 +12,14 @@ import pytest
 
 from sloth.errors import ConnectError, StateError
 from sloth.kube import ApiError, AsyncClient, Client
+from sloth.kube.audit.auditor import Auditor, person
+from sloth.kube.audit.identity import identity
+from sloth.kube.audit.journal import Journal
+from sloth.kube.audit.reading import entries, verify
 from sloth.kube.connection import Connection, ExecPlugin, Impersonation
 from sloth.kube.telemetry.subject import Subject, is_dry, subject_of
 from sloth.kube.wire import APPLY_PATCH, JSON, Request, dumps
 from sloth.model.secret import Secret
-from sloth.operations.audit.auditor import Auditor, person
-from sloth.operations.audit.identity import identity
-from sloth.operations.audit.journal import Journal
-from sloth.operations.audit.reading import entries, verify
 from sloth.testing.kube import Fault
 from tests.kube.conftest import QUICK
 from tests.kube.real import client_pair
@@ -254,14 +254,14 @@ READER = """
 import sys
 from pathlib import Path
 from sloth.kube import Client, Connection
-from sloth.operations.audit.log import AuditLog
+from sloth.kube.audit.log import AuditLog
 from sloth.model.secret import Secret
 connection = Connection(sys.argv[1], token=Secret(sys.argv[2]))
 with Client(connection, observers=[AuditLog(Path(sys.argv[3]))]) as client:
     client.list("namespaces")
-    assert not {"sloth.operations.audit.auditor", "sloth.operations.audit.journal"} & set(sys.modules)
+    assert not {"sloth.kube.audit.auditor", "sloth.kube.audit.journal"} & set(sys.modules)
     client.delete("namespaces", "kube-public")
-assert "sloth.operations.audit.journal" in sys.modules
+assert "sloth.kube.audit.journal" in sys.modules
 """
 
 

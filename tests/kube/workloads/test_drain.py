@@ -12,7 +12,7 @@ from sloth.kube.calls import asked
 from sloth.kube.wire import JSON, Request, dumps
 from sloth.kube.workloads.drain_rules import Rules
 from sloth.kube.workloads.triage import MIRROR, Allow, triage
-from sloth.kubectl_steps.cordon import HELD
+from sloth.model.node import HELD
 from sloth.testing.kube import Fault
 from tests.kube.workloads.cluster import NODE
 from tests.kube.workloads.conftest import eventually, make_node

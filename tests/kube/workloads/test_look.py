@@ -7,10 +7,10 @@ from datetime import UTC, datetime
 
 import pytest
 
-from sloth.cli.kube.describing.sections import describe
 from sloth.cli.kube.usage import top_nodes
 from sloth.errors import CredentialsError, KubernetesError
 from sloth.kube._sync.events import events
+from sloth.kube.describing.sections import describe
 from sloth.kube.workloads.events import About, in_order, row
 from sloth.kube.workloads.quantity import mebibytes, millicores, quantity
 from sloth.kube.workloads.times import age, span, when

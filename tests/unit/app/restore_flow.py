@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.backup_store.record import proof, restoring, with_keys
-from sloth.backup_store.scripts import RESTORE
+from sloth.backup.record import proof, restoring, with_keys
+from sloth.backup.scripts import RESTORE
 from sloth.cluster.up_command import bring_up
 from sloth.etcd.access import EtcdAccess
 from sloth.model.step import Do

@@ -8,11 +8,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup_store.catalogue import Row, catalogue, choose, fits, mark, mark_mounted, mark_verified, place_of, remove
-from sloth.backup_store.keys import make_keys
-from sloth.backup_store.names import ARCHIVE, MANIFEST, VERIFIED, taken_at
-from sloth.backup_store.places import FolderPlace
-from sloth.backup_store.record import (
+from sloth.backup.catalogue import Row, catalogue, choose, fits, mark, mark_mounted, mark_verified, place_of, remove
+from sloth.backup.keys import make_keys
+from sloth.backup.names import ARCHIVE, MANIFEST, VERIFIED, taken_at
+from sloth.backup.places import FolderPlace
+from sloth.backup.record import (
     Proof,
     Restoring,
     with_keys,
@@ -130,10 +130,8 @@ def chosen(monkeypatch, record=RECORD, **known):
         name = f"shop-{stamp.removeprefix('at_')}"
         manifest = SimpleNamespace(name=name, taken=taken_at(name), revision=revision)
         rows.append(Row(name, manifest.taken, manifest=manifest))
-    monkeypatch.setattr(
-        "sloth.backup_store.catalogue.catalogue", lambda *_: sorted(rows, key=lambda row: row.taken, reverse=True)
-    )
-    monkeypatch.setattr("sloth.backup_store.catalogue.time", SimpleNamespace(time=lambda: taken_at("shop-20261201T120000Z")))
+    monkeypatch.setattr("sloth.backup.catalogue.catalogue", lambda *_: sorted(rows, key=lambda row: row.taken, reverse=True))
+    monkeypatch.setattr("sloth.backup.catalogue.time", SimpleNamespace(time=lambda: taken_at("shop-20261201T120000Z")))
     return choose(SimpleNamespace(address="file:///b"), "shop", record, "", certain=True).name
 
 
@@ -327,8 +325,8 @@ def pruned(place, monkeypatch):
         spec = ClusterSpec(name="shop", backup=BackupSpec(keep=KeepSpec(**wish)))
         monkeypatch.setattr("sloth.runtime.spec.known_spec", lambda options: SimpleNamespace(spec=spec))
         monkeypatch.setattr("sloth.runtime.spec.state_of", lambda options, name: SimpleNamespace(load=lambda: RECORD))
-        monkeypatch.setattr("sloth.backup_store.catalogue.place_of", lambda options, spec: place)
-        monkeypatch.setattr("sloth.backup_store.catalogue.catalogue", lambda *_: rows)
+        monkeypatch.setattr("sloth.backup.catalogue.place_of", lambda options, spec: place)
+        monkeypatch.setattr("sloth.backup.catalogue.catalogue", lambda *_: rows)
         monkeypatch.setattr(
             "sloth.operations.backup.command_prune.time", SimpleNamespace(time=lambda: taken_at("shop-20261201T120000Z"))
         )

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup_store.record import keyring
+from sloth.backup.record import keyring
 from sloth.cluster.down_command import take_down
 from sloth.cluster.up_command import bring_up
 from sloth.errors import KubernetesError, UsageError

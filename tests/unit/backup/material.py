@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-from sloth.backup_store.keys import make_keys
-from sloth.backup_store.record import Keys
-from sloth.backup_store.scripts import RUN, Origin, program
-from sloth.backup_store.timer import OWN
+from sloth.backup.keys import make_keys
+from sloth.backup.record import Keys
+from sloth.backup.scripts import RUN, Origin, program
+from sloth.backup.timer import OWN
 
 _ETCDCTL = """#!/bin/sh
 case "$*" in

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup_store.keys import make_keys
-from sloth.backup_store.record import Restoring, keyring, keys_of, remains, with_keyring, with_keys, with_last, with_restoring
+from sloth.backup.keys import make_keys
+from sloth.backup.record import Restoring, keyring, keys_of, remains, with_keyring, with_keys, with_last, with_restoring
 from sloth.model.record import Record
 from sloth.state.places import state_at
 from sloth.state.record_json import dump, parse

@@ -1,6 +1,6 @@
 """What the record remembers of backups survives being written and read, secrets as secrets."""
 
-from sloth.backup_store.record import (
+from sloth.backup.record import (
     Proof,
     Restoring,
     keys_of,

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.backup_store.names import ARCHIVE, MANIFEST, VERIFIED, backups_in, cluster_of, name_of, taken_at
+from sloth.backup.names import ARCHIVE, MANIFEST, VERIFIED, backups_in, cluster_of, name_of, taken_at
 
 CLUSTERS = st.from_regex(r"[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?", fullmatch=True)
 

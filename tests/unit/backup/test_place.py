@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from sloth.backup_store.catalogue import sending
-from sloth.backup_store.names import ARCHIVE, MANIFEST, backups_in
-from sloth.backup_store.places import BucketPlace, FolderPlace, place_at
+from sloth.backup.catalogue import sending
+from sloth.backup.names import ARCHIVE, MANIFEST, backups_in
+from sloth.backup.places import BucketPlace, FolderPlace, place_at
 from sloth.errors import ConfigError, StateError, UsageError
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import BackupSpec, ClusterSpec, NetworkSpec, ProxySpec
@@ -76,7 +76,7 @@ def test_a_full_disk_leaves_no_half_file(tmp_path, monkeypatch):
         writing.write(reading.read(100))
         raise OSError(28, "No space left on device")
 
-    monkeypatch.setattr("sloth.backup_store.places.shutil.copyfileobj", full)
+    monkeypatch.setattr("sloth.backup.places.shutil.copyfileobj", full)
     with pytest.raises(StateError) as caught:
         place.store("a" + ARCHIVE, source)
     assert caught.value.code == "state/disk-full"

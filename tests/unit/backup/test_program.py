@@ -7,11 +7,11 @@ import tarfile
 
 import pytest
 
-from sloth.backup_store.cms import NotSealed, opened
-from sloth.backup_store.keys import check_signature, fingerprint
-from sloth.backup_store.manifest import split
-from sloth.backup_store.names import MARK
-from sloth.backup_store.scripts import Origin, program, send_to_folder, send_to_s3
+from sloth.backup.cms import NotSealed, opened
+from sloth.backup.keys import check_signature, fingerprint
+from sloth.backup.manifest import split
+from sloth.backup.names import MARK
+from sloth.backup.scripts import Origin, program, send_to_folder, send_to_s3
 from sloth.errors import KubernetesError
 from sloth.model.secret import Secret
 from tests.unit.backup.material import Site, keys
@@ -49,7 +49,7 @@ def test_it_holds_data_and_keys_and_only_the_records_key_opens_it(site):
     assert f"/{member}" == f"{site.root}/pki/ca.key"
     assert b"very secret" not in (site.spool / f"{name}.tar.gz.cms").read_bytes()
     assert "PRIVATE" not in (site.own / "certificate.pem").read_text()
-    from sloth.backup_store.keys import make_keys
+    from sloth.backup.keys import make_keys
 
     with pytest.raises(NotSealed):
         archive(site, name, make_keys("shop").key)

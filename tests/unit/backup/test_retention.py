@@ -3,8 +3,8 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.backup_store.record import ahead
-from sloth.backup_store.retention import DAY, HOUR, WEEK, keep, later_than_dated
+from sloth.backup.record import ahead
+from sloth.backup.retention import DAY, HOUR, WEEK, keep, later_than_dated
 
 TIMES = st.lists(st.integers(0, 60 * WEEK), unique=True, max_size=40)
 WISH = st.fixed_dictionaries({name: st.integers(0, 6) for name in ("last", "hourly", "daily", "weekly")})

@@ -8,8 +8,8 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
-from sloth.backup_store.catalogue import sending
-from sloth.backup_store.names import ARCHIVE, MANIFEST
+from sloth.backup.catalogue import sending
+from sloth.backup.names import ARCHIVE, MANIFEST
 from sloth.model.spec import BackupSpec, ClusterSpec
 
 SECRET = "half+of/the=key"

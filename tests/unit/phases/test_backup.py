@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup_store.manifest import Manifest
-from sloth.backup_store.record import Keys, Restoring, keys_of, restoring, with_keys, with_restoring
-from sloth.backup_store.scripts import PROGRAM, RESTORE, SIGNING_KEY, Sending
+from sloth.backup.manifest import Manifest
+from sloth.backup.record import Keys, Restoring, keys_of, restoring, with_keys, with_restoring
+from sloth.backup.scripts import PROGRAM, RESTORE, SIGNING_KEY, Sending
 from sloth.contracts.saves import able
 from sloth.errors import KubernetesError, StepError, UsageError
 from sloth.etcd.access import EtcdAccess

@@ -8,7 +8,7 @@ import pytest
 from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.kube.workloads.drain_rules import Rules
-from sloth.kubectl_steps.cordon import HELD
+from sloth.model.node import HELD
 from sloth.model.phase import Api, Each
 from sloth.model.secret import Secret
 from sloth.model.step import Result

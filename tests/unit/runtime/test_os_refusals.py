@@ -12,7 +12,7 @@ import pytest
 
 from sloth.files.os_refusals import refusal
 from sloth.runtime.report import as_failure
-from sloth.ui.streams import LogFile
+from sloth.terminal.streams import LogFile
 
 
 def refused(number, path=None):

@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from typing import Any
 
 from sloth.errors import UsageError
+from sloth.kube.plain_table import aligned
+from sloth.kube.plain_table import cell as clean
 from sloth.kube.wire import Object
 from sloth.kube.workloads.jsonpath import Part, relaxed, shown
 from sloth.kube.workloads.jsonpath_walk import walk
-from sloth.ui.plain_table import aligned
-from sloth.ui.plain_table import cell as clean
 
 
 def columns(text: str) -> list[tuple[str, tuple[Part, ...]]]:

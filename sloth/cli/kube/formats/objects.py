@@ -6,9 +6,9 @@ import json
 from collections.abc import Iterable, Sequence
 
 from sloth.files.yaml_text import yaml_text
+from sloth.kube.plain_table import cell
 from sloth.kube.resource import Resource
 from sloth.kube.wire import Object
-from sloth.ui.plain_table import cell
 
 
 def names(resource: Resource, items: Iterable[Object]) -> str:

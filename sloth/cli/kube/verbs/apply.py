@@ -114,8 +114,8 @@ class How:
 
     def manifests(self, target: KubeTarget, sources: Sources) -> list[Manifest]:
         """Those that are meant. Raises UsageError, KubernetesError."""
-        from sloth.cli.kube.label_selectors import selected
         from sloth.cli.kube.sources import manifests
+        from sloth.kube.label_selectors import selected
 
         found = manifests(target, sources)
         return [each for each in found if selected(each.object["metadata"].get("labels") or {}, self.labels)]

@@ -48,8 +48,8 @@ def can_i(
 @verb("whoami", "sloth kube whoami", many=True)
 def whoami(target: KubeTarget, *, token_file: TokenFile = "", audiences: Audience = None) -> Outcome:
     """Show who you are to the cluster, or whose token a file holds."""
+    from sloth.kube.plain_table import aligned, cell
     from sloth.kube.workloads.identity import rows
-    from sloth.ui.plain_table import aligned, cell
 
     token = target.shared("token", lambda: _token(token_file)) if token_file else None
     with target.client() as client:
@@ -81,8 +81,8 @@ def list_rights(target: KubeTarget, *, head: bool = True) -> Outcome:
     """List all rights in the namespace. Raises SlothError."""
     from sloth.cli.kube.multi_cluster import tabled
     from sloth.kube._sync.access import rights
+    from sloth.kube.plain_table import cell
     from sloth.kube.workloads.rights import rows
-    from sloth.ui.plain_table import cell
 
     with target.client() as client:
         found = rights(client, client.namespace)

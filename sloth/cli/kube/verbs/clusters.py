@@ -81,8 +81,8 @@ def _left_outside(connection: Connection) -> list[str]:
 
 def list_clusters(target: KubeTarget) -> Outcome:
     """The verb `list` without its command line. Raises SlothError."""
+    from sloth.kube.plain_table import aligned, cell
     from sloth.runtime.spec import known_clusters
-    from sloth.ui.plain_table import aligned, cell
 
     found = vault(target.options)
     rows = [["NAME", "FROM", "SERVER", "NAMESPACE"]]

@@ -64,7 +64,7 @@ def view(
 @verb("config get-contexts", "sloth kube config get-contexts")
 def get_contexts(target: KubeTarget, name: Maybe = "", *, form: NameForm = "", no_headers: NoHead = False) -> Outcome:
     """List the contexts."""
-    from sloth.ui.plain_table import aligned, cell
+    from sloth.kube.plain_table import aligned, cell
 
     found = _load(target)
     chosen = {name: _context(found, name)} if name else found.contexts

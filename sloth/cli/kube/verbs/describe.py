@@ -34,9 +34,9 @@ def describe_objects(
     """The verb without its command line. Raises SlothError."""
     from datetime import UTC, datetime
 
-    from sloth.cli.kube.describing.sections import describe
     from sloth.cli.kube.query import targets
     from sloth.cli.kube.sources import named_in
+    from sloth.kube.describing.sections import describe
 
     now, texts = datetime.now(UTC), []
     with target.client() as client:

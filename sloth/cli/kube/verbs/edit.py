@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.merge_patch import common, difference
 from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.writing import Object, Writing, name_of
 from sloth.errors import KubernetesError, SlothError, UsageError
+from sloth.kube.merge_patch import common, difference
 from sloth.model.options import Outcome
 
 if TYPE_CHECKING:

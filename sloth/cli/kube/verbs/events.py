@@ -93,8 +93,8 @@ def rows_of(found: Sequence[Object], namespace: str) -> list[list[str]]:
     """The events as a table, titles first."""
     from datetime import UTC, datetime
 
+    from sloth.kube.plain_table import cell
     from sloth.kube.workloads.events import HEAD, row
-    from sloth.ui.plain_table import cell
 
     now, spaces = datetime.now(UTC), bool(namespace)
     return [(["NAMESPACE"] if spaces else []) + HEAD] + [
@@ -127,7 +127,7 @@ def _write(target: KubeTarget, wanted: Wanted, found: Sequence[Object], *, head:
     """A few lines, whole: of several clusters only one writes at a time."""
     import sys
 
-    from sloth.ui.plain_table import aligned
+    from sloth.kube.plain_table import aligned
 
     rows = rows_of(found, wanted.namespace)
     if target.label:

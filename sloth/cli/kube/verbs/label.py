@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from typing import Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.merge_patch import patched
 from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.writing import Object, Writing, name_of
 from sloth.errors import UsageError
+from sloth.kube.merge_patch import patched
 from sloth.model.options import Outcome
 
 Words = Annotated[list[str], Argument("KIND/NAME ... KEY=VALUE", "Objects, then the changes: KEY=VALUE sets, KEY- removes.")]

@@ -33,7 +33,7 @@ def patch(
     selection: Selection, writing: Writing,
 ) -> Outcome:  # fmt: skip
     """Change fields of objects by a strategic merge patch, a JSON merge patch or a JSON patch."""
-    from sloth.cli.kube.merge_patch import patched
+    from sloth.kube.merge_patch import patched
 
     if bool(text) == bool(file):
         raise UsageError("kube/patch", "give the patch with --patch or --patch-file", hint=_HINT)

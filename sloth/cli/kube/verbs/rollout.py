@@ -87,7 +87,7 @@ def _word(kind: Resource, name: str) -> str:
 
 
 def _status(target: KubeTarget, client: Client, kind: Resource, name: str, seconds: float) -> str:
-    from sloth.ui.plain_table import cell
+    from sloth.kube.plain_table import cell
 
     found = client.rollout.status(kind, name, seconds=seconds, say=lambda text: target.say(cell(text)))
     return f"{_word(kind, name)}: {cell(found.text)}"
@@ -95,8 +95,8 @@ def _status(target: KubeTarget, client: Client, kind: Resource, name: str, secon
 
 def _history(client: Client, kind: Resource, name: str, number: int) -> str:
     from sloth.cli.kube.formats.objects import documents
+    from sloth.kube.plain_table import aligned, cell
     from sloth.kube.workloads import revisions
-    from sloth.ui.plain_table import aligned, cell
 
     found = client.rollout.history(kind, name)
     if number:

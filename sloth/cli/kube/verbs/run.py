@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.merge_patch import patched
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.create import Name, made
 from sloth.cli.kube.verbs.exec import talk
 from sloth.cli.kube.verbs.label import pairs
 from sloth.cli.kube.writing import Object, Writing
 from sloth.errors import UsageError
+from sloth.kube.merge_patch import patched
 from sloth.model.options import Outcome
 
 if TYPE_CHECKING:

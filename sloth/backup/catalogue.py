@@ -1,0 +1,342 @@
+"""The catalogue of a cluster's backups: their storage, contents and usability."""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any, Protocol
+
+from sloth.backup.manifest import Manifest, Unreadable, split
+from sloth.backup.names import ARCHIVE, MANIFEST, MARK, VERIFIED, backups_in, manifests_in, taken_at
+from sloth.backup.place import Place
+from sloth.backup.record import Keys, ahead, keyring, passed_over, place_used, proof
+from sloth.backup.scripts import Sending, send_to_folder, send_to_s3
+from sloth.errors import ConfigError, KubernetesError, SlothError, StateError, UsageError
+from sloth.files.paths import data_dir
+from sloth.model.options import Options
+from sloth.model.record import Record
+from sloth.model.secret import Secret
+from sloth.model.spec import BackupSpec, ClusterSpec
+from sloth.model.versions import minor, minor_text
+from sloth.model.words import counted
+
+if TYPE_CHECKING:
+    from sloth.object_store.url import StateUrl
+
+
+class Reads(Protocol):
+    """A source of manifests."""
+
+    @property
+    def address(self) -> str:
+        """For messages."""
+
+    def read(self, name: str) -> bytes:
+        """Content of a small file; b"" if it does not exist."""
+
+
+@dataclass(frozen=True)
+class Row:
+    """One backup of the catalogue."""
+
+    name: str
+    taken: int  # Unix seconds
+    verified: int = 0  # Unix seconds; 0 = never
+    manifest: Manifest | None = None
+    problem: str = ""  # why it cannot be used
+
+    def as_dict(self, now: float) -> dict[str, Any]:
+        """JSON form, with ages in seconds."""
+        known = self.manifest
+        return {
+            "name": self.name,
+            "taken": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(self.taken)),
+            "age": max(0, int(now - self.taken)),
+            "size": known.archive_size if known else 0,
+            "revision": known.revision if known else 0,
+            "keys": known.keys if known else 0,
+            "kubernetes": known.kubernetes if known else "",
+            "node": known.node if known else "",
+            "verified": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(self.verified)) if self.verified else "",
+            "problem": self.problem,
+        }
+
+
+def place_of(options: Options, spec: ClusterSpec) -> Place:
+    """Storage configured in the spec. Raises UsageError, CredentialsError, StateError."""
+    from sloth.backup.places import FolderPlace, place_at
+
+    if not spec.backup.to:
+        return FolderPlace(data_dir(options.state_dir) / "backups" / spec.name, own=True)
+    return place_at(_address(spec.backup), _credentials(spec.backup))
+
+
+def _address(backup: BackupSpec) -> StateUrl:
+    from sloth.object_store.url import parse_url
+
+    try:
+        return parse_url(backup.to)
+    except UsageError as error:
+        raise ConfigError(
+            "backup/place", f"spec.backup.to: {error.summary}", detail=error.detail, where="spec.backup.to", hint=error.hint
+        ) from error
+
+
+def _credentials(backup: BackupSpec) -> dict[str, str]:
+    from sloth.contracts.secret_ref import resolve
+
+    if not backup.access_key or not backup.secret_key:
+        return {}
+    return {
+        "access_key_id": resolve(backup.access_key).reveal(),
+        "secret_access_key": resolve(backup.secret_key).reveal(),
+    }
+
+
+def prove(place: Place, cluster: str, record: Record) -> None:
+    """Raise StateError `backup/not-mounted` if a folder that had backups is now an empty mount point."""
+    from sloth.backup.places import FolderPlace
+
+    if not isinstance(place, FolderPlace) or place.own or place.read(MARK):
+        return
+    used = place_used(record)
+    if not used and record.backup.get("last") and not backups_in(place.names(), cluster):
+        # By a version of sloth that left no mark: the spec of the last `up` tells where.
+        used = ((record.document.get("spec") or {}).get("backup") or {}).get("to", "")
+    if used == place.address:
+        raise StateError(
+            "backup/not-mounted",
+            f"{place.folder} does not contain the backups of {cluster}: its disk is not mounted",
+            detail=f"to use another disk from now on: touch {place.folder / MARK}",
+            where=place.address,
+            hint=f"mount {place.folder}",
+        )
+
+
+def mark(place: Place) -> None:
+    """Mark a folder as containing backups."""
+    from sloth.backup.places import FolderPlace
+
+    if isinstance(place, FolderPlace) and not place.read(MARK):
+        place.write(MARK, b"Backups of sloth are here. Without this file none are brought here any more.\n")
+
+
+def mark_mounted(place: Place, cluster: str, record: Record) -> None:
+    """Mark a folder that is mounted here and on nodes. Never creates it. Raises StateError."""
+    from sloth.backup.places import FolderPlace
+
+    if isinstance(place, FolderPlace) and place.folder.is_dir():
+        prove(place, cluster, record)
+        mark(place)
+
+
+def catalogue(place: Place, cluster: str, record: Record) -> list[Row]:
+    """All backups of that cluster, newest first. Unusable ones have a reason."""
+    prove(place, cluster, record)
+    files = place.sizes()
+    keys = keyring(record)
+    return [_row(place, name, keys, files) for name in manifests_in(files, cluster)]
+
+
+def newest_usable(options: Options, spec: ClusterSpec, record: Record) -> str:
+    """Name of the backup that `restore` would use; "" if there is none or the storage is unreachable."""
+    try:
+        return choose(place_of(options, spec), spec.name, record, "").name
+    except SlothError:
+        return ""
+
+
+def outliving(options: Options, spec: ClusterSpec, record: Record, *, forget: bool) -> str:
+    """Text about the remaining backups of a deleted cluster; "" if there are none."""
+    if not keyring(record):
+        return ""
+    try:
+        place = place_of(options, spec)
+        what = f"{counted(len(backups_in(place.names(), spec.name)), 'backup')} at {place.address}"
+    except SlothError as error:
+        what = f"backups at {spec.backup.to}, which cannot be reached now ({error.summary})"
+    if forget:
+        return f"Nobody can decrypt its backups any more, because their key is deleted: {what}"
+    return f"Its backups stay, and the record of {spec.name} keeps their key for `sloth backup restore`: {what}"
+
+
+def _row(place: Place, name: str, keys: Sequence[Keys], files: Mapping[str, int]) -> Row:
+    row = Row(name, taken_at(name))
+    try:
+        manifest = trusted(place, name, keys)
+    except SlothError as error:
+        return replace(row, problem=error.summary)
+    size = files.get(name + ARCHIVE)
+    if size != manifest.archive_size:
+        what = "was not found" if size is None else f"has {size} of {manifest.archive_size} bytes"
+        return replace(row, problem=f"the archive of {name} {what}")
+    return replace(row, manifest=manifest, verified=_verified(place, name) if name + VERIFIED in files else 0)
+
+
+def _verified(place: Place, name: str) -> int:
+    try:
+        return int(json.loads(place.read(name + VERIFIED))["at"])
+    except (ValueError, KeyError, TypeError):
+        return 0
+
+
+def trusted(place: Reads, name: str, ring: Sequence[Keys]) -> Manifest:
+    """Manifest of a backup, signed by a node of this cluster and encrypted for one of its keys. Raises KubernetesError."""
+    from sloth.backup.keys import check_signature, fingerprint
+
+    if not ring:
+        raise KubernetesError(
+            "backup/no-key",
+            f"cannot decrypt {name}: this cluster's record has no backup key",
+            where=place.address,
+            hint="fill in `sloth state import --backup-keys FILE`",
+        )
+    try:
+        signed = split(place.read(name + MANIFEST))
+        manifest = signed.manifest
+        keys = next((keys for keys in ring if fingerprint(keys.certificate) == manifest.sealed_for), None)
+        if keys is None:
+            raise KubernetesError(
+                "backup/other-key", f"{name} was encrypted with a key that the record does not have", where=place.address,
+                hint="fill in `sloth state import --backup-keys FILE`",
+            )  # fmt: skip
+        check_signature(signed.line, signed.signature, keys.signing_public, name)
+        if manifest.name != name:
+            raise Unreadable(f"it belongs to {manifest.name}")
+    except Unreadable as error:
+        raise KubernetesError(
+            "backup/damaged", f"cannot use the manifest of {name}: {error}", where=place.address, hint="sloth backup list"
+        ) from error
+    return manifest
+
+
+def choose(place: Place, cluster: str, record: Record, name: str, *, certain: bool = False) -> Manifest:
+    """The backup with that name, or the newest usable one. Raises KubernetesError, UsageError.
+
+    With `certain`, refuses to choose if times and contents disagree about the newest.
+    """
+    rows = catalogue(place, cluster, record)
+    named = next((row for row in rows if row.name == name), None)
+    if name and not named:
+        raise UsageError(
+            "backup/unknown", f"backup {name} not found at {place.address}",
+            detail="\n".join(row.name for row in rows[:10]) or "there are no backups", hint="sloth backup list",
+        )  # fmt: skip
+    if named and named.problem:
+        trusted(place, name, keyring(record))  # it may know better what is wrong
+        raise KubernetesError("backup/damaged", named.problem, where=place.address, hint="sloth backup list")
+    usable = [row.manifest for row in rows if row.manifest and name in ("", row.name)]
+    if not usable:
+        elsewhere = place_used(record) not in ("", place.address)
+        raise KubernetesError(
+            "backup/none", f"no usable backup of {cluster} at {place.address}",
+            detail="\n".join(f"{row.name}: {row.problem}" for row in rows[:10]),
+            hint=f"set spec.backup.to to {place_used(record)}, where the last backup was stored" if elsewhere
+            else "sloth backup create",
+        )  # fmt: skip
+    if name:
+        return usable[0]
+    latest = nearest(usable, record)
+    if certain:
+        _refuse_doubt(latest, usable, record)
+    return latest
+
+
+def nearest(usable: Sequence[Manifest], record: Record) -> Manifest:
+    """Of several, newest first, the one closest to the cluster's current data.
+
+    If none was created since the last restore, that is the restored one: the backup made just before it contains the discarded
+    data.
+    """
+    restored = proof(record, "restored")
+    since = _since(usable, record) or [each for each in usable if restored and each.name == restored.name] or usable
+    early = ahead({each.name: each.taken for each in since}, time.time())
+    return next((each for each in since if each.name not in early), since[0])
+
+
+def _since(usable: Sequence[Manifest], record: Record) -> Sequence[Manifest]:
+    """Backups since the last restore; all without one."""
+    restored, passed = proof(record, "restored"), passed_over(record)
+    if restored is None:
+        return usable
+    if passed is None:
+        return [each for each in usable if each.taken >= restored.at]
+    return [each for each in usable if each.taken > taken_at(restored.name) and each.name not in passed]
+
+
+def _refuse_doubt(latest: Manifest, usable: Sequence[Manifest], record: Record) -> None:
+    """Refuse if a backup has a later etcd revision but an earlier time, unless a restore explains it."""
+    restored = proof(record, "restored")
+    if restored and latest.name == restored.name:
+        return
+    fullest = max(_since(usable, record) or usable, key=lambda each: each.revision)
+    if fullest.revision > latest.revision:
+        raise KubernetesError(
+            "backup/which", f"{latest.name} has the latest time, but {fullest.name} has the latest data",
+            detail="a node's clock was wrong, or the cluster was recreated in between",
+            hint=f"sloth backup restore {fullest.name}",
+        )  # fmt: skip
+
+
+def fits(manifest: Manifest, distribution: str, version: str) -> None:
+    """Raise UsageError `backup/does-not-fit` if this Kubernetes cannot read the data.
+
+    An API server does not read data of a newer minor version (kubernetes.io, "Version Skew Policy": no downgrades).
+    """
+    made = f"{manifest.distribution} {manifest.kubernetes}"
+    field, value = "", ""
+    if manifest.distribution != distribution:
+        field, value = "distribution", manifest.distribution
+    elif minor(manifest.kubernetes) > minor(version):
+        field, value = "version", f'"{minor_text(manifest.kubernetes)}"'
+    if field:
+        raise UsageError(
+            "backup/does-not-fit",
+            f"{manifest.name} was created with {made}: it cannot be restored with {distribution} {version}",
+            where=f"spec.kubernetes.{field}", hint=f"set spec.kubernetes.{field} to {value}, then `sloth backup restore`",
+        )  # fmt: skip
+
+
+def mark_verified(place: Place, manifest: Manifest, at: int, seconds: float) -> None:
+    """Record next to the backup that it was verified."""
+    note = {"name": manifest.name, "at": at, "seconds": round(seconds, 1), **manifest.content}
+    place.write(manifest.name + VERIFIED, json.dumps(note).encode() + b"\n")
+
+
+def remove(place: Place, name: str) -> None:
+    """Delete a backup: its manifest first, so that it is never listed incompletely."""
+    for suffix in (MANIFEST, VERIFIED, ARCHIVE):
+        place.delete(name + suffix)
+
+
+def sending(spec: ClusterSpec) -> Sending:
+    """Settings for uploads from nodes. Raises UsageError, CredentialsError."""
+    backup = spec.backup
+    address = _address(backup) if backup.to else None
+    if address is None or address.scheme not in ("file", "s3"):
+        raise UsageError(
+            "backup/schedule-place", f"nodes cannot store backups at {backup.to or 'this machine'} directly",
+            where="spec.backup.to",
+            hint="set spec.backup.to to s3://BUCKET/PREFIX?region=REGION, or to file:///PATH mounted on the nodes",
+        )  # fmt: skip
+    if address.scheme == "file":
+        return Sending(send_to_folder(str(address.folder)))
+    keys = _credentials(backup)
+    region = address.params.get("region") or os.environ.get("AWS_REGION", "us-east-1" if "endpoint" in address.params else "")
+    if not keys or not region:
+        raise UsageError(
+            "backup/schedule-credentials", "nodes need a key and the region to upload backups to the bucket",
+            where="spec.backup", hint="set spec.backup.accessKey and secretKey to {env: NAME}, and ?region= in spec.backup.to",
+        )  # fmt: skip
+    user = f"{keys['access_key_id']}:{keys['secret_access_key']}".replace("\\", "\\\\").replace('"', '\\"')
+    program = send_to_s3(_url(address, region), proxy=spec.network.proxy is not None)
+    return Sending(program, Secret(f'aws-sigv4 = "aws:amz:{region}:s3"\nuser = "{user}"\n'))
+
+
+def _url(address: StateUrl, region: str) -> str:
+    endpoint = address.params.get("endpoint", "").rstrip("/")
+    base = f"{endpoint}/{address.bucket}" if endpoint else f"https://{address.bucket}.s3.{region}.amazonaws.com"
+    return f"{base}/{address.prefix}".rstrip("/")

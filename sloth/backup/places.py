@@ -1,0 +1,139 @@
+"""Storage for backups: a local directory or a bucket."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from sloth.backup.place import Place
+from sloth.files.durable import explained, readable, replace_file, sync_folder
+from sloth.files.folders import private, there
+
+if TYPE_CHECKING:
+    from sloth.object_store.store import ObjectStore
+    from sloth.object_store.url import StateUrl
+
+OPENED = "opened-"  # folders with opened backups, in the cluster's folder
+_PIECE = 1 << 20  # bytes
+
+
+class FolderPlace:
+    """A directory with mode 0700, created if missing. Files are written atomically. `own` = inside sloth's data directory."""
+
+    def __init__(self, folder: Path, *, own: bool = False) -> None:
+        self.folder = folder
+        self.own = own
+
+    @property
+    def address(self) -> str:
+        """`file:///…`"""
+        return f"file://{self.folder}"
+
+    def names(self) -> list[str]:
+        return sorted(self.sizes())
+
+    def sizes(self) -> Mapping[str, int]:
+        """Sizes of all files; files of interrupted writes are excluded."""
+        with readable(self.folder):
+            if not there(self.folder):
+                return {}
+            found = [entry for entry in self.folder.iterdir() if entry.is_file() and not entry.name.startswith(".")]
+            return {entry.name: entry.stat().st_size for entry in found}
+
+    def read(self, name: str) -> bytes:
+        with readable(self.folder):
+            try:
+                return (self.folder / name).read_bytes()
+            except FileNotFoundError:
+                return b""
+
+    def write(self, name: str, data: bytes) -> None:
+        with explained(self.folder):
+            private(self.folder)
+            replace_file(self.folder / name, data)
+
+    def store(self, name: str, source: Path) -> None:
+        """Store a large file atomically."""
+        with explained(self.folder):
+            private(self.folder)
+            aside = self.folder / f".{name}.part"
+            try:
+                with (
+                    source.open("rb") as reading,
+                    open(os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as writing,
+                ):
+                    shutil.copyfileobj(reading, writing, _PIECE)
+                    writing.flush()
+                    os.fsync(writing.fileno())
+                os.replace(aside, self.folder / name)
+                sync_folder(self.folder)
+            finally:
+                aside.unlink(missing_ok=True)
+
+    def pieces(self, name: str) -> Iterator[bytes]:
+        """Yield a large file in chunks."""
+        with explained(self.folder), (self.folder / name).open("rb") as stream:
+            while piece := stream.read(_PIECE):
+                yield piece
+
+    def delete(self, name: str) -> None:
+        with explained(self.folder), suppress(FileNotFoundError):
+            (self.folder / name).unlink()
+
+
+class BucketPlace:
+    """A folder in a bucket. Objects appear only when they are complete."""
+
+    def __init__(self, store: ObjectStore) -> None:
+        self._store = store
+
+    @property
+    def address(self) -> str:
+        """`s3://BUCKET/PREFIX`"""
+        return self._store.at("")
+
+    def names(self) -> list[str]:
+        """Names of the objects directly in the folder."""
+        return sorted(self.sizes())
+
+    def sizes(self) -> Mapping[str, int]:
+        """Sizes of the objects directly in the folder."""
+        return self._store.sizes("")
+
+    def read(self, name: str) -> bytes:
+        return self._store.read(name)
+
+    def write(self, name: str, data: bytes) -> None:
+        self._store.overwrite(name, data)
+
+    def store(self, name: str, source: Path) -> None:
+        """Store a large object, in parts if the store supports it."""
+        self._store.upload(name, source)
+
+    def pieces(self, name: str) -> Iterator[bytes]:
+        """Yield a large object in chunks."""
+        return self._store.pieces(name)
+
+    def delete(self, name: str) -> None:
+        self._store.delete(name)
+
+
+def sweep(root: Path) -> None:
+    """Delete decrypted backups left by killed runs. Needs the cluster's lock."""
+    for old in root.glob(f"{OPENED}*"):
+        shutil.rmtree(old, ignore_errors=True)
+
+
+def place_at(address: StateUrl, credentials: dict[str, str] | None = None) -> Place:
+    """Return the storage at an address. `credentials` (`access_key_id`, …) replace those in the environment. Raises
+    StateError.
+    """
+    if address.scheme == "file":
+        return FolderPlace(address.folder)
+    from sloth.object_store.store import connect
+
+    return BucketPlace(connect(address, credentials))

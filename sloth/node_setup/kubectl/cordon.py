@@ -1,0 +1,56 @@
+"""Uncordons nodes that sloth has cordoned temporarily."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from typing import cast
+
+from sloth.model.node import HELD
+from sloth.model.step import Ask, Do, Result, Retry, Script
+
+# `null` takes a field away (RFC 7386).
+_FREE = json.dumps({"metadata": {"annotations": {HELD: None}}, "spec": {"unschedulable": None}})
+HELD_PATH = HELD.replace(".", "\\.")  # its key, as kubectl's JSONPath wants it
+_PATIENT = Retry(attempts=6, delay=5.0, reason="the API server may be restarting")
+
+
+def release(name: str, kubectl: str) -> Do:
+    """Undo `sloth.kube.workloads.draining.hold`. Nodes cordoned by others, without its annotation, stay cordoned."""
+    # Looked at once more right before: a question that failed must not end in an uncordoned node.
+    ask = f"held=$({kubectl} get node {name} -o jsonpath='{{.metadata.annotations.{HELD_PATH}}}')"
+    return Do(
+        title=f"uncordon {name}",
+        unless=f'{ask} && [ -z "$held" ]',
+        run=f"{ask} && {{ [ -z \"$held\" ] || {kubectl} patch node {name} --type merge -p '{_FREE}' >/dev/null; }}",
+        hint=f"sloth nodes uncordon {name}",
+        retry=_PATIENT,
+    )
+
+
+def release_all(names: Sequence[str], kubectl: str) -> Script[None]:
+    """Uncordon all nodes that sloth has cordoned."""
+    seen = yield from _look(names, kubectl)
+    mine = [name for name in names if seen[name] not in ("", "somebody")]
+    if mine:
+        listed = " ".join(mine)
+        forget = f"{kubectl} annotate nodes {listed} {HELD}- >/dev/null"
+        run = f"{kubectl} uncordon {listed} >/dev/null && {forget}"
+        yield Do(title=f"uncordon {few(mine)}", run=run, hint="sloth status", retry=_PATIENT)
+
+
+def few(names: Sequence[str]) -> str:
+    """Names for a title: up to three, else the first and the number of others."""
+    return ", ".join(names) if len(names) < 4 else f"{names[0]} and {len(names) - 1} more"
+
+
+def _look(names: Sequence[str], kubectl: str) -> Script[dict[str, str]]:
+    """Node -> reason of the cordon, `somebody` if it is not by sloth, "" if not cordoned."""
+    columns = f"NAME:.metadata.name,CORDONED:.spec.unschedulable,BY:.metadata.annotations.{HELD_PATH}"
+    what = f"get nodes {' '.join(names)} --no-headers -o custom-columns='{columns}'"
+    answer = cast(Result, (yield Ask(title=f"check who cordoned {few(names)}", run=f"{kubectl} {what}", retry=_PATIENT)))
+    found = dict.fromkeys(names, "")
+    for line in answer.out.splitlines():
+        name, cordoned, why, *_ = [*line.split(), "<none>", "<none>"]
+        found[name] = why if why != "<none>" else "somebody" if cordoned == "true" else ""
+    return found

@@ -1,0 +1,200 @@
+"""Views that write lines: plain text for pipes and CI, JSON lines, and the full log file."""
+
+from __future__ import annotations
+
+import json
+import logging
+import math
+import os
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import asdict
+from functools import lru_cache
+from pathlib import Path
+from threading import Lock
+from typing import TextIO
+
+from sloth.files.folders import private
+from sloth.model.event import Event
+from sloth.model.secret import mask
+from sloth.terminal.progress import Phase, Progress, duration
+
+_EVERY = 10  # seconds between two lines about one long thing, at first
+_SHARE = 0.2  # of its age: the longer it takes, the rarer they become
+_WORTH = 1.0  # seconds after which a node that was only looked at gets a line all the same
+
+
+class PlainView:
+    """A line when a phase starts and ends, and one per node that changed, failed or took long.
+
+    No carriage returns, no colours. Phases without work print nothing.
+    """
+
+    def __init__(self, stream: TextIO, *, debug: bool = False) -> None:
+        self._stream = stream
+        self._debug = debug
+        self._progress = Progress()
+        self._announced: set[str] = set()
+        self._told: dict[str, tuple[float, float]] = {}  # first and last line about a long thing
+        utf = (getattr(stream, "encoding", None) or "utf-8").lower().startswith("utf")
+        self._good, self._bad, self._arrow = ("✓", "✗", "→") if utf else ("ok", "FAILED", "->")
+
+    def take(self, event: Event) -> None:
+        """Print the relevant events."""
+        phase = self._progress.fold(event)
+        if phase and not event.kind.startswith("phase-"):
+            self._announce(phase)
+        if event.kind == "phase-finished" and phase:
+            self._finished(event, phase)
+        elif event.kind == "phase-skipped" and phase:
+            self._announced.discard(phase.title)
+        elif event.kind in ("note", "warning", "failure"):
+            self._say(event)
+        elif event.kind in ("machine", "progress"):
+            self._item(event)
+        elif event.kind == "script-finished" and phase:
+            self._node(event, phase)
+        elif event.kind == "step-finished" and self._debug:
+            how = "changed" if event.changed else ""
+            self._line(f"    {self._mark(event.ok)} {event.node}: {event.title}{_in_brackets(how, event.predicted)}")
+
+    def _announce(self, phase: Phase) -> None:
+        if phase.title not in self._announced:
+            self._announced.add(phase.title)
+            self._line(f"{self._arrow} {phase.title}")
+
+    def _finished(self, event: Event, phase: Phase) -> None:
+        words = phase.in_words(changed=event.changed)
+        took = duration(event.at - phase.began)
+        self._line(f"{self._mark(event.ok)} {phase.title}: {took}{', ' if words else ''}{words}")
+        self._announced.discard(phase.title)
+
+    def _node(self, event: Event, phase: Phase) -> None:
+        work = phase.nodes[event.node]
+        took = event.at - work.began
+        told = event.changed and not work.predicted  # what would change is in the plan itself
+        if told or not event.ok or took >= _WORTH:
+            words = "" if event.ok else f", failed at: {work.last}" if work.last else ", failed"
+            words += f", {work.changes} changes" if work.changes > 1 else ", 1 change" if work.changes else ""
+            self._line(f"  {self._mark(event.ok)} {event.node}: {duration(took)}{words}")
+
+    def _say(self, event: Event) -> None:
+        mark = {"warning": "warning: ", "failure": f"{self._bad} ", "note": "  "}[event.kind]
+        where = f"{event.node}: " if event.node else ""
+        self._line("\n    ".join([f"{mark}{where}{event.title}", *event.detail.strip().splitlines()]))
+
+    def _item(self, event: Event) -> None:
+        """Print a line when an item starts or completes, and occasionally in between.
+
+        Without a count, each new message of a machine is printed.
+        """
+        name = ": ".join(part for part in (event.node, event.title) if part)
+        complete = event.total > 0 and event.done >= event.total
+        first, last = self._told.get(name, (event.at, -math.inf))
+        new = event.kind == "machine" and not event.total
+        if new or complete or event.at - last >= max(_EVERY, _SHARE * (event.at - first)):
+            self._told[name] = first, event.at
+            share = f" {100 * event.done / event.total:.0f}%" if event.total else ""
+            self._line(f"  {name}{share}{' ' + event.detail if event.detail else ''}")
+        if complete:
+            del self._told[name]  # it may begin anew
+
+    def _mark(self, ok: bool) -> str:
+        return self._good if ok else self._bad
+
+    def _line(self, text: str) -> None:
+        self._stream.write(text + "\n")
+        self._stream.flush()
+
+    def close(self) -> None:
+        """Nothing to end."""
+
+
+def _in_brackets(*words: str | bool) -> str:
+    said = ["predicted" if word is True else word for word in words if word]
+    return f" ({', '.join(said)})" if said else ""
+
+
+class JsonLines:
+    """`--log-format json`: one object per event, with the fields of `sloth.model.event.Event`."""
+
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+
+    def take(self, event: Event) -> None:
+        self._stream.write(json.dumps(asdict(event)) + "\n")
+        self._stream.flush()
+
+    def close(self) -> None:
+        """Nothing to end."""
+
+
+class LogFile:
+    """The full log of a run in a private file, including Python's log records.
+
+    Events are masked already (`sloth.engine.bus`); log records are masked here. Each line is written at once, so that a killed
+    run leaves its log. If the file is not writable, the run continues without it, and `trouble` says why.
+    """
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self.trouble = ""
+        self._stream = self._open(path)
+        self._lock = Lock()
+        self._handler = _Handler(self._write)
+        self._logger = logging.getLogger("sloth")
+        self._level = self._logger.level
+        self._logger.setLevel(logging.DEBUG)  # other libraries keep the root logger's level: warnings
+        logging.getLogger().addHandler(self._handler)
+
+    def take(self, event: Event) -> None:
+        flags = [name for name in ("changed", "predicted") if getattr(event, name)] + ([] if event.ok else ["FAILED"])
+        amount = f"{event.done:g}/{event.total:g}" if event.total else ""
+        where = f"[{' '.join(part for part in (event.phase, event.node) if part)}]"
+        detail = "".join(f"\n    {line}" for line in event.detail.splitlines())
+        self._write(event.at, " ".join(part for part in (event.kind, where, event.title, amount, *flags) if part) + detail)
+
+    def _open(self, path: Path) -> TextIO:
+        try:
+            private(path.parent)
+            handle = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        except OSError as error:
+            self.trouble = f"cannot write a log to {path.parent}: {error.strerror}"
+            handle = os.open(os.devnull, os.O_WRONLY)
+        return os.fdopen(handle, "a", encoding="utf-8", errors="backslashreplace", buffering=1)
+
+    def _write(self, at: float, text: str) -> None:
+        stamp = _second(int(at))
+        with self._lock:
+            if self._stream.closed:
+                return
+            try:
+                self._stream.write(f"{stamp}.{int(at % 1 * 1000):03d}Z {text}\n")
+            except OSError as error:
+                self.trouble = self.trouble or f"the log {self.path} is incomplete: {error.strerror}"
+
+    def close(self) -> None:
+        """Close the file. Safe to call twice."""
+        logging.getLogger().removeHandler(self._handler)
+        self._logger.setLevel(self._level)
+        with self._lock, suppress(OSError):  # what a full disk did not take is tried once more here
+            self._stream.close()
+
+
+@lru_cache(maxsize=2)
+def _second(at: int) -> str:
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(at))
+
+
+class _Handler(logging.Handler):
+    def __init__(self, write: Callable[[float, str], None]) -> None:
+        super().__init__()
+        self._to = write
+
+    def emit(self, record: logging.LogRecord) -> None:
+        try:
+            text = self.format(record)
+        except Exception:  # a log call with wrong arguments must not end a run
+            text = f"{record.msg} {record.args}"
+        self._to(record.created, mask(f"{record.levelname.lower()} {record.name}: {text}"))

@@ -1,0 +1,1 @@
+"""Programs for maintainers: releases, benchmarks and generators. Not in the wheel."""
