@@ -61,8 +61,12 @@ def installed_compiled(python: Path, folder: Path, env: Mapping[str, str]) -> No
     """No module is compiled while sloth starts: where byte code is not written at run time, each start would do it anew."""
     told = subprocess.run(
         [str(python), "-v", "-c", "import sloth.cli.main, sloth.runtime.spec, sloth.ssh.session"],
-        cwd=folder, env={**env, "PYTHONDONTWRITEBYTECODE": "1"}, capture_output=True, text=True, check=True,
-    ).stderr  # fmt: skip
+        cwd=folder,
+        env={**env, "PYTHONDONTWRITEBYTECODE": "1"},
+        capture_output=True,
+        text=True,
+        check=True,
+    ).stderr
     assert "sloth/cli/__pycache__" in told, told
     assert re.findall(r"^# code object from (.*\.py)$", told, re.MULTILINE) == []
 

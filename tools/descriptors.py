@@ -162,8 +162,10 @@ def main(version: str) -> None:
     }  # fmt: skip
     data = gzip.compress(msgspec.msgpack.encode(packed), 9, mtime=0)
     TARGET.write_bytes(data)
-    print(f"{version}: {sum(len(file.message_type) for file in files.values())} messages, {len(data)} bytes, "
-          f"sha256 {hashlib.sha256(data).hexdigest()}")  # fmt: skip
+    print(
+        f"{version}: {sum(len(file.message_type) for file in files.values())} messages, {len(data)} bytes, "
+        f"sha256 {hashlib.sha256(data).hexdigest()}"
+    )
     for name, checksum in sums.items():
         print(f"  {name} {checksum}")
 

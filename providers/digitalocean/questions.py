@@ -131,9 +131,7 @@ def quotas(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> list[Quota]:
 
 def _size(item: Any) -> Size:
     prices = dict.fromkeys(item.regions, item.price_monthly)
-    return Size(
-        name=item.slug, cpus=item.vcpus, memory=item.memory, locations=frozenset(item.regions), prices=prices
-    )  # fmt: skip
+    return Size(name=item.slug, cpus=item.vcpus, memory=item.memory, locations=frozenset(item.regions), prices=prices)
 
 
 def _images(names: tuple[str, ...]) -> Iterator[tuple[str, str]]:

@@ -51,9 +51,13 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
 
 def _found(kind: Any, token: str, item: Any, machine: Machine | None = None) -> Found:
     return Found(
-        kind=kind, id=str(item.id), name=item.name, node=(item.labels or {}).get(_NODE, ""), token=f"hcloud:index/{token}",
+        kind=kind,
+        id=str(item.id),
+        name=item.name,
+        node=(item.labels or {}).get(_NODE, ""),
+        token=f"hcloud:index/{token}",
         machine=machine,
-    )  # fmt: skip
+    )
 
 
 def _is_ours(item: Any, cluster: str) -> bool:
@@ -95,6 +99,9 @@ def _size(item: Any) -> Size:
     places = frozenset(place.name for place in item.locations if place.available and not place.is_deprecated)
     # No locations at all would mean that the cloud does not tell: what is sold out everywhere has to be somewhere else.
     return Size(
-        name=item.name, cpus=int(item.cores), memory=int(item.memory * 1024),
-        architecture=hardware(item.architecture), locations=places or frozenset({"none"}),
-    )  # fmt: skip
+        name=item.name,
+        cpus=int(item.cores),
+        memory=int(item.memory * 1024),
+        architecture=hardware(item.architecture),
+        locations=places or frozenset({"none"}),
+    )

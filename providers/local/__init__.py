@@ -90,16 +90,19 @@ def _check_proxy(spec: ClusterSpec) -> Sequence[SlothError]:
 
 def _bad_network(text: str, why: str) -> ConfigError:
     return ConfigError(
-        "local/network-option", f"spec.providers.local.network: `{text}` is not usable", detail=why,
+        "local/network-option",
+        f"spec.providers.local.network: `{text}` is not usable",
+        detail=why,
         hint="use a private IPv4 network, such as 10.213.0.0/22",
-    )  # fmt: skip
+    )
 
 
 def _too_many(count: int, room: int) -> ConfigError:
     return ConfigError(
-        "local/too-many-nodes", f"{count} local nodes need more than {room} addresses",
+        "local/too-many-nodes",
+        f"{count} local nodes need more than {room} addresses",
         hint="set a larger spec.providers.local.network, such as 10.212.0.0/16",
-    )  # fmt: skip
+    )
 
 
 PLUGIN = LocalProvider()

@@ -54,17 +54,29 @@ class Oven:
         """Import one image archive; its layers are deleted after unpacking."""
         with archive.open("rb") as stream:
             self.docker.call(
-                "exec", "-i", self.name,
-                "ctr", "-n", "k8s.io", "images", "import", "--local", "--discard-unpacked-layers", "-",
-                stdin=stream, timeout=_SLOW,
-            )  # fmt: skip
+                "exec",
+                "-i",
+                self.name,
+                "ctr",
+                "-n",
+                "k8s.io",
+                "images",
+                "import",
+                "--local",
+                "--discard-unpacked-layers",
+                "-",
+                stdin=stream,
+                timeout=_SLOW,
+            )
         self.docker.call("exec", self.name, "sh", "-c", mark_delivered(image))
         known = self.docker.call("exec", self.name, "ctr", "-n", "k8s.io", "images", "ls", "-q").split()
         if image.ref not in known:
             raise MachinesError(
-                "local/image-name", f"the archive of image `{image.name}` does not contain `{image.ref}`",
-                detail=f"{archive}\nheld: {' '.join(known)}", hint=f"recreate the archive: rm {archive}",
-            )  # fmt: skip
+                "local/image-name",
+                f"the archive of image `{image.name}` does not contain `{image.ref}`",
+                detail=f"{archive}\nheld: {' '.join(known)}",
+                hint=f"recreate the archive: rm {archive}",
+            )
 
 
 def bake(docker: Docker, base: str, ref: str, goods: Sequence[tuple[Artifact, Path]], *, key: str, tell: Tell) -> None:
@@ -79,10 +91,19 @@ def bake(docker: Docker, base: str, ref: str, goods: Sequence[tuple[Artifact, Pa
         _deliver(oven, goods, tell, total)
         tell("node image: save", total - 1, total)
         docker.call(
-            "commit", "--change", f'ENTRYPOINT ["{ENTRYPOINT}"]', "--change", "CMD []", "--change", "ENV container=docker",
-            "--change", f"LABEL {IMAGE}={key} {MODE}={mode} {_LABEL}=",
-            oven.name, ref, timeout=_SLOW,
-        )  # fmt: skip
+            "commit",
+            "--change",
+            f'ENTRYPOINT ["{ENTRYPOINT}"]',
+            "--change",
+            "CMD []",
+            "--change",
+            "ENV container=docker",
+            "--change",
+            f"LABEL {IMAGE}={key} {MODE}={mode} {_LABEL}=",
+            oven.name,
+            ref,
+            timeout=_SLOW,
+        )
     tell("node image: ready", total, total)
 
 

@@ -82,9 +82,11 @@ class NodeImage:
         path = Path(self.delivery.store) / artifact.file
         if not self.delivery.store or not path.is_file():
             raise MachinesError(
-                "local/artifact-missing", f"`{artifact.name}` {artifact.version} not found in the local mirror",
-                detail=str(path), hint="sloth mirror create",
-            )  # fmt: skip
+                "local/artifact-missing",
+                f"`{artifact.name}` {artifact.version} not found in the local mirror",
+                detail=str(path),
+                hint="sloth mirror create",
+            )
         with path.open("rb") as stream:
             found = hashlib.file_digest(stream, "sha256").hexdigest()
         if found != artifact.sha256:
@@ -93,7 +95,7 @@ class NodeImage:
                 f"`{artifact.name}` {artifact.version} in the local mirror differs from the pin in sloth.lock",
                 detail=f"{path}\nexpected sha256 {artifact.sha256}\nfound    sha256 {found}",
                 hint=f"download it again: rm {path}",
-            )  # fmt: skip
+            )
         return path
 
     def _mode(self) -> str:

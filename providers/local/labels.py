@@ -64,10 +64,16 @@ def listing(docker: Docker, label: str) -> list[Container]:
     fields |= {"pool": POOL, "mounts": MOUNTS, "published": PUBLISHED, "digest": DIGEST}
     numeric = {"ssh": SSH, "api": API, "http": HTTP, "https": HTTPS, "cpu_share": CPU_SHARE}
     rows = docker.rows(
-        "ps", "--all", "--no-trunc", "--filter", f"label={label}",
-        id=".ID", state=".State", image_ref=".Image",
+        "ps",
+        "--all",
+        "--no-trunc",
+        "--filter",
+        f"label={label}",
+        id=".ID",
+        state=".State",
+        image_ref=".Image",
         **{key: f'(.Label "{name}")' for key, name in {**fields, **numeric}.items()},
-    )  # fmt: skip
+    )
     numbers = [{key: int(row[key] or 0) for key in numeric} for row in rows]
     found = [Container(**{**row, **number}) for row, number in zip(rows, numbers, strict=True)]
     return sorted(found, key=lambda container: container.name)

@@ -220,17 +220,21 @@ class LocalMachines(Machines):
                 raise
             ports = "|".join(map(str, (*known.ports, *(port.host_port for port in published.from_label(known.published)))))
             raise MachinesError(
-                "local/port-taken", f"container `{known.name}` cannot start: another program uses one of its ports",
-                detail=error.detail, hint=f"find the program: ss -ltnp | grep -E '{ports}'",
-            ) from None  # fmt: skip
+                "local/port-taken",
+                f"container `{known.name}` cannot start: another program uses one of its ports",
+                detail=error.detail,
+                hint=f"find the program: ss -ltnp | grep -E '{ports}'",
+            ) from None
 
     def _stopped(self, name: str) -> MachinesError:
         container = container_name(self.spec.name, name)
         logs = self.docker.attempt("logs", "--tail", "15", container)
         return MachinesError(
-            "local/node-stopped", f"node `{name}` exited right after its start",
-            detail=(logs.stdout + logs.stderr).decode(errors="replace"), hint=f"docker logs {container}",
-        )  # fmt: skip
+            "local/node-stopped",
+            f"node `{name}` exited right after its start",
+            detail=(logs.stdout + logs.stderr).decode(errors="replace"),
+            hint=f"docker logs {container}",
+        )
 
     def _remove(self, containers: Sequence[Container]) -> None:
         if not containers:

@@ -34,17 +34,26 @@ def ensure(docker: Docker, spec: ClusterSpec) -> IPv4Network:
     mtu = _mtu_options(docker)
     for subnet in [IPv4Network(fixed)] if fixed else candidates(spec.name, taken):
         done = docker.attempt(
-            "network", "create", "--driver", "bridge", "--subnet", str(subnet), "--gateway", str(subnet[1]),
-            *mtu, "--label", f"{CLUSTER}={spec.name}", network_name(spec.name),
-        )  # fmt: skip
+            "network",
+            "create",
+            "--driver",
+            "bridge",
+            "--subnet",
+            str(subnet),
+            "--gateway",
+            str(subnet[1]),
+            *mtu,
+            "--label",
+            f"{CLUSTER}={spec.name}",
+            network_name(spec.name),
+        )
         if done.returncode == 0:
             return subnet
         error = done.stderr.decode(errors="replace").strip()
         if "overlap" not in error.lower():  # another cluster took it meanwhile: try the next one
             raise MachinesError(
-                "local/network", f"cannot create network `{network_name(spec.name)}`", detail=error,
-                hint="docker network ls",
-            )  # fmt: skip
+                "local/network", f"cannot create network `{network_name(spec.name)}`", detail=error, hint="docker network ls"
+            )
     raise MachinesError(
         "local/no-subnet",
         f"no free subnet for network `{network_name(spec.name)}`" + (f": {fixed} is in use" if fixed else ""),
@@ -102,9 +111,13 @@ def _mtu_options(docker: Docker) -> tuple[str, ...]:
 
 def _networks_of(spec: ClusterSpec) -> list[IPv4Network]:
     return _ipv4(
-        [spec.mesh.cidr, spec.network.pods, spec.network.services,
-         *(str(options.get("network", "")) for name, options in spec.providers.items() if name != "local")]
-    )  # fmt: skip
+        [
+            spec.mesh.cidr,
+            spec.network.pods,
+            spec.network.services,
+            *(str(options.get("network", "")) for name, options in spec.providers.items() if name != "local"),
+        ]
+    )
 
 
 def _ipv4(texts: Iterable[str]) -> list[IPv4Network]:

@@ -84,9 +84,12 @@ def _mmdebstrap(docker: Docker, tag: str, cache: Path, tell: Tell) -> None:
         platform = [f"--architectures={docker.architecture()}", "--skip=check/qemu"]
         command = ["mmdebstrap", "--variant=minbase", *platform, "--include=" + ",".join(package_names()), RELEASE, "-"]
         source = subprocess.Popen(
-            command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+            command,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
             env={**os.environ, "TMPDIR": folder},
-        )  # fmt: skip
+        )
         try:
             _import(docker, tag, source, tell)
         finally:
@@ -110,9 +113,11 @@ def _import(docker: Docker, tag: str, source: subprocess.Popen[bytes], tell: Tel
     if source.wait() != 0:
         docker.attempt("image", "rm", f"{tag}-part")  # a stream that ended early may have been imported as it was
         raise MachinesError(
-            "local/packages", "mmdebstrap could not install the node's packages", detail="\n".join(said[-15:]),
+            "local/packages",
+            "mmdebstrap could not install the node's packages",
+            detail="\n".join(said[-15:]),
             hint="apt-get update",
-        )  # fmt: skip
+        )
     if sink.returncode != 0:
         raise failure(command, error.decode(errors="replace"))
     docker.call("tag", f"{tag}-part", tag)

@@ -24,9 +24,8 @@ def free_ports(name: str, taken: Collection[int]) -> Iterator[int]:
         if port not in taken and not is_in_use("127.0.0.1", port):
             yield port
     raise MachinesError(
-        "local/no-port", f"no free port between {FIRST} and {FIRST + COUNT} on 127.0.0.1",
-        hint="list the used ports: ss -ltn",
-    )  # fmt: skip
+        "local/no-port", f"no free port between {FIRST} and {FIRST + COUNT} on 127.0.0.1", hint="list the used ports: ss -ltn"
+    )
 
 
 def is_in_use(address: str, port: int) -> bool:

@@ -16,11 +16,13 @@ def seed(request: MachineRequest, container_id: str) -> bytes:
     """user-data and meta-data, mode 0600. The instance id is the container's, so that cloud-init runs once per container."""
     # `local`: keys and users are set in cloud-init's first stage, so sshd starts sooner.
     meta = {"instance-id": container_id, "local-hostname": request.name, "dsmode": "local"}
-    return archive({
-        f"{FOLDER}/user-data": ("#cloud-config\n" + json.dumps(user_data(request)), 0o600),
-        f"{FOLDER}/meta-data": (json.dumps(meta), 0o600),
-        f"{FOLDER}/init-only": ("", 0o600),  # nothing here is for the later stages: skip them
-    })  # fmt: skip
+    return archive(
+        {
+            f"{FOLDER}/user-data": ("#cloud-config\n" + json.dumps(user_data(request)), 0o600),
+            f"{FOLDER}/meta-data": (json.dumps(meta), 0o600),
+            f"{FOLDER}/init-only": ("", 0o600),  # nothing here is for the later stages: skip them
+        }
+    )
 
 
 def user_data(request: MachineRequest) -> dict[str, object]:

@@ -11,9 +11,12 @@ class Vultr(Cloud):
     name = "vultr"
     # The SDK's plugin file names the place but no version; SDK and plugin are released with the same number.
     sdk = Sdk(
-        module="ediri_vultr", plugin="vultr", extra="vultr", version="2.27.1",
+        module="ediri_vultr",
+        plugin="vultr",
+        extra="vultr",
+        version="2.27.1",
         server="github://api.github.com/dirien/pulumi-vultr",
-    )  # fmt: skip
+    )
     abilities = Abilities(balancer=True, dns=True, volumes=True)  # a VPC is of one region
     default_network = "10.170.0.0/16"
     example = {"size": "vc2-2c-4gb", "location": "fra", "image": "2136"}

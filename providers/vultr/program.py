@@ -50,11 +50,14 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
     )
     for volume in server.volumes:
         vultr.BlockStorage(
-            **plan.called(f"{server.name}-{volume.name}", "label"), region=server.location, size_gb=volume.size,
-            block_type=plan.options.get("volumeType") or "high_perf", attached_to_instance=made.id,
+            **plan.called(f"{server.name}-{volume.name}", "label"),
+            region=server.location,
+            size_gb=volume.size,
+            block_type=plan.options.get("volumeType") or "high_perf",
+            attached_to_instance=made.id,
             live=True,  # attached and detached without a restart of the server
             opts=pulumi.ResourceOptions(ignore_changes=["block_type"]),
-        )  # fmt: skip
+        )
     return {"id": made.id, "address": made.main_ip, "private_address": made.internal_ip}
 
 
@@ -66,15 +69,17 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
         vpc=shared["network"],
         forwarding_rules=[{"frontend_protocol": "tcp", "frontend_port": 6443, "backend_protocol": "tcp", "backend_port": 6443}],
         health_check={
-            "protocol": "tcp", "port": 6443, "check_interval": 10, "response_timeout": 5,
-            "unhealthy_threshold": 3, "healthy_threshold": 2,
+            "protocol": "tcp",
+            "port": 6443,
+            "check_interval": 10,
+            "response_timeout": 5,
+            "unhealthy_threshold": 3,
+            "healthy_threshold": 2,
         },
         # Without any rule everybody might come in.
-        firewall_rules=[
-            {"port": 6443, "ip_type": _version(cidr), "source": cidr} for cidr in plan.access_api or (plan.network,)
-        ],
+        firewall_rules=[{"port": 6443, "ip_type": _version(cidr), "source": cidr} for cidr in plan.access_api or (plan.network,)],
         attached_instances=[item["id"] for item in servers.values()],
-    )  # fmt: skip
+    )
     return made.ipv4
 
 

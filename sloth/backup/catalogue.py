@@ -200,9 +200,11 @@ def trusted(place: Reads, name: str, ring: Sequence[Keys]) -> Manifest:
         keys = next((keys for keys in ring if fingerprint(keys.certificate) == manifest.sealed_for), None)
         if keys is None:
             raise KubernetesError(
-                "backup/other-key", f"{name} was encrypted with a key that the record does not have", where=place.address,
+                "backup/other-key",
+                f"{name} was encrypted with a key that the record does not have",
+                where=place.address,
                 hint="fill in `sloth state import --backup-keys FILE`",
-            )  # fmt: skip
+            )
         check_signature(signed.line, signed.signature, keys.signing_public, name)
         if manifest.name != name:
             raise Unreadable(f"it belongs to {manifest.name}")
@@ -222,9 +224,11 @@ def choose(place: Place, cluster: str, record: Record, name: str, *, certain: bo
     named = next((row for row in rows if row.name == name), None)
     if name and not named:
         raise UsageError(
-            "backup/unknown", f"backup {name} not found at {place.address}",
-            detail="\n".join(row.name for row in rows[:10]) or "there are no backups", hint="sloth backup list",
-        )  # fmt: skip
+            "backup/unknown",
+            f"backup {name} not found at {place.address}",
+            detail="\n".join(row.name for row in rows[:10]) or "there are no backups",
+            hint="sloth backup list",
+        )
     if named and named.problem:
         trusted(place, name, keyring(record))  # it may know better what is wrong
         raise KubernetesError("backup/damaged", named.problem, where=place.address, hint="sloth backup list")
@@ -232,11 +236,13 @@ def choose(place: Place, cluster: str, record: Record, name: str, *, certain: bo
     if not usable:
         elsewhere = place_used(record) not in ("", place.address)
         raise KubernetesError(
-            "backup/none", f"no usable backup of {cluster} at {place.address}",
+            "backup/none",
+            f"no usable backup of {cluster} at {place.address}",
             detail="\n".join(f"{row.name}: {row.problem}" for row in rows[:10]),
-            hint=f"set spec.backup.to to {place_used(record)}, where the last backup was stored" if elsewhere
+            hint=f"set spec.backup.to to {place_used(record)}, where the last backup was stored"
+            if elsewhere
             else "sloth backup create",
-        )  # fmt: skip
+        )
     if name:
         return usable[0]
     latest = nearest(usable, record)
@@ -275,10 +281,11 @@ def _refuse_doubt(latest: Manifest, usable: Sequence[Manifest], record: Record) 
     fullest = max(_since(usable, record) or usable, key=lambda each: each.revision)
     if fullest.revision > latest.revision:
         raise KubernetesError(
-            "backup/which", f"{latest.name} has the latest time, but {fullest.name} has the latest data",
+            "backup/which",
+            f"{latest.name} has the latest time, but {fullest.name} has the latest data",
             detail="a node's clock was wrong, or the cluster was recreated in between",
             hint=f"sloth backup restore {fullest.name}",
-        )  # fmt: skip
+        )
 
 
 def fits(manifest: Manifest, distribution: str, version: str) -> None:
@@ -296,8 +303,9 @@ def fits(manifest: Manifest, distribution: str, version: str) -> None:
         raise UsageError(
             "backup/does-not-fit",
             f"{manifest.name} was created with {made}: it cannot be restored with {distribution} {version}",
-            where=f"spec.kubernetes.{field}", hint=f"set spec.kubernetes.{field} to {value}, then `sloth backup restore`",
-        )  # fmt: skip
+            where=f"spec.kubernetes.{field}",
+            hint=f"set spec.kubernetes.{field} to {value}, then `sloth backup restore`",
+        )
 
 
 def mark_verified(place: Place, manifest: Manifest, at: int, seconds: float) -> None:
@@ -318,19 +326,22 @@ def sending(spec: ClusterSpec) -> Sending:
     address = _address(backup) if backup.to else None
     if address is None or address.scheme not in ("file", "s3"):
         raise UsageError(
-            "backup/schedule-place", f"nodes cannot store backups at {backup.to or 'this machine'} directly",
+            "backup/schedule-place",
+            f"nodes cannot store backups at {backup.to or 'this machine'} directly",
             where="spec.backup.to",
             hint="set spec.backup.to to s3://BUCKET/PREFIX?region=REGION, or to file:///PATH mounted on the nodes",
-        )  # fmt: skip
+        )
     if address.scheme == "file":
         return Sending(send_to_folder(str(address.folder)))
     keys = _credentials(backup)
     region = address.params.get("region") or os.environ.get("AWS_REGION", "us-east-1" if "endpoint" in address.params else "")
     if not keys or not region:
         raise UsageError(
-            "backup/schedule-credentials", "nodes need a key and the region to upload backups to the bucket",
-            where="spec.backup", hint="set spec.backup.accessKey and secretKey to {env: NAME}, and ?region= in spec.backup.to",
-        )  # fmt: skip
+            "backup/schedule-credentials",
+            "nodes need a key and the region to upload backups to the bucket",
+            where="spec.backup",
+            hint="set spec.backup.accessKey and secretKey to {env: NAME}, and ?region= in spec.backup.to",
+        )
     user = f"{keys['access_key_id']}:{keys['secret_access_key']}".replace("\\", "\\\\").replace('"', '\\"')
     program = send_to_s3(_url(address, region), proxy=spec.network.proxy is not None)
     return Sending(program, Secret(f'aws-sigv4 = "aws:amz:{region}:s3"\nuser = "{user}"\n'))

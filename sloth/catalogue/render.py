@@ -157,9 +157,11 @@ def with_images(
             return given
         if _repository(given) not in known:
             raise ConfigError(
-                "addons/unlisted-image", f"{addon} uses an image that its addon.yaml does not list: {given}",
-                detail="\n".join(sorted(known)), hint="add it to `images` in addon.yaml",
-            )  # fmt: skip
+                "addons/unlisted-image",
+                f"{addon} uses an image that its addon.yaml does not list: {given}",
+                detail="\n".join(sorted(known)),
+                hint="add it to `images` in addon.yaml",
+            )
         return known[_repository(given)]
 
     pods = [each["kind"] in _PODS and each.get("spec") for each in objects]

@@ -127,9 +127,12 @@ def readable(folder: Path) -> Iterator[None]:
         yield
     except OSError as error:
         raise StateError(
-            "state/unreadable", f"cannot read {folder}: {error.strerror or error}", detail=str(error), where=str(folder),
+            "state/unreadable",
+            f"cannot read {folder}: {error.strerror or error}",
+            detail=str(error),
+            where=str(folder),
             hint=f"ls -ld {shlex.quote(str(error.filename or nearest(folder)))}",
-        ) from error  # fmt: skip
+        ) from error
 
 
 @contextmanager
@@ -144,8 +147,10 @@ def explained(folder: Path) -> Iterator[None]:
             raise StateError(
                 "state/disk-full",
                 f"cannot save in {folder}: no space left; earlier data is intact",
-                detail=about, where=str(folder), hint=f"df -h {there}",
-            ) from error  # fmt: skip
+                detail=about,
+                where=str(folder),
+                hint=f"df -h {there}",
+            ) from error
         raise StateError(
             "state/not-writable", f"cannot write to {folder}", detail=about, where=str(folder), hint=f"ls -ld {there}"
         ) from error

@@ -40,8 +40,12 @@ def yaml_line(value: Any) -> str:
     whole = isinstance(value, (list, dict)) or "\n" in str(value)
     text = yaml.dump(
         [value] if whole else value,
-        Dumper=_dumper(), sort_keys=False, default_flow_style=True, allow_unicode=True, width=_ENDLESS,
-    )  # fmt: skip
+        Dumper=_dumper(),
+        sort_keys=False,
+        default_flow_style=True,
+        allow_unicode=True,
+        width=_ENDLESS,
+    )
     return str(text)[1:-2] if whole else str(text).removesuffix("\n").removesuffix("\n...")
 
 

@@ -91,8 +91,9 @@ class Credentials:
                 f"the client certificate {why}",
                 detail="the API server answered Unauthorized",
                 hint=self._connection.renewal or _ELSEWHERE,
-                status=401, reason="Unauthorized",
-            )  # fmt: skip
+                status=401,
+                reason="Unauthorized",
+            )
 
     def _from_file(self, refused: Mapping[str, str] | None) -> Secret:
         path = self._connection.token_file

@@ -31,9 +31,17 @@ class ApiError(KubernetesError):
     """The API server refused. `status` is HTTP's, `reason` the API's (`NotFound`, `Conflict` …), `causes` are fields."""
 
     def __init__(
-        self, code: str, summary: str, *, hint: str, detail: str = "", where: str = "",
-        status: int = 0, reason: str = "", causes: Sequence[Cause] = (),
-    ) -> None:  # fmt: skip
+        self,
+        code: str,
+        summary: str,
+        *,
+        hint: str,
+        detail: str = "",
+        where: str = "",
+        status: int = 0,
+        reason: str = "",
+        causes: Sequence[Cause] = (),
+    ) -> None:
         super().__init__(code, summary, hint=hint, detail=detail, where=where)
         self.status = status
         self.reason = reason

@@ -34,9 +34,16 @@ class Informer:
     """
 
     def __init__(
-        self, client: Client, kind: str | Resource, namespace: str | None = None, *, labels: str = "", fields: str = "",
-        indexers: Mapping[str, Indexer] | None = None, batch: float = BATCH,
-    ) -> None:  # fmt: skip
+        self,
+        client: Client,
+        kind: str | Resource,
+        namespace: str | None = None,
+        *,
+        labels: str = "",
+        fields: str = "",
+        indexers: Mapping[str, Indexer] | None = None,
+        batch: float = BATCH,
+    ) -> None:
         self.store = Store(indexers)
         self.failure: SlothError | None = None
         self._client, self._kind, self._namespace, self._select = client, kind, namespace, Select(labels, fields)

@@ -85,9 +85,15 @@ class AsyncInformer:
     """
 
     def __init__(
-        self, client: AsyncClient, kind: str | Resource, namespace: str | None = None, *, labels: str = "", fields: str = "",
+        self,
+        client: AsyncClient,
+        kind: str | Resource,
+        namespace: str | None = None,
+        *,
+        labels: str = "",
+        fields: str = "",
         indexers: Mapping[str, Indexer] | None = None,
-    ) -> None:  # fmt: skip
+    ) -> None:
         self.store = Store(indexers)
         self.failure: SlothError | None = None
         self._client, self._kind, self._namespace, self._select = client, kind, namespace, Select(labels, fields)

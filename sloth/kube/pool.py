@@ -70,9 +70,16 @@ class Clients:
     """The pool. `settings` and `observers` go to every client; reads that are under way are shared (`sharing`)."""
 
     def __init__(
-        self, *, idle: float = IDLE, age: float = AGE, most: int = MOST, observers: Iterable[Observer] = (),
-        now: Callable[[], float] = time.monotonic, make: Callable[..., Client] = Client, **settings: Any,
-    ) -> None:  # fmt: skip
+        self,
+        *,
+        idle: float = IDLE,
+        age: float = AGE,
+        most: int = MOST,
+        observers: Iterable[Observer] = (),
+        now: Callable[[], float] = time.monotonic,
+        make: Callable[..., Client] = Client,
+        **settings: Any,
+    ) -> None:
         self._idle, self._age, self._most, self._now = idle, age, most, now
         self._make, self._settings, self._observers = make, {"share_reads": True, **settings}, tuple(observers)
         self._lock = threading.Lock()

@@ -29,7 +29,7 @@ class RouteStream(AnyIOStream):
 
     async def start_tls(
         self, ssl_context: ssl.SSLContext, server_hostname: str | None = None, timeout: float | None = None
-    ) -> httpcore2.AsyncNetworkStream:  # fmt: skip
+    ) -> httpcore2.AsyncNetworkStream:
         """Begin TLS. Raises httpcore2's errors."""
         try:
             return await super().start_tls(ssl_context, server_hostname, timeout)
@@ -45,9 +45,13 @@ class RouteBackend(httpcore2.AnyIOBackend):
         self._route = route
 
     async def connect_tcp(
-        self, host: str, port: int, timeout: float | None = None, local_address: str | None = None,
+        self,
+        host: str,
+        port: int,
+        timeout: float | None = None,
+        local_address: str | None = None,
         socket_options: Iterable[Any] | None = None,
-    ) -> httpcore2.AsyncNetworkStream:  # fmt: skip
+    ) -> httpcore2.AsyncNetworkStream:
         """A connection to the API server, whatever the host. Raises SlothError, and httpcore2's errors."""
         try:
             sock = await dialled(self._route, timeout or CONNECT)

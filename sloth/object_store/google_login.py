@@ -33,9 +33,12 @@ def google_login(where: str) -> dict[str, Any]:
         from obstore.auth.google import GoogleCredentialProvider
     except ImportError as error:
         raise StateError(
-            "state/no-google-auth", f"credentials of type {kind} need google-auth", detail=f"file: {path}",
-            where=where, hint=extra_hint("gcs"),
-        ) from error  # fmt: skip
+            "state/no-google-auth",
+            f"credentials of type {kind} need google-auth",
+            detail=f"file: {path}",
+            where=where,
+            hint=extra_hint("gcs"),
+        ) from error
     load: Any = google.auth.load_credentials_from_file  # it has no types
     try:
         with warnings.catch_warnings():
@@ -43,9 +46,12 @@ def google_login(where: str) -> dict[str, Any]:
             credentials, _ = load(str(path), scopes=[_SCOPE])
     except (google.auth.exceptions.GoogleAuthError, ValueError, KeyError) as error:
         raise StateError(
-            "state/denied", f"cannot use the credentials in {path}", detail=str(error)[:600], where=where,
+            "state/denied",
+            f"cannot use the credentials in {path}",
+            detail=str(error)[:600],
+            where=where,
             hint=f"fill in `export {_FILE}=FILE`",
-        ) from error  # fmt: skip
+        ) from error
     return {"credential_provider": GoogleCredentialProvider(credentials)}
 
 

@@ -188,10 +188,12 @@ class ObjectStore:
     def _archived(self, path: str, error: Exception) -> StateError:
         bucket, _, key = self.at(path).partition("://")[2].partition("/")
         return StateError(
-            "state/archived", f"{path} was moved to an archive tier and must be restored first", detail=_short(error),
+            "state/archived",
+            f"{path} was moved to an archive tier and must be restored first",
+            detail=_short(error),
             where=self.at(path),
             hint=f"aws s3api restore-object --bucket {bucket} --key {quote(key)} --restore-request Days=3",
-        )  # fmt: skip
+        )
 
     @contextmanager
     def _explained(self, path: str) -> Iterator[None]:
@@ -203,19 +205,28 @@ class ObjectStore:
             if _ARCHIVED in str(error):
                 raise self._archived(path, error) from error
             raise StateError(
-                "state/denied", "the object store rejected the credentials", detail=_short(error), where=self.at(path),
+                "state/denied",
+                "the object store rejected the credentials",
+                detail=_short(error),
+                where=self.at(path),
                 hint="check the credentials of the object store: docs/guide/state.md lists the required permissions",
-            ) from error  # fmt: skip
+            ) from error
         except (BaseError, OSError, ValueError, TypeError) as error:
             if any(text in str(error) for text in _MISSING):
                 raise StateError(
-                    "state/no-bucket", f"bucket {self._address.bucket} not found", detail=_short(error), where=self.at(path),
+                    "state/no-bucket",
+                    f"bucket {self._address.bucket} not found",
+                    detail=_short(error),
+                    where=self.at(path),
                     hint="create it as a private bucket with versioning, or correct --state",
-                ) from error  # fmt: skip
+                ) from error
             raise StateError(
-                "state/unreachable", "the object store refused the request", detail=_short(error), where=self.at(path),
+                "state/unreachable",
+                "the object store refused the request",
+                detail=_short(error),
+                where=self.at(path),
                 hint="run the same command again; it first checks what was saved",
-            ) from error  # fmt: skip
+            ) from error
 
 
 def _version(meta: Mapping[str, Any]) -> dict[str, str]:
@@ -259,9 +270,11 @@ def connect(address: StateUrl, credentials: Mapping[str, str] | None = None) -> 
         from obstore.store import AzureStore, GCSStore, S3Store
     except ImportError as error:
         raise StateError(
-            "state/no-obstore", "the library for state in an object store is not installed",
-            where=f"--state {address.at('')}", hint=extra_hint("state"),
-        ) from error  # fmt: skip
+            "state/no-obstore",
+            "the library for state in an object store is not installed",
+            where=f"--state {address.at('')}",
+            hint=extra_hint("state"),
+        ) from error
     shared: dict[str, Any] = {
         "prefix": address.prefix or None,
         "client_options": {"timeout": "15s", "connect_timeout": "5s", "allow_http": _plain_http(address)},
@@ -277,9 +290,12 @@ def connect(address: StateUrl, credentials: Mapping[str, str] | None = None) -> 
         raise
     except Exception as error:
         raise StateError(
-            "state/denied", "cannot use the object store with these settings", detail=_short(error),
-            where=address.at(""), hint="check --state and the credentials in the environment: docs/guide/state.md",
-        ) from error  # fmt: skip
+            "state/denied",
+            "cannot use the object store with these settings",
+            detail=_short(error),
+            where=address.at(""),
+            hint="check --state and the credentials in the environment: docs/guide/state.md",
+        ) from error
 
 
 def _s3(address: StateUrl, credentials: Mapping[str, str] | None) -> dict[str, Any]:
@@ -313,16 +329,18 @@ def _session(address: StateUrl) -> Any:
         if not profile:
             return None
         raise StateError(
-            "state/no-boto3", f"reading the AWS profile {profile} needs boto3", where=address.at(""),
-            hint=extra_hint("awskms"),
-        ) from error  # fmt: skip
+            "state/no-boto3", f"reading the AWS profile {profile} needs boto3", where=address.at(""), hint=extra_hint("awskms")
+        ) from error
     try:
         return boto3.Session(profile_name=profile)
     except BotoCoreError as error:
         raise StateError(
-            "state/denied", f"cannot use the AWS profile {profile}", detail=_short(error), where=address.at(""),
+            "state/denied",
+            f"cannot use the AWS profile {profile}",
+            detail=_short(error),
+            where=address.at(""),
             hint="aws configure list-profiles",
-        ) from error  # fmt: skip
+        ) from error
 
 
 def _plain_http(address: StateUrl) -> bool:

@@ -133,6 +133,9 @@ def _folder(path: str) -> Path:
 
 def _wrong(why: str, detail: str) -> UsageError:
     return UsageError(
-        "usage/state-url", f"invalid state address: {why}", detail=detail, where="--state, SLOTH_STATE",
+        "usage/state-url",
+        f"invalid state address: {why}",
+        detail=detail,
+        where="--state, SLOTH_STATE",
         hint="--state 's3://BUCKET/PREFIX?region=REGION' or --state file:///PATH",
-    )  # fmt: skip
+    )

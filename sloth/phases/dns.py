@@ -85,9 +85,7 @@ def _known(cluster: Cluster, provider: str, memory: Mapping[str, Any]) -> NamePl
 
 def _plan(cluster: Cluster) -> NamePlan:
     spec = cluster.spec
-    return NamePlan(
-        cluster=spec.name, host=spec.kubernetes.hostname, zone=spec.network.dns.zone, ttl=spec.network.dns.ttl
-    )  # fmt: skip
+    return NamePlan(cluster=spec.name, host=spec.kubernetes.hostname, zone=spec.network.dns.zone, ttl=spec.network.dns.ttl)
 
 
 def _targets(cluster: Cluster) -> Any:

@@ -24,9 +24,16 @@ SECONDS = 300.0  # that a drain may take where the spec does not know the node's
 
 
 def emptied(
-    distribution: Distribution, server: Node, name: str, cluster: Cluster, *,
-    ready: bool = True, seconds: float = 0.0, budgets: Collection[str] = (), why: str = "",
-) -> Generator[Order, Any, bool | None]:  # fmt: skip
+    distribution: Distribution,
+    server: Node,
+    name: str,
+    cluster: Cluster,
+    *,
+    ready: bool = True,
+    seconds: float = 0.0,
+    budgets: Collection[str] = (),
+    why: str = "",
+) -> Generator[Order, Any, bool | None]:
     """Whether the node is alive according to `server` and its kubelet; None if it is not in Kubernetes. Without `ready`: its
     kubelet.
 

@@ -61,9 +61,7 @@ class Report:
         if known is None or known.action != "replace":
             causes = tuple(meta.keys or meta.diffs or ())
             inputs = (meta.new.inputs or {}) if action == "create" and meta.new else {}
-            change = Change(
-                token=meta.type, name=name_of(meta.urn), action=action, causes=causes, urn=meta.urn, inputs=inputs
-            )  # fmt: skip
+            change = Change(token=meta.type, name=name_of(meta.urn), action=action, causes=causes, urn=meta.urn, inputs=inputs)
             self.changes[meta.urn] = change
 
     def _say(self, diagnostic: Any) -> None:

@@ -79,7 +79,14 @@ def _had(need: Need, emit: Emit, lock: Path | None = None) -> Path:
     """The verified file in the store. Without a Go module here, it comes from its release or a mirror."""
     mirror = os.environ.get(MIRROR, "")
     artifacts = ensure(
-        [need], source="auto" if need.source or mirror else "upstream", mirror=mirror, cache=cache_dir(),
-        source_dirs=tool.SOURCE, emit=emit, directory=cache_dir() / "engine" / "mirror", lock_path=lock, arch=this_machine()[1],
-    )  # fmt: skip
+        [need],
+        source="auto" if need.source or mirror else "upstream",
+        mirror=mirror,
+        cache=cache_dir(),
+        source_dirs=tool.SOURCE,
+        emit=emit,
+        directory=cache_dir() / "engine" / "mirror",
+        lock_path=lock,
+        arch=this_machine()[1],
+    )
     return cache_dir() / "engine" / "mirror" / artifacts[0].file

@@ -56,7 +56,7 @@ class KubeTransport:
         *,
         dry_run: bool = False,
         check: Callable[[], None] = lambda: None,
-    ) -> ApiSession:  # fmt: skip
+    ) -> ApiSession:
         """A session that connects with its first request. Raises KubernetesError: the kubeconfig is not usable."""
         from sloth.kube import Client
         from sloth.kube.http_sync import READ

@@ -131,8 +131,9 @@ def change(path: Path, cluster: str, edit: Callable[[Edited], None]) -> list[str
                 "kubeconfig/locked",
                 f"another program is writing {path}",
                 detail=f"{error.filename} has existed for ten seconds; sloth removes it after a minute",
-                where=str(path), hint=f"sloth kubeconfig --merge --cluster {cluster}",
-            ) from error  # fmt: skip
+                where=str(path),
+                hint=f"sloth kubeconfig --merge --cluster {cluster}",
+            ) from error
         raise StateError(
             "kubeconfig/not-written", f"cannot write {path}: {error.strerror}", where=str(path), hint=_apart(cluster)
         ) from error
@@ -141,8 +142,9 @@ def change(path: Path, cluster: str, edit: Callable[[Edited], None]) -> list[str
             "kubeconfig/shared",
             f"{path} was not changed: other entries depend on an entry of this cluster",
             detail=f"through an anchor (&) or unusual formatting: {error}",
-            where=str(path), hint=_apart(cluster),
-        ) from error  # fmt: skip
+            where=str(path),
+            hint=_apart(cluster),
+        ) from error
 
 
 def read(path: Path, cluster: str) -> Edited:
@@ -176,8 +178,10 @@ def _unusable(path: Path, cluster: str, why: str) -> StateError:
     return StateError(
         "kubeconfig/not-a-kubeconfig",
         f"{path} is not a valid kubeconfig, so it was not changed",
-        detail=why, where=str(path), hint=_apart(cluster),
-    )  # fmt: skip
+        detail=why,
+        where=str(path),
+        hint=_apart(cluster),
+    )
 
 
 def _apart(cluster: str) -> str:

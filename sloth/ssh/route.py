@@ -52,7 +52,7 @@ class SshRoute:
 
     def __init__(
         self, endpoints: Callable[[], Sequence[ApiEndpoint]], tell: Callable[[str], None] = log.info, patience: Patience = QUICK
-    ) -> None:  # fmt: skip
+    ) -> None:
         self._find, self._tell = endpoints, tell
         self._connector = Connector(patience)
         self._lock = threading.Lock()  # for the one connection

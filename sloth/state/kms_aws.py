@@ -68,10 +68,12 @@ class AwsKms:
 
     def _refused(self, error: Exception) -> CredentialsError:
         return CredentialsError(
-            "credentials/kms", f"AWS KMS refused the request for {self.name}", detail=str(error)[:600],
+            "credentials/kms",
+            f"AWS KMS refused the request for {self.name}",
+            detail=str(error)[:600],
             where="$SLOTH_SECRETS_PROVIDER",
             hint="allow this user kms:GenerateDataKey and kms:Decrypt on that key",
-        )  # fmt: skip
+        )
 
 
 def _parse(address: str) -> tuple[str, dict[str, str]]:
@@ -83,8 +85,10 @@ def _parse(address: str) -> tuple[str, dict[str, str]]:
         params = {"": ""}
     if not key or parts.fragment or set(params) - set(_PARAMS):
         raise CredentialsError(
-            "credentials/secrets-provider", f"{address} is not the address of an AWS KMS key",
-            detail=f"parameters: {', '.join(_PARAMS)}", where="$SLOTH_SECRETS_PROVIDER",
+            "credentials/secrets-provider",
+            f"{address} is not the address of an AWS KMS key",
+            detail=f"parameters: {', '.join(_PARAMS)}",
+            where="$SLOTH_SECRETS_PROVIDER",
             hint="fill in `export SLOTH_SECRETS_PROVIDER='awskms://alias/NAME?region=REGION'`",
-        )  # fmt: skip
+        )
     return key, params

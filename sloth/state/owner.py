@@ -53,18 +53,22 @@ class Owner:
         return f"{self.user} on {self.host} (pid {self.pid}, `sloth {self.verb}`)"
 
 
-_UNKNOWN = Owner(
-    user="somebody", host="another machine", pid=0, started="", verb="", since=0.0, heartbeat=0.0, place="unknown"
-)  # fmt: skip
+_UNKNOWN = Owner(user="somebody", host="another machine", pid=0, started="", verb="", since=0.0, heartbeat=0.0, place="unknown")
 
 
 def this_process(verb: str) -> Owner:
     """Owner data of this process."""
     now, pid = time.time(), os.getpid()
     return Owner(
-        user=_user(), host=socket.gethostname(), pid=pid, started=process_start(pid),
-        verb=verb, since=now, heartbeat=now, place=place(),
-    )  # fmt: skip
+        user=_user(),
+        host=socket.gethostname(),
+        pid=pid,
+        started=process_start(pid),
+        verb=verb,
+        since=now,
+        heartbeat=now,
+        place=place(),
+    )
 
 
 def whoami() -> str:

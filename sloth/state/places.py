@@ -18,9 +18,12 @@ def _here(url: str) -> bool:
     """
     if not url and os.environ.get("SLOTH_STATE") == "":
         raise UsageError(
-            "usage/state-url", "$SLOTH_STATE is set but empty", detail="sloth cannot tell where the state is",
-            where="$SLOTH_STATE", hint="unset SLOTH_STATE",
-        )  # fmt: skip
+            "usage/state-url",
+            "$SLOTH_STATE is set but empty",
+            detail="sloth cannot tell where the state is",
+            where="$SLOTH_STATE",
+            hint="unset SLOTH_STATE",
+        )
     return not url
 
 

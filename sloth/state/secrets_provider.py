@@ -20,9 +20,11 @@ def keys_for(root: Path, cluster: str, *, shared: bool) -> Keys:
     provider = os.environ.get("SLOTH_SECRETS_PROVIDER", "passphrase").strip()
     if not provider:  # a CI job's variable that is missing: a passphrase would take the service's place without a word
         raise CredentialsError(
-            "credentials/secrets-provider", "$SLOTH_SECRETS_PROVIDER is set but empty", where="$SLOTH_SECRETS_PROVIDER",
+            "credentials/secrets-provider",
+            "$SLOTH_SECRETS_PROVIDER is set but empty",
+            where="$SLOTH_SECRETS_PROVIDER",
             hint="unset SLOTH_SECRETS_PROVIDER",
-        )  # fmt: skip
+        )
     if provider.startswith("awskms://"):
         from sloth.state.kms_aws import AwsKms
 
@@ -31,9 +33,12 @@ def keys_for(root: Path, cluster: str, *, shared: bool) -> Keys:
         known = "passphrase, awskms://KEY?region=REGION"
         what = "is not supported" if provider.startswith(_UNTRIED) else "is unknown"
         raise CredentialsError(
-            "credentials/secrets-provider", f"the secrets provider {provider} {what}", detail=f"known: {known}",
-            where="$SLOTH_SECRETS_PROVIDER", hint="export SLOTH_SECRETS_PROVIDER=passphrase",
-        )  # fmt: skip
+            "credentials/secrets-provider",
+            f"the secrets provider {provider} {what}",
+            detail=f"known: {known}",
+            where="$SLOTH_SECRETS_PROVIDER",
+            hint="export SLOTH_SECRETS_PROVIDER=passphrase",
+        )
     if shared and not any(name in os.environ for name in SOURCES):
         raise CredentialsError(
             "credentials/shared-passphrase",

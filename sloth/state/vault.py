@@ -69,9 +69,12 @@ class Vault:
             ) from None
         except OSError as error:
             raise StateError(
-                "kube/vault-sealed", f"cannot read the stored connection {name}", detail=str(error), where=str(path),
+                "kube/vault-sealed",
+                f"cannot read the stored connection {name}",
+                detail=str(error),
+                where=str(path),
                 hint=f"ls -l {path}",
-            ) from error  # fmt: skip
+            ) from error
         try:
             about, plain = self._unseal(blob)
             if about.get("connection") != name:
@@ -95,9 +98,12 @@ class Vault:
             return sorted(path.stem for path in found if path.suffix == ".sealed" and not path.name.startswith("."))
         except OSError as error:
             raise StateError(
-                "kube/vault-sealed", "cannot read the stored connections", detail=str(error), where=str(self._folder),
+                "kube/vault-sealed",
+                "cannot read the stored connections",
+                detail=str(error),
+                where=str(self._folder),
                 hint=f"ls -ld {error.filename or self._folder}",
-            ) from error  # fmt: skip
+            ) from error
 
     def remove(self, name: str) -> None:
         """Forget it; nothing happens if there is none. Raises UsageError, StateError."""
@@ -105,9 +111,12 @@ class Vault:
             self._path(name).unlink(missing_ok=True)
         except OSError as error:
             raise StateError(
-                "kube/vault-not-written", f"cannot delete the stored connection {name}", detail=str(error),
-                where=str(self._folder), hint=f"ls -ld {self._folder}",
-            ) from error  # fmt: skip
+                "kube/vault-not-written",
+                f"cannot delete the stored connection {name}",
+                detail=str(error),
+                where=str(self._folder),
+                hint=f"ls -ld {self._folder}",
+            ) from error
 
     def _path(self, name: str) -> Path:
         if not _NAME.fullmatch(name):

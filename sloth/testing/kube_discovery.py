@@ -39,16 +39,20 @@ def aggregated(resources: Iterable[Resource], *, core: bool) -> dict[str, Any]:
 def _version(version: str, found: Iterable[Resource]) -> dict[str, Any]:
     resources = [
         {
-            "resource": each.plural, "responseKind": _kind(each.group, each.version, each.kind),
-            "scope": "Namespaced" if each.namespaced else "Cluster", "singularResource": each.singular,
-            "verbs": _VERBS, "shortNames": list(each.short), "categories": list(each.categories),
+            "resource": each.plural,
+            "responseKind": _kind(each.group, each.version, each.kind),
+            "scope": "Namespaced" if each.namespaced else "Cluster",
+            "singularResource": each.singular,
+            "verbs": _VERBS,
+            "shortNames": list(each.short),
+            "categories": list(each.categories),
             "subresources": [
                 {"subresource": part, "responseKind": _kind(*kind), "verbs": verbs}
                 for part, (*kind, verbs) in _PARTS.get(each.plural, {}).items()
             ],
         }
         for each in found
-    ]  # fmt: skip
+    ]
     return {"version": version, "resources": resources}
 
 

@@ -19,9 +19,14 @@ _OVER = ("Succeeded", "Failed")
 
 
 def write(
-    state: State, pod: str, *texts: str | bytes, namespace: str = "default", container: str = "app", previous: bool = False,
+    state: State,
+    pod: str,
+    *texts: str | bytes,
+    namespace: str = "default",
+    container: str = "app",
+    previous: bool = False,
     at: datetime | None = None,
-) -> None:  # fmt: skip
+) -> None:
     """The container writes these lines, now or `at` that time; `previous`: in its run before this one."""
     with state.lock:
         log = state.logs.setdefault((namespace, pod, container, previous), [])

@@ -109,10 +109,15 @@ def encoded(owners: Owners) -> list[dict[str, Any]]:
         _mark(fields, (), entry.fields)
         found.append(
             {
-                "manager": who.name, "operation": who.operation, "apiVersion": entry.version, "time": entry.time,
-                "fieldsType": "FieldsV1", "fieldsV1": fields, **({"subresource": who.subresource} if who.subresource else {}),
+                "manager": who.name,
+                "operation": who.operation,
+                "apiVersion": entry.version,
+                "time": entry.time,
+                "fieldsType": "FieldsV1",
+                "fieldsV1": fields,
+                **({"subresource": who.subresource} if who.subresource else {}),
             }
-        )  # fmt: skip
+        )
     return found
 
 

@@ -287,9 +287,7 @@ def _news(state: State, since: int, stopping: threading.Event) -> tuple[list[Cha
         return [change for change in state.history if change.version > since], state.version, state.floor > since
 
 
-def _seen(
-    change: Change, resource: Resource, namespace: str, query: Mapping[str, str]
-) -> tuple[str, dict[str, Any]] | None:  # fmt: skip
+def _seen(change: Change, resource: Resource, namespace: str, query: Mapping[str, str]) -> tuple[str, dict[str, Any]] | None:
     """The change as a watch with these selectors sees it: coming into the selection is ADDED, leaving it DELETED."""
     if (change.resource.group, change.resource.plural) != (resource.group, resource.plural) or namespace not in (
         "",

@@ -75,9 +75,10 @@ class State:
     def listed(self, resource: Resource, namespace: str) -> list[dict[str, Any]]:
         """Of one namespace, or of all, by namespace and name."""
         return [
-            item for key, item in sorted(self.objects.items())
+            item
+            for key, item in sorted(self.objects.items())
             if key[:2] == (resource.group, resource.plural) and namespace in ("", key[2])
-        ]  # fmt: skip
+        ]
 
     def create(
         self, resource: Resource, namespace: str, item: dict[str, Any], manager: str | Owners, *, dry: bool = False
@@ -119,9 +120,16 @@ class State:
         meta["managedFields"] = kube_owners.encoded(who)
 
     def update(
-        self, resource: Resource, namespace: str, name: str, item: dict[str, Any], manager: str | Owners, *, dry: bool = False,
+        self,
+        resource: Resource,
+        namespace: str,
+        name: str,
+        item: dict[str, Any],
+        manager: str | Owners,
+        *,
+        dry: bool = False,
         part: str = "",
-    ) -> dict[str, Any]:  # fmt: skip
+    ) -> dict[str, Any]:
         """Put `item` in place. Raises Refused: 404, 409 if it is of another version, 422 if it changes what cannot change."""
         before = self.get(resource, namespace, name)
         self._check(resource, namespace, item)

@@ -96,9 +96,15 @@ def test_a_mirror_is_served_until_ctrl_c(env, tmp_path):
 def test_output_onto_a_full_disk_is_told_in_a_line(env, tmp_path, words, unbuffered):
     with Path("/dev/full").open("w") as full:
         done = subprocess.run(
-            [str(SLOTH), *words], env={**env, "PYTHONUNBUFFERED": unbuffered}, cwd=tmp_path, stdout=full, stderr=subprocess.PIPE,
-            text=True, timeout=60, check=False,
-        )  # fmt: skip
+            [str(SLOTH), *words],
+            env={**env, "PYTHONUNBUFFERED": unbuffered},
+            cwd=tmp_path,
+            stdout=full,
+            stderr=subprocess.PIPE,
+            text=True,
+            timeout=60,
+            check=False,
+        )
     assert done.returncode == 12
     assert done.stderr.splitlines()[:3] == [
         "error host/output",

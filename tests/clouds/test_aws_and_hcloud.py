@@ -227,8 +227,9 @@ def test_private_servers_of_aws_are_reached_through_a_public_one():
 def test_balancers_of_hetzners_controller_are_found_by_the_servers_that_they_serve():
     fake = hcloud.Fake()
     labels = {"sloth.dev/cluster": "shop", "sloth.dev/node": "work-1"}
-    server = fake.create(hcloud.SERVER, "work-1", {"name": "w", "serverType": "cx33", "location": "fsn1", "image": "114690387",
-                                                   "labels": labels})  # fmt: skip
+    server = fake.create(
+        hcloud.SERVER, "work-1", {"name": "w", "serverType": "cx33", "location": "fsn1", "image": "114690387", "labels": labels}
+    )
     for name in ("theirs", "strange"):
         fake.create(hcloud.BALANCER, name, {"name": name, "loadBalancerType": "lb11"})
     fake.create(

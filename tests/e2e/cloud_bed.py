@@ -73,11 +73,28 @@ class Lab:
         cloud = item.token.partition(":")[0]
         name = f"{self.cluster}-{cloud}-{item.name}-{item.id}"
         container = docker(
-            "create", "--name", name, *self._options, "--stop-signal", "SIGRTMIN+3", "--network", f"sloth-{self.cluster}",
-            "--tmpfs", "/run", "--tmpfs", "/run/lock", "--tmpfs", "/tmp:exec",
-            "--mount", f"type=volume,dst=/var/lib/containerd,volume-label={self.label}",
-            "--label", self.label, "--label", f"sloth.node={item.name}", self.image,
-        )  # fmt: skip
+            "create",
+            "--name",
+            name,
+            *self._options,
+            "--stop-signal",
+            "SIGRTMIN+3",
+            "--network",
+            f"sloth-{self.cluster}",
+            "--tmpfs",
+            "/run",
+            "--tmpfs",
+            "/run/lock",
+            "--tmpfs",
+            "/tmp:exec",
+            "--mount",
+            f"type=volume,dst=/var/lib/containerd,volume-label={self.label}",
+            "--label",
+            self.label,
+            "--label",
+            f"sloth.node={item.name}",
+            self.image,
+        )
         meta = json.dumps({"instance-id": container, "local-hostname": item.name, "dsmode": "local"})
         subprocess.run(["docker", "cp", "-", f"{container}:/"], input=_seed(user_data, meta), check=True, capture_output=True)
         docker("start", container)
@@ -131,8 +148,13 @@ class CloudBed(Bed):
         driver.write_text(DRIVER)
         done = subprocess.run(
             [sys.executable, str(driver), self.lab.cgroup, *words],
-            cwd=self.folder, env={**self.env, **env}, capture_output=True, text=True, timeout=timeout, check=False,
-        )  # fmt: skip
+            cwd=self.folder,
+            env={**self.env, **env},
+            capture_output=True,
+            text=True,
+            timeout=timeout,
+            check=False,
+        )
         if code is not None:
             assert done.returncode == code, f"sloth {' '.join(words)} -> {done.returncode}\n{done.stdout}\n{done.stderr}"
         return done

@@ -83,8 +83,13 @@ spec:
         driver.write_text(KILLER)
         return subprocess.run(
             [sys.executable, str(driver), str(batch), *words],
-            cwd=self.folder, env=self.env, capture_output=True, text=True, timeout=600, check=False,
-        )  # fmt: skip
+            cwd=self.folder,
+            env=self.env,
+            capture_output=True,
+            text=True,
+            timeout=600,
+            check=False,
+        )
 
     def inside(self, node: str, script: str) -> str:
         """Run a shell script in a node's container, past sloth."""
@@ -108,8 +113,12 @@ spec:
             config.write_text(self.sloth("kubeconfig").stdout)
         done = subprocess.run(
             [kubectl_path(), "--kubeconfig", str(config), *words],
-            capture_output=True, text=True, input=stdin, timeout=timeout, check=False,
-        )  # fmt: skip
+            capture_output=True,
+            text=True,
+            input=stdin,
+            timeout=timeout,
+            check=False,
+        )
         if check:
             assert done.returncode == 0, f"kubectl {' '.join(words)}\n{done.stdout}\n{done.stderr}"
         return done.stdout.strip()

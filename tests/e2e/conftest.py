@@ -33,8 +33,10 @@ def probe_image(tmp_path_factory):
     source = Path(__file__).parent / "probe"
     subprocess.run(
         ["go", "build", "-trimpath", "-ldflags", "-s -w", "-o", str(folder / "probe"), "."],
-        cwd=source, check=True, env={**__import__("os").environ, "CGO_ENABLED": "0"},
-    )  # fmt: skip
+        cwd=source,
+        check=True,
+        env={**__import__("os").environ, "CGO_ENABLED": "0"},
+    )
     target = folder / "probe.tar"
     write_image(target, "sloth.test/probe:1", {"probe": folder / "probe"}, entrypoint=["/probe", "serve"])
     return target

@@ -67,12 +67,17 @@ class Hosts:
         machines = made.apply(
             [
                 MachineRequest(
-                    name=name, cluster=self.bed.name, pool="h", role="worker", ssh_public_key=login.public,
-                    boot_key_private=boot[name].private, boot_key_public=boot[name].public,
+                    name=name,
+                    cluster=self.bed.name,
+                    pool="h",
+                    role="worker",
+                    ssh_public_key=login.public,
+                    boot_key_private=boot[name].private,
+                    boot_key_public=boot[name].public,
                 )
                 for name in boot
             ]
-        )  # fmt: skip
+        )
         self.addresses = {machine.name: machine.private_address for machine in machines}
         self.keys = {name: pair.public for name, pair in boot.items()}
         self.cgroup = "1" if machines[0].profile.kubelet.get("failCgroupV1") is False else "2"
@@ -84,8 +89,12 @@ class Hosts:
         gateway = docker("network", "inspect", "--format", "{{(index .IPAM.Config 0).Gateway}}", f"sloth-{self.bed.name}")
         self.server = subprocess.Popen(
             [SLOTH, "mirror", "serve", "--bind", gateway, "--port", "0", "--directory", str(self.mirror)],
-            stderr=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True, cwd=self.bed.folder, env=self.bed.env,
-        )  # fmt: skip
+            stderr=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            text=True,
+            cwd=self.bed.folder,
+            env=self.bed.env,
+        )
         line = self.server.stderr.readline()
         self.url = next(word.rstrip(";") for word in line.split() if word.startswith("http://"))
 
@@ -112,8 +121,13 @@ spec:
         driver.write_text(DRIVER)
         done = subprocess.run(
             [sys.executable, str(driver), self.cgroup, *words, "--output", "json"],
-            cwd=self.bed.folder, env=self.bed.env, capture_output=True, text=True, timeout=580, check=False,
-        )  # fmt: skip
+            cwd=self.bed.folder,
+            env=self.bed.env,
+            capture_output=True,
+            text=True,
+            timeout=580,
+            check=False,
+        )
         return json.loads(done.stdout)
 
 

@@ -68,8 +68,14 @@ def load_image(bed, node, image):
         done = subprocess.run(
             ["sloth", "ssh", node, "--", "ctr", "-n", "k8s.io", "images", "import", "-"],
             executable=__import__("tests.e2e.cluster", fromlist=["SLOTH"]).SLOTH,
-            cwd=bed.folder, env=bed.env, stdin=stream, capture_output=True, text=True, check=False, timeout=120,
-        )  # fmt: skip
+            cwd=bed.folder,
+            env=bed.env,
+            stdin=stream,
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=120,
+        )
     assert done.returncode == 0, done.stderr
 
 

@@ -69,8 +69,14 @@ def test_no_secret_is_anywhere(bed):
     watch = ArgumentWatch()
     watch.start()
     said = []
-    for words in (["up", "--yes", "--debug", "--log-format", "json"], ["up", "--output", "json"], ["status", "--output", "json"],
-                  ["plan", "--output", "json"], ["nodes", "list"], ["ssh", "nobody"]):  # fmt: skip
+    for words in (
+        ["up", "--yes", "--debug", "--log-format", "json"],
+        ["up", "--output", "json"],
+        ["status", "--output", "json"],
+        ["plan", "--output", "json"],
+        ["nodes", "list"],
+        ["ssh", "nobody"],
+    ):
         done = bed.sloth(*words, code=None)
         said += [done.stdout, done.stderr]
     bed.inside("work-1", "systemctl stop ssh")

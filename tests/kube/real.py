@@ -146,18 +146,31 @@ class RealKube:
         subprocess.run(["openssl", "genrsa", "-out", str(key), "2048"], check=True, capture_output=True)
         url, peer = f"http://127.0.0.1:{self.etcd_port}", f"http://127.0.0.1:{self.peer_port}"
         self._spawn(
-            binary("etcd", self.folder), f"--data-dir={self.folder / 'etcd-data'}", f"--listen-client-urls={url}",
-            f"--advertise-client-urls={url}", f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
-            f"--initial-cluster=default={peer}", "--unsafe-no-fsync",
-        )  # fmt: skip
+            binary("etcd", self.folder),
+            f"--data-dir={self.folder / 'etcd-data'}",
+            f"--listen-client-urls={url}",
+            f"--advertise-client-urls={url}",
+            f"--listen-peer-urls={peer}",
+            f"--initial-advertise-peer-urls={peer}",
+            f"--initial-cluster=default={peer}",
+            "--unsafe-no-fsync",
+        )
         self._spawn(
-            binary("kube-apiserver", self.folder, outer=self.image), f"--etcd-servers={url}", f"--secure-port={self.port}",
+            binary("kube-apiserver", self.folder, outer=self.image),
+            f"--etcd-servers={url}",
+            f"--secure-port={self.port}",
             "--bind-address=127.0.0.1",
-            f"--cert-dir={self.folder / 'certs'}", "--service-cluster-ip-range=10.0.0.0/24", "--service-account-issuer=https://sloth.test",
-            f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}", "--authorization-mode=RBAC",
-            f"--token-auth-file={self.folder / 'tokens.csv'}", f"--client-ca-file={self.folder / 'client-ca.crt'}",
-            "--allow-privileged", "--disable-admission-plugins=ServiceAccount",
-        )  # fmt: skip
+            f"--cert-dir={self.folder / 'certs'}",
+            "--service-cluster-ip-range=10.0.0.0/24",
+            "--service-account-issuer=https://sloth.test",
+            f"--service-account-key-file={key}",
+            f"--service-account-signing-key-file={key}",
+            "--authorization-mode=RBAC",
+            f"--token-auth-file={self.folder / 'tokens.csv'}",
+            f"--client-ca-file={self.folder / 'client-ca.crt'}",
+            "--allow-privileged",
+            "--disable-admission-plugins=ServiceAccount",
+        )
         self._wait()
 
     def _spawn(self, *command: str | Path) -> None:

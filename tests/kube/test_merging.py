@@ -106,21 +106,24 @@ def test_what_is_packed_is_what_the_document_says_of_merging():
     ref = {"$ref": "#/definitions/inner"}
     words = {"type": "array", "x-kubernetes-list-type": "set"}
     outer = {"group": "", "version": "v1", "kind": "Outer"}
-    found = packed("v1", {
-        "definitions": {
-            "inner": {"description": "text", "properties": {"l": words, "n": {"type": "string"}}},
-            "plain": {"properties": {"n": {"type": "string"}}},
-            "outer": {
-                "properties": {"a": ref, "b": {"$ref": "#/definitions/plain"}},
-                "x-kubernetes-group-version-kind": [{"group": "", "version": "v1", "kind": "Outer"}],
+    found = packed(
+        "v1",
+        {
+            "definitions": {
+                "inner": {"description": "text", "properties": {"l": words, "n": {"type": "string"}}},
+                "plain": {"properties": {"n": {"type": "string"}}},
+                "outer": {
+                    "properties": {"a": ref, "b": {"$ref": "#/definitions/plain"}},
+                    "x-kubernetes-group-version-kind": [{"group": "", "version": "v1", "kind": "Outer"}],
+                },
+            },
+            "paths": {
+                "/api/v1/namespaces/{namespace}/outers": {"delete": {}, "post": {"x-kubernetes-group-version-kind": outer}},
+                "/apis/a.b/v1beta1/outers": {"delete": {}, "post": {}},
+                "/apis/a.b/v1/reviews": {"post": {}},
             },
         },
-        "paths": {
-            "/api/v1/namespaces/{namespace}/outers": {"delete": {}, "post": {"x-kubernetes-group-version-kind": outer}},
-            "/apis/a.b/v1beta1/outers": {"delete": {}, "post": {}},
-            "/apis/a.b/v1/reviews": {"post": {}},
-        },
-    })  # fmt: skip
+    )
     assert json.loads(gzip.decompress(found)) == {
         "version": "v1",
         "resources": [["", "v1", "outers", "Outer", True]],

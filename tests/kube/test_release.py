@@ -31,9 +31,7 @@ class Controllers:
     def run(self):
         with Client(self.connection) as client:
             while not self.done.wait(0.05):
-                for kind, act in (
-                    ("services", self.service), ("pods", self.pod), ("persistentvolumeclaims", self.claim),
-                ):  # fmt: skip
+                for kind, act in (("services", self.service), ("pods", self.pod), ("persistentvolumeclaims", self.claim)):
                     for item in client.list(kind, self.space):
                         if item["metadata"].get("deletionTimestamp") and kind not in self.dead:
                             act(client, item["metadata"]["name"])

@@ -63,9 +63,14 @@ class Lab:
     def request(self, name: str) -> MachineRequest:
         private, public = self.boot.setdefault(name, make_key())
         return MachineRequest(
-            name=name, cluster=self.name, pool="control", role="control-plane", ssh_public_key=self.public,
-            boot_key_private=Secret(private), boot_key_public=public,
-        )  # fmt: skip
+            name=name,
+            cluster=self.name,
+            pool="control",
+            role="control-plane",
+            ssh_public_key=self.public,
+            boot_key_private=Secret(private),
+            boot_key_public=public,
+        )
 
     def up(self, *names: str) -> list[Any]:
         return list(self.machines.apply([self.request(name) for name in names]))
@@ -197,10 +202,22 @@ def test_the_balancer_outlives_a_node(lab: Lab) -> None:
 
 def answers(where: str) -> bool:
     done = subprocess.run(
-        ["curl", "--silent", "--insecure", "--max-time", "3", "--output", os.devnull, "--write-out",
-         "%{http_code}", f"https://{where}/"],
-        capture_output=True, text=True, check=False,
-    )  # fmt: skip
+        [
+            "curl",
+            "--silent",
+            "--insecure",
+            "--max-time",
+            "3",
+            "--output",
+            os.devnull,
+            "--write-out",
+            "%{http_code}",
+            f"https://{where}/",
+        ],
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     return done.stdout == "200"
 
 
@@ -217,9 +234,14 @@ def unique(tmp_path: Path) -> Iterator[Delivery]:
     data = f"#!/bin/sh\necho {uuid.uuid4()}\n".encode()
     (tmp_path / "tool").write_bytes(data)
     tool = Artifact(
-        name="tool", version="v1", kind="binary", sha256=hashlib.sha256(data).hexdigest(), size=len(data), file="tool",
+        name="tool",
+        version="v1",
+        kind="binary",
+        sha256=hashlib.sha256(data).hexdigest(),
+        size=len(data),
+        file="tool",
         path="/usr/local/bin/lab-tool",
-    )  # fmt: skip
+    )
     delivery = Delivery(artifacts=(tool,), store=str(tmp_path))
     ref = Lab(delivery).machines.image.ref
     yield delivery

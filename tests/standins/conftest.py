@@ -34,8 +34,11 @@ class Bare:
         return subprocess.run(
             [str(self.program), *words],
             env={**os.environ, "STANDIN_ROOT": str(self.root), **env},
-            capture_output=True, text=True, timeout=30, check=False,
-        )  # fmt: skip
+            capture_output=True,
+            text=True,
+            timeout=30,
+            check=False,
+        )
 
     def refuses(self, *words: str, **env: str) -> str:
         """What it says when it ends with exit code 1."""

@@ -72,8 +72,12 @@ def main(wanted: list[str]) -> None:
                 with_engine(lambda work=work: results.update(work()))  # type: ignore[misc]
             else:
                 results.update(work())
-    run = {"at": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()), "cores": os.cpu_count(),
-           "kernel": platform.release(), "python": platform.python_version()}  # fmt: skip
+    run = {
+        "at": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
+        "cores": os.cpu_count(),
+        "kernel": platform.release(),
+        "python": platform.python_version(),
+    }
     known = json.loads(RESULTS.read_text()) | {name: run | {"result": result} for name, result in results.items()}
     RESULTS.write_text(json.dumps(known, indent=1, sort_keys=True) + "\n")
     sys.stdout.write(json.dumps(results, indent=2) + "\n")

@@ -45,8 +45,12 @@ def one(cloud: str, spec: ClusterSpec, verb: str, count: int, root: Path) -> Non
     record = Record(cluster="b", ssh_public_key=KEY)
     machines: Any = cloud_machines(
         registry.provider(cloud),  # type: ignore[arg-type]
-        spec, root=root, emit=lambda event: None, stop=Stop(), record=lambda: record,
-    )  # fmt: skip
+        spec,
+        root=root,
+        emit=lambda event: None,
+        stop=Stop(),
+        record=lambda: record,
+    )
     names = [f"{cloud}-{number}" for number in range(1, count + 1)]
     known = root / f"{cloud}.placements"
     placed: dict[str, Any] = json.loads(known.read_text()) if known.is_file() else {}

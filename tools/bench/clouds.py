@@ -68,8 +68,14 @@ def three_clouds(boot: float, rounds: int = 3) -> dict[str, object]:
         ones.append(_first(100, boot, "hcloud").wall)
         threes.append(_first(100, boot, *_THREE).wall)
         ratios.append(threes[-1] / ones[-1])
-    return {f"3 clouds x 100, boot {boot:.0f} s": {"wall": statistics.median(threes), "floor": statistics.median(ones),
-                                                   "ratio": statistics.median(ratios), "asked": 1.3}}  # fmt: skip
+    return {
+        f"3 clouds x 100, boot {boot:.0f} s": {
+            "wall": statistics.median(threes),
+            "floor": statistics.median(ones),
+            "ratio": statistics.median(ratios),
+            "asked": 1.3,
+        }
+    }
 
 
 def boots() -> dict[str, object]:

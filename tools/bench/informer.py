@@ -205,9 +205,10 @@ def _one(python: str, text: str, folder: Path, port: int, seconds: int) -> dict[
     program.write_text(text)
     process = subprocess.Popen(
         [python, str(program), str(OBJECTS), str(updates)],
-        stdout=subprocess.PIPE, text=True,
+        stdout=subprocess.PIPE,
+        text=True,
         env={"KUBECONFIG": str(folder / "config"), "PATH": "/usr/bin:/bin", "HOME": str(folder)},
-    )  # fmt: skip
+    )
     assert process.stdout
     try:
         assert process.stdout.readline() == "READY\n"

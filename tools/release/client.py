@@ -81,10 +81,15 @@ def stage(root: Path, place: Path, version: str) -> Path:
     shutil.copyfile(root / "templates/release/sloth-kube.md", place / "README.md")
     more = about["optional-dependencies"]
     text = _PROJECT.format(
-        build=json.dumps(project["build-system"]["requires"]), version=version, python=about["requires-python"],
-        license=about["license"], needs=json.dumps([each for each in about["dependencies"] if each.startswith(_NEEDS)]),
-        http2=json.dumps(more["http2"]), otel=json.dumps(more["otel"]), home=HOME,
-    )  # fmt: skip
+        build=json.dumps(project["build-system"]["requires"]),
+        version=version,
+        python=about["requires-python"],
+        license=about["license"],
+        needs=json.dumps([each for each in about["dependencies"] if each.startswith(_NEEDS)]),
+        http2=json.dumps(more["http2"]),
+        otel=json.dumps(more["otel"]),
+        home=HOME,
+    )
     (place / "pyproject.toml").write_text(text)
     return place
 

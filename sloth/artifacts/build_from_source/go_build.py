@@ -118,9 +118,16 @@ def _running(
     log.debug("run %s in %s", command, build.source)
     env = {**toolchain.environment(build.arch), "GOOS": build.system, **(settings or {})}
     process = subprocess.Popen(
-        command, cwd=build.source, env=env, text=True, errors="replace", start_new_session=True,
-        stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.PIPE,
-    )  # fmt: skip
+        command,
+        cwd=build.source,
+        env=env,
+        text=True,
+        errors="replace",
+        start_new_session=True,
+        stdin=subprocess.DEVNULL,
+        stdout=stdout,
+        stderr=subprocess.PIPE,
+    )
     try:
         with process:
             try:

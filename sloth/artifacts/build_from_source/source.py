@@ -192,9 +192,15 @@ def _without_program(need: Need) -> bool:
 def _bare(need: Need) -> Need:
     """The program of a need: an image and a binary of the same package are built once."""
     return Need(
-        name=need.name, version=need.version, kind="binary", source=need.source, package=need.package,
-        tags=need.tags, ldflags=need.ldflags, system=need.system,
-    )  # fmt: skip
+        name=need.name,
+        version=need.version,
+        kind="binary",
+        source=need.source,
+        package=need.package,
+        tags=need.tags,
+        ldflags=need.ldflags,
+        system=need.system,
+    )
 
 
 def _key(*parts: object) -> str:

@@ -157,10 +157,16 @@ class Parser(argparse.ArgumentParser):
         self.values.update(names)
         choices = [each for each in get_args(kind) if each] if get_origin(kind) is Literal else None
         section.add_argument(
-            *names, dest=name, help=text, required=parameter.required, default=None, choices=choices,
-            action="append" if many else "store", type=mark.read or (kind if kind in (int, float, Path) else str),
+            *names,
+            dest=name,
+            help=text,
+            required=parameter.required,
+            default=None,
+            choices=choices,
+            action="append" if many else "store",
+            type=mark.read or (kind if kind in (int, float, Path) else str),
             metavar=mark.metavar or ("|".join(choices) if choices else {int: "NUMBER", Path: "FILE"}.get(kind, "TEXT")),
-        )  # fmt: skip
+        )
 
     def read(self, words: Sequence[str], say: Callable[[str], None]) -> dict[str, Any] | None:
         """The values that were given, by the keys of their parameters; None if help is wanted.

@@ -242,9 +242,7 @@ def _behind(name: str, rest: list[str]) -> list[str]:
     return [rest.pop()] if rest else []
 
 
-def _short(
-    word: str, flags: Mapping[str, str], values: Collection[str], unknown: Callable[[str], None]
-) -> tuple[list[str], str]:  # fmt: skip
+def _short(word: str, flags: Mapping[str, str], values: Collection[str], unknown: Callable[[str], None]) -> tuple[list[str], str]:
     """`-itn=shop` as `-i`, `-t`, `-n`, `shop`; and the option that wants the next word, if one does."""
     found: list[str] = []
     for at in range(1, len(word)):

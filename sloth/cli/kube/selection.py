@@ -21,9 +21,7 @@ Labels = Annotated[str, Option("--selector", "-l", help="Objects with these labe
 All = Annotated[bool, Option("--all", help="All objects of the kind in the namespace, instead of names.")]
 
 
-def chosen(
-    client: Client, what: Sequence[str], labels: str, hint: str, *, every: bool = False
-) -> list[tuple[Resource, str]]:  # fmt: skip
+def chosen(client: Client, what: Sequence[str], labels: str, hint: str, *, every: bool = False) -> list[tuple[Resource, str]]:
     """Kind and name of each, in the context's namespace. Raises UsageError: neither names nor a selector, or both; ApiError."""
     from sloth.cli.kube.query import targets
 

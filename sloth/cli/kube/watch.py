@@ -26,9 +26,14 @@ HERE = Clusters()  # none but the one that the target means
 
 
 def watch_objects(
-    target: KubeTarget, question: Question, clusters: Clusters = HERE, *, only: bool = False, words: bool = False,
+    target: KubeTarget,
+    question: Question,
+    clusters: Clusters = HERE,
+    *,
+    only: bool = False,
+    words: bool = False,
     stop: threading.Event | None = None,
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     """The verb without its command line; it ends by Ctrl-C, or by `stop`. `only`: without what there is; `words`: with EVENT.
 
     Raises SlothError.
@@ -98,8 +103,15 @@ def _listed(client: Client, machine: Watch, question: Question) -> list[Event]:
     items: list[Object] = []
     version = token = ""
     while True:
-        page = client.page(machine.resource, machine.namespace, select=machine.select, limit=question.size, token=token,
-                accept=TABLE if tables else JSON, query=query,)  # fmt: skip
+        page = client.page(
+            machine.resource,
+            machine.namespace,
+            select=machine.select,
+            limit=question.size,
+            token=token,
+            accept=TABLE if tables else JSON,
+            query=query,
+        )
         items += machine.rows(page.document) if isinstance(machine, TableWatch) else page.items
         version, token = version or page.version, page.token
         if not token:
@@ -167,7 +179,7 @@ class Printer:
         self.widths = [
             max(old, *(len(row[at]) for row in (titles, *rows)))
             for at, old in enumerate(self.widths or [NARROWEST] * len(titles))
-        ]  # fmt: skip
+        ]
         for row in shown:
             cells = [cell.ljust(width) for cell, width in zip(row, self.widths, strict=False)]
             sys.stdout.write("   ".join(cells).rstrip() + "\n")

@@ -29,10 +29,20 @@ class AsyncBase:
     """A connection to one cluster as one user."""
 
     def __init__(
-        self, connection: Connection, *, policy: Policy = DEFAULT, rate: float = 100.0, burst: int = 200,
-        cache: Folder | None = None, manager: str = "sloth", observers: Sequence[Observer] = (),
-        share_reads: bool = False, http2: bool = False, protobuf: bool = False, dry_run: bool = False,
-    ) -> None:  # fmt: skip
+        self,
+        connection: Connection,
+        *,
+        policy: Policy = DEFAULT,
+        rate: float = 100.0,
+        burst: int = 200,
+        cache: Folder | None = None,
+        manager: str = "sloth",
+        observers: Sequence[Observer] = (),
+        share_reads: bool = False,
+        http2: bool = False,
+        protobuf: bool = False,
+        dry_run: bool = False,
+    ) -> None:
         self.connection, self.namespace, self.manager = connection, connection.namespace, manager
         self.strict = True  # whether the server refuses fields that it does not know, or drops them
         self.transport = AsyncTransport(connection, policy, rate, burst, observers, share_reads=share_reads, http2=http2)

@@ -59,9 +59,16 @@ class AsyncCore(AsyncBase):
         ]
 
     async def page(
-        self, kind: str | Resource, namespace: str | None = None, *, select: Select = EVERY, limit: int = PAGE,
-        token: str = "", accept: str = JSON, query: Iterable[tuple[str, str]] = (),
-    ) -> Page:  # fmt: skip
+        self,
+        kind: str | Resource,
+        namespace: str | None = None,
+        *,
+        select: Select = EVERY,
+        limit: int = PAGE,
+        token: str = "",
+        accept: str = JSON,
+        query: Iterable[tuple[str, str]] = (),
+    ) -> Page:
         """Read one page of a list; `limit` 0 reads everything at once. Raises ApiError with status 410 if `token` has expired.
 
         >>> page = await client.page("replicasets", limit=1)
@@ -78,9 +85,15 @@ class AsyncCore(AsyncBase):
         return Request("GET", resource.path(place), tuple(query), {"Accept": accept})
 
     async def pages(
-        self, kind: str | Resource, namespace: str | None = None, *, labels: str = "", fields: str = "",
-        limit: int = PAGE, accept: str = JSON,
-    ) -> AsyncIterator[Page]:  # fmt: skip
+        self,
+        kind: str | Resource,
+        namespace: str | None = None,
+        *,
+        labels: str = "",
+        fields: str = "",
+        limit: int = PAGE,
+        accept: str = JSON,
+    ) -> AsyncIterator[Page]:
         """Read a list page by page. Raises ApiError with status 410 if the list has expired on the server.
 
         >>> [len(page.items) async for page in client.pages("replicasets", limit=1)]
@@ -151,9 +164,16 @@ class AsyncCore(AsyncBase):
         return await self.ask(Request("PUT", path, self._query(dry_run), {"Content-Type": JSON}, dumps(item)))
 
     async def patch(
-        self, kind: str | Resource, name: str, patch: Any, namespace: str | None = None, *, how: PatchKind = "merge",
-        subresource: str = "", dry_run: bool = False,
-    ) -> Object:  # fmt: skip
+        self,
+        kind: str | Resource,
+        name: str,
+        patch: Any,
+        namespace: str | None = None,
+        *,
+        how: PatchKind = "merge",
+        subresource: str = "",
+        dry_run: bool = False,
+    ) -> Object:
         """Change a part of an object: a merge patch, a list of JSON patch operations (`json`), or a `strategic` merge patch.
 
         >>> (await client.patch("configmaps", "greeting", {"data": {"more": "1"}}))["data"]
@@ -167,9 +187,15 @@ class AsyncCore(AsyncBase):
         return await self.ask(Request("PATCH", path, self._query(dry_run), {"Content-Type": PATCHES[how]}, dumps(patch)))
 
     async def apply(
-        self, item: Object, namespace: str | None = None, *, force: bool = False, dry_run: bool = False, subresource: str = "",
+        self,
+        item: Object,
+        namespace: str | None = None,
+        *,
+        force: bool = False,
+        dry_run: bool = False,
+        subresource: str = "",
         manager: str = "",
-    ) -> Object:  # fmt: skip
+    ) -> Object:
         """Server-side apply. ApiError `kube/owned` lists the fields that other managers own, unless `force`.
 
         >>> item = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "new"}, "data": {"text": "hi"}}
@@ -182,9 +208,17 @@ class AsyncCore(AsyncBase):
         return await self.ask(Request("PATCH", path, query, {"Content-Type": APPLY_PATCH}, dumps(item)))
 
     async def delete(
-        self, kind: str | Resource, name: str, namespace: str | None = None, *, propagation: Propagation = "Background",
-        uid: str = "", version: str = "", grace: int | None = None, dry_run: bool = False,
-    ) -> Object:  # fmt: skip
+        self,
+        kind: str | Resource,
+        name: str,
+        namespace: str | None = None,
+        *,
+        propagation: Propagation = "Background",
+        uid: str = "",
+        version: str = "",
+        grace: int | None = None,
+        dry_run: bool = False,
+    ) -> Object:
         """Delete an object. With `uid` or `version` only if it still has them.
 
         >>> found = await client.delete("configmaps", "greeting")
@@ -216,9 +250,14 @@ class AsyncCore(AsyncBase):
         return (*said, ("dryRun", "All")) if dry_run else said
 
     async def watch(
-        self, kind: str | Resource, namespace: str | None = None, *, labels: str = "", fields: str = "",
+        self,
+        kind: str | Resource,
+        namespace: str | None = None,
+        *,
+        labels: str = "",
+        fields: str = "",
         stop: asyncio.Event | None = None,
-    ) -> AsyncGenerator[Event, None]:  # fmt: skip
+    ) -> AsyncGenerator[Event, None]:
         """Yield all objects as ADDED, then every change, until `stop` is set (checked at each event and pause).
 
         The watch reconnects by itself. An object that was deleted in between is reported as DELETED.

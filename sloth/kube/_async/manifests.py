@@ -28,9 +28,16 @@ class AsyncManifests:
         self._client = client
 
     async def plan(
-        self, *given: Given, set_name: str = "", namespace: str | None = None, prune: bool = False, prune_guarded: bool = False,
-        force: bool = False, recreate: bool = False, take_over: Sequence[str] = (),
-    ) -> Proposal:  # fmt: skip
+        self,
+        *given: Given,
+        set_name: str = "",
+        namespace: str | None = None,
+        prune: bool = False,
+        prune_guarded: bool = False,
+        force: bool = False,
+        recreate: bool = False,
+        take_over: Sequence[str] = (),
+    ) -> Proposal:
         """What applying these objects would change, found by server-side dry runs.
 
         - given: objects (dicts), YAML text, a `Path` of a file, or `(name, bytes)`.

@@ -29,9 +29,15 @@ class AsyncRollout:
         self._client = client
 
     async def status(
-        self, kind: str | Resource, name: str, namespace: str | None = None, *, seconds: float = 0,
-        say: Callable[[str], None] = lambda text: None, every: float = 1.0,
-    ) -> Progress:  # fmt: skip
+        self,
+        kind: str | Resource,
+        name: str,
+        namespace: str | None = None,
+        *,
+        seconds: float = 0,
+        say: Callable[[str], None] = lambda text: None,
+        every: float = 1.0,
+    ) -> Progress:
         """The progress of an update. With `seconds`, wait for its end at most that long; `say` gets each new state.
 
         `every`: seconds between checks. Raises KubernetesError (`kube/rollout-failed`, `kube/rollout-slow`) with the pods that

@@ -19,9 +19,16 @@ _TRIES = 5  # looks at an object that others change at the same time
 
 
 async def scale(
-    client: AsyncCore, kind: str | Resource, name: str, replicas: int, namespace: str | None = None, *,
-    current: int | None = None, version: str = "", dry_run: bool = False,
-) -> Object:  # fmt: skip
+    client: AsyncCore,
+    kind: str | Resource,
+    name: str,
+    replicas: int,
+    namespace: str | None = None,
+    *,
+    current: int | None = None,
+    version: str = "",
+    dry_run: bool = False,
+) -> Object:
     """Set the replicas: the Scale object after that.
 
     With `current` or `version` only if the object has so many replicas, or that resource version. Raises KubernetesError (it has

@@ -36,9 +36,15 @@ class AsyncStreams(AsyncCore):
             return await process.done(process.__aiter__() if stdin is None else process.feed(stdin))
 
     async def start(
-        self, pod: str, command: Sequence[str], namespace: str | None = None, *, container: str = "", stdin: bool = False,
+        self,
+        pod: str,
+        command: Sequence[str],
+        namespace: str | None = None,
+        *,
+        container: str = "",
+        stdin: bool = False,
         tty: bool = False,
-    ) -> AsyncProcess:  # fmt: skip
+    ) -> AsyncProcess:
         """Start a command and keep its input and output open. Close it, best with `async with`. Raises ApiError, KubernetesError.
 
         >>> async with await client.start("web-0", ["cat"], stdin=True) as process:
@@ -76,9 +82,16 @@ class AsyncStreams(AsyncCore):
         return AsyncProcess(session, remote)
 
     async def copy_from(
-        self, pod: str, source: str, target: str | Path, namespace: str | None = None, *, container: str = "",
-        follow: bool = False, progress: Progress | None = None,
-    ) -> Copied:  # fmt: skip
+        self,
+        pod: str,
+        source: str,
+        target: str | Path,
+        namespace: str | None = None,
+        *,
+        container: str = "",
+        follow: bool = False,
+        progress: Progress | None = None,
+    ) -> Copied:
         """A file or folder of a container to this machine, as `Client.copy_from` does it.
 
         >>> (await client.copy_from("web-0", f"{folder}/page.html", "copy.html")).files
@@ -98,9 +111,16 @@ class AsyncStreams(AsyncCore):
             fetch.extraction.close()
 
     async def copy_to(
-        self, pod: str, source: str | Path, target: str, namespace: str | None = None, *, container: str = "",
-        follow: bool = False, progress: Progress | None = None,
-    ) -> Copied:  # fmt: skip
+        self,
+        pod: str,
+        source: str | Path,
+        target: str,
+        namespace: str | None = None,
+        *,
+        container: str = "",
+        follow: bool = False,
+        progress: Progress | None = None,
+    ) -> Copied:
         """A file or folder of this machine to a container, as `Client.copy_to` does it.
 
         >>> (await client.copy_to("web-0", "page.html", f"{folder}/copy.html")).files
@@ -148,9 +168,13 @@ class AsyncStreams(AsyncCore):
         return AsyncTunnel(session, port)
 
     async def forward(
-        self, pod: str, *ports: str | int, namespace: str | None = None, address: str = "127.0.0.1",
+        self,
+        pod: str,
+        *ports: str | int,
+        namespace: str | None = None,
+        address: str = "127.0.0.1",
         failed: Callable[[SlothError], None] | None = None,
-    ) -> Listener:  # fmt: skip
+    ) -> Listener:
         """Forward local ports to a pod until the result is closed: `8080`, `"8080:80"`, `"0:http"`.
 
         `failed` gets the errors of single connections. Raises ApiError, KubernetesError, UsageError.

@@ -41,9 +41,16 @@ class AsyncTransport:
     """Requests to one API server as one user."""
 
     def __init__(
-        self, connection: Connection, policy: Policy, rate: float, burst: int, observers: Sequence[Observer] = (),
-        *, share_reads: bool = False, http2: bool = False,
-    ) -> None:  # fmt: skip
+        self,
+        connection: Connection,
+        policy: Policy,
+        rate: float,
+        burst: int,
+        observers: Sequence[Observer] = (),
+        *,
+        share_reads: bool = False,
+        http2: bool = False,
+    ) -> None:
         self.connection, self.policy, self.observers = connection, policy, tuple(observers)
         self._of_reads = [each for each in observers if not getattr(each, "only_changes", False)]
         self.told = False

@@ -28,9 +28,15 @@ def _looks(seconds: float, every: float) -> range:
 
 
 async def wait(
-    client: AsyncCore, kind: str | Resource, names: Sequence[str], namespace: str | None = None, *, until: Until = "",
-    seconds: float = 300.0, every: float = EVERY,
-) -> list[Object]:  # fmt: skip
+    client: AsyncCore,
+    kind: str | Resource,
+    names: Sequence[str],
+    namespace: str | None = None,
+    *,
+    until: Until = "",
+    seconds: float = 300.0,
+    every: float = EVERY,
+) -> list[Object]:
     """Wait until it is so of all of them: the objects as they are then; those that are gone are left out.
 
     Raises KubernetesError with the state of each that is not, ApiError.

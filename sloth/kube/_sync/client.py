@@ -80,9 +80,16 @@ class Client(Streams):
         return Manifests(self)
 
     def scale(
-        self, kind: str | Resource, name: str, replicas: int, namespace: str | None = None, *, current: int | None = None,
-        version: str = "", dry_run: bool = False,
-    ) -> Object:  # fmt: skip
+        self,
+        kind: str | Resource,
+        name: str,
+        replicas: int,
+        namespace: str | None = None,
+        *,
+        current: int | None = None,
+        version: str = "",
+        dry_run: bool = False,
+    ) -> Object:
         """Set the replicas of an object that has a `scale` subresource. Returns the new Scale object.
 
         With `current` or `version` only if it has that number of replicas or that resource version.
@@ -96,9 +103,15 @@ class Client(Streams):
         return scale(self, kind, name, replicas, namespace, current=current, version=version, dry_run=dry_run)
 
     def wait(
-        self, kind: str | Resource, name: str | Iterable[str], namespace: str | None = None, *, until: Until = "",
-        seconds: float = 300.0, every: float = 1.0,
-    ) -> list[Object]:  # fmt: skip
+        self,
+        kind: str | Resource,
+        name: str | Iterable[str],
+        namespace: str | None = None,
+        *,
+        until: Until = "",
+        seconds: float = 300.0,
+        every: float = 1.0,
+    ) -> list[Object]:
         """Wait until objects are ready by the rules of kstatus, or meet the condition `until`. Returns the objects.
 
         `until`: a condition (`"Ready"`, `"Ready=False"`), `"delete"`, `"create"`, `"jsonpath={.status.phase}=Running"`, or a
@@ -116,10 +129,19 @@ class Client(Streams):
         return wait(self, kind, names, namespace, until=until, seconds=seconds, every=every)
 
     def logs(
-        self, what: str = "", namespace: str | None = None, *, labels: str = "", container: str = "", follow: bool = False,
-        previous: bool = False, timestamps: bool = False, tail: int | None = None, since: float | datetime | None = None,
+        self,
+        what: str = "",
+        namespace: str | None = None,
+        *,
+        labels: str = "",
+        container: str = "",
+        follow: bool = False,
+        previous: bool = False,
+        timestamps: bool = False,
+        tail: int | None = None,
+        since: float | datetime | None = None,
         limit: int | None = None,
-    ) -> Iterator[LogLine]:  # fmt: skip
+    ) -> Iterator[LogLine]:
         """Log lines of a pod (`web-0`), of all pods of a workload or service (`deploy/web`), or of the pods with these `labels`.
 
         `container`: a name, `*` for all, empty for the default one. Several logs come one after the other; with `follow` their
@@ -139,9 +161,14 @@ class Client(Streams):
         return logs_sync.found(self.transport, partial(sources, self, what, namespace, labels, options), follow=follow)
 
     def events(
-        self, namespace: str | None = None, *, kind: str | Resource = "", name: str = "", uid: str = "",
+        self,
+        namespace: str | None = None,
+        *,
+        kind: str | Resource = "",
+        name: str = "",
+        uid: str = "",
         types: Collection[str] = (),
-    ) -> list[Object]:  # fmt: skip
+    ) -> list[Object]:
         """Events of a namespace or of one object, oldest first. `types`: `Normal`, `Warning`. Raises ApiError.
 
         >>> [event["reason"] for event in client.events(kind="pod", name="web-0", types=["Warning"])]
@@ -172,10 +199,18 @@ class Client(Streams):
         return cordon(self, node, on=False, dry_run=dry_run)
 
     def drain(
-        self, *nodes: str, lose: Collection[str] = (), lose_empty_dirs: bool = False, lose_unmanaged: bool = False,
-        budgets: Collection[str] = (), labels: str = "", grace: int | None = None, seconds: float = 300.0, dry_run: bool = False,
+        self,
+        *nodes: str,
+        lose: Collection[str] = (),
+        lose_empty_dirs: bool = False,
+        lose_unmanaged: bool = False,
+        budgets: Collection[str] = (),
+        labels: str = "",
+        grace: int | None = None,
+        seconds: float = 300.0,
+        dry_run: bool = False,
         say: Callable[[str], None] = lambda text: None,
-    ) -> dict[str, Triage]:  # fmt: skip
+    ) -> dict[str, Triage]:
         """Cordon nodes and evict their pods, one node after the other. Returns the evicted and the remaining pods of each.
 
         Disruption budgets are respected, except those in `budgets` (`namespace/name`). If pods or data would be lost, nothing is

@@ -24,11 +24,18 @@ def delete_all(client: Core, targets: Sequence[Target], how: How = DEFAULT) -> l
     """
     works = [
         partial(
-            client.delete, each.resource, each.name, each.namespace or None, propagation=how.propagation, uid=each.uid,
-            version=how.version, grace=how.grace, dry_run=how.dry_run,
+            client.delete,
+            each.resource,
+            each.name,
+            each.namespace or None,
+            propagation=how.propagation,
+            uid=each.uid,
+            version=how.version,
+            grace=how.grace,
+            dry_run=how.dry_run,
         )
         for each in targets
-    ]  # fmt: skip
+    ]
     failed, done = [], []
     for each, found in zip(targets, outcomes(works, ApiError), strict=True):
         if not isinstance(found, ApiError):

@@ -29,9 +29,16 @@ class Manifests:
         self._client = client
 
     def plan(
-        self, *given: Given, set_name: str = "", namespace: str | None = None, prune: bool = False, prune_guarded: bool = False,
-        force: bool = False, recreate: bool = False, take_over: Sequence[str] = (),
-    ) -> Proposal:  # fmt: skip
+        self,
+        *given: Given,
+        set_name: str = "",
+        namespace: str | None = None,
+        prune: bool = False,
+        prune_guarded: bool = False,
+        force: bool = False,
+        recreate: bool = False,
+        take_over: Sequence[str] = (),
+    ) -> Proposal:
         """What applying these objects would change, found by server-side dry runs.
 
         - given: objects (dicts), YAML text, a `Path` of a file, or `(name, bytes)`.

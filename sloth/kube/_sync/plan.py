@@ -27,9 +27,15 @@ if TYPE_CHECKING:
 
 
 def make_plan(
-    client: Core, manifests: Sequence[Manifest], chosen: ApplySet | None = None, *, force: bool = False,
-    recreate: bool = False, at_once: bool = False, take_over: Sequence[str] = (),
-) -> Plan:  # fmt: skip
+    client: Core,
+    manifests: Sequence[Manifest],
+    chosen: ApplySet | None = None,
+    *,
+    force: bool = False,
+    recreate: bool = False,
+    at_once: bool = False,
+    take_over: Sequence[str] = (),
+) -> Plan:
     """Compare with the cluster. If the server refuses objects, all of them are reported, each with its line.
 
     `at_once`: the plan is carried out right away. Then there are no dry runs if everything in it is new: nothing that exists

@@ -29,9 +29,15 @@ def _looks(seconds: float, every: float) -> range:
 
 
 def wait(
-    client: Core, kind: str | Resource, names: Sequence[str], namespace: str | None = None, *, until: Until = "",
-    seconds: float = 300.0, every: float = EVERY,
-) -> list[Object]:  # fmt: skip
+    client: Core,
+    kind: str | Resource,
+    names: Sequence[str],
+    namespace: str | None = None,
+    *,
+    until: Until = "",
+    seconds: float = 300.0,
+    every: float = EVERY,
+) -> list[Object]:
     """Wait until it is so of all of them: the objects as they are then; those that are gone are left out.
 
     Raises KubernetesError with the state of each that is not, ApiError.

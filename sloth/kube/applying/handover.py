@@ -158,9 +158,13 @@ def _patch(manager: str, resource: Resource, live: Object, changes: list[Object]
     place = meta.get("namespace", "")
     query = (("fieldManager", manager), *((("dryRun", "All"),) if dry_run else ()))
     return Request(
-        "PATCH", resource.path(place, meta["name"]), query, {"Content-Type": JSON_PATCH}, dumps([*changes, version]),
+        "PATCH",
+        resource.path(place, meta["name"]),
+        query,
+        {"Content-Type": JSON_PATCH},
+        dumps([*changes, version]),
         resource.words("take over", place, meta["name"]),
-    )  # fmt: skip
+    )
 
 
 def ownership(manager: str, resource: Resource, live: Object, owners: list[Object]) -> Request:

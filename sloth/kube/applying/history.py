@@ -122,9 +122,11 @@ def chosen_one(known: Sequence[Kept], chosen: ApplySet, number: int = 0) -> Kept
     had = ", ".join(str(each.number) for each in known) or "none"
     what = f"no apply {number}" if number else "no complete apply before the latest"
     raise UsageError(
-        "kube/no-history", f"{chosen.name} in {chosen.namespace} has {what}", detail=f"applies: {had}",
+        "kube/no-history",
+        f"{chosen.name} in {chosen.namespace} has {what}",
+        detail=f"applies: {had}",
         hint=f"sloth kube history {chosen.name} --namespace {chosen.namespace}",
-    )  # fmt: skip
+    )
 
 
 def objects(kept: Kept, chosen: ApplySet, seal: Seal) -> list[Manifest]:
@@ -135,8 +137,10 @@ def objects(kept: Kept, chosen: ApplySet, seal: Seal) -> list[Manifest]:
         bare_ones, where, sealed = content["objects"], content["where"], content["sealed"]
     except (OSError, EOFError, KeyError, TypeError, ValueError) as error:
         raise KubernetesError(
-            "kube/history-damaged", f"cannot read apply {kept.number} of {chosen.name}", detail=str(error),
+            "kube/history-damaged",
+            f"cannot read apply {kept.number} of {chosen.name}",
+            detail=str(error),
             hint=f"sloth kube history {chosen.name}",
-        ) from error  # fmt: skip
+        ) from error
     taken = opened(base64.b64decode(sealed), seal, _about(chosen, kept.number)) if sealed else {}
     return [Manifest(item, f"apply {kept.number}, {at}") for item, at in zip(whole(bare_ones, taken), where, strict=True)]

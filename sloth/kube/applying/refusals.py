@@ -46,9 +46,15 @@ def located(error: ApiError, manifest: Manifest) -> ApiError:
     if any(said == "unknown field" for *_, said in places):
         hint = f"sloth kube validate --filename {manifest.where.rpartition(':')[0]}"
     return ApiError(
-        error.code, error.summary, hint=hint, detail="\n".join(lines), where=places[0][0] if places else manifest.where,
-        status=error.status, reason=error.reason, causes=error.causes,
-    )  # fmt: skip
+        error.code,
+        error.summary,
+        hint=hint,
+        detail="\n".join(lines),
+        where=places[0][0] if places else manifest.where,
+        status=error.status,
+        reason=error.reason,
+        causes=error.causes,
+    )
 
 
 def _brief(cause: Cause) -> str:

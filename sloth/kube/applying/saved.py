@@ -136,9 +136,12 @@ def _content(text: bytes, name: str) -> dict[str, Any]:
 
 def _edited(name: str, why: str) -> ConfigError:
     return ConfigError(
-        "kube/plan-edited", f"{name} was changed after it was saved: nothing was applied", detail=why, where=name,
+        "kube/plan-edited",
+        f"{name} was changed after it was saved: nothing was applied",
+        detail=why,
+        where=name,
         hint=f"change the manifests, not the plan; {_NEW}",
-    )  # fmt: skip
+    )
 
 
 def _change(said: dict[str, Any], mark: str) -> Change:
@@ -158,9 +161,12 @@ def still(saved: Saved, plan: Plan, name: str) -> None:
     moved = list(_moved(saved, plan))
     if moved:
         raise KubernetesError(
-            "kube/plan-stale", f"the cluster has changed since {name} was made: nothing was applied", detail="\n".join(moved),
-            where=name, hint=_NEW,
-        )  # fmt: skip
+            "kube/plan-stale",
+            f"the cluster has changed since {name} was made: nothing was applied",
+            detail="\n".join(moved),
+            where=name,
+            hint=_NEW,
+        )
 
 
 def _moved(saved: Saved, plan: Plan) -> Iterator[str]:

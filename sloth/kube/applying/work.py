@@ -51,9 +51,19 @@ class Work:
         settled = action == "same" and after is not None and not self.going and _owners(live) == _owners(after)
         mark = fingerprint(live, after or self.item) if live else ""
         return Change(
-            action, entry_of(self.item, live), fields if live else (), where, after is None and not self.untried, self.item,
-            settled, mark=mark, handover=bool(self.going), stays=self.stays, holders=self.holders, result=after or live,
-        )  # fmt: skip
+            action,
+            entry_of(self.item, live),
+            fields if live else (),
+            where,
+            after is None and not self.untried,
+            self.item,
+            settled,
+            mark=mark,
+            handover=bool(self.going),
+            stays=self.stays,
+            holders=self.holders,
+            result=after or live,
+        )
 
 
 def _owners(item: Object | None) -> list[Object]:

@@ -50,9 +50,10 @@ def ends(source: str | Path, target: str | Path) -> tuple[str, str, str | None, 
     found = None if isinstance(away, Path) else _REMOTE.fullmatch(away)
     if found is None or not isinstance(here, Path):
         raise UsageError(
-            "kube/copy-path", "one of the two paths is in a pod, the other is on this machine",
+            "kube/copy-path",
+            "one of the two paths is in a pod, the other is on this machine",
             hint='cp(Path("page.html"), "web-0:/srv/"), or the other way round',
-        )  # fmt: skip
+        )
     return found["pod"], found["path"], found["namespace"], here
 
 

@@ -24,9 +24,15 @@ class Forwarder:
     """
 
     def __init__(
-        self, client: Core, what: str, ports: Sequence[str | int], *, namespace: str | None = None,
-        address: str = "127.0.0.1", failed: Callable[[SlothError], None] | None = None,
-    ) -> None:  # fmt: skip
+        self,
+        client: Core,
+        what: str,
+        ports: Sequence[str | int],
+        *,
+        namespace: str | None = None,
+        address: str = "127.0.0.1",
+        failed: Callable[[SlothError], None] | None = None,
+    ) -> None:
         self._ready = threading.Event()
         self._error: BaseException | None = None
         self._loop: asyncio.AbstractEventLoop | None = None

@@ -31,13 +31,15 @@ class Upgrade(Request, frozen=True):
 def upgrade(path: str, query: Sequence[tuple[str, str]], protocols: Sequence[str], what: str, *, again: bool = False) -> Upgrade:
     """The request, its headers included."""
     bare = Upgrade("GET", path, tuple(query), what=what, protocols=tuple(protocols), again=again)
-    return bare.with_headers({
-        "Connection": "Upgrade",
-        "Upgrade": "websocket",
-        "Sec-WebSocket-Version": "13",
-        "Sec-WebSocket-Key": bare.key,
-        "Sec-WebSocket-Protocol": ", ".join(protocols),
-    })  # fmt: skip
+    return bare.with_headers(
+        {
+            "Connection": "Upgrade",
+            "Upgrade": "websocket",
+            "Sec-WebSocket-Version": "13",
+            "Sec-WebSocket-Key": bare.key,
+            "Sec-WebSocket-Protocol": ", ".join(protocols),
+        }
+    )
 
 
 def accepting(key: str) -> str:

@@ -62,9 +62,15 @@ class Listener:
 
     @classmethod
     async def begin(
-        cls, client: AsyncCore, what: str, ports: Sequence[str | int], *, namespace: str | None, address: str,
+        cls,
+        client: AsyncCore,
+        what: str,
+        ports: Sequence[str | int],
+        *,
+        namespace: str | None,
+        address: str,
         failed: Callable[[SlothError], None] | None,
-    ) -> Listener:  # fmt: skip
+    ) -> Listener:
         """One that listens. Raises ApiError, KubernetesError, UsageError."""
         made = cls(client, failed)
         await made.listen(what, ports, namespace, address)
@@ -151,8 +157,9 @@ async def carry(session: AsyncSession, port: Port, reader: asyncio.StreamReader,
     try:
         while True:
             # There is no half close: while the local side has ended and the pod may still answer, silence decides.
-            done, _ = await asyncio.wait({back} if out.done() else {back, out}, timeout=LINGER if out.done() else None,
-                                         return_when=asyncio.FIRST_COMPLETED)  # fmt: skip
+            done, _ = await asyncio.wait(
+                {back} if out.done() else {back, out}, timeout=LINGER if out.done() else None, return_when=asyncio.FIRST_COMPLETED
+            )
             if back in done:
                 piece = back.result()
                 if piece is None:

@@ -99,6 +99,8 @@ def _ports(containers: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
 
 def _no_port(where: str, wanted: str, there: Sequence[str]) -> KubernetesError:
     return KubernetesError(
-        "kube/no-port", f"{where} has no port {wanted}", detail=f"it has: {', '.join(there) or 'none'}",
+        "kube/no-port",
+        f"{where} has no port {wanted}",
+        detail=f"it has: {', '.join(there) or 'none'}",
         hint="name one of its ports, or the number of a pod's port",
-    )  # fmt: skip
+    )

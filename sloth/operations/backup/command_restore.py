@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from sloth.backup.place import Place
     from sloth.backup.record import Restoring
     from sloth.model.cluster import Cluster
+    from sloth.model.spec import ClusterSpec
     from sloth.runtime.context import RunContext
 
 Name = Annotated[
@@ -62,11 +63,7 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool) -> 
         )
     loaded = load(options)
     spec = loaded.spec
-    if spec.protect:
-        raise UsageError(
-            "usage/protected", f"{spec.name} is protected: its data cannot be replaced", detail="spec.protect is true",
-            hint="set spec.protect to false in the spec, then run the same command again",
-        )  # fmt: skip
+    _refuse_protected(spec)
     place = place_of(options, spec)
     if not survivor:
         place.names()  # one that does not answer is told before artifacts are fetched or built
@@ -107,6 +104,16 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool) -> 
     return Outcome("BackupRestore", data=data, text=f"{text}\nnext: sloth kubeconfig --merge")
 
 
+def _refuse_protected(spec: ClusterSpec) -> None:
+    if spec.protect:
+        raise UsageError(
+            "usage/protected",
+            f"{spec.name} is protected: its data cannot be replaced",
+            detail="spec.protect is true",
+            hint="set spec.protect to false in the spec, then run the same command again",
+        )
+
+
 @contextmanager
 def _resumed(wish: Restoring) -> Iterator[None]:
     """Replace the hint `sloth up`, which is refused until the restore is finished, with this command."""
@@ -137,9 +144,11 @@ def _wish(
     servers = [lease.name for lease in cluster.plan.leases if lease.role == "control-plane"]
     if survivor and survivor not in servers:
         raise UsageError(
-            "usage/unknown-node", f"{cluster.spec.name} has no control-plane node {survivor}",
-            detail=f"control-plane nodes: {', '.join(servers)}", hint="sloth nodes list",
-        )  # fmt: skip
+            "usage/unknown-node",
+            f"{cluster.spec.name} has no control-plane node {survivor}",
+            detail=f"control-plane nodes: {', '.join(servers)}",
+            hint="sloth nodes list",
+        )
     if survivor:
         if under_way and under_way.survivor and under_way.node == survivor:
             return None, under_way

@@ -61,18 +61,22 @@ def opened(context: RunContext, place: Place, manifest: Manifest) -> Iterator[Op
         found = _write(sealed, place.pieces(manifest.name + ARCHIVE))
         if found != manifest.archive_sha256:
             raise KubernetesError(
-                "backup/damaged", f"the archive of {manifest.name} does not match its manifest", where=place.address,
+                "backup/damaged",
+                f"the archive of {manifest.name} does not match its manifest",
+                where=place.address,
                 detail=f"expected sha256 {manifest.archive_sha256}\nfound    sha256 {found}",
                 hint="sloth backup list",
-            )  # fmt: skip
+            )
         try:
             with sealed.open("rb") as stream:
                 digest = _write(plain, pieces(stream, keys.key))
         except NotSealed as error:
             raise KubernetesError(
-                "backup/damaged", f"cannot open the archive of {manifest.name}: {error}", where=place.address,
+                "backup/damaged",
+                f"cannot open the archive of {manifest.name}: {error}",
+                where=place.address,
                 hint="sloth backup list",
-            ) from error  # fmt: skip
+            ) from error
         sealed.unlink()
         yield Opened(manifest, str(plain), digest)
 
@@ -91,9 +95,10 @@ def secret_keys(backup: Opened, distribution: Distribution) -> Encryption | None
     except (tarfile.TarError, StopIteration, ValueError, KeyError, TypeError) as error:
         raise KubernetesError(
             "backup/damaged",
-            f"{backup.manifest.name} does not contain the encryption key of its Secrets", detail=f"{path}: {error}",
+            f"{backup.manifest.name} does not contain the encryption key of its Secrets",
+            detail=f"{path}: {error}",
             hint="sloth backup list",
-        ) from error  # fmt: skip
+        ) from error
 
 
 def _write(path: Path, pieces: Iterator[bytes]) -> str:

@@ -65,9 +65,16 @@ def _signed(
     subject = Name([NameAttribute(NameOID.COMMON_NAME, name)])
     now = datetime.datetime.now(datetime.UTC)
     usage = KeyUsage(
-        digital_signature=True, key_encipherment=True, key_cert_sign=True, content_commitment=False, data_encipherment=False,
-        key_agreement=False, crl_sign=False, encipher_only=False, decipher_only=False,
-    )  # fmt: skip
+        digital_signature=True,
+        key_encipherment=True,
+        key_cert_sign=True,
+        content_commitment=False,
+        data_encipherment=False,
+        key_agreement=False,
+        crl_sign=False,
+        encipher_only=False,
+        decipher_only=False,
+    )
     builder = CertificateBuilder(
         issuer_name=by.subject if by else subject,
         subject_name=subject,

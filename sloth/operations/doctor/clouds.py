@@ -30,18 +30,25 @@ def _tool() -> Finding:
         path, version = tool.find(cache_dir())
     except SlothError as error:
         return Finding(
-            id="engine", title=f"Pulumi engine {tool.VERSION}", ok=False, detail=error.summary,
+            id="engine",
+            title=f"Pulumi engine {tool.VERSION}",
+            ok=False,
+            detail=error.summary,
             fix=f"download the Pulumi engine {tool.VERSION}, or build it from its Go module (minutes, once)",
-            hint="sloth doctor --fix", work=lambda say: install_tool(_telling(say)),
-        )  # fmt: skip
+            hint="sloth doctor --fix",
+            work=lambda say: install_tool(_telling(say)),
+        )
     return Finding(id="engine", title="Pulumi engine", ok=True, detail=f"{version}, {path}")
 
 
 def _sdk(cloud: Cloud) -> Finding:
     return Finding(
-        id=f"sdk-{cloud.name}", title=f"SDK of {cloud.name}", ok=plugins.installed(cloud.sdk), detail=cloud.sdk.module,
+        id=f"sdk-{cloud.name}",
+        title=f"SDK of {cloud.name}",
+        ok=plugins.installed(cloud.sdk),
+        detail=cloud.sdk.module,
         hint=extra_hint(cloud.sdk.extra),
-    )  # fmt: skip
+    )
 
 
 def _plugin(cloud: Cloud, context: Context) -> Finding:
@@ -58,10 +65,14 @@ def _plugin(cloud: Cloud, context: Context) -> Finding:
     locks = [context.data_dir / LOCK, *([context.lock] if context.lock else [])]
     ok = plugins.there(engine_home(), cloud.sdk)
     return Finding(
-        id=f"plugin-{cloud.name}", title=title, ok=ok, detail=f"pulumi-resource-{cloud.sdk.plugin} v{version}",
-        fix=f"download pulumi-resource-{cloud.sdk.plugin} v{version}", hint="sloth doctor --fix",
+        id=f"plugin-{cloud.name}",
+        title=title,
+        ok=ok,
+        detail=f"pulumi-resource-{cloud.sdk.plugin} v{version}",
+        fix=f"download pulumi-resource-{cloud.sdk.plugin} v{version}",
+        hint="sloth doctor --fix",
         work=lambda say: install_plugin(cloud.sdk, _telling(say), locks=locks),
-    )  # fmt: skip
+    )
 
 
 def _telling(say: Say) -> Emit:

@@ -28,9 +28,8 @@ def answers() -> bool:
 
 
 def start_engine(
-    data_dir: Path, *, command: Sequence[str] = ("dockerd",), timeout: float = _START_TIMEOUT,
-    ready: Callable[[], bool] = answers,
-) -> bool:  # fmt: skip
+    data_dir: Path, *, command: Sequence[str] = ("dockerd",), timeout: float = _START_TIMEOUT, ready: Callable[[], bool] = answers
+) -> bool:
     """Start `dockerd` in the background and wait until it answers; return False if one is running. Raises MachinesError.
 
     Its pid and log are in the data directory.
@@ -68,9 +67,10 @@ def stop_engine(data_dir: Path, *, timeout: float = _STOP_TIMEOUT) -> bool:
         while _born(pid) == born:
             if time.monotonic() > deadline:
                 raise MachinesError(
-                    "doctor/engine-stays", f"the Docker engine (process {pid}) did not stop within {timeout:.0f} s",
+                    "doctor/engine-stays",
+                    f"the Docker engine (process {pid}) did not stop within {timeout:.0f} s",
                     hint=f"tail {data_dir / 'engine' / 'dockerd.log'}",
-                )  # fmt: skip
+                )
             time.sleep(0.1)
         _reap(pid)
     note.unlink(missing_ok=True)

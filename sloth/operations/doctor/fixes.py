@@ -99,9 +99,8 @@ def run_command(command: Sequence[str]) -> None:
 
 def _failed(command: Sequence[str], text: str) -> MachinesError:
     return MachinesError(
-        "doctor/fix-failed", f"`{shlex.join(command)}` failed", detail=text.strip(),
-        hint=f"run it by hand: {shlex.join(command)}",
-    )  # fmt: skip
+        "doctor/fix-failed", f"`{shlex.join(command)}` failed", detail=text.strip(), hint=f"run it by hand: {shlex.join(command)}"
+    )
 
 
 def _start(context: Context) -> Action:
@@ -117,7 +116,9 @@ def _as_root(action: Action, context: Context) -> Action:
         return action
     if not context.which("sudo"):
         raise MachinesError(
-            "doctor/needs-root", f"cannot {action.why}: root is required, and sudo is not installed", detail=action.line,
+            "doctor/needs-root",
+            f"cannot {action.why}: root is required, and sudo is not installed",
+            detail=action.line,
             hint=f"as root: {action.line}",
-        )  # fmt: skip
+        )
     return Action(why=action.why, command=("sudo", *action.command))

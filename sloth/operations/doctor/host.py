@@ -19,9 +19,12 @@ def python(context: Context) -> Finding:
     """Check that Python is new enough."""
     version = ".".join(map(str, sys.version_info[:3]))
     return Finding(
-        id="python", title="Python 3.11 or newer", ok=sys.version_info >= (3, 11), detail=version,
+        id="python",
+        title="Python 3.11 or newer",
+        ok=sys.version_info >= (3, 11),
+        detail=version,
         hint="install Python 3.11 or newer, and install sloth again with it",
-    )  # fmt: skip
+    )
 
 
 def data_dir(context: Context) -> Finding:
@@ -36,14 +39,22 @@ def data_dir(context: Context) -> Finding:
     mode = stat.S_IMODE(info.st_mode)
     if info.st_uid != context.uid:
         return Finding(
-            id="data-dir", title=title, ok=False, detail=f"{path} belongs to user {info.st_uid}; you are {context.uid}",
+            id="data-dir",
+            title=title,
+            ok=False,
+            detail=f"{path} belongs to user {info.st_uid}; you are {context.uid}",
             hint="fill in `export SLOTH_DATA_DIR=DIRECTORY`",
-        )  # fmt: skip
+        )
     private = mode & 0o077 == 0 and mode & 0o700 == 0o700
     return Finding(
-        id="data-dir", title=title, ok=private, detail=f"{path} has mode {mode:04o}", fix=f"change the mode of {path} to 0700",
-        hint=f"chmod 0700 {path}", commands=(("chmod", "0700", str(path)),),
-    )  # fmt: skip
+        id="data-dir",
+        title=title,
+        ok=private,
+        detail=f"{path} has mode {mode:04o}",
+        fix=f"change the mode of {path} to 0700",
+        hint=f"chmod 0700 {path}",
+        commands=(("chmod", "0700", str(path)),),
+    )
 
 
 def disk(context: Context) -> Finding:
@@ -55,9 +66,12 @@ def disk(context: Context) -> Finding:
     free, where = min((shutil.disk_usage(place).free / _GIB, place) for place in places)
     need = _DISK if context.local else 1
     return Finding(
-        id="disk", title=f"{need} GiB of free disk space", ok=free >= need, detail=f"{free:.1f} GiB on {where}",
+        id="disk",
+        title=f"{need} GiB of free disk space",
+        ok=free >= need,
+        detail=f"{free:.1f} GiB on {where}",
         hint="docker system df" if context.local else f"free some space on {where}",
-    )  # fmt: skip
+    )
 
 
 def memory(context: Context) -> Finding:
@@ -66,10 +80,13 @@ def memory(context: Context) -> Finding:
     available = next((int(words[1]) / (1 << 20) for words in lines if words[:1] == ["MemAvailable:"]), None)
     known = available is not None
     return Finding(
-        id="memory", title=f"{_MEMORY} GiB of free memory", ok=not known or available >= _MEMORY,  # type: ignore[operator]
-        detail=f"{available:.1f} GiB" if known else "cannot be determined here", hint="stop other programs, or use fewer nodes",
+        id="memory",
+        title=f"{_MEMORY} GiB of free memory",
+        ok=not known or available >= _MEMORY,  # type: ignore[operator]
+        detail=f"{available:.1f} GiB" if known else "cannot be determined here",
+        hint="stop other programs, or use fewer nodes",
         required=False,
-    )  # fmt: skip
+    )
 
 
 def clock(context: Context) -> Finding:
@@ -77,10 +94,15 @@ def clock(context: Context) -> Finding:
     status, text = context.ask("timedatectl", "show", "--property=NTPSynchronized", "--value")
     known = status == 0 and text in ("yes", "no")
     return Finding(
-        id="clock", title="clock is synchronized", ok=not known or text == "yes",
-        detail=f"NTPSynchronized={text}" if known else "cannot be determined here", fix="turn on time synchronization",
-        hint="timedatectl set-ntp true", commands=(("timedatectl", "set-ntp", "true"),), required=False,
-    )  # fmt: skip
+        id="clock",
+        title="clock is synchronized",
+        ok=not known or text == "yes",
+        detail=f"NTPSynchronized={text}" if known else "cannot be determined here",
+        fix="turn on time synchronization",
+        hint="timedatectl set-ntp true",
+        commands=(("timedatectl", "set-ntp", "true"),),
+        required=False,
+    )
 
 
 def _existing(path: Path) -> Path:

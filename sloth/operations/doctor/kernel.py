@@ -9,9 +9,14 @@ def tun(context: Context) -> Finding:
     """Check the device that wireguard-go needs."""
     ok = not context.linux or context.path("dev/net/tun").exists()
     return Finding(
-        id="tun", title="/dev/net/tun exists", ok=ok, detail=_where(context, "there" if ok else "missing"),
-        fix="load the kernel module tun", hint="modprobe tun", commands=(("modprobe", "tun"),),
-    )  # fmt: skip
+        id="tun",
+        title="/dev/net/tun exists",
+        ok=ok,
+        detail=_where(context, "there" if ok else "missing"),
+        fix="load the kernel module tun",
+        hint="modprobe tun",
+        commands=(("modprobe", "tun"),),
+    )
 
 
 def wireguard(context: Context) -> Finding:
@@ -20,19 +25,28 @@ def wireguard(context: Context) -> Finding:
     ok = not context.linux or inside or context.path("dev/net/tun").exists()
     how = "kernel module" if inside else "wireguard-go, over /dev/net/tun" if ok else "neither kernel module nor tun device"
     return Finding(
-        id="wireguard", title="WireGuard is available", ok=ok, detail=_where(context, how), fix="load the kernel module tun",
-        hint="modprobe wireguard || modprobe tun", commands=(("modprobe", "tun"),),
-    )  # fmt: skip
+        id="wireguard",
+        title="WireGuard is available",
+        ok=ok,
+        detail=_where(context, how),
+        fix="load the kernel module tun",
+        hint="modprobe wireguard || modprobe tun",
+        commands=(("modprobe", "tun"),),
+    )
 
 
 def forwarding(context: Context) -> Finding:
     """Check IP forwarding, which nodes need to reach each other and the internet."""
     value = context.read("proc/sys/net/ipv4/ip_forward").strip()
     return Finding(
-        id="ip-forward", title="IPv4 forwarding is on", ok=not context.linux or value == "1",
-        detail=_where(context, f"net.ipv4.ip_forward = {value or 'unknown'}"), fix="turn on IPv4 forwarding",
-        hint="sysctl -w net.ipv4.ip_forward=1", commands=(("sysctl", "-w", "net.ipv4.ip_forward=1"),),
-    )  # fmt: skip
+        id="ip-forward",
+        title="IPv4 forwarding is on",
+        ok=not context.linux or value == "1",
+        detail=_where(context, f"net.ipv4.ip_forward = {value or 'unknown'}"),
+        fix="turn on IPv4 forwarding",
+        hint="sysctl -w net.ipv4.ip_forward=1",
+        commands=(("sysctl", "-w", "net.ipv4.ip_forward=1"),),
+    )
 
 
 def overlay(context: Context) -> Finding:
@@ -40,10 +54,14 @@ def overlay(context: Context) -> Finding:
     words = context.read("proc/filesystems").split()
     ok = not context.linux or "overlay" in words
     return Finding(
-        id="overlay", title="overlay file system is available", ok=ok,
-        detail=_where(context, "there" if ok else "not in /proc/filesystems"), fix="load the kernel module overlay",
-        hint="modprobe overlay", commands=(("modprobe", "overlay"),),
-    )  # fmt: skip
+        id="overlay",
+        title="overlay file system is available",
+        ok=ok,
+        detail=_where(context, "there" if ok else "not in /proc/filesystems"),
+        fix="load the kernel module overlay",
+        hint="modprobe overlay",
+        commands=(("modprobe", "overlay"),),
+    )
 
 
 def bridge_netfilter(context: Context) -> Finding:

@@ -19,9 +19,15 @@ def docker_cli(context: Context) -> Finding:
     """Check for the `docker` command."""
     path = context.which("docker")
     return Finding(
-        id="docker-cli", title="docker command", ok=bool(path), detail=path or "not in PATH",
-        fix="install the package docker.io", hint=_install_docker(context), packages=("docker.io",), engine=True,
-    )  # fmt: skip
+        id="docker-cli",
+        title="docker command",
+        ok=bool(path),
+        detail=path or "not in PATH",
+        fix="install the package docker.io",
+        hint=_install_docker(context),
+        packages=("docker.io",),
+        engine=True,
+    )
 
 
 def docker_engine(context: Context) -> Finding:
@@ -32,11 +38,15 @@ def docker_engine(context: Context) -> Finding:
     # A client alone is common: a CI image, or one that was meant for another machine's engine.
     missing = context.linux and not context.which("dockerd") and "DOCKER_HOST" not in os.environ
     return Finding(
-        id="docker-engine", title="Docker engine is running", ok=ok, detail=text.splitlines()[-1] if text else "",
+        id="docker-engine",
+        title="Docker engine is running",
+        ok=ok,
+        detail=text.splitlines()[-1] if text else "",
         fix=f"{'install (docker.io) and ' if missing else ''}start the Docker engine",
         hint=(_install_docker(context) if missing else start) if context.linux else "start Docker Desktop, OrbStack or Colima",
-        packages=("docker.io",) if missing else (), engine=True,
-    )  # fmt: skip
+        packages=("docker.io",) if missing else (),
+        engine=True,
+    )
 
 
 def docker_socket(context: Context) -> Finding:
@@ -45,10 +55,14 @@ def docker_socket(context: Context) -> Finding:
     refused = _refused(text)
     user = getpass.getuser() if refused else ""
     return Finding(
-        id="docker-socket", title="this user can access the Docker engine", ok=not refused,
-        detail=text.splitlines()[-1] if refused else "", fix=f"add user {user} to the group docker (log in again afterwards)",
-        hint=f"sudo usermod -aG docker {user}, then log in again", commands=(("usermod", "-aG", "docker", user),),
-    )  # fmt: skip
+        id="docker-socket",
+        title="this user can access the Docker engine",
+        ok=not refused,
+        detail=text.splitlines()[-1] if refused else "",
+        fix=f"add user {user} to the group docker (log in again afterwards)",
+        hint=f"sudo usermod -aG docker {user}, then log in again",
+        commands=(("usermod", "-aG", "docker", user),),
+    )
 
 
 def docker_kind(context: Context) -> Finding:
@@ -70,10 +84,14 @@ def base_image(context: Context) -> Finding:
     ok = bool(tool) or context.reaches(_REGISTRY)
     more = () if context.uid == 0 else ("uidmap",)  # mmdebstrap without root works in a user namespace
     return Finding(
-        id="base-image", title="a registry or mmdebstrap is available", ok=ok, detail=tool or (_REGISTRY if ok else "neither"),
-        fix="install the package mmdebstrap", hint=f"allow this machine to reach {_REGISTRY}",
+        id="base-image",
+        title="a registry or mmdebstrap is available",
+        ok=ok,
+        detail=tool or (_REGISTRY if ok else "neither"),
+        fix="install the package mmdebstrap",
+        hint=f"allow this machine to reach {_REGISTRY}",
         packages=("mmdebstrap", "debian-archive-keyring", *more),
-    )  # fmt: skip
+    )
 
 
 def go(context: Context) -> Finding:
@@ -84,10 +102,15 @@ def go(context: Context) -> Finding:
     offered = _go_version(context.ask("apt-cache", "policy", "golang-go")[1]) if not ok and context.debian else None
     can = offered is not None and offered >= _GO
     return Finding(
-        id="go", title=f"{_UPSTREAM} or Go is available", ok=ok, detail=_go_detail(found, ok), required=False,
-        fix="install the package golang-go" if can else "", packages=("golang-go",) if can else (),
+        id="go",
+        title=f"{_UPSTREAM} or Go is available",
+        ok=ok,
+        detail=_go_detail(found, ok),
+        required=False,
+        fix="install the package golang-go" if can else "",
+        packages=("golang-go",) if can else (),
         hint="install Go 1.21 or newer (https://go.dev/doc/install), or set spec.artifacts.mirror",
-    )  # fmt: skip
+    )
 
 
 def _engine(context: Context) -> tuple[int, str]:

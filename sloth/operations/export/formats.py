@@ -121,11 +121,14 @@ def terraform(cluster: Cluster) -> str:
     """Values for a variable `cluster` (`*.tfvars.json`)."""
     nodes = {
         node.name: {
-            "address": login.address, "mesh_address": node.mesh_address, "role": node.role, "pool": node.lease.pool,
+            "address": login.address,
+            "mesh_address": node.mesh_address,
+            "role": node.role,
+            "pool": node.lease.pool,
             "provider": node.lease.provider,
         }
         for node, login in cluster.nodes
-    }  # fmt: skip
+    }
     about = {
         "name": cluster.name,
         "kubernetes_version": cluster.version,

@@ -59,7 +59,7 @@ class Drain:
             server = server_of(cluster, avoid=(name,))
             lives = yield from emptied(
                 self.distribution, server, name, cluster, ready=False, seconds=self.seconds, budgets=self.force
-            )  # fmt: skip
+            )
             if lives is None:
                 raise unknown(name)
             cluster = replace(cluster, changed=cluster.changed | {name})

@@ -73,7 +73,7 @@ class Reboot:
     def _empty(self, name: str, server: Node, cluster: Cluster) -> Generator[Order, Any, None]:
         lives = yield from emptied(
             self.distribution, server, name, cluster, ready=False, seconds=self.seconds, budgets=self.force, why=WHY
-        )  # fmt: skip
+        )
         if lives is None:
             raise unknown(name)
 

@@ -238,9 +238,11 @@ def import_backup_keys(options: Options, file: Path) -> Outcome:
     keys = keyring(read_export(file, state, name))
     if not keys:
         raise KubernetesError(
-            "backup/no-key", f"the record in {file} has no backup key", where=str(file),
+            "backup/no-key",
+            f"the record in {file} has no backup key",
+            where=str(file),
             hint="use one that was exported after the first backup",
-        )  # fmt: skip
+        )
     with _locked(state, "state import"):
         saved = state.save(with_keyring(state.load() or Record(cluster=name), keys))
     data = {"cluster": name, "revision": saved.revision, "from": 0}

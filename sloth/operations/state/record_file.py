@@ -41,9 +41,11 @@ def read_export(path: Path, state: History, cluster: str) -> Record:
     record = state.opened(blob, str(path)) if is_sealed(blob) else _plain(blob, path)
     if record.cluster != cluster:
         raise StateError(
-            "state/other-cluster", f"{path} contains the record of {record.cluster}, not of {cluster}", where=str(path),
+            "state/other-cluster",
+            f"{path} contains the record of {record.cluster}, not of {cluster}",
+            where=str(path),
             hint=f"sloth state import {path} --cluster {record.cluster}",
-        )  # fmt: skip
+        )
     return record
 
 
@@ -54,12 +56,14 @@ def _plain(blob: bytes, path: Path) -> Record:
             raise NewerRecord(f"schema {record.schema}; this version knows {SCHEMA}")
     except NewerRecord as error:
         raise StateError(
-            "state/newer", f"{path} was written by a newer sloth ({error})", where=str(path),
-            hint=upgrade_hint(),
-        ) from error  # fmt: skip
+            "state/newer", f"{path} was written by a newer sloth ({error})", where=str(path), hint=upgrade_hint()
+        ) from error
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
         raise StateError(
-            "state/no-export", f"{path} was not written by `sloth state export`", detail=f"{type(error).__name__}: {error}",
-            where=str(path), hint="fill in `sloth state export FILE`",
-        ) from error  # fmt: skip
+            "state/no-export",
+            f"{path} was not written by `sloth state export`",
+            detail=f"{type(error).__name__}: {error}",
+            where=str(path),
+            hint="fill in `sloth state export FILE`",
+        ) from error
     return record

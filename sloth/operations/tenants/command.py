@@ -45,10 +45,21 @@ def register(group: typer.Typer) -> None:
 
     @verb(group, "create")
     def create(
-        options: Options, name: Name, *, source: From = None, cpu: Cpu = None, memory: Memory = None, storage: Storage = None,
-        pods: Pods = None, viewer: Viewers = None, developer: Developers = None, operator: Operators = None,
-        allow_from: AllowFrom = None, internet: Internet = None, yes: Yes = False,
-    ) -> Outcome:  # fmt: skip
+        options: Options,
+        name: Name,
+        *,
+        source: From = None,
+        cpu: Cpu = None,
+        memory: Memory = None,
+        storage: Storage = None,
+        pods: Pods = None,
+        viewer: Viewers = None,
+        developer: Developers = None,
+        operator: Operators = None,
+        allow_from: AllowFrom = None,
+        internet: Internet = None,
+        yes: Yes = False,
+    ) -> Outcome:
         """Create a tenant, or change it to what the file and the flags say. Everything else gets its default."""
         flags = {
             "cpu": cpu, "memory": memory, "storage": storage, "pods": pods, "viewers": viewer or None,

@@ -334,9 +334,13 @@ class Fake(base.Fake):
         for name, (cpus, memory, price, places) in SIZES.items():
             open_ones = [place for place in places if not self.faults.full & {place, name, f"{name}@{place}"}]
             yield {
-                "slug": name, "vcpus": cpus, "memory": memory, "priceMonthly": price, "regions": open_ones,
+                "slug": name,
+                "vcpus": cpus,
+                "memory": memory,
+                "priceMonthly": price,
+                "regions": open_ones,
                 "available": bool(open_ones),
-            }  # fmt: skip
+            }
 
     def _records(self, args: Mapping[str, Any]) -> dict[str, Any]:
         if args["domain"] != zones.ZONE:

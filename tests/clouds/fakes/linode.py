@@ -130,8 +130,12 @@ def _instance(fake: Fake, item: Item) -> dict[str, Any]:
 
 
 def _inside(fake: Fake, cidr: str) -> str:
-    taken = {one["ipv4"]["vpc"] for item in fake.all(INSTANCE) for one in item.get("interfaces", ()) if one["purpose"] == "vpc"
-             and "ipv4" in one}  # fmt: skip
+    taken = {
+        one["ipv4"]["vpc"]
+        for item in fake.all(INSTANCE)
+        for one in item.get("interfaces", ())
+        if one["purpose"] == "vpc" and "ipv4" in one
+    }
     return next(str(host) for host in list(ip_network(cidr).hosts())[1:500] if str(host) not in taken)
 
 

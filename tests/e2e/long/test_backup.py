@@ -23,11 +23,13 @@ def rows(bed):
 def add_rows(bed, first, count):
     items = [
         {
-            "apiVersion": "v1", "kind": "ConfigMap", "data": {"value": f"{number * number}"},
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
+            "data": {"value": f"{number * number}"},
             "metadata": {"name": f"row-{number}", "labels": {"kind": "row"}},
         }
         for number in range(first, first + count)
-    ]  # fmt: skip
+    ]
     bed.kubectl("create", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
 
 

@@ -101,8 +101,11 @@ class World(Bed):
             with image.open("rb") as stream:
                 subprocess.run(
                     ["docker", "exec", "-i", self.container(node), "sh", "-c", f"{CTR[self.distro]} images import -"],
-                    stdin=stream, check=True, capture_output=True, timeout=120,
-                )  # fmt: skip
+                    stdin=stream,
+                    check=True,
+                    capture_output=True,
+                    timeout=120,
+                )
 
     def rows(self):
         found = json.loads(self.kubectl("get", "configmaps", "-l", "kind=row", "-o", "json"))["items"]

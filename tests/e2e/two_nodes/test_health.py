@@ -102,8 +102,11 @@ def test_a_service_that_stopped_is_named_at_once(bed, unit):
 
 def test_changes_by_hand_are_drift_with_their_layer(bed):
     bed.kubectl("label", "node", "work-1", "sloth.dev/pool=hand", "--overwrite")
-    bed.inside("work-1", "touch -r /etc/containerd/config.toml /tmp/then && echo '# by hand' >>/etc/containerd/config.toml"
-               " && touch -r /tmp/then /etc/containerd/config.toml")  # fmt: skip
+    bed.inside(
+        "work-1",
+        "touch -r /etc/containerd/config.toml /tmp/then && echo '# by hand' >>/etc/containerd/config.toml"
+        " && touch -r /tmp/then /etc/containerd/config.toml",
+    )
     drift = {(row["layer"], row["node"], row["what"]) for row in bed.json("status", "--drift", code=4)["data"]["drift"]}
     assert {("host", "work-1", "write /etc/containerd/config.toml"), ("kubernetes", "", "label work-1")} <= drift
     assert {layer for layer, _, _ in drift} == {"host", "kubernetes"}

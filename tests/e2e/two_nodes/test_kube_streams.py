@@ -121,10 +121,14 @@ def test_the_async_client_does_the_same(config, folder, tmp_path):
 
 def sloth(config, *words, stdin=b""):
     done = subprocess.run(
-        [SLOTH, "kube", *words, "--kubeconfig", str(config)] if "--" not in words else
-        [SLOTH, "kube", words[0], "--kubeconfig", str(config), *words[1:]],
-        input=stdin, capture_output=True, timeout=120, check=False,
-    )  # fmt: skip
+        [SLOTH, "kube", *words, "--kubeconfig", str(config)]
+        if "--" not in words
+        else [SLOTH, "kube", words[0], "--kubeconfig", str(config), *words[1:]],
+        input=stdin,
+        capture_output=True,
+        timeout=120,
+        check=False,
+    )
     return done.returncode, done.stdout, done.stderr
 
 

@@ -80,10 +80,13 @@ class Programs:
         with (self.folder / f"{image}.log").open("wb") as log:
             self.running.append(
                 subprocess.Popen(
-                    [program, *map(str, arguments)], stdout=log, stderr=subprocess.STDOUT, cwd=self.folder,
+                    [program, *map(str, arguments)],
+                    stdout=log,
+                    stderr=subprocess.STDOUT,
+                    cwd=self.folder,
                     env={"PATH": os.environ["PATH"], "HOME": str(self.folder), **(env or {})},
                 )
-            )  # fmt: skip
+            )
 
     def stop(self):
         for process in self.running:

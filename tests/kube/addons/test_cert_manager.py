@@ -66,9 +66,14 @@ def programs(tmp_path_factory):
             made.start("cert-manager-controller", f"--config={settings}")
             tls = {"secretNamespace": SPACE, "secretName": "cert-manager-webhook-ca", "dnsNames": ["localhost"]}
             settings = configured(
-                made, objects, f"{SPACE}-webhook", kubeConfig=str(accounts[f"{SPACE}-webhook"]), securePort=port,
-                healthzPort=free_port(), tlsConfig={"dynamic": tls},
-            )  # fmt: skip
+                made,
+                objects,
+                f"{SPACE}-webhook",
+                kubeConfig=str(accounts[f"{SPACE}-webhook"]),
+                securePort=port,
+                healthzPort=free_port(),
+                tlsConfig={"dynamic": tls},
+            )
             made.start("cert-manager-webhook", f"--config={settings}")
             settings = configured(made, objects, f"{SPACE}-cainjector")
             made.start("cert-manager-cainjector", f"--config={settings}", f"--kubeconfig={accounts[f'{SPACE}-cainjector']}")

@@ -31,9 +31,10 @@ def other(client):
 def bare(item):
     """Without what tells one object from its twin in another namespace."""
     meta = {
-        key: value for key, value in item["metadata"].items()
+        key: value
+        for key, value in item["metadata"].items()
         if key not in ("namespace", "uid", "resourceVersion", "creationTimestamp", "managedFields", "generation")
-    }  # fmt: skip
+    }
     owners = [
         {key: value for key, value in each.items() if key != "time"}
         for each in item["metadata"].get("managedFields", ())

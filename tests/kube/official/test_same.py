@@ -90,9 +90,14 @@ def by_theirs(python, connection, space, folder):
     ca = str(folder / "ca.crt") if connection.ca else ""
     settings = {"url": connection.server, "token": connection.token.reveal(), "ca": ca}
     done = subprocess.run(
-        [python, PROGRAM, json.dumps(settings), space], input=json.dumps(ours.things(space)), capture_output=True, text=True,
-        timeout=120, check=False, env={"PATH": os.environ["PATH"], "HOME": str(folder)},
-    )  # fmt: skip
+        [python, PROGRAM, json.dumps(settings), space],
+        input=json.dumps(ours.things(space)),
+        capture_output=True,
+        text=True,
+        timeout=120,
+        check=False,
+        env={"PATH": os.environ["PATH"], "HOME": str(folder)},
+    )
     assert done.returncode == 0, done.stderr[-2000:]
     found = [json.loads(line) for line in done.stdout.splitlines()]
     assert [each["name"] for each in found] == NAMES

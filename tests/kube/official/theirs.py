@@ -34,9 +34,13 @@ def corpus(api, space, things):
         core.patch_namespaced_config_map("c1", space, {"data": {"n": "9"}}, _content_type=MERGE, **STRICT)
         seen = watch.Watch()
         for event in seen.stream(
-            core.list_namespaced_config_map, space, label_selector="mine=1", resource_version=version, timeout_seconds=60,
+            core.list_namespaced_config_map,
+            space,
+            label_selector="mine=1",
+            resource_version=version,
+            timeout_seconds=60,
             allow_watch_bookmarks=True,
-        ):  # fmt: skip
+        ):
             if event["type"] != "BOOKMARK":
                 seen.stop()
                 return [event["type"], event["object"].metadata.name]

@@ -59,9 +59,14 @@ class Stage:
         )
         self.events = []
         self.adapters = Adapters(
-            transport=FakeTransport(), state=MemoryState(), machines=lambda name: FakeMachines(), emit=self.events.append,
-            api=KubeTransport(), journal=Journal(folder / "journal.jsonl"), verb="test",
-        )  # fmt: skip
+            transport=FakeTransport(),
+            state=MemoryState(),
+            machines=lambda name: FakeMachines(),
+            emit=self.events.append,
+            api=KubeTransport(),
+            journal=Journal(folder / "journal.jsonl"),
+            verb="test",
+        )
 
     def run(self, *phases, adapters=None, cluster=None):
         return run_phases([Login(self.node.login(node="cp-1")), *phases], cluster or self.cluster, adapters or self.adapters)

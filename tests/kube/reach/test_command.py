@@ -53,14 +53,22 @@ class Shop:
             "contexts": [{"name": "shop", "context": {"cluster": "shop", "user": "admin"}}],
         }  # fmt: skip
         lease = Lease(
-            name="control-a", pool="control", role="control-plane", provider="ssh", mesh_address="127.0.0.1",
+            name="control-a",
+            pool="control",
+            role="control-plane",
+            provider="ssh",
+            mesh_address="127.0.0.1",
             pod_cidr="10.42.0.0/24",
-        )  # fmt: skip
+        )
         document = {**self.document, "spec": {**self.document["spec"], **(spec or {})}}
         record = Record(
-            cluster="shop", leases=(lease,), nodes={"control-a": NodeRecord(joined=joined)}, document=document,
-            kubeconfig=Secret(yaml.safe_dump(config)), addons=addons or {},
-        )  # fmt: skip
+            cluster="shop",
+            leases=(lease,),
+            nodes={"control-a": NodeRecord(joined=joined)},
+            document=document,
+            kubeconfig=Secret(yaml.safe_dump(config)),
+            addons=addons or {},
+        )
         state = state_of(self.options, "shop")
         state.lock("test")
         known = state.load()

@@ -48,9 +48,10 @@ def test_of_several_pods_the_one_that_can_answer(shop):
         find(shop, "deploy/shop")
     assert caught.value.code == "kube/no-pods"
     for item in (
-        pod("old", phase="Pending", app="shop", tier="a"), pod("other", ready=True, app="shop", tier="z"),
+        pod("old", phase="Pending", app="shop", tier="a"),
+        pod("other", ready=True, app="shop", tier="z"),
         pod("running", app="shop", tier="a"),
-    ):  # fmt: skip
+    ):
         put(shop, item)
     assert find(shop, "deploy/shop") == "running"
     put(shop, pod("ready", ready=True, app="shop", tier="b"))

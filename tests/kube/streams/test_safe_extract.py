@@ -63,9 +63,13 @@ def test_names_that_lead_elsewhere_end_the_copy(land, tmp_path, name, kind):
 part = st.sampled_from(["a", "b", "..", ".", "", "/", "c d", "\n", "\x1b[31m", "ü", "\udcff", "-rf"])
 path = st.lists(part, min_size=1, max_size=5).map("/".join)
 entry = st.builds(
-    Entry, name=path.map(lambda text: "base/" + text) | path, kind=st.sampled_from(["file", "directory", "symlink", "hardlink"]),
-    size=st.just(0), mode=st.integers(0, 0o7777), link=path | path.map(lambda text: "base/" + text),
-)  # fmt: skip
+    Entry,
+    name=path.map(lambda text: "base/" + text) | path,
+    kind=st.sampled_from(["file", "directory", "symlink", "hardlink"]),
+    size=st.just(0),
+    mode=st.integers(0, 0o7777),
+    link=path | path.map(lambda text: "base/" + text),
+)
 
 
 def goes_round(link):
@@ -135,9 +139,11 @@ def test_second_names_only_of_files_that_came(land, tmp_path):
     (tmp_path / "here" / "copy").mkdir(parents=True)
     (tmp_path / "here" / "copy" / "old").write_text("of this machine")
     landing = land(
-        *file("base/a", b"1"), Entry("base/b", "hardlink", link="base/a"), Entry("base/c", "hardlink", link="base/old"),
+        *file("base/a", b"1"),
+        Entry("base/b", "hardlink", link="base/a"),
+        Entry("base/c", "hardlink", link="base/old"),
         Entry("base/d", "hardlink", link="base/nothing"),
-    )  # fmt: skip
+    )
     assert [name for name, _ in landing.left_out] == ["base/c", "base/d"]
     assert os.path.samefile(tmp_path / "here" / "copy" / "a", tmp_path / "here" / "copy" / "b")
 
@@ -150,9 +156,12 @@ def test_devices_and_pipes_are_left_out(land, tmp_path):
 
 def test_modes_are_kept_but_for_what_gives_others_power(land, tmp_path):
     land(
-        Entry("base", "directory", mode=0o500), Entry("base/locked", "directory", mode=0o000),
-        *file("base/locked/run", mode=0o6777), *file("base/secret", mode=0o600), *file("base/closed", mode=0),
-    )  # fmt: skip
+        Entry("base", "directory", mode=0o500),
+        Entry("base/locked", "directory", mode=0o000),
+        *file("base/locked/run", mode=0o6777),
+        *file("base/secret", mode=0o600),
+        *file("base/closed", mode=0),
+    )
     modes = {name: stat.S_IMODE(os.lstat(tmp_path / "here" / name).st_mode) for name in below(tmp_path / "here")}
     assert modes == {
         "copy": 0o700, "copy/locked": 0o700, "copy/locked/run": 0o755, "copy/secret": 0o600, "copy/closed": 0o600,

@@ -13,11 +13,23 @@ from sloth.state import crypt
 from sloth.state.vault import Vault
 
 FULL = Connection(
-    "https://h", b"ca", True, "sni", "http://proxy", b"certificate", Secret("key-of-a-client"), Secret("token-of-a-user"),
-    Path("/t"), "me", Secret("pass-word"), ExecPlugin("x", ("a",), (("k", "v"),), cluster_config={"deep": [1]}),
+    "https://h",
+    b"ca",
+    True,
+    "sni",
+    "http://proxy",
+    b"certificate",
+    Secret("key-of-a-client"),
+    Secret("token-of-a-user"),
+    Path("/t"),
+    "me",
+    Secret("pass-word"),
+    ExecPlugin("x", ("a",), (("k", "v"),), cluster_config={"deep": [1]}),
     Oidc("https://idp", "c", Secret("client-secret"), Secret("id-token-1"), Secret("refresh-1"), b"", "u", Path("/f")),
-    Impersonation("jo", ("g",), "7", (("k", ("v",)),)), "space", "name",
-)  # fmt: skip
+    Impersonation("jo", ("g",), "7", (("k", ("v",)),)),
+    "space",
+    "name",
+)
 
 
 def vault(folder, passphrase="a passphrase for tests"):

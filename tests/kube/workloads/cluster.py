@@ -35,11 +35,15 @@ class ControlledKube(RealKube):
         self.tool = kubectl_path()  # now: tests change where sloth keeps its artifacts
         path = self.kubeconfig()
         self._spawn(
-            binary("kube-controller-manager", self.folder), f"--kubeconfig={path}", "--leader-elect=false",
-            "--bind-address=127.0.0.1", "--secure-port=0", f"--controllers={','.join(CONTROLLERS)}",
+            binary("kube-controller-manager", self.folder),
+            f"--kubeconfig={path}",
+            "--leader-elect=false",
+            "--bind-address=127.0.0.1",
+            "--secure-port=0",
+            f"--controllers={','.join(CONTROLLERS)}",
             "--use-service-account-credentials=false",
             f"--service-account-private-key-file={self.folder / 'sa.key'}",
-        )  # fmt: skip
+        )
 
     def kubeconfig(self, namespace="default"):
         """A kubeconfig file of the administrator."""
@@ -146,9 +150,15 @@ def ready_status(pod):
     on.append({"type": "PodScheduled", "status": "True", "lastTransitionTime": now})
     containers = [
         {
-            "name": each["name"], "image": each["image"], "imageID": f"sha256:{each['name']}", "ready": True, "started": True,
-            "restartCount": 0, "containerID": f"hand://{each['name']}", "state": {"running": {"startedAt": now}},
+            "name": each["name"],
+            "image": each["image"],
+            "imageID": f"sha256:{each['name']}",
+            "ready": True,
+            "started": True,
+            "restartCount": 0,
+            "containerID": f"hand://{each['name']}",
+            "state": {"running": {"startedAt": now}},
         }
         for each in pod["spec"]["containers"]
-    ]  # fmt: skip
+    ]
     return {"phase": "Running", "podIP": "10.9.0.1", "startTime": now, "conditions": on, "containerStatuses": containers}

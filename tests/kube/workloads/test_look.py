@@ -150,10 +150,21 @@ def test_a_pod(client, space):
     put(client, space, event("a", 10, **{"involvedObject": {"kind": "Pod", "name": "web", "uid": made["metadata"]["uid"]}}))
     text = told(client, "po", "web", space)
     for words in (
-        "State:  Failed: a container ends again", "Container app:", "Waiting: CrashLoopBackOff: back-off",
-        "OOMKilled, exit code 137", "Restarts:", "<from Secret s, key k>", "<from ConfigMap c>", "cpu=100m", "memory=1Gi",
-        "http get :80/live", "/data", "configMap name=c", "said a", "not scheduled",
-    ):  # fmt: skip
+        "State:  Failed: a container ends again",
+        "Container app:",
+        "Waiting: CrashLoopBackOff: back-off",
+        "OOMKilled, exit code 137",
+        "Restarts:",
+        "<from Secret s, key k>",
+        "<from ConfigMap c>",
+        "cpu=100m",
+        "memory=1Gi",
+        "http get :80/live",
+        "/data",
+        "configMap name=c",
+        "said a",
+        "not scheduled",
+    ):
         assert " ".join(words.split()) in " ".join(text.split()), words
 
 
@@ -184,15 +195,18 @@ def test_a_service_with_its_endpoints(client, space):
     )
     client.create(
         {
-            "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
-            "metadata": {"name": "s-1", "labels": {"kubernetes.io/service-name": "s"}}, "ports": [{"name": "http", "port": 8080}],
+            "apiVersion": "discovery.k8s.io/v1",
+            "kind": "EndpointSlice",
+            "addressType": "IPv4",
+            "metadata": {"name": "s-1", "labels": {"kubernetes.io/service-name": "s"}},
+            "ports": [{"name": "http", "port": 8080}],
             "endpoints": [
                 {"addresses": ["10.0.0.5"], "conditions": {"ready": True}},
                 {"addresses": ["10.0.0.6"], "conditions": {"ready": False}},
             ],
         },
         space,
-    )  # fmt: skip
+    )
     text = " ".join(told(client, "svc", "s", space).split())
     assert "80 http TCP 8080 10.0.0.5:8080" in text
     assert "Not ready: 10.0.0.6" in text

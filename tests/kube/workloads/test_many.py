@@ -115,10 +115,18 @@ def test_tables_become_one(two):
     for client in (one, other):
         for at in range(2):
             meta = {"name": f"e{at}", "namespace": "default"}
-            client.create({
-                "apiVersion": "v1", "kind": "Event", "metadata": meta, "type": "Normal", "reason": "Why", "message": "m",
-                "involvedObject": {"kind": "Pod", "name": "p"}, "lastTimestamp": f"2026-01-01T00:00:0{at}Z",
-            })  # fmt: skip
+            client.create(
+                {
+                    "apiVersion": "v1",
+                    "kind": "Event",
+                    "metadata": meta,
+                    "type": "Normal",
+                    "reason": "Why",
+                    "message": "m",
+                    "involvedObject": {"kind": "Pod", "name": "p"},
+                    "lastTimestamp": f"2026-01-01T00:00:0{at}Z",
+                }
+            )
     lines = [line.split() for line in run("events", *BOTH)[1].splitlines()]
     assert (lines[0][0], [line[0] for line in lines[1:]]) == ("CLUSTER", ["a", "a", "b", "b"])
     assert len(run("events", *BOTH, "--no-headers")[1].splitlines()) == 4

@@ -118,8 +118,17 @@ def test_events(either, space):
     now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     for name, kind, about in (("a", "Normal", "web"), ("b", "Warning", "web"), ("c", "Warning", "other")):
         either.create(
-            {"apiVersion": "v1", "kind": "Event", "metadata": {"name": name}, "type": kind, "reason": name.upper(),
-             "lastTimestamp": now, "involvedObject": {"kind": "Pod", "name": about, "namespace": space}}, space)  # fmt: skip
+            {
+                "apiVersion": "v1",
+                "kind": "Event",
+                "metadata": {"name": name},
+                "type": kind,
+                "reason": name.upper(),
+                "lastTimestamp": now,
+                "involvedObject": {"kind": "Pod", "name": about, "namespace": space},
+            },
+            space,
+        )
     reasons = [event["reason"] for event in either.events(space)]
     assert set(reasons) >= {"A", "B", "C"}
     mine = either.events(space, kind="pod", name="web")

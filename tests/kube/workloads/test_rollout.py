@@ -136,15 +136,18 @@ def with_history(client, space):
         inner["metadata"]["labels"]["pod-template-hash"] = f"h{number}"
         client.create(
             {
-                "apiVersion": "apps/v1", "kind": "ReplicaSet",
+                "apiVersion": "apps/v1",
+                "kind": "ReplicaSet",
                 "metadata": {
-                    "name": f"web-{number}", "labels": {"app": "web"}, "ownerReferences": [owned_by(item)],
+                    "name": f"web-{number}",
+                    "labels": {"app": "web"},
+                    "ownerReferences": [owned_by(item)],
                     "annotations": {NUMBER: str(number), "kubernetes.io/change-cause": f"to {name}"},
                 },
                 "spec": {"replicas": 0, "selector": {"matchLabels": {"app": "web"}}, "template": inner},
             },
             space,
-        )  # fmt: skip
+        )
     set_image(client, "deploy", space, "app:2")
 
 

@@ -77,8 +77,12 @@ class Removal(NodeFlow):
 
     def wrong(self) -> list[str]:
         found = [] if self.leases() == set(self.machines()) == {"cp-1", "work-2"} else [f"there are {sorted(self.machines())}"]
-        return found + ([] if "provider: local, count: 1}\n    - {name: work, role: worker, provider: local, count: 1}" in
-                        self.world.spec.read_text() else ["the spec says something else"])  # fmt: skip
+        return found + (
+            []
+            if "provider: local, count: 1}\n    - {name: work, role: worker, provider: local, count: 1}"
+            in self.world.spec.read_text()
+            else ["the spec says something else"]
+        )
 
 
 class Replacement(NodeFlow):

@@ -36,8 +36,9 @@ def world(tmp_path, monkeypatch):
     def noting(name):
         real = getattr(UpgradableToy, name)
         return lambda self, node, cluster: [
-            *real(self, node, cluster), Put(path=f"/etc/toy.{name}", content=cluster.delivery.artifacts[0].file),
-        ]  # fmt: skip
+            *real(self, node, cluster),
+            Put(path=f"/etc/toy.{name}", content=cluster.delivery.artifacts[0].file),
+        ]
 
     monkeypatch.setattr(
         toy, "_kube", lambda host: [*probe(host), f"arch={'arm64' if re.match(world.arm, host.name) else 'amd64'}"]

@@ -51,9 +51,12 @@ def site(tmp_path):
 def here(tmp_path):
     state = SimpleNamespace(save=lambda record: replace(record, revision=record.revision + 1))
     return SimpleNamespace(
-        options=Options(state_dir=tmp_path / "data"), loaded=SimpleNamespace(spec=ClusterSpec(name="shop")),
-        adapters=SimpleNamespace(state=state), record=RECORD, login=lambda node: node,
-    )  # fmt: skip
+        options=Options(state_dir=tmp_path / "data"),
+        loaded=SimpleNamespace(spec=ClusterSpec(name="shop")),
+        adapters=SimpleNamespace(state=state),
+        record=RECORD,
+        login=lambda node: node,
+    )
 
 
 def carried(site, place, name=""):

@@ -395,9 +395,12 @@ def fleet_run(fleet: Fleet, batch: str, unavailable: str = "100%") -> Cluster:
         PoolSpec(name="work", role="worker", provider="local", count=len(fleet.names) - 3, max_unavailable=unavailable),
     )
     record = Record(
-        cluster="big", leases=leases, kubernetes_version=OLD, kubeconfig=Secret("kind: Config"),
+        cluster="big",
+        leases=leases,
+        kubernetes_version=OLD,
+        kubeconfig=Secret("kind: Config"),
         nodes={name: NodeRecord(joined=True, host_keys=("ssh-ed25519 A",)) for name in fleet.names},
-    )  # fmt: skip
+    )
     machines = [Machine(name=name, id=name, address=name) for name in fleet.names]
     toy = UpgradableToy()
     tools = Tools(

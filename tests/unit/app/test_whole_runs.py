@@ -74,8 +74,12 @@ def test_a_plan_says_what_up_then_does(world):
     up(world)
     done = {title for title in heard if ": " in title}
     planned = {f"{step['node']}: {step['title']}" for step in plan["steps"] if step["node"]}
-    changing = {f"{node}: {entry['step']}" for entry in journal(world) if entry["kind"] == "after" and entry["changed"]
-                for node in [entry["node"]]}  # fmt: skip
+    changing = {
+        f"{node}: {entry['step']}"
+        for entry in journal(world)
+        if entry["kind"] == "after" and entry["changed"]
+        for node in [entry["node"]]
+    }
     assert changing <= planned
     assert changing <= done
 

@@ -40,11 +40,18 @@ def build(tmp_path, monkeypatch, *packages, name="layer.tar"):
 @needs_dpkg
 def test_a_layer_is_the_packages_merged(tmp_path, monkeypatch):
     tables = package(
-        tmp_path, "iptables",
-        {"usr/sbin/xtables-nft-multi": "prog", "lib/x86_64-linux-gnu/libx.so.1": "lib", "usr/share/doc/iptables/copyright": "no",
-         "usr/lib/x86_64-linux-gnu/gconv/UTF-16.so": "no", "usr/share/man/man8/x.8": "no", "usr/lib/systemd/system/x": "no"},
+        tmp_path,
+        "iptables",
+        {
+            "usr/sbin/xtables-nft-multi": "prog",
+            "lib/x86_64-linux-gnu/libx.so.1": "lib",
+            "usr/share/doc/iptables/copyright": "no",
+            "usr/lib/x86_64-linux-gnu/gconv/UTF-16.so": "no",
+            "usr/share/man/man8/x.8": "no",
+            "usr/lib/systemd/system/x": "no",
+        },
         [("sbin/iptables-nft", "xtables-nft-multi")],
-    )  # fmt: skip
+    )
     other = package(tmp_path, "other", {"bin/other": "other"})
     found = build(tmp_path, monkeypatch, tables, other)
     files = {name: content for name, (member, content) in found.items() if member.isfile()}

@@ -48,9 +48,14 @@ def mirror(tmp_path):
 @pytest.fixture
 def tool(node):
     return Artifact(
-        name="tool", version="v1", kind="binary", sha256=hashlib.sha256(CONTENT).hexdigest(), size=len(CONTENT),
-        file="tool/v1/linux-amd64/tool", path=f"{node}/opt/new dir/tool",
-    )  # fmt: skip
+        name="tool",
+        version="v1",
+        kind="binary",
+        sha256=hashlib.sha256(CONTENT).hexdigest(),
+        size=len(CONTENT),
+        file="tool/v1/linux-amd64/tool",
+        path=f"{node}/opt/new dir/tool",
+    )
 
 
 def image_of(artifact):

@@ -16,9 +16,15 @@ from sloth.operations.mirror.serve import serve
 
 TOOL = Need(name="tool", version="v1", kind="binary", path="/usr/local/bin/tool", source="one", package="x.io/one/tool")
 IMAGE = Need(
-    name="etcd", version="3.6", source_version="v3.7", kind="image", path="/etcd", ref="r.io/etcd:{version}",
-    source="two", package="x.io/two/etcd",
-)  # fmt: skip
+    name="etcd",
+    version="3.6",
+    source_version="v3.7",
+    kind="image",
+    path="/etcd",
+    ref="r.io/etcd:{version}",
+    source="two",
+    package="x.io/two/etcd",
+)
 NEEDS = (TOOL, IMAGE)
 
 

@@ -19,10 +19,16 @@ ARTIFACT = KUBELET.artifact(sha256="a" * 64, size=5)
 
 names = st.text(st.characters(codec="utf-8", exclude_characters="\0"), min_size=1, max_size=20)
 entries = st.builds(
-    Entry, name=names, version=names, kind=st.sampled_from(["binary", "image"]), file=names,
-    size=st.integers(0, 1 << 40), sha256=st.text("0123456789abcdef", min_size=64, max_size=64), origin=names,
+    Entry,
+    name=names,
+    version=names,
+    kind=st.sampled_from(["binary", "image"]),
+    file=names,
+    size=st.integers(0, 1 << 40),
+    sha256=st.text("0123456789abcdef", min_size=64, max_size=64),
+    origin=names,
     recipe=st.just("") | names,
-)  # fmt: skip
+)
 
 
 @given(st.lists(entries, unique_by=lambda each: (each.name, each.kind, each.file)))

@@ -23,14 +23,20 @@ from sloth.model.artifact import Need
 
 ROOT = Path(__file__).resolve().parents[3]
 A = Need(
-    name="a", version="v1", kind="binary", path="/usr/local/bin/a", source="one", package="x.io/one/cmd/a",
-    ldflags="-s -w -X v=1",
-)  # fmt: skip
+    name="a", version="v1", kind="binary", path="/usr/local/bin/a", source="one", package="x.io/one/cmd/a", ldflags="-s -w -X v=1"
+)
 B = replace(A, name="b", path="/usr/local/bin/b", package="x.io/one/cmd/b")
 SERVER = Need(
-    name="etcd", version="3.6", source_version="v3.7", kind="image", path="/usr/local/bin/etcd", ref="r.io/etcd:{version}",
-    source="two", package="x.io/two/server/v3", tags="no_btrfs",
-)  # fmt: skip
+    name="etcd",
+    version="3.6",
+    source_version="v3.7",
+    kind="image",
+    path="/usr/local/bin/etcd",
+    ref="r.io/etcd:{version}",
+    source="two",
+    package="x.io/two/server/v3",
+    tags="no_btrfs",
+)
 
 
 @pytest.fixture

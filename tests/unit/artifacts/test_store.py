@@ -101,9 +101,8 @@ def test_what_a_killed_process_left_goes_with_the_next(store, tmp_path):
         "Store(Path(sys.argv[1])).put(slow())"
     )
     child = subprocess.Popen(
-        [sys.executable, "-c", code, str(tmp_path / "cache")],
-        stdout=subprocess.PIPE, env={**os.environ, "PYTHONPATH": str(ROOT)},
-    )  # fmt: skip
+        [sys.executable, "-c", code, str(tmp_path / "cache")], stdout=subprocess.PIPE, env={**os.environ, "PYTHONPATH": str(ROOT)}
+    )
     assert child.stdout.readline() == b"ready\n"
     assert len(list((tmp_path / "cache/tmp").iterdir())) == 1
     with store.scratch():

@@ -38,10 +38,13 @@ def upstream(store, events, http):
 
 def plain(web, name="kubelet"):
     return Need(
-        name=name, version="v1.2.3", kind="binary", path=f"/usr/local/bin/{name}",
+        name=name,
+        version="v1.2.3",
+        kind="binary",
+        path=f"/usr/local/bin/{name}",
         url=web.url + "/{version}/bin/linux/{arch}/" + name,
         checksum_url=web.url + "/{version}/bin/linux/{arch}/" + name + ".sha256",
-    )  # fmt: skip
+    )
 
 
 def packed(web, member):
@@ -118,10 +121,14 @@ def shasum(**files):
 def plugin(web, *, sha1=True):
     base = web.url + "/{version}/"
     return Need(
-        name="pulumi-resource-toy", version="v1.2.3", kind="binary", member="pulumi-resource-toy", sha1=sha1,
+        name="pulumi-resource-toy",
+        version="v1.2.3",
+        kind="binary",
+        member="pulumi-resource-toy",
+        sha1=sha1,
         url=f"{base}pulumi-resource-toy-{{version}}-linux-{{arch}}.tar.gz",
         checksum_url=f"{base}pulumi-toy_{{number}}_checksums.txt",
-    )  # fmt: skip
+    )
 
 
 ARCHIVE = "pulumi-resource-toy-v1.2.3-linux-amd64.tar.gz"
@@ -197,11 +204,14 @@ class Registry:
         self.web, self.token = web, token
         self.layer = gzip.compress(b"layer", mtime=0)
         self.config = b'{"os":"linux"}'
-        self.manifest = oci.compact({
-            "schemaVersion": 2, "mediaType": oci.MANIFEST,
-            "config": self.descriptor(self.config, oci.CONFIG),
-            "layers": [self.descriptor(self.layer, oci.LAYER + "+gzip")],
-        })  # fmt: skip
+        self.manifest = oci.compact(
+            {
+                "schemaVersion": 2,
+                "mediaType": oci.MANIFEST,
+                "config": self.descriptor(self.config, oci.CONFIG),
+                "layers": [self.descriptor(self.layer, oci.LAYER + "+gzip")],
+            }
+        )
         other = {**self.descriptor(b"arm", oci.MANIFEST), "platform": {"os": "linux", "architecture": "arm64"}}
         ours = {**self.descriptor(self.manifest, oci.MANIFEST), "platform": {"os": "linux", "architecture": "amd64"}}
         self.index = oci.compact({"schemaVersion": 2, "manifests": [other, ours]})
@@ -281,10 +291,14 @@ def test_an_artifact_with_files_is_unpacked_and_nothing_outside_of_the_folder(we
             tar.addfile(entry, io.BytesIO(b"x"))
         layer = data.getvalue()
         kind = "application/vnd.cncf.flux.content.v1.tar+gzip"  # fluxcd.io/flux/cheatsheets/oci-artifacts
-        manifest = oci.compact({
-            "schemaVersion": 2, "mediaType": oci.MANIFEST, "layers": [registry.descriptor(layer, kind)],
-            "config": registry.descriptor(registry.config, "application/vnd.cncf.flux.config.v1+json"),
-        })  # fmt: skip
+        manifest = oci.compact(
+            {
+                "schemaVersion": 2,
+                "mediaType": oci.MANIFEST,
+                "layers": [registry.descriptor(layer, kind)],
+                "config": registry.descriptor(registry.config, "application/vnd.cncf.flux.config.v1+json"),
+            }
+        )
         registry.put("/v2/a/b/manifests/v1", manifest)
         registry.put(f"/v2/a/b/blobs/sha256:{sha(layer)}", layer)
         if ok:

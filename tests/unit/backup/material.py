@@ -63,9 +63,13 @@ class Site:
         secret.parent.mkdir()
         secret.write_text("the very secret key of the authority")
         origin = Origin(
-            cluster="shop", node="control-1", distribution="kubeadm", kubernetes="v1.36.3", etcd_flags="--endpoints=none",
+            cluster="shop",
+            node="control-1",
+            distribution="kubeadm",
+            kubernetes="v1.36.3",
+            etcd_flags="--endpoints=none",
             paths=[str(secret), str(self.root / "pki" / "absent")],
-        )  # fmt: skip
+        )
         text = program(origin).replace(OWN, str(self.own)).replace(RUN, str(self.run))
         self.program = self.own / "backup"
         self.program.write_text(text.replace("PATH=/usr/local/bin:", f"PATH={self.root}/bin:/usr/local/bin:"))
@@ -77,8 +81,12 @@ class Site:
     def make(self, *words: str, code: int = 0, **env: str) -> subprocess.CompletedProcess[str]:
         """Run the program, and hold it to its exit code."""
         done = subprocess.run(
-            ["sh", str(self.program), *words], capture_output=True, text=True, check=False, timeout=60,
+            ["sh", str(self.program), *words],
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=60,
             env={**os.environ, "ETCD_DATA": str(self.data), **env},
-        )  # fmt: skip
+        )
         assert done.returncode == code, done.stdout + done.stderr
         return done

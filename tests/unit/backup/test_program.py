@@ -111,8 +111,10 @@ def test_openssl_itself_opens_it(site, tmp_path):
     path = site.spool / f"{name}.tar.gz.cms"
     done = subprocess.run(
         ["openssl", "cms", "-decrypt", "-inform", "DER", "-in", str(path), "-inkey", str(tmp_path / "key.pem")],
-        capture_output=True, check=True, timeout=60,
-    )  # fmt: skip
+        capture_output=True,
+        check=True,
+        timeout=60,
+    )
     assert done.stdout == archive(site, name)
 
 
@@ -154,8 +156,10 @@ def test_a_full_disk_is_said_before_and_leaves_the_last_one(site):
 @pytest.mark.parametrize("tool", ["openssl", "gzip", "tar"])
 def test_a_disk_that_fills_up_in_the_middle_leaves_no_half_one(site, tool):
     broken = site.root / "bin" / tool
-    broken.write_text('#!/bin/sh\nfor word in "$@"; do case $word in *.part|*.tar.gz) echo half >"$word" ;; esac; done\n'
-                      "echo 'write error: No space left on device' >&2; exit 1\n")  # fmt: skip
+    broken.write_text(
+        '#!/bin/sh\nfor word in "$@"; do case $word in *.part|*.tar.gz) echo half >"$word" ;; esac; done\n'
+        "echo 'write error: No space left on device' >&2; exit 1\n"
+    )
     broken.chmod(0o755)
     assert "No space left on device" in site.make(code=1).stderr
     assert [path.name for path in site.spool.iterdir() if not path.name.startswith(".")] == []

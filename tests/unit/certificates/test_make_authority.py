@@ -36,8 +36,21 @@ def test_what_it_signs_is_trusted_by_who_trusts_it_and_by_nobody_else(tmp_path):
         (tmp_path / f"{name}.key").write_text(key.reveal())
     paths = {each.name: str(each) for each in tmp_path.iterdir()}
     leaf, request = str(tmp_path / "leaf.crt"), str(tmp_path / "leaf.csr")
-    openssl("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", str(tmp_path / "k"),
-            "-subj", "/CN=x", "-out", request)  # fmt: skip
+    openssl(
+        "req",
+        "-new",
+        "-newkey",
+        "ec",
+        "-pkeyopt",
+        "ec_paramgen_curve:prime256v1",
+        "-nodes",
+        "-keyout",
+        str(tmp_path / "k"),
+        "-subj",
+        "/CN=x",
+        "-out",
+        request,
+    )
     openssl("x509", "-req", "-in", request, "-CA", paths["new.crt"], "-CAkey", paths["new.key"], "-CAcreateserial", "-out", leaf)
     bundle = tmp_path / "both.crt"
     bundle.write_text((tmp_path / "old.crt").read_text() + (tmp_path / "new.crt").read_text())

@@ -126,10 +126,17 @@ def test_what_several_pools_take_from_the_provider_is_one_problem():
 def test_quotas_count_what_the_cloud_counts():
     nodes = pool(count=2, size="small", location="north", volumes=[{"name": "a", "size": "1Gi"}, {"name": "b", "size": "1Gi"}])
     for what, limit, fine in [
-        ("vCPUs", 4, True), ("vCPUs", 3, False), ("Droplets", 2, True), ("Droplets", 1, False),
-        ("volumes", 4, True), ("volumes", 3, False), ("servers", -1, True), ("fixed addresses", 0, True),
-        ("memory (MiB)", 8192, True), ("memory (MiB)", 8191, False),
-    ]:  # fmt: skip
+        ("vCPUs", 4, True),
+        ("vCPUs", 3, False),
+        ("Droplets", 2, True),
+        ("Droplets", 1, False),
+        ("volumes", 4, True),
+        ("volumes", 3, False),
+        ("servers", -1, True),
+        ("fixed addresses", 0, True),
+        ("memory (MiB)", 8192, True),
+        ("memory (MiB)", 8191, False),
+    ]:
         _, problems = ask(nodes, offer=catalogue(quotas=(Quota(what=what, limit=limit),)))
         assert (codes(problems) == []) == fine, (what, limit)
 

@@ -17,9 +17,14 @@ from sloth.runtime.logins import make_key
 
 KEY = Secret("-----BEGIN OPENSSH PRIVATE KEY-----\nabc: #x\n-----END OPENSSH PRIVATE KEY-----\n", known=False)
 REQUEST = MachineRequest(
-    name="cp-1", cluster="demo", pool="cp", role="control-plane", ssh_public_key="ssh-ed25519 AAAA sloth-demo",
-    boot_key_private=KEY, boot_key_public="ssh-ed25519 BBBB boot",
-)  # fmt: skip
+    name="cp-1",
+    cluster="demo",
+    pool="cp",
+    role="control-plane",
+    ssh_public_key="ssh-ed25519 AAAA sloth-demo",
+    boot_key_private=KEY,
+    boot_key_public="ssh-ed25519 BBBB boot",
+)
 
 
 def config(request=REQUEST, **more):

@@ -33,9 +33,13 @@ class Machine(Context):
 
 
 def machine(
-    root: Path, *, commands: dict[str, tuple[int, str]] | None = None, programs: tuple[str, ...] = (), online: bool = False,
+    root: Path,
+    *,
+    commands: dict[str, tuple[int, str]] | None = None,
+    programs: tuple[str, ...] = (),
+    online: bool = False,
     **fields: Any,
-) -> Machine:  # fmt: skip
+) -> Machine:
     made = Machine(**{"providers": ("local",), "data_dir": root / "data", "root": root, "platform": "linux", **fields})
     for name, value in (("commands", commands or {}), ("programs", programs), ("online", online)):
         object.__setattr__(made, name, value)

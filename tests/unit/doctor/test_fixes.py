@@ -86,10 +86,13 @@ def test_everything_is_said_before_anything_is_asked_or_done(tmp_path: Path) -> 
         return True
 
     ran = apply_fixes(
-        [TUN, bad("overlay", commands=(("modprobe", "overlay"),))], tmp_path, context=context(tmp_path),
-        say=lambda text: story.append(f"say {text}"), ask=ask,
+        [TUN, bad("overlay", commands=(("modprobe", "overlay"),))],
+        tmp_path,
+        context=context(tmp_path),
+        say=lambda text: story.append(f"say {text}"),
+        ask=ask,
         run=lambda command: story.append(f"run {command[1]}"),
-    )  # fmt: skip
+    )
     assert story == [
         "say fix tun: modprobe tun", "say fix overlay: modprobe overlay", "ask",
         "say running: modprobe tun", "run tun", "say running: modprobe overlay", "run overlay",

@@ -57,10 +57,7 @@ def carried_out(phase, record=START.record, **settings):
     """The session and the events of a run of that phase."""
     session, events, state = Session(), [], MemoryState()
     state.save(record)
-    adapters = Adapters(
-        transport=SimpleNamespace(), state=state, machines=None, emit=events.append,
-        api=session, **settings,
-    )  # fmt: skip
+    adapters = Adapters(transport=SimpleNamespace(), state=state, machines=None, emit=events.append, api=session, **settings)
     try:
         run_phases([phase], replace(START, record=record), adapters)
     finally:

@@ -9,9 +9,16 @@ STEP = {"phase": "Mesh", "node": "cp-1", "title": "apply the peers", "predicted"
 LEASE = {"node": "cp-1", "role": "control-plane", "provider": "local", "mesh": "10.90.0.1", "pods": "10.42.0.0/24"}
 SERVER = {"node": "cp-1", "action": "create", "kind": "server", "name": "cp-1", "provider": "local", "cause": [], "detail": ""}
 THEN = SavedPlan(
-    cluster="demo", sloth="0.1.0", created="", spec={"a": "1", "b": "2"}, revision=3, kubernetes="v1.36.3", artifacts="x",
-    world={"local": {"cp-1": {"id": "i", "running": True}}}, plan={"machines": [], "steps": [STEP], "leases": [LEASE]},
-)  # fmt: skip
+    cluster="demo",
+    sloth="0.1.0",
+    created="",
+    spec={"a": "1", "b": "2"},
+    revision=3,
+    kubernetes="v1.36.3",
+    artifacts="x",
+    world={"local": {"cp-1": {"id": "i", "running": True}}},
+    plan={"machines": [], "steps": [STEP], "leases": [LEASE]},
+)
 
 
 def test_nothing_moved():

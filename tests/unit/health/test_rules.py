@@ -13,18 +13,7 @@ from sloth.health.severity import Severity
 from sloth.health.view import MEMBERS, NODES, PODS, SILENT, STATUS, WORDS
 from sloth.model.facts import Facts
 from sloth.testing.contract import reads_only
-from tests.unit.health.views import (
-    FILES,
-    NOW,
-    certificate,
-    healthy_view,
-    member,
-    node_line,
-    pod_line,
-    status,
-    told,
-    told_by_all,
-)  # fmt: skip
+from tests.unit.health.views import FILES, NOW, certificate, healthy_view, member, node_line, pod_line, status, told, told_by_all
 
 
 def problems(view, area=""):

@@ -52,9 +52,14 @@ def certificate(days: float) -> str:
 
 def lease(name: str, number: int, role: str = "control-plane") -> Lease:
     return Lease(
-        name=name, pool=name.partition("-")[0], role=role, provider="local",
-        mesh_address=f"10.90.0.{number}", pod_cidr=f"10.42.{number}.0/24", ordinal=number,
-    )  # fmt: skip
+        name=name,
+        pool=name.partition("-")[0],
+        role=role,
+        provider="local",
+        mesh_address=f"10.90.0.{number}",
+        pod_cidr=f"10.42.{number}.0/24",
+        ordinal=number,
+    )
 
 
 def node_line(name: str, ready: str = "True", version: str = VERSION, cordoned: str = "", more: str = "") -> str:
@@ -107,7 +112,7 @@ def healthy_view(servers: int = 3, workers: int = 1) -> View:
     running = frozenset(names)
     return View(
         leases=leases, running=running, version=VERSION, now=NOW, facts=facts, certificates=FILES, etcd=True, kubectl=True
-    )  # fmt: skip
+    )
 
 
 def told(view: View, name: str, **changes) -> View:

@@ -62,9 +62,11 @@ def test_the_agents_password_is_in_the_file_when_the_command_reads_it(tmp_path, 
         text = text.replace(path, f"{tmp_path}{path}")
         Path(f"{tmp_path}{path}").parent.mkdir(parents=True, exist_ok=True)
     for path, content in {
-        f"{flavour.data}/server/cred/passwd": PASSWD, f"{flavour.data}/server/token": f"{ROOT}::server:servers-old\n",
-        flavour.agent_token: "agents-new", "/etc/sloth/k3s/note": "",
-    }.items():  # fmt: skip
+        f"{flavour.data}/server/cred/passwd": PASSWD,
+        f"{flavour.data}/server/token": f"{ROOT}::server:servers-old\n",
+        flavour.agent_token: "agents-new",
+        "/etc/sloth/k3s/note": "",
+    }.items():
         at = Path(f"{tmp_path}{path}")
         at.parent.mkdir(parents=True, exist_ok=True)
         at.write_text(content)

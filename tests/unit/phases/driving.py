@@ -82,9 +82,14 @@ class Driver:
 
 def node(name: str, number: int = 1, role: Any = "worker", **machine: Any) -> Node:
     lease = Lease(
-        name=name, pool=name.rpartition("-")[0], role=role, provider="local",
-        mesh_address=f"10.90.0.{number}", pod_cidr=f"10.42.{number}.0/24", ordinal=number,
-    )  # fmt: skip
+        name=name,
+        pool=name.rpartition("-")[0],
+        role=role,
+        provider="local",
+        mesh_address=f"10.90.0.{number}",
+        pod_cidr=f"10.42.{number}.0/24",
+        ordinal=number,
+    )
     values = {"address": f"198.51.100.{number}", **machine}
     return Node(lease=lease, machine=Machine(name=name, id=name, **values))
 

@@ -25,10 +25,24 @@ from tests.unit.phases.driving import Driver, cluster, node
 
 KEYS = Keys(certificate="CERT", key=Secret("the-key-that-opens"), signing_key=Secret("the-key-that-signs"), signing_public="PUB")
 MANIFEST = Manifest(
-    name="c-20261125T172030Z", cluster="c", taken=1, node="cp-1", distribution="toy", kubernetes="v1", etcd="3.6.8", revision=42,
-    compacted=-1, hash=77, keys=9, data_size=1, data_sha256="d" * 64, files_sha256="f" * 64, archive_size=1,
-    archive_sha256="a" * 64, sealed_for="s",
-)  # fmt: skip
+    name="c-20261125T172030Z",
+    cluster="c",
+    taken=1,
+    node="cp-1",
+    distribution="toy",
+    kubernetes="v1",
+    etcd="3.6.8",
+    revision=42,
+    compacted=-1,
+    hash=77,
+    keys=9,
+    data_size=1,
+    data_sha256="d" * 64,
+    files_sha256="f" * 64,
+    archive_size=1,
+    archive_sha256="a" * 64,
+    sealed_for="s",
+)
 OPENED = Opened(MANIFEST, "/tmp/opened", "o" * 64)
 WISH = Restoring(name=MANIFEST.name, begun=100, node="cp-1")
 SURVIVOR = Restoring(name="cp-1", begun=100, node="cp-1", survivor=True)
@@ -355,8 +369,14 @@ def test_orders_are_of_known_kinds():
 def test_nodes_of_the_data_that_are_gone_are_forgotten_before_anybody_joins():
     [step] = [step for _, steps in put_back(WISH, OPENED).trips for step in steps if step.title == "remove lost nodes"]
     done = subprocess.run(
-        ["sh", "-c", "kubectl() { shift; case $1 in get) printf 'node/%s\\n' cp-1 cp-2 cp-10 work-1 old-7 ;; esac; }\n"
-         + step.run.replace("xargs -r kubectl --quick delete --wait=false >/dev/null", "tr '\\n' ' '")],
-        capture_output=True, text=True, check=False,
-    )  # fmt: skip
+        [
+            "sh",
+            "-c",
+            "kubectl() { shift; case $1 in get) printf 'node/%s\\n' cp-1 cp-2 cp-10 work-1 old-7 ;; esac; }\n"
+            + step.run.replace("xargs -r kubectl --quick delete --wait=false >/dev/null", "tr '\\n' ' '"),
+        ],
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert done.stdout.split() == ["node/cp-2", "node/cp-10", "node/old-7"]

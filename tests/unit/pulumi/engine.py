@@ -44,12 +44,15 @@ class World:
         """A survey."""
         return [
             Found(
-                kind="server" if name != "network" else "network", id=ident, name=f"shop-{name}",
-                node=name if name != "network" else "", token=SERVER if name != "network" else NETWORK,
+                kind="server" if name != "network" else "network",
+                id=ident,
+                name=f"shop-{name}",
+                node=name if name != "network" else "",
+                token=SERVER if name != "network" else NETWORK,
             )
             for name, ident in self.ids.items()
             if name not in self.hidden
-        ]  # fmt: skip
+        ]
 
 
 class Stack:
@@ -167,11 +170,16 @@ def plan(*names, data="#cloud-config"):
     """A plan of these servers."""
     servers = [
         ServerPlan(
-            name=name, pool="work", role="worker", size="small", location="north", image="img-7",
+            name=name,
+            pool="work",
+            role="worker",
+            size="small",
+            location="north",
+            image="img-7",
             user_data=Secret(data, known=False),
         )
         for name in names
-    ]  # fmt: skip
+    ]
     return CloudPlan(cluster="shop", network="10.0.0.0/16", options={}, servers=tuple(servers))
 
 

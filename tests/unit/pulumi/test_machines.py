@@ -58,9 +58,14 @@ class Run:
     def machines(self):
         self.stacks.order.clear()
         return CloudMachines(
-            cloud=self.cloud, spec=self.spec, engine=self.engine, stop=self.stop, record=lambda: self.record,
-            access=lambda: AccessSpec(ssh=("198.51.100.7/32",)), user_data=lambda request: Secret("#cloud-config", known=False),
-        )  # fmt: skip
+            cloud=self.cloud,
+            spec=self.spec,
+            engine=self.engine,
+            stop=self.stop,
+            record=lambda: self.record,
+            access=lambda: AccessSpec(ssh=("198.51.100.7/32",)),
+            user_data=lambda request: Secret("#cloud-config", known=False),
+        )
 
     def place(self, *names):
         self.record = self.record.with_placements("toy", self.machines().preflight(names, self.record.placements("toy")))
@@ -69,11 +74,15 @@ class Run:
         placements = self.record.placements("toy")
         return [
             MachineRequest(
-                name=name, cluster="demo", pool=name.split("-")[0], role="worker", placement=placements[name],
+                name=name,
+                cluster="demo",
+                pool=name.split("-")[0],
+                role="worker",
+                placement=placements[name],
                 ssh_public_key=self.record.ssh_public_key,
             )
             for name in names
-        ]  # fmt: skip
+        ]
 
     def up(self, *names):
         self.place(*[name for name in names if name not in self.record.placements("toy")])

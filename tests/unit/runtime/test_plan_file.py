@@ -11,10 +11,16 @@ from sloth.model.plan import SavedPlan
 from sloth.model.secret import Secret
 
 PLAN = SavedPlan(
-    cluster="demo", sloth="0.1.0", created="2026-11-25T10:00:00Z", spec={"metadata.name": "ab"}, revision=3,
-    kubernetes="v1.36.3", artifacts="", world={"local": {"cp-1": {"id": "x", "running": True}}},
+    cluster="demo",
+    sloth="0.1.0",
+    created="2026-11-25T10:00:00Z",
+    spec={"metadata.name": "ab"},
+    revision=3,
+    kubernetes="v1.36.3",
+    artifacts="",
+    world={"local": {"cp-1": {"id": "x", "running": True}}},
     plan={"steps": [{"title": "é “x”", "node": "cp-1"}], "targets": []},
-)  # fmt: skip
+)
 
 
 @pytest.fixture

@@ -152,9 +152,14 @@ class Server:
         """Run a real shell on the channel."""
         env = {"HOME": str(self.home), "PATH": f"{self.path}:{os.environ['PATH']}".lstrip(":")}
         child = subprocess.Popen(
-            ["/bin/sh", "-c", command], cwd=self.home, env=env,
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0,
-        )  # fmt: skip
+            ["/bin/sh", "-c", command],
+            cwd=self.home,
+            env=env,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            bufsize=0,
+        )
         self._children.append(child)
         assert child.stdin and child.stdout and child.stderr
         self.thread(_pump, lambda: channel.recv(32768), child.stdin.write, child.stdin.close)

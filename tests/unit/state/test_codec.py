@@ -31,19 +31,39 @@ json_values: st.SearchStrategy[Any] = st.recursive(
 )
 objects = st.dictionaries(texts, json_values, max_size=3)
 leases = st.builds(
-    Lease, name=texts, pool=texts, role=st.sampled_from(["control-plane", "worker"]), provider=texts, mesh_address=texts,
-    pod_cidr=texts, ordinal=st.integers(0, 999),
-)  # fmt: skip
+    Lease,
+    name=texts,
+    pool=texts,
+    role=st.sampled_from(["control-plane", "worker"]),
+    provider=texts,
+    mesh_address=texts,
+    pod_cidr=texts,
+    ordinal=st.integers(0, 999),
+)
 node_records = st.builds(
-    NodeRecord, host_keys=st.lists(texts, max_size=3).map(tuple), boot_key=st.none() | secrets, boot_public_key=texts,
-    mesh_public_key=texts, joined=st.booleans(), leaving=st.booleans(),
-)  # fmt: skip
+    NodeRecord,
+    host_keys=st.lists(texts, max_size=3).map(tuple),
+    boot_key=st.none() | secrets,
+    boot_public_key=texts,
+    mesh_public_key=texts,
+    joined=st.booleans(),
+    leaving=st.booleans(),
+)
 records = st.builds(
-    Record, cluster=texts, revision=st.integers(0, 10**9), leases=st.lists(leases, max_size=3).map(tuple),
-    nodes=st.dictionaries(texts, node_records, max_size=3), ssh_key=st.none() | secrets, ssh_public_key=texts,
-    mesh_seed=st.none() | secrets, kubernetes_version=texts, kubeconfig=st.none() | secrets,
-    providers=st.dictionaries(texts, objects, max_size=2), document=objects, runs=st.lists(objects, max_size=3).map(tuple),
-)  # fmt: skip
+    Record,
+    cluster=texts,
+    revision=st.integers(0, 10**9),
+    leases=st.lists(leases, max_size=3).map(tuple),
+    nodes=st.dictionaries(texts, node_records, max_size=3),
+    ssh_key=st.none() | secrets,
+    ssh_public_key=texts,
+    mesh_seed=st.none() | secrets,
+    kubernetes_version=texts,
+    kubeconfig=st.none() | secrets,
+    providers=st.dictionaries(texts, objects, max_size=2),
+    document=objects,
+    runs=st.lists(objects, max_size=3).map(tuple),
+)
 
 
 @given(records)

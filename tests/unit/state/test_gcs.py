@@ -24,13 +24,17 @@ def federated(folder: Path, url: str) -> Path:
     """What google-github-actions/auth writes: where the job's own token lies, and where Google exchanges it."""
     (folder / "oidc").write_text("token of the job")
     path = folder / "gha-creds.json"
-    path.write_text(json.dumps({
-        "type": "external_account",
-        "audience": "//iam.googleapis.com/projects/1/locations/global/workloadIdentityPools/ci/providers/github",
-        "subject_token_type": "urn:ietf:params:oauth:token-type:jwt",
-        "token_url": f"{url}/v1/token",
-        "credential_source": {"file": str(folder / "oidc"), "format": {"type": "text"}},
-    }))  # fmt: skip
+    path.write_text(
+        json.dumps(
+            {
+                "type": "external_account",
+                "audience": "//iam.googleapis.com/projects/1/locations/global/workloadIdentityPools/ci/providers/github",
+                "subject_token_type": "urn:ietf:params:oauth:token-type:jwt",
+                "token_url": f"{url}/v1/token",
+                "credential_source": {"file": str(folder / "oidc"), "format": {"type": "text"}},
+            }
+        )
+    )
     return path
 
 
@@ -52,10 +56,14 @@ def test_a_job_without_a_key_reads_and_writes(
 ) -> None:
     with running() as sts, gcs_server.serving(tmp_path / "unused.json") as url:
         monkeypatch.setenv("GOOGLE_BASE_URL", url)
-        sts.routes["/v1/token"] = json.dumps({
-            "access_token": "exchanged", "issued_token_type": "urn:ietf:params:oauth:token-type:access_token",
-            "token_type": "Bearer", "expires_in": 3600,
-        }).encode()  # fmt: skip
+        sts.routes["/v1/token"] = json.dumps(
+            {
+                "access_token": "exchanged",
+                "issued_token_type": "urn:ietf:params:oauth:token-type:access_token",
+                "token_type": "Bearer",
+                "expires_in": 3600,
+            }
+        ).encode()
         store = bucket(sts)
         found = store.put("clusters/demo/lock", b"mine", None)
         store.put("clusters/demo/lock", b"still mine", found)

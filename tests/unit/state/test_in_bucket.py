@@ -362,8 +362,9 @@ def test_killed_at_any_request_the_record_is_the_old_or_the_new_one_and_the_next
             before = state.save(replace(before, ssh_public_key="before"))
             child = subprocess.Popen(
                 [sys.executable, "-c", SAVER, f"s3://{BUCKET}/team?endpoint={aws.url}", str(tmp_path)],
-                stdin=subprocess.PIPE, env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
-            )  # fmt: skip
+                stdin=subprocess.PIPE,
+                env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
+            )
             left = [number + 1]
 
             def kill(

@@ -262,9 +262,13 @@ def test_on_a_disk_that_is_really_full(tmp_path: Path) -> None:
     if subprocess.run([*alone, "mount", "-t", "tmpfs", "tmpfs", str(tmp_path)], capture_output=True, check=False).returncode:
         pytest.skip("this machine does not let us have a mount namespace")
     run = subprocess.run(
-        [*alone, sys.executable, "-c", FULL_DISK, str(tmp_path)], capture_output=True, text=True, timeout=60, check=False,
+        [*alone, sys.executable, "-c", FULL_DISK, str(tmp_path)],
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=False,
         env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
-    )  # fmt: skip
+    )
     assert (run.stdout, run.stderr) == ("state/disk-full True\n", "")
 
 
@@ -354,11 +358,13 @@ def test_no_save_of_many_processes_is_lost(state: StateFile, tmp_path: Path) -> 
     state.save(Record(cluster="demo"))
     writers = [
         subprocess.Popen(
-            [sys.executable, "-c", WRITER, str(tmp_path), "8", str(number)], stdin=subprocess.PIPE, text=True,
+            [sys.executable, "-c", WRITER, str(tmp_path), "8", str(number)],
+            stdin=subprocess.PIPE,
+            text=True,
             env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
         )
         for number in range(3)
-    ]  # fmt: skip
+    ]
     for writer in writers:
         assert writer.stdin
         writer.stdin.write("go\n")
@@ -403,9 +409,11 @@ def test_killed_at_any_system_call_the_record_is_the_old_or_the_new_one(state: S
         before = state.load()
         assert before
         run = subprocess.run(
-            [sys.executable, "-c", KILLED, str(tmp_path), str(call)], timeout=60, check=False,
+            [sys.executable, "-c", KILLED, str(tmp_path), str(call)],
+            timeout=60,
+            check=False,
             env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
-        )  # fmt: skip
+        )
         after = state.load()
         assert after in (before, replace(before, revision=before.revision + 1, ssh_public_key="after"))
         outcomes.add((run.returncode, after == before))

@@ -81,9 +81,12 @@ def gone() -> Owner:
 
 def python(program: str, *args: str) -> subprocess.Popen[str]:
     return subprocess.Popen(
-        [sys.executable, "-c", program, *args], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+        [sys.executable, "-c", program, *args],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
         env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
-    )  # fmt: skip
+    )
 
 
 HEAD = """
@@ -260,8 +263,14 @@ def test_a_half_written_lock_is_nobodys(state: StateFile, text: str) -> None:
     assert state.owner() is not None
 
 
-@given(st.recursive(st.none() | st.integers() | st.text(), lambda inner: st.dictionaries(
-    st.sampled_from(["user", "host", "pid", "started", "verb", "since", "heartbeat", "place"]), inner)))  # fmt: skip
+@given(
+    st.recursive(
+        st.none() | st.integers() | st.text(),
+        lambda inner: st.dictionaries(
+            st.sampled_from(["user", "host", "pid", "started", "verb", "since", "heartbeat", "place"]), inner
+        ),
+    )
+)
 def test_whatever_a_lock_holds_it_is_an_owner_or_nobody(value: object) -> None:
     found = parse_owner(json.dumps(value).encode())
     assert found is None or found.seen() in ("", "alive", "dead")

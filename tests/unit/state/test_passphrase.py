@@ -87,8 +87,10 @@ WAYS = {
 def test_one_text_is_one_passphrase_whatever_wrote_it_down(tmp_path: Path, raw: bytes, utf8: bytes) -> None:
     """In a locale with UTF-8, and in one without."""
     (tmp_path / "file").write_bytes(raw)
-    program = "import sys; from pathlib import Path; from sloth.state.passphrase import passphrase\n" \
-              "print(ascii(passphrase(Path('.')).reveal()))"  # fmt: skip
+    program = (
+        "import sys; from pathlib import Path; from sloth.state.passphrase import passphrase\n"
+        "print(ascii(passphrase(Path('.')).reveal()))"
+    )
     sources = {b"SLOTH_PASSPHRASE_FILE": bytes(tmp_path / "file")} | ({} if b"\0" in raw else {b"SLOTH_PASSPHRASE": raw})
     for name, value in sources.items():
         environment = {b"PYTHONPATH": os.pathsep.join(sys.path).encode(), name: value}
@@ -186,15 +188,20 @@ def test_a_data_folder_that_cannot_be_made_is_explained(tmp_path: Path) -> None:
 
 
 def test_processes_that_start_together_agree_on_one_key(tmp_path: Path) -> None:
-    program = "import sys; from pathlib import Path; from sloth.state.passphrase import passphrase\n" \
-              "sys.stdin.readline(); print(passphrase(Path(sys.argv[1])).reveal())"  # fmt: skip
+    program = (
+        "import sys; from pathlib import Path; from sloth.state.passphrase import passphrase\n"
+        "sys.stdin.readline(); print(passphrase(Path(sys.argv[1])).reveal())"
+    )
     runs = [
         subprocess.Popen(
-            [sys.executable, "-c", program, str(tmp_path)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+            [sys.executable, "-c", program, str(tmp_path)],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
             env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
         )
         for _ in range(6)
-    ]  # fmt: skip
+    ]
     for run in runs:
         assert run.stdin
         run.stdin.write("go\n")

@@ -127,8 +127,10 @@ def test_credentials_in_an_address_are_refused_and_not_repeated() -> None:
 
 def test_each_address_opens_its_kind_of_place(aws: AwsServer, tmp_path: Path) -> None:
     for url, kind in (
-        ("", StateFile), (f"file://{tmp_path}/there", StateFile), (f"s3://{BUCKET}/x?endpoint={aws.url}", StateObject),
-    ):  # fmt: skip
+        ("", StateFile),
+        (f"file://{tmp_path}/there", StateFile),
+        (f"s3://{BUCKET}/x?endpoint={aws.url}", StateObject),
+    ):
         assert clusters_at(url, tmp_path / "data") == []
         state = state_at(url, tmp_path / "data", "demo")
         assert isinstance(state, kind)

@@ -40,9 +40,12 @@ def test_a_phase_that_finds_nothing_to_do_leaves_nothing():
 
 def test_groups_are_never_nested_and_none_stays_open():
     lines = shown(
-        phase("started", "Mesh"), step("x"), phase("started", "Other"),
-        Event(kind="progress", phase="Other", title="build", done=1, total=2, at=1.0), step("y"),
-    )  # fmt: skip
+        phase("started", "Mesh"),
+        step("x"),
+        phase("started", "Other"),
+        Event(kind="progress", phase="Other", title="build", done=1, total=2, at=1.0),
+        step("y"),
+    )
     depth = 0
     for line in lines:
         depth += line.startswith("::group::") - (line == "::endgroup::")

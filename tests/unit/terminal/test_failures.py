@@ -46,11 +46,14 @@ def test_every_class_shows_summary_evidence_code_hint_and_log(kind, terminal, mo
 
 
 def test_a_group_is_one_panel_for_each_code(monkeypatch):
-    many = ManyErrors("nodes failed", [
-        ConnectError("connect/unreachable", "a does not answer", hint="check the firewall"),
-        StepError("step/failed", "b broke", hint="sloth up"),
-        ManyErrors("more", [ConnectError("connect/unreachable", "c does not answer", hint="check the firewall")]),
-    ])  # fmt: skip
+    many = ManyErrors(
+        "nodes failed",
+        [
+            ConnectError("connect/unreachable", "a does not answer", hint="check the firewall"),
+            StepError("step/failed", "b broke", hint="sloth up"),
+            ManyErrors("more", [ConnectError("connect/unreachable", "c does not answer", hint="check the firewall")]),
+        ],
+    )
     text = show(many, monkeypatch)
     assert text.count("─ connect/unreachable") == 1
     assert text.count("next: check the firewall") == 1

@@ -24,8 +24,10 @@ def planned(*, machines=(), steps=(), new=(), gone=(), peers=(), objects=(), nod
         {"node": x, "role": "worker", "provider": "hcloud", "mesh": f"10.90.0.{n}", "pods": f"10.42.{n}.0/24"}
         for n, x in enumerate(nodes, 1)
     ]
-    done = [{"phase": "Machines", "node": x["node"], "title": title_of(x["action"], x["kind"], x["name"]), "predicted": True}
-            for x in machines]  # fmt: skip
+    done = [
+        {"phase": "Machines", "node": x["node"], "title": title_of(x["action"], x["kind"], x["name"]), "predicted": True}
+        for x in machines
+    ]
     done += [dict(zip(("phase", "title", "node", "predicted"), step, strict=True)) for step in steps]
     return {
         "cluster": "demo", "machines": list(machines), "steps": done, "leases": leases, "objects": list(objects),
@@ -65,12 +67,23 @@ def test_everything_in_one_table(out):
             change("work-1", "replace", cause=("image", "server_type")),
             change("", "create", "network", "demo-network"),
         ],
-        steps=[("Mesh", "apply the peers", "cp-1", False), ("Workers", "join", "work-2", True),
-               ("Prepare hosts", "x" * 90, "work-2", True), ("Prepare hosts", "x" * 90, "work-3", True)],
-        new=["work-2"], gone=["old-1"], peers=["cp-1"], nodes=("cp-1", "work-1", "work-2", "work-3"),
+        steps=[
+            ("Mesh", "apply the peers", "cp-1", False),
+            ("Workers", "join", "work-2", True),
+            ("Prepare hosts", "x" * 90, "work-2", True),
+            ("Prepare hosts", "x" * 90, "work-3", True),
+        ],
+        new=["work-2"],
+        gone=["old-1"],
+        peers=["cp-1"],
+        nodes=("cp-1", "work-1", "work-2", "work-3"),
         objects=[{"action": "create", "kind": "Node", "name": "work-2", "detail": "worker"}],
-        create=2, replace=1, delete=1, change=1, resources={"create": 1},
-    )  # fmt: skip
+        create=2,
+        replace=1,
+        delete=1,
+        change=1,
+        resources={"create": 1},
+    )
     assert out(data) == [
         "WHAT ON DETAIL",
         "Machines",

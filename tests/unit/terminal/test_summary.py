@@ -20,8 +20,11 @@ def test_a_page_has_a_heading_with_the_outcome_and_the_duration():
 def test_a_plan():
     data = planned(
         machines=[change("work-2", "create"), change("old-1", "delete"), change("w-1", "replace", cause=("image",))],
-        steps=[("Mesh", "apply the peers", "cp-1", False)], create=1, delete=1, replace=1,
-    )  # fmt: skip
+        steps=[("Mesh", "apply the peers", "cp-1", False)],
+        create=1,
+        delete=1,
+        replace=1,
+    )
     lines = summary.plan_lines(data)
     assert lines[0] == "**1 to create, 1 to replace, 1 to delete, 0 nodes to change; 0 unchanged**"
     assert "| **delete** | Machines | delete machine | old-1 | hcloud |" in lines

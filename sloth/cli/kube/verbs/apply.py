@@ -76,9 +76,17 @@ def apply(
 ) -> Outcome:
     """Apply manifests: a dry run of all of them, then server-side apply in stages."""
     how = How(
-        set_name, force=force, recreate=recreate, prune=prune or prune_guarded, guarded=prune_guarded, manager=manager,
-        take_over=tuple(take_over or ()), strict=strictness(validate), labels=labels, form=form,
-    )  # fmt: skip
+        set_name,
+        force=force,
+        recreate=recreate,
+        prune=prune or prune_guarded,
+        guarded=prune_guarded,
+        manager=manager,
+        take_over=tuple(take_over or ()),
+        strict=strictness(validate),
+        labels=labels,
+        form=form,
+    )
     sources = given.sources(target, set_name)
     if plan is not None:
         return apply_plan(target, plan, sources, how, dry_run=dry_run, yes=yes, wait=wait)
@@ -142,9 +150,7 @@ def strictness(text: str) -> bool:
     return text in _STRICT
 
 
-def planned(
-    client: Client, manifests: Sequence[Manifest], chosen: ApplySet | None, how: How, *, at_once: bool = False
-) -> Plan:  # fmt: skip
+def planned(client: Client, manifests: Sequence[Manifest], chosen: ApplySet | None, how: How, *, at_once: bool = False) -> Plan:
     """The plan. Raises SlothError."""
     from sloth.kube._sync.plan import make_plan
 
@@ -208,9 +214,7 @@ def apply_manifests(target: KubeTarget, sources: Sources, how: How, *, yes: bool
         return finish(target, client, plan, chosen, force=how.force, yes=yes, wait=wait, form=how.form)
 
 
-def apply_plan(
-    target: KubeTarget, path: Path, sources: Sources, how: How, *, dry_run: bool, yes: bool, wait: float
-) -> Outcome:  # fmt: skip
+def apply_plan(target: KubeTarget, path: Path, sources: Sources, how: How, *, dry_run: bool, yes: bool, wait: float) -> Outcome:
     """Apply a saved plan if the cluster has not changed since. Raises SlothError."""
     from sloth.cli.kube.plan_text import render
     from sloth.kube.applying.history import Note
@@ -235,9 +239,17 @@ def apply_plan(
 
 
 def finish(
-    target: KubeTarget, client: Client, plan: Plan, chosen: ApplySet | None, *, force: bool, yes: bool, wait: float,
-    note: Note | None = None, form: str = "text",
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    client: Client,
+    plan: Plan,
+    chosen: ApplySet | None,
+    *,
+    force: bool,
+    yes: bool,
+    wait: float,
+    note: Note | None = None,
+    form: str = "text",
+) -> Outcome:
     """Ask before deletions, apply the plan, record it and wait. Raises SlothError."""
     from sloth.cli.kube.plan_text import applied_objects, render
     from sloth.cli.kube.unenforced import tell_unenforced

@@ -172,10 +172,11 @@ def _context(found: Kubeconfig, name: str) -> dict[str, Any]:
     """The entry of a context. Raises UsageError if there is none."""
     if name not in found.contexts:
         raise UsageError(
-            "kube/unknown-context", f"the kubeconfig has no context `{name}`",
+            "kube/unknown-context",
+            f"the kubeconfig has no context `{name}`",
             detail=f"known: {', '.join(sorted(found.contexts)) or 'none'}",
             hint="sloth kube config get-contexts",
-        )  # fmt: skip
+        )
     return found.contexts[name]
 
 

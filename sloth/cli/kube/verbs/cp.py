@@ -42,9 +42,8 @@ def copy(target: KubeTarget, source: str, destination: str, *, container: str, f
     found = away or back
     if found is None or (away and back):
         raise UsageError(
-            "kube/copy-path", "exactly one of the two paths must be in a pod",
-            hint="fill in `sloth kube cp FILE POD:/PATH`",
-        )  # fmt: skip
+            "kube/copy-path", "exactly one of the two paths must be in a pod", hint="fill in `sloth kube cp FILE POD:/PATH`"
+        )
     progress = _Progress()
     with target.client() as client:
         pod, path, space = found["pod"], found["path"], found["namespace"]

@@ -77,9 +77,15 @@ def quota(target: KubeTarget, name: Name, *, hard: Hard = "", scopes: Scopes = "
 
 @verb("create token", "sloth kube create token robot --duration 1h")
 def token(
-    target: KubeTarget, account: Account, *, audiences: Audience = None, duration: Duration = "", kind: BoundKind = "",
-    name: BoundName = "", uid: BoundUid = "",
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    account: Account,
+    *,
+    audiences: Audience = None,
+    duration: Duration = "",
+    kind: BoundKind = "",
+    name: BoundName = "",
+    uid: BoundUid = "",
+) -> Outcome:
     """Print a new token of a service account."""
     import json
 

@@ -117,9 +117,16 @@ def tls(target: KubeTarget, name: Name, *, cert: Cert, key: Key, writing: Writin
     many=True,
 )
 def docker_registry(
-    target: KubeTarget, name: Name, *, data: Data, server: Server = "https://index.docker.io/v1/", user: User = "",
-    password: Password = "", email: Email = "", writing: Writing,
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    name: Name,
+    *,
+    data: Data,
+    server: Server = "https://index.docker.io/v1/",
+    user: User = "",
+    password: Password = "",
+    email: Email = "",
+    writing: Writing,
+) -> Outcome:
     """Create a secret to pull images with. The password is read from the terminal or from stdin."""
     import json
 

@@ -51,7 +51,7 @@ class Subjects(msgspec.Struct, OptionGroup, frozen=True):
 @verb("create role", "sloth kube create role reader --verb get,list --resource pods,pods/log", many=True)
 def role(
     target: KubeTarget, name: Name, *, verbs: Verbs = None, resources: Resources = None, names: Names = None, writing: Writing
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     """Create a Role: what is allowed in the namespace."""
     rules = _rules(target, _words(verbs), _words(resources), _words(names))
     return made(target, writing, {"apiVersion": f"{_API}/v1", "kind": "Role", "metadata": {"name": name}, "rules": rules})
@@ -59,9 +59,16 @@ def role(
 
 @verb("create clusterrole", "sloth kube create clusterrole reader --verb get,list --resource nodes", many=True)
 def clusterrole(
-    target: KubeTarget, name: Name, *, verbs: Verbs = None, resources: Resources = None, names: Names = None, urls: Urls = None,
-    aggregation: Aggregation = "", writing: Writing,
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    name: Name,
+    *,
+    verbs: Verbs = None,
+    resources: Resources = None,
+    names: Names = None,
+    urls: Urls = None,
+    aggregation: Aggregation = "",
+    writing: Writing,
+) -> Outcome:
     """Create a ClusterRole: what is allowed in the whole cluster."""
     item: Object = {"apiVersion": f"{_API}/v1", "kind": "ClusterRole", "metadata": {"name": name}}
     if aggregation:
@@ -79,7 +86,7 @@ def _words(given: Sequence[str] | None) -> list[str]:
 
 def _rules(
     target: KubeTarget, verbs: list[str], resources: list[str], names: list[str], urls: Sequence[str] = ()
-) -> list[Object]:  # fmt: skip
+) -> list[Object]:
     """A rule for each API group, and one for paths. Raises UsageError, ApiError (which group has such a resource?)."""
     if not verbs or not (resources or urls) or (names and not resources):
         raise UsageError(
@@ -106,7 +113,7 @@ def _rules(
 @verb("create rolebinding", "sloth kube create rolebinding anna --clusterrole edit --user anna", many=True)
 def rolebinding(
     target: KubeTarget, name: Name, *, role_name: Role = "", cluster_role: ClusterRole = "", subjects: Subjects, writing: Writing
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     """Give a role in the namespace to users, groups or service accounts."""
     if bool(role_name) == bool(cluster_role):
         raise UsageError("kube/target", "name either --role or --clusterrole", hint="sloth kube create rolebinding --help")
@@ -117,7 +124,7 @@ def rolebinding(
 @verb("create clusterrolebinding", "sloth kube create clusterrolebinding ops --clusterrole cluster-admin --group ops", many=True)
 def clusterrolebinding(
     target: KubeTarget, name: Name, *, cluster_role: ClusterRole, subjects: Subjects, writing: Writing
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     """Give a role in the whole cluster to users, groups or service accounts."""
     item = _binding("ClusterRoleBinding", name, ("ClusterRole", cluster_role), subjects)
     return made(target, writing, item, namespaced=False)

@@ -76,10 +76,21 @@ class Copying(msgspec.Struct, OptionGroup, frozen=True):
 
 @verb("debug", "sloth kube debug -it web-0 --image busybox --target web", "sloth kube debug -it node/work-1 --image busybox")
 def debug(
-    target: KubeTarget, what: What, command: Command = None, *, image: Image = "", container: Container = "",
-    process: Target = "", env: Env = None, pull: Pull = "", args_only: ArgsOnly = False, attach: Attach = False,
-    stdin: Stdin = False, tty: Tty = False, copying: Copying,
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    what: What,
+    command: Command = None,
+    *,
+    image: Image = "",
+    container: Container = "",
+    process: Target = "",
+    env: Env = None,
+    pull: Pull = "",
+    args_only: ArgsOnly = False,
+    attach: Attach = False,
+    stdin: Stdin = False,
+    tty: Tty = False,
+    copying: Copying,
+) -> Outcome:
     """Run a container with tools in a running pod, in a copy of the pod, or on a node."""
     kind, _, name = what.rpartition("/")
     if (not image and not copying.images) or (tty and not stdin) or (copying != Copying() and not copying.name):

@@ -21,16 +21,14 @@ Labels = Annotated[str, Option("--selector", "-l", help="Label selector: app=web
 @verb("describe", "sloth kube describe pod web-0", many=True)
 def describe(
     target: KubeTarget, what: What = None, *, files: Files = None, everywhere: Everywhere = False, labels: Labels = ""
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     """Describe objects: state, parts, related objects and events. Values of Secrets are not shown."""
     if bool(what) == bool(files) or (files and (everywhere or labels)):
         raise UsageError("kube/target", "name kinds or objects, or a file with --filename", hint="sloth kube describe pod/web")
     return describe_objects(target, what or (), "*" if everywhere else "", labels, files or ())
 
 
-def describe_objects(
-    target: KubeTarget, what: Sequence[str], namespace: str, labels: str, files: Sequence[str] = ()
-) -> Outcome:  # fmt: skip
+def describe_objects(target: KubeTarget, what: Sequence[str], namespace: str, labels: str, files: Sequence[str] = ()) -> Outcome:
     """The verb without its command line. Raises SlothError."""
     from datetime import UTC, datetime
 

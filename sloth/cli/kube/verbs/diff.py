@@ -47,7 +47,14 @@ def diff(
 ) -> Outcome:
     """Show what `apply` would change, field by field. Values of Secrets are masked."""
     how = How(
-        set_name, force=force, recreate=recreate, prune=prune or prune_guarded, guarded=prune_guarded, manager=manager,
-        take_over=tuple(take_over or ()), strict=strictness(validate), labels=labels,
-    )  # fmt: skip
+        set_name,
+        force=force,
+        recreate=recreate,
+        prune=prune or prune_guarded,
+        guarded=prune_guarded,
+        manager=manager,
+        take_over=tuple(take_over or ()),
+        strict=strictness(validate),
+        labels=labels,
+    )
     return show(target, given.sources(target, set_name), how, out)

@@ -36,9 +36,11 @@ def explain(target: KubeTarget, field: Field, *, deep: Deep = False, version: Ve
             near = ", ".join(sorted(fields)) or "none"
             place = f"{kind.singular or kind.kind.lower()}.{'.'.join(path)}"
             raise UsageError(
-                "kube/explain", f"{place}: unknown field {step}", detail=f"fields: {near}",
+                "kube/explain",
+                f"{place}: unknown field {step}",
+                detail=f"fields: {near}",
                 hint=f"sloth kube explain {kind.plural}",
-            )  # fmt: skip
+            )
         node = fields[step]
     lines = [f"{'GROUP:':<12}{kind.group}"] if kind.group else []
     lines += [f"{'KIND:':<12}{kind.kind}", f"{'VERSION:':<12}{kind.version}", ""]

@@ -28,10 +28,21 @@ _HINT = "sloth kube expose --help"
 
 @verb("expose", "sloth kube expose deploy/web --port 80 --target-port 8080", many=True)
 def expose(
-    target: KubeTarget, what: What = None, *, port: Port = "", target_port: TargetPort = "", name: Name = "", kind: Type = "",
-    protocol: Protocol = "", labels: Labels = "", address: ClusterIp = "", external: External = "", affinity: Affinity = "",
-    selection: Selection, writing: Writing,
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    what: What = None,
+    *,
+    port: Port = "",
+    target_port: TargetPort = "",
+    name: Name = "",
+    kind: Type = "",
+    protocol: Protocol = "",
+    labels: Labels = "",
+    address: ClusterIp = "",
+    external: External = "",
+    affinity: Affinity = "",
+    selection: Selection,
+    writing: Writing,
+) -> Outcome:
     """Create a service for the pods of a workload."""
     done = []
     more: Object = {

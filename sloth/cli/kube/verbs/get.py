@@ -69,10 +69,21 @@ def get(
     if raw:
         return print_raw(target, raw, what or files or ())
     question = Question(
-        what or (), "*" if everywhere else "", Select(labels, fields), output, not no_headers, files or (),
-        [name for each in columns or () for name in each.split(",") if name], all_labels, sort, chunk, missing_ok, part,
-        managers, kinds,
-    )  # fmt: skip
+        what or (),
+        "*" if everywhere else "",
+        Select(labels, fields),
+        output,
+        not no_headers,
+        files or (),
+        [name for each in columns or () for name in each.split(",") if name],
+        all_labels,
+        sort,
+        chunk,
+        missing_ok,
+        part,
+        managers,
+        kinds,
+    )
     if watch or watch_only or watch_words:
         from sloth.cli.kube.watch import watch_objects
 

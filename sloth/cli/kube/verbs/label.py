@@ -21,18 +21,30 @@ List = Annotated[bool, Option("--list", help="Print the values of the objects.")
 
 @verb("label", "sloth kube label pod/web-0 tier=front", "sloth kube label nodes --all disk-", many=True)
 def label(
-    target: KubeTarget, words: Words, *, selection: Selection, writing: Writing, overwrite: Overwrite = False,
-    version: Version = "", listed: List = False,
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    words: Words,
+    *,
+    selection: Selection,
+    writing: Writing,
+    overwrite: Overwrite = False,
+    version: Version = "",
+    listed: List = False,
+) -> Outcome:
     """Set or remove labels of objects."""
     return _change(target, words, "labels", selection, writing, overwrite=overwrite, version=version, listed=listed)
 
 
 @verb("annotate", "sloth kube annotate deploy/web owner=shop-team", many=True)
 def annotate(
-    target: KubeTarget, words: Words, *, selection: Selection, writing: Writing, overwrite: Overwrite = False,
-    version: Version = "", listed: List = False,
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    words: Words,
+    *,
+    selection: Selection,
+    writing: Writing,
+    overwrite: Overwrite = False,
+    version: Version = "",
+    listed: List = False,
+) -> Outcome:
     """Set or remove annotations of objects."""
     return _change(target, words, "annotations", selection, writing, overwrite=overwrite, version=version, listed=listed)
 
@@ -56,9 +68,16 @@ def pairs(words: Sequence[str], hint: str) -> tuple[list[str], dict[str, str | N
 
 
 def _change(
-    target: KubeTarget, words: Sequence[str], field: str, selection: Selection, writing: Writing, *, overwrite: bool,
-    version: str, listed: bool,
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    words: Sequence[str],
+    field: str,
+    selection: Selection,
+    writing: Writing,
+    *,
+    overwrite: bool,
+    version: str,
+    listed: bool,
+) -> Outcome:
     hint = "sloth kube label --help" if field == "labels" else "sloth kube annotate --help"
     what, changes = pairs(words, hint)
     if bool(changes) == listed:

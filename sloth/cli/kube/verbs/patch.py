@@ -29,9 +29,16 @@ _HINT = "sloth kube patch --help"
     many=True,
 )
 def patch(
-    target: KubeTarget, what: What = None, *, text: Patch = "", file: PatchFile = None, how: How = "strategic", part: Part = "",
-    selection: Selection, writing: Writing,
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    what: What = None,
+    *,
+    text: Patch = "",
+    file: PatchFile = None,
+    how: How = "strategic",
+    part: Part = "",
+    selection: Selection,
+    writing: Writing,
+) -> Outcome:
     """Change fields of objects by a strategic merge patch, a JSON merge patch or a JSON patch."""
     from sloth.kube.merge_patch import patched
 

@@ -50,9 +50,10 @@ def single_address(text: str) -> str:
         everywhere = True
     if everywhere:
         raise UsageError(
-            "kube/bind-all", f"{text} is not a single local address",
+            "kube/bind-all",
+            f"{text} is not a single local address",
             hint="give one address, for example 127.0.0.1: anyone who reaches the port acts with your rights",
-        )  # fmt: skip
+        )
     return bare
 
 

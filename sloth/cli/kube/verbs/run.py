@@ -40,12 +40,27 @@ _START = 300.0  # seconds for the image to be pulled and the container to start
 
 @verb("run", "sloth kube run web --image nginx --port 80", "sloth kube run -it --rm shell --image busybox --restart Never -- sh")
 def run(
-    target: KubeTarget, name: Name, words: Words = None, *, image: Image, env: Env = None, labels: Labels = "",
+    target: KubeTarget,
+    name: Name,
+    words: Words = None,
+    *,
+    image: Image,
+    env: Env = None,
+    labels: Labels = "",
     notes: Notes = None,
-    port: Port = 0, expose: Expose = False, restart: Restart = "Always", pull: Pull = "", command: IsCommand = False,
-    privileged: Privileged = False, overrides: Overrides = "", stdin: Stdin = False, tty: Tty = False, attach: Attach = False,
-    remove: Remove = False, writing: Writing,
-) -> Outcome:  # fmt: skip
+    port: Port = 0,
+    expose: Expose = False,
+    restart: Restart = "Always",
+    pull: Pull = "",
+    command: IsCommand = False,
+    privileged: Privileged = False,
+    overrides: Overrides = "",
+    stdin: Stdin = False,
+    tty: Tty = False,
+    attach: Attach = False,
+    remove: Remove = False,
+    writing: Writing,
+) -> Outcome:
     """Run a pod with one container."""
     attached = stdin or attach
     wrong = {

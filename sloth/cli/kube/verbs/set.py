@@ -54,9 +54,16 @@ def set_image(target: KubeTarget, words: Words, *, selection: Selection, writing
     "set env", "sloth kube set env deploy/web LOG_LEVEL=debug OLD-", "sloth kube set env deploy/web --from secret/db", many=True
 )
 def set_env(
-    target: KubeTarget, words: Words, *, containers: Containers = "*", source: From = "", keys: Keys = "", prefix: Prefix = "",
-    selection: Selection, writing: Writing,
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    words: Words,
+    *,
+    containers: Containers = "*",
+    source: From = "",
+    keys: Keys = "",
+    prefix: Prefix = "",
+    selection: Selection,
+    writing: Writing,
+) -> Outcome:
     """Set or remove environment variables of containers: NAME=VALUE, NAME-."""
     what, changes = pairs(words, "sloth kube set env --help")
     if bool(changes) == bool(source):
@@ -76,9 +83,15 @@ def set_env(
 
 @verb("set resources", "sloth kube set resources deploy/web --limits cpu=1,memory=512Mi --requests cpu=100m", many=True)
 def set_resources(
-    target: KubeTarget, what: What = None, *, containers: Containers = "*", limits: Amounts = "", requests: Requests = "",
-    selection: Selection, writing: Writing,
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    what: What = None,
+    *,
+    containers: Containers = "*",
+    limits: Amounts = "",
+    requests: Requests = "",
+    selection: Selection,
+    writing: Writing,
+) -> Outcome:
     """Set the resource limits and requests of containers."""
     wanted = {key: _amounts(text) for key, text in (("limits", limits), ("requests", requests)) if text}
     if not wanted:
@@ -135,7 +148,7 @@ def _set(  # noqa: PLR0917
             # Without a dry run that the server sees, a strategic merge patch has no result.
             new = client.patch(
                 kind, meta["name"], whole, meta.get("namespace"), how="strategic", dry_run=writing.dry_run != "none"
-            )  # fmt: skip
+            )
             done.append((new, word))
         return writing.outcome(done)
 
@@ -150,9 +163,11 @@ def _patch(item: Object, change: Change, names: set[str]) -> tuple[tuple[str, ..
     missing = [name for name in names if not any(fnmatchcase(each, name) for each in found)]
     if missing or not found:
         raise UsageError(
-            "kube/target", f"{name_of(item)} has no container {' or '.join(sorted(missing))}".rstrip(),
-            detail=f"containers: {', '.join(found) or 'none'}", hint="sloth kube set --help",
-        )  # fmt: skip
+            "kube/target",
+            f"{name_of(item)} has no container {' or '.join(sorted(missing))}".rstrip(),
+            detail=f"containers: {', '.join(found) or 'none'}",
+            hint="sloth kube set --help",
+        )
     patch = {
         field: [{"name": each["name"], **change(each)} for each in containers if change(each)]
         for field, containers in there.items()

@@ -36,10 +36,12 @@ def check_manifests(target: KubeTarget, sources: Sources, *, local: bool) -> Out
         checked = check_all(client, found, SchemasFile(cache_dir() / "kube" / "openapi"))
         if checked.findings:
             raise KubernetesError(
-                "kube/invalid", f"{counted(len(checked.findings), 'error')} in these manifests",
-                detail="\n".join(checked.findings), where=checked.findings[0].partition(": ")[0],
+                "kube/invalid",
+                f"{counted(len(checked.findings), 'error')} in these manifests",
+                detail="\n".join(checked.findings),
+                where=checked.findings[0].partition(": ")[0],
                 hint="correct the fields that are named",
-            )  # fmt: skip
+            )
         if not local:
             # Who owns a field now says nothing of whether the manifest is good.
             make_plan(client, found, force=True)

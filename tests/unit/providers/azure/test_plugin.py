@@ -79,11 +79,13 @@ def rules(plan):
     ordered = sorted(made(plan, fakes.GUARD)["firewall"]["securityRules"], key=lambda rule: rule["priority"])
     return {
         rule["name"]: (
-            rule["access"], rule["protocol"], rule["destinationPortRange"],
+            rule["access"],
+            rule["protocol"],
+            rule["destinationPortRange"],
             rule.get("sourceAddressPrefixes") or rule["sourceAddressPrefix"],
         )
         for rule in ordered
-    }  # fmt: skip
+    }
 
 
 def test_nothing_comes_in_but_mesh_ssh_and_api():

@@ -95,9 +95,14 @@ def spec(name: str = "demo", **fields: Any) -> ClusterSpec:
 def request(name: str, cluster: str = "demo", secret: str = "BOOT-KEY-TEXT") -> MachineRequest:
     role = "control-plane" if name.startswith("control") else "worker"
     return MachineRequest(
-        name=name, cluster=cluster, pool=name.rpartition("-")[0], role=role, ssh_public_key="ssh-ed25519 AAAAuser",
-        boot_key_private=Secret(secret), boot_key_public="ssh-ed25519 AAAAhost",
-    )  # fmt: skip
+        name=name,
+        cluster=cluster,
+        pool=name.rpartition("-")[0],
+        role=role,
+        ssh_public_key="ssh-ed25519 AAAAuser",
+        boot_key_private=Secret(secret),
+        boot_key_public="ssh-ed25519 AAAAhost",
+    )
 
 
 def store(folder: Path) -> Delivery:

@@ -19,8 +19,9 @@ network, ports = part("network"), part("ports")
 POOL = IPv4Network("172.16.0.0/12")
 subnets = st.builds(
     lambda number, length: IPv4Network((int(POOL.network_address) + number, 32)).supernet(new_prefix=length),
-    st.integers(0, 2**20 - 1), st.integers(13, 32),
-)  # fmt: skip
+    st.integers(0, 2**20 - 1),
+    st.integers(13, 32),
+)
 
 
 @given(st.from_regex(r"[a-z]([a-z0-9-]{0,10}[a-z0-9])?", fullmatch=True), st.lists(subnets, max_size=5))
