@@ -17,7 +17,7 @@ from sloth.catalogue.reference import declarations
 from sloth.cli.kube.arguments import VERBS, Parser
 from sloth.cli.kube.help import help_of, overview
 from sloth.cli.main import app
-from tests.release.manual import list_commands
+from tools.release.manual import list_commands
 
 
 def render_appendices() -> dict[str, str]:
