@@ -5,9 +5,11 @@ VENV := .venv
 BIN := $(VENV)/bin
 DEMO := templates/specs/demo.yaml
 CODE := sloth providers distributions addons templates tests tools integrations
+GROUPS := unit coverage kube lab e2e clouds installs long distributions integrations vm
+SUITES ?= always
 export SLOTH_CHECKOUT := $(CURDIR)
 
-.PHONY: help install setup up down test check lint types imports unit coverage explore clouds deep lab e2e vm vm-laptop long installs integrations distributions bench docs picture sync descriptors kubelet lock release fmt clean
+.PHONY: help install setup up down test due rotate all suites quick check lint types imports explore $(GROUPS) bench docs picture sync descriptors kubelet lock release fmt clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -41,8 +43,26 @@ up: install ## set up this machine and create the demo cluster (1 control plane 
 down: install ## delete the demo cluster
 	$(BIN)/sloth down --file $(DEMO) --yes
 
-test: setup ## checks, unit tests, the real Pulumi engine, real clusters (a quarter of an hour)
+test: setup ## checks, a first run, unit tests, one real cluster (15 minutes); or other suites: make test SUITES=long/backup
+	$(BIN)/python -m tests.run $(SUITES)
+
+due: setup ## the suites whose inputs changed since they last passed
+	$(BIN)/python -m tests.run due
+
+rotate: setup ## the suites that passed longest ago, for 12 minutes
+	$(BIN)/python -m tests.run rotate
+
+all: setup ## every suite, whatever the ledger says (hours)
 	$(BIN)/python -m tests.run all
+
+suites: setup ## list the suites, and when each last passed
+	@$(BIN)/python -m tests.run
+
+$(GROUPS): setup
+	$(BIN)/python -m tests.run $@
+
+quick: lint ## ruff, and the unit tests of what is not committed yet
+	$(BIN)/python -m tests.quick
 
 check: lint types imports ## ruff, mypy, import contracts
 
@@ -56,44 +76,8 @@ types: setup
 imports: setup
 	$(BIN)/lint-imports
 
-unit: setup ## unit tests only (about six minutes)
-	$(BIN)/python -m tests.run unit
-
-coverage: setup ## unit tests with the coverage gate
-	$(BIN)/python -m tests.run coverage
-
 explore: setup ## property tests with new random examples
-	$(BIN)/python -m tests.run explore
-
-clouds: setup ## tests with the real Pulumi engine and fake clouds
-	$(BIN)/python -m tests.run clouds
-
-deep: setup ## interrupted runs, failing clouds, more real clusters (CI runs it too)
-	$(BIN)/python -m tests.run deep
-
-lab: setup ## tests with real containers, no Kubernetes
-	$(BIN)/python -m tests.run lab
-
-e2e: setup ## tests with real clusters
-	$(BIN)/python -m tests.run e2e
-
-vm: setup ## a virtual machine with Debian's kernel joins a cluster over SSH (needs root; CI runs it when it has time)
-	$(BIN)/python -m tests.run vm
-
-vm-laptop: setup ## a local cluster inside a virtual machine, as on a Linux laptop (needs root)
-	$(BIN)/python -m tests.run vm-laptop
-
-long: setup ## kills at every moment; upgrades, restores, rotations and addons on real clusters
-	$(BIN)/python -m tests.run long
-
-installs: setup ## build the packages and the container image of the last commit, and try them (CI runs it too)
-	$(BIN)/python -m tests.run installs
-
-integrations: setup ## Terraform, VS Code, the documentation site, arm64 programs, the clouds' controllers
-	$(BIN)/python -m tests.run integrations
-
-distributions: setup ## one scenario on kubeadm, K3s and RKE2 stand-ins (half an hour)
-	$(BIN)/python -m tests.run distributions
+	SLOTH_EXPLORE=1 $(BIN)/pytest -q -n 2 --dist worksteal -m "hypothesis and not kube" tests/unit tests/contract tests/cli tests/compat tests/packaging tests/kube
 
 bench: setup ## run the benchmarks; results in docs/benchmarks/
 	$(BIN)/python -m tools.bench

@@ -14,7 +14,6 @@ from pathlib import Path
 import hypothesis
 import pytest
 import typer.testing
-from xdist.scheduler import LoadFileScheduling
 
 from sloth.model import secret
 from tests.goyaml import GoYaml
@@ -36,17 +35,6 @@ gc.set_threshold(20_000)
 
 def pytest_collection_finish() -> None:
     gc.freeze()
-
-
-class ByCluster(LoadFileScheduling):
-    """Modules that share a cluster go to one worker."""
-
-    def _split_scope(self, nodeid: str) -> str:
-        return "two_nodes" if nodeid.startswith("tests/e2e/two_nodes/") else super()._split_scope(nodeid)
-
-
-def pytest_xdist_make_scheduler(config, log):
-    return ByCluster(config, log) if config.getoption("dist") == "loadfile" else None
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -1,8 +1,7 @@
 """What a new user does first, literally, where nothing of sloth has ever been: `python3 -m tests.first_run`.
 
 A new clone, an empty home, an unusual umask, no virtual environment, no Docker engine (one that runs is used, and said so).
-First the commands of the README's first block, then the same tool installed as a package outside the checkout: from a wheel,
-with a cluster of its own, and from a Git address, which has to give the same files.
+It types the commands of the README's first block.
 Standard library only: no virtual environment is there yet.
 """
 
@@ -12,7 +11,6 @@ import json
 import os
 import re
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Iterator, Mapping
@@ -100,8 +98,8 @@ def engine_stopped_after(python: Path, env: Mapping[str, str]) -> Iterator[None]
             subprocess.run([str(python), "-c", STOP], env=env, check=False)
 
 
-def from_the_readme(folder: Path, env: Mapping[str, str], umask: int = 0o002) -> Path:
-    """The README's first block in a new clone. Returns the clone."""
+def from_the_readme(folder: Path, env: Mapping[str, str], umask: int = 0o002) -> None:
+    """The README's first block in a new clone."""
     clone = folder / "sloth"
     read(["git", "clone", "--quiet", str(ROOT), str(clone)], folder, env)
     commands = first_block((clone / "README.md").read_text("utf-8"))
@@ -112,55 +110,17 @@ def from_the_readme(folder: Path, env: Mapping[str, str], umask: int = 0o002) ->
         healthy(clone / ".venv/bin/sloth", clone, env, "--cluster", "demo")
         installed_compiled(clone / ".venv/bin/python", clone, env)
         shell(commands[-1], clone, env, umask)
-    return clone
-
-
-def from_a_package(package: str, name: str, folder: Path, env: Mapping[str, str], umask: int) -> Path:
-    """Type `pip install` with these words in an empty environment, outside any checkout. Returns its folder."""
-    place = folder / name
-    place.mkdir()
-    read([sys.executable, "-m", "venv", str(place / "env")], place, env)
-    shell(f"env/bin/pip install --quiet {package}", place, env, umask)
-    return place
-
-
-def a_cluster_of_ones_own(place: Path, env: Mapping[str, str], umask: int) -> None:
-    """With an installed package."""
-    here = {**env, "PATH": f"{place / 'env/bin'}:{env['PATH']}"}
-    with engine_stopped_after(place / "env/bin/python", here), leaving_nothing(place.name, here):
-        for command in (f"sloth init {place.name} > sloth.yaml", "sloth validate", "sloth doctor --fix --yes", "sloth up"):
-            shell(command, place, here, umask)
-        healthy(place / "env/bin/sloth", place, here)
-        shell("sloth down --yes", place, here, umask)
-
-
-def contents(place: Path) -> list[str]:
-    """Path and digest of each file that came with the package, its list of dependencies too; not of what pip writes itself."""
-    [record] = (place / "env").glob("lib/python*/site-packages/sloth_kubernetes-*.dist-info/RECORD")
-    by_pip = re.compile(r"dist-info/(direct_url\.json|INSTALLER|REQUESTED),")
-    return sorted(
-        line for line in record.read_text("utf-8").splitlines() if re.match(r"\w.*,sha256=", line) and not by_pip.search(line)
-    )
 
 
 def main() -> None:
-    """Each way in a home of its own."""
+    """In a new home, with nothing in pip's cache."""
     started = time.monotonic()
     if subprocess.run(["docker", "version"], capture_output=True, check=False).returncode == 0:
         print("a Docker engine is running already and is used: that sloth starts one is not tried this time", flush=True)
     with tempfile.TemporaryDirectory(prefix="sloth-first-", ignore_cleanup_errors=True) as name:
         folder = Path(name)
-        downloads = {**os.environ, "PIP_CACHE_DIR": str(folder / "pip")}  # empty at first, then shared by the three
-        with new_home(downloads) as env:
-            clone = from_the_readme(folder, env)
-        read([str(clone / ".venv/bin/python"), "-m", "hatchling", "build", "-t", "wheel", "-d", str(folder)], clone, downloads)
-        with new_home(downloads) as env:
-            wheel = from_a_package(f"'{next(folder.glob('*.whl'))}'", "wheel", folder, env, 0o077)
-            installed_compiled(wheel / "env/bin/python", wheel, env)
-            a_cluster_of_ones_own(wheel, env, 0o077)
-        with new_home(downloads) as env:
-            git = from_a_package(f"--no-deps 'git+file://{clone}'", "git", folder, env, 0o022)
-        assert contents(git) == contents(wheel)  # so it has the same dependencies, and would make the same cluster
+        with new_home({**os.environ, "PIP_CACHE_DIR": str(folder / "pip")}) as env:
+            from_the_readme(folder, env)
     print(f"first run: all green in {time.monotonic() - started:.0f} s", flush=True)
 
 

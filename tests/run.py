@@ -1,260 +1,165 @@
-"""`make test`: every stage in order, stopping at the first that fails. Leaves nothing running that it started itself."""
+"""Run test suites, go on after a failure, and end with a table. Leaves nothing running that it started itself."""
 
 from __future__ import annotations
 
-import os
-import resource
-import subprocess
+import argparse
+import signal
 import sys
-import tempfile
 import time
-from collections.abc import Callable, Mapping
+import traceback
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack
+from dataclasses import replace
+from datetime import UTC, datetime
 from pathlib import Path
 
-from tests import again
-from tests.homes import memory, new_home
+from sloth.files.paths import cache_dir
+from tests import services
+from tests.execute import Result, execute
+from tests.ledger import Entry, Ledger
+from tests.schedule import BUDGET, MINUTE, Schedule, Turn
+from tests.suites import ROOT, SUITES, Suite
 
-ROOT = Path(__file__).resolve().parent.parent
-BIN = Path(sys.executable).parent
-CODE = ["sloth", "providers", "distributions", "addons", "templates", "tests", "tools"]
-PLAIN = [
-    f"tests/{name}" for name in ("unit", "contract", "cli", "compat", "packaging", "fleet", "kube")
-]  # what needs no container
-# What `make test` has no time for; `make deep` runs it, and CI both. `make long` has what CI has no time for.
-RUNS = "tests/clouds/runs"  # whole runs at two clouds, in processes of their own
-KILLS = "tests/clouds/runs/test_kills.py"
-LARGE = "tests/clouds/runs/test_large.py"  # CI has the same with small stacks, in adapter/test_life.py
-# Minutes of engine runs.
-ENGINE = [
-    f"tests/clouds/{name}.py"
-    for name in (
-        "adapter/test_names",
-        "adapter/test_interrupts",
-        "adapter/test_trouble",
-        "adapter/test_other_clouds",
-        "test_lost_answers",
-    )
-]
-# Kills all along a run of the verbs that change much.
-MATRIX = [f"tests/unit/app/test_{name}.py" for name in ("kill", "upgrade_kill", "restore_kill", "recover_kill", "kill_nodes")]
-EVENING = "tests/e2e/test_first_evening.py"  # the cluster of `make test`; the others are in `make deep`
-HA = "tests/e2e/test_ha.py"  # runs alone: beside another cluster, its five nodes starve on two cores
-SLOWEST = [f"tests/e2e/{name}" for name in ("test_faults.py", "two_nodes", "test_clouds.py")]  # started first
-INSTALLS = "tests/integrations/installs"
-LONG = "tests/e2e/long"
-STORY = "tests/e2e/long/test_distributions.py"
-STANDINS = ["tests/standins/test_refusals.py", "tests/standins/test_agree.py"]  # those that run no Kubernetes
-MEASURED = "SLOTH_COVERAGE"  # set by .ci/run: its unit tests run once, measured
-COVERAGE_FLOOR = 85  # per cent of branches and lines
-unsteady: list[str] = []  # passed at the second try only
+SERVICES = {"docker": services.docker, "pulumi": services.pulumi}
+SELECTIONS = {
+    "always": "what `make test` runs",
+    "due": "suites whose inputs changed since they last passed",
+    "rotate": "suites that passed longest ago, for 12 minutes",
+    "ci": "always, due, and the rotation unless it ran in the last six hours",
+    "all": "every suite",
+}
+AIMS = ((("always",), 16), (("always", "due"), 55))  # minutes
 
 
-def run(*command: str) -> None:
-    """Run one command from the project's root, in a home that no other one has used; leave with its exit code if it fails."""
-    with new_home() as env:
-        run_at(env, *command)
+class Run:
+    """One run of the suites of a checkout."""
+
+    def __init__(self, suites: Sequence[Suite], root: Path, *, limits: bool = True, repeat: bool = True) -> None:
+        started = time.monotonic()
+        self.suites, self.root, self.limits, self.repeat = suites, root, limits, repeat
+        self.ledger = Ledger(root)
+        self.markers = cache_dir() / "test-tools" / "suites"  # of those that have passed here, so their builds are cached
+        self.schedule = Schedule(
+            suites,
+            self.ledger.entries(),
+            {suite.name: self.ledger.digest(suite) for suite in suites if suite.kind != "always"},
+            {suite.name for suite in suites if (self.markers / suite.name).exists()},
+            lambda: time.monotonic() - started,
+        )
+        self.reasons: dict[str, str] = {}
+        self.results: dict[str, Result] = {}
+        self._started: dict[str, bool] = {}  # services, and whether that worked
+
+    def perform(self, selections: Sequence[str]) -> None:
+        """Run each selected suite once."""
+        with ExitStack() as stack:
+            for selection in selections:
+                for turn in self._turns(selection):
+                    if turn.suite.name not in self.results:
+                        self.reasons[turn.suite.name] = turn.reason
+                        if turn.runs:
+                            print(f"\n=== {turn.suite.name} ({turn.reason})", flush=True)
+                            ready = all(self._start(need, stack) for need in turn.suite.needs)
+                            self.results[turn.suite.name] = self._execute(turn) if ready else Result("failed")
+
+    def _turns(self, selection: str) -> Iterator[Turn]:
+        if selection in ("always", "ci"):
+            yield from self.schedule.always()
+        if selection in ("due", "ci"):
+            yield from self.schedule.due()
+        if selection == "rotate" or (selection == "ci" and not self.schedule.has_rotated(datetime.now(UTC))):
+            yield from self.schedule.rotation(self.results)
+        for suite in self.suites:
+            if selection in ("all", suite.name, suite.group):
+                yield Turn(suite, "asked for")
+
+    def _start(self, need: str, stack: ExitStack) -> bool:
+        if need not in self._started:
+            try:
+                stack.enter_context(SERVICES[need]())
+                self._started[need] = True
+            except Exception:  # suites that do not need it still run
+                traceback.print_exc()
+                self._started[need] = False
+        return self._started[need]
+
+    def _execute(self, turn: Turn) -> Result:
+        suite = turn.suite
+        limit, left = self.schedule.limit(suite), BUDGET - self.schedule.elapsed()
+        by_budget = turn.optional and left < limit
+        digest = self.ledger.digest(suite)
+        result = execute(suite, self.root, (left if by_budget else limit) if self.limits else None, repeat=self.repeat)
+        if result.verdict == "timed out" and by_budget:
+            self.reasons[suite.name] += f"; stopped at minute {BUDGET // MINUTE}"
+            return replace(result, verdict="skipped")
+        if result.verdict == "passed" and suite.kind != "always":
+            self._record(suite, digest, result)
+        return result
+
+    def _record(self, suite: Suite, digest: str | None, result: Result) -> None:
+        (self.markers / suite.name).mkdir(parents=True, exist_ok=True)
+        if digest and digest == self.ledger.digest(suite):
+            self.ledger.record(suite.name, Entry(digest, datetime.now(UTC), result.seconds))
+        else:
+            self.reasons[suite.name] += "; not recorded: commit its inputs first"
+
+    def failures(self) -> int:
+        """How many suites failed."""
+        return sum(result.verdict in ("failed", "timed out") for result in self.results.values())
+
+    def report(self, *, every_suite: bool) -> str:
+        """The table, what needs attention, and the closing line, which counts suites."""
+        shown = [suite for suite in self.suites if every_suite or suite.name in self.reasons]
+        rows = [("suite", "result", "seconds", "tests", "skipped", "reason"), *map(self._row, shown)]
+        lines = ["{:30} {:9} {:>7} {:>6} {:>7}  {}".format(*row) for row in rows]
+        if unsteady := [test for result in self.results.values() for test in result.unsteady]:
+            lines += ["", "Passed at the second try only; mend these before new work:", *unsteady]
+        for kinds, aim in AIMS:
+            seconds = sum(self.results[each.name].seconds for each in shown if each.kind in kinds and each.name in self.results)
+            if seconds > aim * MINUTE:
+                took = f"{' + '.join(kinds)} took {seconds // MINUTE} minutes, not {aim}"
+                lines += ["", f"{took}: unless this machine is new or busy, move something to the rotation."]
+        count = Counter(result.verdict for result in self.results.values())
+        skipped = f", {count['skipped']} skipped" if count["skipped"] else ""
+        return "\n".join(["", *lines, "", f"{count['passed']} passed, {self.failures()} failed{skipped}"])
+
+    def _row(self, suite: Suite) -> tuple[object, ...]:
+        reason = self.reasons.get(suite.name) or self._state(suite)
+        if result := self.results.get(suite.name):
+            return suite.name, result.verdict, result.seconds, result.tests or "", result.skipped or "", reason
+        return suite.name, "not run", "", "", "", reason
+
+    def _state(self, suite: Suite) -> str:
+        if suite.kind == "always":
+            return "always"
+        if not (entry := self.schedule.entries.get(suite.name)):
+            return f"{suite.kind}: has never passed; make test SUITES={suite.name}"
+        changed = "" if self.schedule.is_current(suite) else ", inputs changed since"
+        return f"{suite.kind}: passed {entry.ended:%Y-%m-%d} in {entry.seconds} s{changed}"
 
 
-def run_at(env: Mapping[str, str], *command: str) -> None:
-    """The same in this home."""
-    print("+ " + " ".join(command), flush=True)
-    code = subprocess.run(command, cwd=ROOT, env=env, check=False).returncode
-    if code:
-        raise SystemExit(code)
-
-
-def check() -> None:
-    """Style, types and import contracts."""
-    run(str(BIN / "ruff"), "check", *CODE)
-    run(str(BIN / "ruff"), "format", "--check", *CODE)
-    run(str(BIN / "mypy"), "sloth", "providers", "distributions", "addons")
-    run(str(BIN / "lint-imports"))
-
-
-def unit() -> None:
-    """Everything that needs no container."""
-    if os.environ.get(MEASURED):
-        coverage()
-    else:
-        _unit()
-
-
-def coverage() -> None:
-    """The same tests, measured, which takes longer: the gate."""
-    _unit("--cov", "--cov-branch", "--cov-report=term:skip-covered", f"--cov-fail-under={COVERAGE_FLOOR}")
-
-
-def _unit(*words: str) -> None:
-    limit = ["--timeout", "180"]  # seconds: nothing here takes a tenth of that, so a test that hangs is named soon
-    _parallel("loadfile", *words, *limit, *PLAIN, *STANDINS, "-m", "not kube", *_without(*MATRIX), workers=3, place=memory())
-
-
-def explore() -> None:
-    """The properties with examples that nobody has seen yet; more of them where a test sets no number."""
-    os.environ["SLOTH_EXPLORE"] = "1"
-    _parallel("worksteal", "-m", "hypothesis and not kube", *PLAIN)
-
-
-def clouds() -> None:
-    """The real engine (built from its module where it is not here yet) against fake clouds."""
-    _engine()
-    _parallel("loadfile", "tests/clouds", *_without(RUNS, *ENGINE), place=memory())
-
-
-def deep() -> None:
-    """Runs that are killed; whole runs at clouds that are killed or searched for secrets; real clusters hurt."""
-    timed("kills", lambda: _parallel("load", *MATRIX, place=memory()))
-    _engine()
-    timed("engine", lambda: _parallel("loadfile", *ENGINE, RUNS, *_without(KILLS, LARGE), place=memory()))
-    timed("engine kills", lambda: _parallel("load", KILLS, place=memory()))
-    timed("nodes", lambda: with_engine(lambda: e2e(without=EVENING)))
-
-
-def _without(*paths: str) -> list[str]:
-    return [word for path in paths for word in ("--ignore", path)]
-
-
-def _parallel(how: str, *words: str, workers: int = 2, place: str | None = None) -> None:
-    """`place`: where temporary files go; None = where this system has them."""
-    command = [str(BIN / "pytest"), "-q", "-n", str(workers), "--dist", how, "--durations=10", *words]
-    print("+ " + " ".join(command), flush=True)
-    with new_home() as env, tempfile.TemporaryDirectory(prefix="sloth-", dir=place, ignore_cleanup_errors=True) as files:
-        env.pop("PYTHONDONTWRITEBYTECODE", None)  # else every worker of every stage compiles the tests and pytest's plugins again
-        if place:
-            env["TMPDIR"] = files
-        code, tests = again.pytest(command, [str(BIN / "pytest"), "-q", "--timeout=900"], env, ROOT)
-    unsteady.extend(tests)
-    again.remember(tests)
-    if code:
-        raise SystemExit(code)
-
-
-def _engine() -> None:
-    from sloth.pulumi.install import install_tool
-
-    print("+ have the Pulumi engine", flush=True)
-    install_tool(lambda event: print(f"  {event.title} {event.detail}", flush=True) if event.kind == "note" else None)
-
-
-def with_engine(work: Callable[[], None]) -> None:
-    """Have a Docker engine and the mirror, do the work, and stop the engine if it was started here."""
-    from sloth.operations.doctor.engine import answers
-    from sloth.operations.doctor.look import stop_engine
-
-    ours = not answers()
-    with new_home() as env:
-        run_at(env, str(BIN / "sloth"), "doctor", "--fix", "--yes")
-        try:
-            run_at(env, str(BIN / "sloth"), "mirror", "create")
-            work()
-        finally:
-            if ours:
-                stop_engine(Path(env["XDG_DATA_HOME"]) / "sloth")
-
-
-def _real(*paths: str) -> None:
-    # Nodes wait for one another much of the time, so two modules share two cores well; each has hosts or a cluster of its own.
-    _parallel("loadfile", "--no-loadscope-reorder", *paths)
-
-
-def _clusters() -> list[str]:
-    found = sorted(str(path.relative_to(ROOT)) for path in (ROOT / "tests/e2e").glob("test_*.py"))
-    return list(dict.fromkeys([*SLOWEST, *found]))
-
-
-def lab() -> None:
-    """Real containers, no Kubernetes."""
-    _real("tests/lab")
-
-
-def e2e(without: str = "") -> None:
-    """Real clusters."""
-    _parallel("loadfile", HA, workers=1)
-    _real(*(path for path in _clusters() if path not in (HA, without)))
-
-
-def kube() -> None:
-    """A real kube-apiserver with etcd, from the mirror."""
-    _parallel("loadfile", "-m", "kube", "tests/kube", place=memory())
-
-
-def real() -> None:
-    """The real API server, real containers, and one cluster."""
-    kube()
-    _real(EVENING, "tests/lab")
-
-
-def long() -> None:
-    """Kills at every single moment; real clusters that are upgraded, lost and restored, whose keys rotate: minutes each."""
-    os.environ["SLOTH_ALL_MOMENTS"] = "1"
-    timed("every kill", lambda: _parallel("load", *MATRIX))
-    _engine()
-    timed("every engine kill", lambda: _parallel("load", KILLS, LARGE, "tests/clouds/test_lost_answers.py"))
-    timed("nodes", lambda: with_engine(lambda: _parallel("loadfile", LONG, "--ignore", STORY)))
-
-
-def distributions() -> None:
-    """One story over kubeadm, K3s and RKE2 (stand-ins, or what SLOTH_E2E_K3S and SLOTH_E2E_RKE2 name), and stand-ins alone."""
-    run(str(BIN / "pytest"), "-q", "--durations=15", "tests/standins", STORY)
-
-
-def vm(module: str) -> None:
-    """One suite in a virtual machine. Each of its tests takes minutes and needs the earlier ones: the first failure ends it."""
-    _parallel("loadfile", "--exitfirst", f"tests/vm/{module}.py", workers=1)
-
-
-def installs() -> None:
-    """A dry run of a release, installed in every way; its container image runs the demo."""
-    _parallel("loadfile", INSTALLS, workers=1)
-
-
-def integrations() -> None:
-    """sloth in other tools: Terraform, VS Code, the documentation site; arm64 programs; the clouds' controllers."""
-    _parallel("loadfile", "tests/integrations", *_without(INSTALLS), workers=1)
-
-
-def timed(name: str, work: Callable[[], None]) -> None:
-    """Say what it took. CPU seconds of processes, without those in containers, tell more where others use the machine too."""
-    started, before = time.monotonic(), _cpu()
-    work()
-    print(f"{name}: {time.monotonic() - started:.0f} s, {_cpu() - before:.0f} s of CPU\n", flush=True)
-
-
-def _cpu() -> float:
-    used = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return used.ru_utime + used.ru_stime
-
-
-def main(stage: str) -> None:
-    """Run one stage, or all of them."""
-    started = time.monotonic()
-    stages: dict[str, Callable[[], None]] = {
-        "check": check,
-        "unit": unit,
-        "coverage": coverage,
-        "explore": explore,
-        "clouds": clouds,
-        "deep": deep,
-        "kube": lambda: with_engine(kube),
-        "lab": lambda: with_engine(lab),
-        "e2e": lambda: with_engine(e2e),
-        "vm": lambda: with_engine(lambda: vm("test_ssh_host")),
-        "vm-laptop": lambda: with_engine(lambda: vm("test_laptop")),
-        "long": long,
-        "installs": lambda: with_engine(installs),
-        "integrations": lambda: with_engine(integrations),
-        "distributions": lambda: with_engine(distributions),
-    }
-    if stage == "all":
-        timed("check", check)
-        timed("unit", unit)
-        timed("clouds", clouds)
-        timed("real", lambda: with_engine(real))
-    else:
-        stages[stage]()
-    again.tell(unsteady)
-    print(f"{stage}: all green in {time.monotonic() - started:.0f} s", flush=True)
+def main(words: Sequence[str]) -> int:
+    """The exit code: 1 if a suite failed, 130 after Ctrl-C."""
+    choices = "; ".join(f"{name}: {meaning}" for name, meaning in SELECTIONS.items())
+    parser = argparse.ArgumentParser(prog="python -m tests.run", description=__doc__)
+    parser.add_argument("selections", nargs="*", metavar="SUITE", help=f"a suite or a group; {choices}. None: list the suites")
+    parser.add_argument("--no-limits", action="store_true", help="no time limits, for a slow machine")
+    parser.add_argument("--no-repeat", action="store_true", help="do not run failed tests a second time")
+    asked = parser.parse_args(words)
+    if unknown := set(asked.selections) - {*SELECTIONS, *(name for suite in SUITES for name in (suite.name, suite.group))}:
+        parser.error(f"no such suite: {', '.join(sorted(unknown))}; `make suites` lists them")
+    for number in (signal.SIGINT, signal.SIGTERM):  # a shell starts background jobs with SIGINT ignored
+        signal.signal(number, signal.default_int_handler)
+    run = Run(SUITES, ROOT, limits=not asked.no_limits, repeat=not asked.no_repeat)
+    try:
+        run.perform(asked.selections)
+    except KeyboardInterrupt:
+        print(run.report(every_suite=False), "interrupted", sep="\n")
+        return 130
+    print(run.report(every_suite=not asked.selections or "ci" in asked.selections))
+    return int(run.failures() > 0)
 
 
 if __name__ == "__main__":
-    main(sys.argv[1] if len(sys.argv) > 1 else "all")
+    sys.exit(main(sys.argv[1:]))

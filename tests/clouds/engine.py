@@ -18,7 +18,7 @@ from sloth.pulumi.command import Command
 from sloth.pulumi.tool import pinned, version_of
 from tests.clouds.fakes.base import Fake
 
-TOOL = Path(os.environ.get("SLOTH_PULUMI") or pinned(cache_dir()))  # the stages of tests/run.py have it there
+TOOL = Path(os.environ.get("SLOTH_PULUMI") or pinned(cache_dir()))  # tests/services.py puts it there
 
 
 PROJECT, STACK = "fakes", "servers"

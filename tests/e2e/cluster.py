@@ -36,6 +36,14 @@ def docker(*words: str) -> str:
     return subprocess.run(["docker", *words], capture_output=True, text=True, check=True, timeout=120).stdout.strip()
 
 
+def curl(url: str, *words: str) -> str:
+    """What a page says."""
+    command = ["curl", "--silent", "--show-error", "--fail", "--max-time", "5", *words, url]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
 class Bed:
     """One cluster: its folder with spec, state and kubeconfig."""
 

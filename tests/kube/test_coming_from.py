@@ -10,7 +10,7 @@ from sloth.kube import Client
 from sloth.kube._sync.manifests import Manifests
 from sloth.kube._sync.rollout import Rollout
 from tests.kube.world import world
-from tools.bench.kube import bench_home
+from tools.bench.kube import bench_python
 
 TEXT = (Path(__file__).resolve().parents[2] / "docs" / "guide" / "coming-from-python-clients.md").read_text()
 PROGRAMS = re.findall(r"^```python\n(.*?)^```\n\n```text\n(.*?)^```$", TEXT, re.M | re.S)
@@ -60,9 +60,7 @@ lightkube.AsyncClient, lightkube.codecs.load_all_yaml
 
 
 def test_what_is_named_of_theirs_is_there():
-    python = bench_home() / "bin" / "python"
-    if not python.exists():
-        pytest.skip("there is no environment with the other clients: make bench")
+    python = bench_python()
     done = subprocess.run([python, "-c", LOOKED_UP], capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 0, done.stderr[-800:]
     for word in re.findall(

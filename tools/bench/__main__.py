@@ -48,7 +48,7 @@ def main(wanted: list[str]) -> None:
     with tempfile.TemporaryDirectory() as folder:
         sloth, python = _installed(Path(folder))
         os.environ["SLOTH_UNDER_TEST"] = sloth
-        from tests.run import with_engine
+        from tests import services
         from tools.bench import cli, clouds, clusters, informer, kube, plan, streams, transport, upgrade
 
         parts = {
@@ -69,7 +69,8 @@ def main(wanted: list[str]) -> None:
         for name in wanted or list(parts):
             work = parts[name]
             if name in ("clusters", "up", "demo", "no-op", "streams", "upgrade"):
-                with_engine(lambda work=work: results.update(work()))  # type: ignore[misc]
+                with services.docker():
+                    results.update(work())
             else:
                 results.update(work())
     run = {

@@ -97,6 +97,7 @@ if __name__ == "__main__":
     import json
     import sys
 
-    from tests.run import with_engine
+    from tests import services
 
-    with_engine(lambda: sys.stdout.write(json.dumps(run(), indent=2) + "\n"))
+    with services.docker():
+        sys.stdout.write(json.dumps(run(), indent=2) + "\n")

@@ -5,8 +5,7 @@ import socket
 
 import pytest
 
-from tests.e2e.cluster import docker, eventually
-from tests.e2e.test_first_evening import curl
+from tests.e2e.cluster import curl, docker, eventually
 
 PAGE = """
 apiVersion: apps/v1

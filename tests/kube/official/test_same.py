@@ -19,7 +19,7 @@ from tests.kube.official import ours
 from tests.kube.test_contract import CRD, wait_for
 from tests.kube.workloads.conftest import make_node, node
 from tests.kube.workloads.kubelet import Kubelet
-from tools.bench.kube import bench_home
+from tools.bench.kube import bench_python
 
 PROGRAM = Path(__file__).with_name("theirs.py")
 NAMES = [name for name, _ in ours.corpus(None, None, "s")]
@@ -54,10 +54,7 @@ class Recorder(FakeKube):
 @pytest.fixture(scope="module")
 def python():
     """An interpreter that has the official client: the benchmarks' own."""
-    found = bench_home() / "bin" / "python"
-    if not found.exists():
-        pytest.skip("there is no environment with the official client: make bench")
-    return found
+    return bench_python()
 
 
 @contextlib.contextmanager

@@ -1,11 +1,8 @@
 """No secret of a full run is in any log, journal, JSON output, error, process argument, or file that others may read."""
 
 import json
-import os
 import stat
 import subprocess
-import threading
-from pathlib import Path
 
 
 def record_secrets(bed):
@@ -47,44 +44,19 @@ def support_file(bed):
     return {name: (bed.folder / "help" / name).read_text() for name in made["contents"]}
 
 
-class ArgumentWatch(threading.Thread):
-    """Collects the arguments of every process of this machine, containers included, while it runs."""
-
-    def __init__(self):
-        super().__init__(daemon=True)
-        self.seen, self.over = set(), threading.Event()
-
-    def run(self):
-        while not self.over.wait(0.1):
-            for entry in os.listdir("/proc"):
-                if entry.isdigit():
-                    try:
-                        self.seen.add(Path(f"/proc/{entry}/cmdline").read_bytes())
-                    except OSError:
-                        continue
-
-
-def test_no_secret_is_anywhere(bed):
-    bed.write(control=1, workers=1)
-    watch = ArgumentWatch()
-    watch.start()
-    said = []
-    for words in (
-        ["up", "--yes", "--debug", "--log-format", "json"],
-        ["up", "--output", "json"],
-        ["status", "--output", "json"],
-        ["plan", "--output", "json"],
-        ["nodes", "list"],
-        ["ssh", "nobody"],
-    ):
+def test_no_secret_is_anywhere(bed, creation):
+    said, watch = [creation.done.stdout, creation.done.stderr], creation.watch
+    for words in (["up", "--output", "json"], ["status", "--output", "json"], ["plan", "--output", "json"], ["nodes", "list"]):
         done = bed.sloth(*words, code=None)
         said += [done.stdout, done.stderr]
     bed.inside("work-1", "systemctl stop ssh")
-    failed = bed.sloth("up", "--yes", "--debug", code=13)
-    said += [failed.stdout, failed.stderr]
-    bed.inside("work-1", "systemctl start ssh")
-    watch.over.set()
-    watch.join()
+    try:
+        for failed in (bed.sloth("up", "--yes", "--debug", code=13), bed.sloth("ssh", "nobody", code=None)):
+            said += [failed.stdout, failed.stderr]
+    finally:
+        bed.inside("work-1", "systemctl start ssh")
+    bed.up()
+    watch.stop()
     secrets = record_secrets(bed) | node_secrets(bed, "control-1") | node_secrets(bed, "work-1")
     assert len(secrets) > 10
     arguments = b"\n".join(watch.seen).decode(errors="replace")

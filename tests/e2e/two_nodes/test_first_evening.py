@@ -3,12 +3,10 @@
 The tests share one cluster with that page. What else belongs to a first evening is one more test at the end.
 """
 
-import subprocess
-
 import pytest
 
 from tests.e2e import policies, traefik
-from tests.e2e.cluster import eventually
+from tests.e2e.cluster import curl, eventually
 
 PAGE = """
 apiVersion: v1
@@ -49,19 +47,9 @@ spec:
 """
 
 
-def curl(url, *words):
-    """What a page says."""
-    command = ["curl", "--silent", "--show-error", "--fail", "--max-time", "5", *words, url]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
-    return done.stdout
-
-
 @pytest.fixture(scope="module")
 def evening(bed, probe_image):
     """The cluster with the page."""
-    bed.write(control=1, workers=1)
-    bed.up()
     assert bed.json("status")["data"]["ingress"] is None
     bed.sloth("images", "load", str(probe_image))
     (bed.folder / "shop.yaml").write_text(PAGE)

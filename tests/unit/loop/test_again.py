@@ -1,6 +1,7 @@
 """A test that fails once is tried alone; whoever reads the end of the run learns of it."""
 
 import os
+import subprocess
 import sys
 
 import pytest
@@ -30,7 +31,7 @@ def run(tmp_path):
 
     def run(text):
         (tmp_path / "test_it.py").write_text(text)
-        return again.pytest(command, command, env, tmp_path)
+        return again.pytest(command, command, lambda words: subprocess.call(words, env=env, cwd=tmp_path))
 
     return run
 
@@ -54,18 +55,6 @@ def test_many_failures_are_no_accident(run, capfd):
 
 def test_a_run_that_was_broken_off_is_not_tried_again(run):
     assert run("import nothing_of_the_kind\n")[0] == 2
-
-
-def test_the_names_last_over_several_calls_of_make(tmp_path, monkeypatch, capsys):
-    monkeypatch.setenv(again.UNSTEADY, str(tmp_path / "names"))
-    again.remember(["a::b"])
-    again.remember([])
-    again.remember(["c::d"])
-    assert (tmp_path / "names").read_text() == "a::b\nc::d\n"
-    again.tell([])
-    assert capsys.readouterr().out == ""
-    again.tell(["a::b"])
-    assert "a::b" in capsys.readouterr().out
 
 
 def test_a_test_on_real_nodes_is_repeated_with_those_that_it_builds_on(run, tmp_path):

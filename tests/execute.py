@@ -1,0 +1,103 @@
+"""Run one suite in a new home, within a time limit."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Literal
+from xml.etree import ElementTree
+
+from tests import again
+from tests.homes import memory, new_home
+from tests.suites import Suite
+
+BIN = Path(sys.executable).parent
+CLEANUP = 90  # seconds for fixtures to delete their clusters
+
+Verdict = Literal["passed", "failed", "timed out", "skipped"]
+
+
+@dataclass(frozen=True)
+class Result:
+    """A suite counts as skipped if all its tests were."""
+
+    verdict: Verdict
+    seconds: int = 0
+    tests: int = 0
+    skipped: int = 0
+    unsteady: Sequence[str] = ()  # passed at the second try only
+
+
+@dataclass(frozen=True)
+class Shell:
+    """Runs commands until a deadline."""
+
+    root: Path
+    env: Mapping[str, str]
+    deadline: float | None
+
+    def __call__(self, command: list[str]) -> int:
+        print("+ " + " ".join(command), flush=True)
+        program = [str(BIN / command[0]), *command[1:]]
+        with subprocess.Popen(program, cwd=self.root, env=self.env, stdin=subprocess.DEVNULL, start_new_session=True) as process:
+            try:
+                return process.wait(None if self.deadline is None else self.deadline - time.monotonic())
+            except (subprocess.TimeoutExpired, KeyboardInterrupt):
+                _interrupt(process)
+                raise
+
+
+def execute(suite: Suite, root: Path, limit: float | None, *, repeat: bool = True) -> Result:
+    """`limit`: seconds, with the repetition of failed tests."""
+    started = time.monotonic()
+    place = memory() if suite.in_memory else None
+    with new_home() as env, tempfile.TemporaryDirectory(prefix="sloth-", dir=place, ignore_cleanup_errors=True) as files:
+        env |= {**suite.env, **({"TMPDIR": files} if place else {})}
+        shell, report = Shell(root, env, None if limit is None else started + limit), Path(files) / "junit.xml"
+        try:
+            if suite.commands:
+                code, unsteady = max(shell(list(command)) != 0 for command in suite.commands), []
+            else:
+                env.pop("PYTHONDONTWRITEBYTECODE", None)  # else every worker compiles the tests and pytest's plugins again
+                code, unsteady = _pytest(suite, report, shell, repeat)
+        except subprocess.TimeoutExpired:
+            return Result("timed out", round(time.monotonic() - started))
+        tests, skipped = _count(report)
+    verdict: Verdict = "failed" if code else "skipped" if 0 < tests == skipped else "passed"
+    return Result(verdict, round(time.monotonic() - started), tests, skipped, unsteady)
+
+
+def _pytest(suite: Suite, report: Path, shell: Shell, repeat: bool) -> tuple[int, list[str]]:
+    parallel = ["-n", str(suite.workers), "--dist", "loadfile"] if suite.workers > 1 else []
+    ignored = [f"--ignore={path}" for path in suite.without]
+    command = ["pytest", "-q", "--durations=10", f"--junitxml={report}", *parallel, *suite.options, *ignored, *suite.tests]
+    if not repeat:
+        return shell(command), []
+    # With the suite's own choice of tests; a few tests alone would miss the floor of the coverage.
+    alone = ["pytest", "-q", *suite.options, "--dist=no", "--no-cov", "--timeout=900"]
+    return again.pytest(command, alone, shell)
+
+
+def _count(report: Path) -> tuple[int, int]:
+    """All tests, and the skipped ones."""
+    found = ElementTree.parse(report).find("testsuite") if report.exists() else None
+    return (0, 0) if found is None else (int(found.attrib["tests"]), int(found.attrib["skipped"]))
+
+
+def _interrupt(process: subprocess.Popen[bytes]) -> None:
+    """As Ctrl-C does, so that fixtures clean up; then by force."""
+    try:
+        with suppress(ProcessLookupError, subprocess.TimeoutExpired):
+            os.killpg(process.pid, signal.SIGINT)
+            process.wait(CLEANUP)
+    finally:
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)

@@ -1,0 +1,41 @@
+"""`make quick`: the unit tests of what is changed and not committed yet."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from collections.abc import Iterable
+from pathlib import Path
+
+from tests.suites import ROOT, SUITES
+
+
+def tests_of(changed: Iterable[str]) -> list[str]:
+    """A changed test file itself; for a source file, the tests in the folder that is named like its own."""
+    [unit] = (suite for suite in SUITES if suite.name == "unit")
+    found: set[Path] = set()
+    for path in map(Path, changed):
+        if path.parts[0] == "tests":
+            found.update(ROOT.glob(str(path)) if path.match("test_*.py") else ())
+            continue
+        names = [name for name in path.parent.parts if name not in ("sloth", "operations")]
+        folders = ("/".join(names[:end]) for end in range(len(names), 0, -1))
+        candidates = (ROOT / base / folder for folder in folders for base in ("tests/unit", "tests"))
+        if nearest := next(filter(Path.is_dir, candidates), None):
+            found.update(nearest.glob("test_*.py"))
+    return sorted(filter(unit.includes, (str(path.relative_to(ROOT)) for path in found)))
+
+
+def main() -> int:
+    """pytest's exit code."""
+    commands = (["git", "diff", "--name-only", "HEAD"], ["git", "ls-files", "--others", "--exclude-standard"])
+    tests = tests_of(name for git in commands for name in subprocess.check_output(git, cwd=ROOT, text=True).splitlines())
+    if not tests:
+        print("no unit tests belong to the changed files")
+        return 0
+    parallel = ["-n", "2"] if len(tests) > 3 else []
+    return subprocess.call([sys.executable, "-m", "pytest", "-q", "-m", "not kube", *parallel, *tests], cwd=ROOT)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

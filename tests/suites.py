@@ -1,0 +1,194 @@
+"""The table of test suites. Every test file is in one; docs/testing.md says when each kind runs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Literal
+
+ROOT = Path(__file__).resolve().parent.parent
+CODE = ("sloth", "providers", "distributions", "addons", "templates", "tests", "tools", "integrations")
+
+Kind = Literal["always", "due", "rotation"]
+Need = Literal["docker", "pulumi"]  # `docker` includes the mirror
+
+
+@dataclass(frozen=True)
+class Suite:
+    """Tests that run together, in a new home."""
+
+    name: str
+    kind: Kind
+    tests: tuple[str, ...] = ()
+    inputs: tuple[str, ...] = ()  # whose change makes it run again, besides its tests
+    without: tuple[str, ...] = ()
+    options: tuple[str, ...] = ()  # of pytest
+    commands: tuple[tuple[str, ...], ...] = ()  # in place of pytest
+    needs: tuple[Need, ...] = ()
+    env: Mapping[str, str] = field(default_factory=dict)
+    workers: int = 1
+    in_memory: bool = False  # its temporary files
+    limit: int = 60  # minutes, as long as the ledger has no time for it
+    builds: int = 0  # more minutes at its first run on a machine
+
+    @property
+    def group(self) -> str:
+        """`long` for `long/backup`."""
+        return self.name.partition("/")[0]
+
+    def watched(self) -> list[str]:
+        """The paths that its digest covers."""
+        return sorted({*self.tests, *self.inputs, "requirements"})
+
+    def includes(self, file: str) -> bool:
+        """Whether pytest is given this file."""
+        path = Path(file)
+        return any(map(path.is_relative_to, self.tests)) and not any(map(path.is_relative_to, self.without))
+
+
+def paths(prefix: str, names: str) -> tuple[str, ...]:
+    """`paths("sloth/", "mesh ssh")` is `("sloth/mesh", "sloth/ssh")`."""
+    return tuple(prefix + name for name in names.split())
+
+
+def modules(folder: str, names: str) -> tuple[str, ...]:
+    """The test files with these names."""
+    return tuple(f"tests/{folder}/test_{name}.py" for name in names.split())
+
+
+def on_nodes(name: str, kind: Kind, tests: tuple[str, ...], inputs: tuple[str, ...], **more) -> Suite:
+    """A suite that needs containers."""
+    return Suite(name, kind, tests, inputs, **{"needs": ("docker",), **more})
+
+
+def long(name: str, inputs: tuple[str, ...], **more) -> Suite:
+    """One module of tests/e2e/long."""
+    return on_nodes(f"long/{name.replace('_', '-')}", "rotation", modules("e2e/long", name), inputs, **more)
+
+
+def addon(name: str, builds: int) -> Suite:
+    """One addon on real nodes."""
+    tests = modules("e2e/long/addons", name.replace("-", "_"))
+    return on_nodes(f"long/addon-{name}", "rotation", tests, (f"addons/{name}",), builds=builds)
+
+
+def integration(name: str, tests: tuple[str, ...], inputs: tuple[str, ...], **more) -> Suite:
+    """sloth with another tool."""
+    return on_nodes(f"integrations/{name}", "rotation", tests, inputs, **more)
+
+
+def distribution(name: str, inputs: tuple[str, ...]) -> Suite:
+    """The life of a cluster, from creation to restore."""
+    tests, options = modules("e2e/long", "distributions"), ("-k", name)
+    return on_nodes(f"distributions/{name}", "rotation", tests, (f"distributions/{name}", *inputs), options=options, builds=8)
+
+
+CHECKS = (
+    ("ruff", "check", *CODE),
+    ("ruff", "format", "--check", *CODE),
+    ("mypy", "sloth", "providers", "distributions", "addons"),
+    ("lint-imports",),
+)
+PACKAGES = modules("packaging", "client_wheel flake imports release wheel")
+KILLS = modules("unit/app", "kill kill_nodes recover_kill restore_kill upgrade_kill")
+OTHER_CLIENTS = ("tests/kube/official", "tests/kube/test_coming_from.py")
+NO_CONTAINERS = paths("tests/", "unit contract cli compat packaging fleet kube")
+NOT_UNIT = (*PACKAGES, *KILLS, *OTHER_CLIENTS)
+NO_SERVER = ("-m", "not kube", "--timeout=180")  # nothing here takes a tenth of that, so a test that hangs is named soon
+COVERAGE = ("--cov", "--cov-branch", "--cov-report=term:skip-covered", "--cov-fail-under=85")
+BY_TEST = ("--dist", "load")
+EVERY_MOMENT = {"SLOTH_ALL_MOMENTS": "1"}
+
+CLOUD_FAILURES = (*modules("clouds/adapter", "interrupts names other_clouds trouble"), *modules("clouds", "lost_answers"))
+PULUMI = (*paths("sloth/", "pulumi clouds"), "tests/clouds/fakes")
+CLOUDS = (*PULUMI, *paths("providers/", "aws azure digitalocean gcp hcloud linode openstack vultr"))
+FLOWS = paths("sloth/", "cluster phases engine state")
+NODES = (*FLOWS, *paths("sloth/", "etcd node_setup"), "distributions/kubeadm")
+RANCHER = ("sloth/k3s_family", "tests/standins")
+RELEASE = ("pyproject.toml", "Dockerfile", "flake.nix", "templates/release", "tools/release")
+OPERATIONS = "sloth/operations/"
+
+# fmt: off
+SUITES = (
+    Suite("check", "always", commands=CHECKS, limit=10),
+    # Before any suite starts Docker: starting it is part of a first run. On a new machine it builds Kubernetes.
+    Suite("first-run", "always", commands=(("python", "-m", "tests.first_run"),), limit=45),
+    Suite("unit", "always", NO_CONTAINERS, without=NOT_UNIT, options=NO_SERVER, workers=3, in_memory=True, limit=30),
+    on_nodes("cluster", "always", ("tests/e2e/two_nodes",), (), limit=25),
+
+    Suite("kube", "due", ("tests/kube",), (*paths("sloth/", "kube cli/kube catalogue manifests"), "addons"),
+          without=OTHER_CLIENTS, options=("-m", "kube"), needs=("docker",), workers=2, in_memory=True, builds=2),
+    Suite("kills", "due", KILLS, (*FLOWS, *paths(OPERATIONS, "backup nodes recover upgrade")),
+          options=BY_TEST, workers=2, in_memory=True),
+    Suite("packages", "due", PACKAGES, RELEASE, workers=2, in_memory=True),
+    Suite("standin-flags", "due", modules("standins", "agree refusals"), (*RANCHER, *paths("distributions/", "k3s rke2")),
+          workers=2, builds=1),
+    on_nodes("lab", "due", ("tests/lab",), (*paths("sloth/", "mesh ssh node_setup"), "providers/local"), workers=2),
+    # Alone: beside another cluster, its five nodes starve on two cores.
+    on_nodes("e2e/ha", "due", modules("e2e", "ha"), NODES),
+    on_nodes("e2e/hosts", "due", modules("e2e", "faults existing_hosts"), (*NODES, "providers/ssh"), workers=2),
+    on_nodes("e2e/clouds", "due", modules("e2e", "clouds"), (*PULUMI, "tests/e2e/cloud_bed.py"), needs=("docker", "pulumi")),
+    Suite("clouds/fakes", "due", ("tests/clouds",), CLOUDS, without=("tests/clouds/runs", *CLOUD_FAILURES),
+          needs=("pulumi",), workers=2, in_memory=True),
+    Suite("clouds/runs", "due", modules("clouds/runs", "bad_input secrets"), PULUMI,
+          needs=("pulumi",), workers=2, in_memory=True),
+    on_nodes("installs", "due", ("tests/integrations/installs",), RELEASE, builds=2),
+
+    Suite("coverage", "rotation", NO_CONTAINERS, without=NOT_UNIT, options=(*NO_SERVER, *COVERAGE), workers=3, in_memory=True),
+    Suite("other-clients", "rotation", OTHER_CLIENTS, ("sloth/kube",), needs=("docker",), builds=1),
+    Suite("clouds/failures", "rotation", CLOUD_FAILURES, PULUMI, needs=("pulumi",), workers=2, in_memory=True),
+    Suite("clouds/kills", "rotation", modules("clouds/runs", "kills"), PULUMI,
+          options=BY_TEST, needs=("pulumi",), workers=2, in_memory=True),
+    # Each test takes minutes and needs the earlier ones.
+    on_nodes("vm/ssh", "rotation", modules("vm", "ssh_host"), ("sloth/node_setup",), options=("--exitfirst",), builds=4),
+    on_nodes("vm/laptop", "rotation", modules("vm", "laptop"), ("providers/local",), options=("--exitfirst",), builds=4),
+
+    Suite("long/every-kill", "rotation", KILLS, options=BY_TEST, env=EVERY_MOMENT, workers=2, in_memory=True),
+    Suite("long/every-cloud-kill", "rotation", modules("clouds/runs", "kills"),
+          options=BY_TEST, env=EVERY_MOMENT, needs=("pulumi",), workers=2, in_memory=True),
+    Suite("long/large-clouds", "rotation", (*modules("clouds/runs", "large"), *modules("clouds", "lost_answers")),
+          options=BY_TEST, env=EVERY_MOMENT, needs=("pulumi",), workers=2, in_memory=True),
+    long("addon_network_policy", ("addons/network-policy",)),
+    long("addons_on_every_minor", ("addons",), builds=6),
+    long("addons_unchanged", ("sloth/catalogue",)),
+    long("air_gap", ("sloth/artifacts", OPERATIONS + "mirror")),
+    long("autoscaler", (OPERATIONS + "autoscaler",)),
+    long("backup", ("sloth/backup", OPERATIONS + "backup")),
+    long("chaos", ("sloth/etcd", OPERATIONS + "recover")),
+    long("company_network", ("sloth/node_setup/outbound.py",)),
+    long("daily_use", ("providers/local", *paths(OPERATIONS, "images power"))),
+    long("kills", ("sloth/engine",)),
+    long("own_pod_network", ("sloth/phases/pod_network.py",)),
+    long("playbooks", ("docs/guide/disaster-recovery.md", OPERATIONS + "recover")),
+    long("rotation", ("sloth/certificates", OPERATIONS + "certificates")),
+    long("settings", ("sloth/phases/settings.py", OPERATIONS + "certificates")),
+    long("slow_machine", ("sloth/model/limits.py",)),
+    long("upgrade", (OPERATIONS + "upgrade",), builds=8),
+    long("upstream", ("sloth/artifacts",)),
+    addon("argocd", builds=15),
+    addon("cert-manager", builds=8),
+    addon("external-dns", builds=8),
+    addon("flux", builds=10),
+    addon("headscale", builds=5),
+    addon("monitoring", builds=15),
+    addon("registry", builds=2),
+    addon("sealed-secrets", builds=3),
+    addon("traefik", builds=1),
+    addon("velero", builds=8),
+
+    on_nodes("distributions/standins", "rotation", modules("standins", "control_plane versions"), RANCHER, builds=8),
+    distribution("kubeadm", ()),
+    distribution("k3s", RANCHER),
+    distribution("rke2", RANCHER),
+
+    integration("arm64", modules("integrations", "arm64 arm64_image"), (), builds=15),
+    integration("autoscaler", modules("integrations", "autoscaler_at_clouds"), (OPERATIONS + "autoscaler",), needs=("pulumi",)),
+    integration("aws", modules("integrations/cloud_addons", "aws"), paths("addons/", "aws-ccm aws-csi"), builds=8),
+    integration("azure", modules("integrations/cloud_addons", "azure"), paths("addons/", "azure-ccm azure-csi"), builds=8),
+    integration("gcp", modules("integrations/cloud_addons", "gcp"), paths("addons/", "gcp-ccm gcp-csi"), builds=8),
+    integration("site", modules("integrations", "site"), ("mkdocs.yml", "integrations/site"), needs=(), builds=1),
+    integration("terraform", modules("integrations", "terraform"), ("integrations/terraform",), builds=3),
+    integration("vscode", modules("integrations", "vscode"), ("integrations/vscode",), needs=(), builds=3),
+)
+# fmt: on
