@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from typing import Annotated
 
 import typer
@@ -12,19 +13,16 @@ from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
 
 Check = Annotated[bool, typer.Option("--check", help="Write nothing; exit 3 if a file would change.")]
+ShowSecrets = Annotated[bool, typer.Option("--show-secrets", help="Print passwords that are written in the spec, too.")]
 
 
 def register(group: typer.Typer) -> None:
     """Add the verbs of the group."""
 
     @verb(group, "show")
-    def show(options: Options) -> Outcome:
+    def show(options: Options, *, show_secrets: ShowSecrets = False) -> Outcome:
         """Print the effective spec with defaults marked, and with overlays the origin of each value."""
-        from sloth.config.show import effective
-        from sloth.runtime.spec import load
-
-        loaded = load(options)
-        return Outcome("EffectiveSpec", data=dict(loaded.raw), text=effective(loaded))
+        return show_spec(options, show_secrets=show_secrets)
 
     @verb(group, "schema")
     def schema(options: Options) -> Outcome:
@@ -38,6 +36,19 @@ def register(group: typer.Typer) -> None:
     def migrate(options: Options, check: Check = False) -> Outcome:
         """Rewrite the spec in the current format. Comments and order stay."""
         return migrate_files(options, check=check)
+
+
+def show_spec(options: Options, *, show_secrets: bool) -> Outcome:
+    """Run the command. Raises UsageError, ConfigError."""
+    from sloth.config.show import effective
+    from sloth.model.secret_fields import hide_secrets
+    from sloth.runtime.spec import load
+
+    loaded = load(options)
+    shown = loaded if show_secrets else replace(loaded, raw=hide_secrets(loaded.raw))
+    notes = () if shown.raw == loaded.raw else ("secrets are shown as `***`; --show-secrets prints them",)
+    text = "".join(f"# {note}\n" for note in notes) + effective(shown)
+    return Outcome("EffectiveSpec", data=dict(shown.raw), text=text, warnings=notes)
 
 
 def migrate_files(options: Options, *, check: bool) -> Outcome:

@@ -16,10 +16,11 @@ from sloth.config.problem import Finding, combine, in_order
 from sloth.config.rules import ALL
 from sloth.config.rules.context import RuleContext
 from sloth.config.rules.plugins import news, plugins
-from sloth.config.rules.secrets import literals
+from sloth.config.rules.secrets import literals, masked_values
 from sloth.config.salvage import rests_on, salvage
 from sloth.config.tree import Path, Places, Tree
 from sloth.config.validator import faults as find_faults
+from sloth.model.secret_fields import learn_secrets
 from sloth.model.spec import ClusterSpec
 
 
@@ -43,7 +44,8 @@ def check(tree: Tree, files: Sequence[str]) -> Checked:
     given = without_nulls(tree).plain()
     document = assemble(_providers(given), _distributions(given), _addons(given))
     places = Places(tree)
-    secrets = list(literals(tree))  # first: from then on they are masked in every message
+    learn_secrets(given)  # first: from then on they are masked in every message
+    secrets = [*literals(tree), *masked_values(given, places)]
     faults = find_faults(document, given)
     findings = explain_all(faults, places)
     wrong = [path for finding in findings for path in (finding.path, *finding.depends)]

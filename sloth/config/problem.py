@@ -9,6 +9,7 @@ from typing import Any
 
 from sloth.config.tree import Mark, Path
 from sloth.errors import ConfigError
+from sloth.model.secret import mask
 
 _LONGEST_SHOWN = 60  # characters of an offending value
 
@@ -34,7 +35,7 @@ def shown(value: Any) -> str:
     elif isinstance(value, list):
         text = f"a list of {len(value)}"
     else:
-        text = str(value)
+        text = mask(str(value))  # before it is cut
     text = "".join(char if char.isprintable() else f"\\u{ord(char):04x}" for char in text[: _LONGEST_SHOWN + 1])
     return text if len(text) <= _LONGEST_SHOWN else f"{text[:_LONGEST_SHOWN]}…"
 

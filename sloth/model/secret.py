@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import binascii
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from typing import Any
@@ -12,8 +13,9 @@ MASK = "***"
 _SHORTEST_MASKED = 6  # characters; masking shorter values would eat ordinary words
 # Base64, hex, tokens: long, without spaces, with a digit. Ordinary words and lines of such a text stay readable.
 _RANDOM = re.compile(r"(?=[A-Za-z+/=_.-]*\d)[A-Za-z0-9+/=_.-]{16,}")
+_RESERVED = re.compile(rb"[^A-Za-z0-9_.~-]")  # in addresses (RFC 3986)
 _known: set[str] = set()
-_by_head: dict[str, tuple[str, ...]] = {}  # first characters -> values that begin so, longest first
+_by_head: dict[str, tuple[str, ...]] = {}  # first characters -> values and their encodings that begin so, longest first
 
 
 class Secret:
@@ -59,14 +61,30 @@ class Reference:
 
 
 def learn(value: str) -> None:
-    """Mask this value from now on; in a text with several lines (a key, a kubeconfig), also its random-looking parts."""
+    """Mask this value and its usual encodings from now on; of several lines (a key, a kubeconfig), also random-looking parts."""
     whole = value.strip()
-    for part in [whole, *(_RANDOM.findall(value) if "\n" in whole else ())]:
-        if len(part) >= _SHORTEST_MASKED and part not in _known:
-            _known.add(part)
-            head = part[:_SHORTEST_MASKED]
-            _by_head[head] = tuple(sorted((*_by_head.get(head, ()), part), key=len, reverse=True))
-            mask.cache_clear()
+    if len(whole) < _SHORTEST_MASKED or whole in _known:
+        return
+    parts = [whole, *(_RANDOM.findall(value) if "\n" in whole else ())]
+    _known.update(parts)
+    for form in {*parts, *_encode(whole)}:
+        head = form[:_SHORTEST_MASKED]
+        _by_head[head] = tuple(sorted({*_by_head.get(head, ()), form}, key=len, reverse=True))
+    mask.cache_clear()
+
+
+def _encode(text: str) -> Iterator[str]:
+    """Yield the text as templates and programs write it: in quotes, in an address, and in Base64."""
+    data = text.encode(errors="replace")
+    yield text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n").replace("\t", "\\t")
+    yield text.replace("'", "''")
+    in_address = _RESERVED.sub(lambda found: b"%%%02X" % found[0][0], data).decode()
+    yield from (in_address, in_address.replace("%20", "+"))
+    yield binascii.b2a_base64(data, newline=False).decode()
+    # Within a longer text, such as `user:password`, it can begin at three places of a group. Its edges depend on its neighbours.
+    for before in range(3):
+        encoded = binascii.b2a_base64(bytes(before) + data, newline=False).decode()
+        yield encoded[(0, 2, 3)[before] : (before + len(data)) * 4 // 3]
 
 
 @lru_cache(maxsize=2048)  # a step's title comes again for every node

@@ -9,12 +9,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import fields, is_dataclass
+from dataclasses import fields, is_dataclass, replace
 from typing import Any, TypeVar
 
 from sloth.model.node import Lease
 from sloth.model.record import NodeRecord, Record
 from sloth.model.secret import Secret, mask
+from sloth.model.secret_fields import hide_secrets
 
 _SECRET = "$secret"  # noqa: S105  a marker, not a secret
 T = TypeVar("T")
@@ -31,6 +32,7 @@ def dump(record: Record) -> bytes:
 
 def readable(record: Record) -> dict[str, Any]:
     """The record as plain JSON values with masked secrets, for display."""
+    record = replace(record, document=hide_secrets(record.document))
     return {field.name: _masked(getattr(record, field.name)) for field in fields(record)}
 
 

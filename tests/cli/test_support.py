@@ -7,7 +7,7 @@ import re
 
 import pytest
 
-from sloth.operations.support.collect import redacted
+from sloth.operations.support.redact import redact_text
 
 TOKEN = "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJzeXN0ZW0ifQ.c2lnbmF0dXJlLXNpZ25hdHVyZQ"
 
@@ -22,17 +22,22 @@ TOKEN = "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJzeXN0ZW0ifQ.c2lnbmF0dXJlLXNpZ25hdHVyZQ"
         "pulling https://user:TOPSECRET@registry.example.com/app",
         'level=info msg="connect" password=TOPSECRET host=db',
         "token: TOPSECRET",
+        "password: 'two words TOPSECRET'",
+        '{"level":"info","apiKey":"TOPSECRET"}',
+        "Authorization: Basic TOPSECRET",
+        "--oidc-client-secret=TOPSECRET AWS_SECRET_ACCESS_KEY=TOPSECRET",
+        'msg="dial postgres://app:p@TOPSECRET@db/app?sslpassword=TOPSECRET"',
         f"found {TOKEN}",
     ],
 )
 def test_what_looks_like_a_secret_is_removed(text):
-    left = redacted(f"before {text}\nafter")
+    left = redact_text(f"before {text}\nafter")
     assert "before" in left and not any(each in left for each in ("TOPSECRET", "0123456789abcdef", TOKEN.split(".")[2]))
 
 
 def test_ordinary_lines_stay():
     text = "node/control-1 Ready 10.90.0.1 sha256:0123456789abcdef https://registry.example.com/v2/ token expired\n"
-    assert redacted(text) == text
+    assert redact_text(text) == text
 
 
 @pytest.fixture

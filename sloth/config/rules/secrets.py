@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from typing import Any
 
 from sloth.config.problem import Finding
-from sloth.config.tree import Path, Tree, show_path
+from sloth.config.tree import Path, Places, Tree, show_path
 from sloth.errors import ConfigError
-from sloth.model.secret import learn
+from sloth.model.secret import MASK, learn
+from sloth.model.secret_fields import find_secrets
 
 # Prefixes as the issuers document them: GitHub, GitLab, Slack, AWS, DigitalOcean, Linode/Vultr have none, JWT.
 _TOKEN = re.compile(
@@ -44,6 +46,19 @@ def literals(tree: Tree) -> Iterator[Finding]:
         if known or (secretish(path) and _RANDOM.match(node.value)):
             learn(node.value)
             yield _finding(path, node, "private key" if _PRIVATE_KEY.search(node.value) else "token")
+
+
+def masked_values(document: Any, places: Places) -> Iterator[Finding]:
+    """Find the `***` that sloth prints for a secret: applied, it would replace a password."""
+    for path, secret in find_secrets(document):
+        if secret == MASK:
+            problem = ConfigError(
+                "config/masked-value",
+                f"`{show_path(path)}` is `{MASK}`, which sloth prints in place of a secret",
+                where=str(places.of(path)),
+                hint="use the original spec, or the output of `sloth config show --show-secrets`",
+            )
+            yield Finding(path=path, problem=problem, mark=places.of(path))
 
 
 def _is_reference(path: Path) -> bool:

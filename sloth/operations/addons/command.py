@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
@@ -105,6 +106,7 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
     from sloth.model.cluster import Cluster
     from sloth.model.plan import Plan
     from sloth.model.record import Record
+    from sloth.model.secret_fields import hide_secrets
     from sloth.model.spec import AddonSpec, ClusterSpec
     from sloth.operations.addons import table
 
@@ -117,7 +119,8 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
     images = tuple(Variant(need=need, origin="upstream").artifact(sha256="", size=0) for need in needs)
     files = [origin(need) for need in each.needs(release) if need.kind == "file"]
     if manifests:
-        chosen = Chosen(addon=each, release=release, wish=wish, cluster=facts(spec))
+        hidden = replace(wish, values=hide_secrets(wish.values), patches=tuple(hide_secrets(wish.patches)))
+        chosen = Chosen(addon=each, release=release, wish=hidden, cluster=facts(spec))
         chosen = chosen.at(Cluster(spec=spec, record=record or Record(cluster=spec.name), plan=Plan(leases=())))
         objects = [] if wish.external else chosen.objects(Delivery(artifacts=images))
         lines = [f"# and the objects of {file}" for file in files]
@@ -138,10 +141,11 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
 
 
 def _patches(wishes: Sequence[AddonSpec]) -> list[dict[str, Any]]:
-    """The user's patches, without the content of Secrets."""
+    """The user's patches, without their secrets."""
     from sloth.model.secret import MASK
+    from sloth.model.secret_fields import hide_secrets
 
-    found = [{"addon": wish.name, **patch} for wish in wishes for patch in wish.patches]
+    found = [{"addon": wish.name, **hide_secrets(patch)} for wish in wishes for patch in wish.patches]
     return [{**each, "patch": MASK} if each["kind"] == "Secret" else each for each in found]
 
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import fields, is_dataclass
+from dataclasses import fields, is_dataclass, replace
 from typing import Any
 
 from sloth.model.record import Record
 from sloth.model.secret import Secret, mask
+from sloth.model.secret_fields import hide_secrets
 
 _OF_EVERY_SAVE = ("revision", "runs")
 Path = tuple[str, ...]
@@ -15,8 +16,12 @@ Path = tuple[str, ...]
 
 def differences(old: Record, new: Record) -> list[dict[str, Any]]:
     """Path, value before and value after, in the order of the record. What is whole new or gone has one line."""
-    before, after = _children(old), _children(new)
+    before, after = (_children(_mark_secrets(record)) for record in (old, new))
     return [row for name in before if name not in _OF_EVERY_SAVE for row in _compared((name,), before[name], after[name])]
+
+
+def _mark_secrets(record: Record) -> Record:
+    return replace(record, document=hide_secrets(record.document, lambda value: Secret(str(value), known=False)))
 
 
 def lines(rows: Sequence[Mapping[str, Any]]) -> str:

@@ -13,26 +13,10 @@ from pathlib import Path
 from shlex import quote
 
 from sloth import __version__
-from sloth.model.secret import MASK, mask
 from sloth.phases.run_command import Said
 
 _SECTION = re.compile(r"^=== (\S+)\n(.*?)(?=^=== \S+\n|\Z)", re.MULTILINE | re.DOTALL)
 _LOGS = 5  # the newest ones of this machine
-# Secrets that sloth does not know, as programs write them: private keys, tokens of Kubernetes, headers, assignments.
-_OTHERS = re.compile(
-    r"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z)"
-    r"|\beyJ[\w-]{10,}\.[\w-]{10,}\.[\w-]+"
-    r"|\b[a-z0-9]{6}\.[a-z0-9]{16}\b"
-    r"|(?<=[Bb]earer )\S+"
-    r"|(?<=://)[^\s/@]+:[^\s/@]+(?=@)"
-    r"|(?i:(?<=password=)|(?<=passwd=)|(?<=secret=)|(?<=token=)|(?<=password: )|(?<=token: ))[^\s\"',&]+",
-    re.DOTALL,
-)
-
-
-def redacted(text: str) -> str:
-    """Without the secrets that sloth knows, and what looks like another one."""
-    return _OTHERS.sub(MASK, mask(text))
 
 
 def script(kubectl: str, lines: int) -> str:

@@ -49,21 +49,22 @@ def register(group: typer.Typer) -> None:
 
 def create_file_for(options: Options, file: Path | None, lines: int) -> Outcome:
     """Run the command. A node that does not answer is a line in the file, not a failure. Raises SlothError."""
-    from sloth.config.show import effective
     from sloth.model.secret import Secret
     from sloth.operations.support.bundle import write
-    from sloth.operations.support.collect import of_nodes, of_this_machine, redacted
+    from sloth.operations.support.collect import of_nodes, of_this_machine
+    from sloth.operations.support.redact import learn_references, redact_spec, redact_text
     from sloth.runtime.spec import data_root, known_spec
 
     loaded = known_spec(options)
     name = loaded.spec.name
     answers, health, warnings = _ask_nodes(options, loaded, lines)
     found = [
-        *of_this_machine(effective(loaded), data_root(options), name),
+        *of_this_machine(redact_spec(loaded), data_root(options), name),
         *of_nodes(answers),
         *([("health.json", health)] if health else []),
     ]
-    texts = {place: redacted(text) for place, text in found}
+    learn_references(loaded.spec)
+    texts = {place: redact_text(text) for place, text in found}
     path = file or Path(f"{name}-support-{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}.sloth")
     passphrase = secrets.token_urlsafe(18)  # shown once, here
     write(path, texts, Secret(passphrase, known=False), name)

@@ -1,0 +1,90 @@
+"""Removes secrets from what goes into a support file. Strangers read it, so it keeps less than other output does."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+from sloth.catalogue.folder import addon_of
+from sloth.config.load import Loaded
+from sloth.config.show import effective
+from sloth.contracts.secret_ref import resolve
+from sloth.errors import SlothError
+from sloth.model.secret import MASK, learn, mask
+from sloth.model.secret_fields import find_in_text, hide_secrets
+from sloth.model.spec import ClusterSpec
+
+# Secrets that have a form of their own: private keys, tokens of Kubernetes, headers, logins in addresses.
+_KNOWN_FORMS = re.compile(
+    r"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z)"
+    r"|\beyJ[\w-]{10,}\.[\w-]{10,}\.[\w-]+"
+    r"|\b[a-z0-9]{6}\.[a-z0-9]{16}\b"
+    r"|(?:(?<=[Bb]earer )|(?<=: Basic ))\S+"
+    r"|(?<=://)[^\s/@]+:[^\s/]+(?=@)",
+    re.DOTALL,
+)
+_RANDOM_WORD = re.compile(r"(?=\S*\d)(?=\S*[A-Za-z])[\w+=-]{12,}")
+
+
+def redact_text(text: str) -> str:
+    """Remove the secrets that sloth knows, and what looks like another one."""
+    text = _KNOWN_FORMS.sub(MASK, mask(text))
+    parts, done = [], 0
+    for start, end in find_in_text(text):
+        if start >= done:
+            parts += [text[done:start], MASK]
+        done = max(done, end)
+    return "".join([*parts, text[done:]])
+
+
+def redact_spec(loaded: Loaded) -> str:
+    """Return the spec without any text of patches and of charts' values: a secret can have any name there."""
+    document = _hide_arguments(hide_secrets(loaded.raw))
+    for entry, addon in zip(document["spec"].get("addons", ()), loaded.spec.addons, strict=True):
+        values = entry.get("values") or {}
+        values |= {name: _hide_texts(value) for name, value in values.items() if addon.external or name == "chart"}
+        for patch in entry.get("patches", ()):
+            patch["patch"] = _hide_texts(patch["patch"])
+    return effective(replace(loaded, raw=document))
+
+
+def learn_references(spec: ClusterSpec) -> None:
+    """Read the secrets that the spec puts into the cluster, where possible: logs of pods and events may repeat them."""
+    references = [spec.backup.access_key, spec.backup.secret_key]
+    for addon in spec.addons:
+        references += addon.secrets.values()
+        with suppress(SlothError):  # a plugin that is no longer installed
+            references += [addon.values.get(name, {}) for name in addon_of(addon).secrets()]
+    for reference in filter(None, references):
+        with suppress(SlothError):
+            resolve(reference)
+    for each in spec.node_references():
+        with suppress(SlothError):
+            each.value.reveal()
+
+
+def _hide_texts(value: Any) -> Any:
+    """Keep names, switches and small numbers, such as ports."""
+    if isinstance(value, Mapping):
+        return {name: _hide_texts(inner) for name, inner in value.items()}
+    if isinstance(value, list):
+        return [_hide_texts(inner) for inner in value]
+    if value is None or (isinstance(value, (int, float)) and abs(value) < 1 << 16):
+        return value
+    if _RANDOM_WORD.fullmatch(str(value)):
+        learn(str(value))  # for the logs
+    return MASK
+
+
+def _hide_arguments(value: Any) -> Any:
+    """Of the command of a secret reference, keep only the program."""
+    if isinstance(value, list):
+        return [_hide_arguments(inner) for inner in value]
+    if not isinstance(value, dict):
+        return value
+    if list(value) == ["command"] and isinstance(value["command"], list):
+        return {"command": [MASK if index else word for index, word in enumerate(value["command"])]}
+    return {name: _hide_arguments(inner) for name, inner in value.items()}
