@@ -14,7 +14,7 @@ from sloth.catalogue.autoscaler import connection
 from sloth.catalogue.clouds import cloud_facts, with_one_default
 from sloth.catalogue.folder import STAGES, Addon, Release, addon, addon_of, catalogue
 from sloth.catalogue.live import SPACE, Installation
-from sloth.catalogue.patches import merged, patched
+from sloth.catalogue.patches import patched
 from sloth.catalogue.render import Scope, filled, in_namespace, labelled, render, restarting, scope_of, with_images
 from sloth.contracts.secret_ref import resolve
 from sloth.errors import KubernetesError
@@ -109,11 +109,18 @@ class Chosen:
     def _upstream(self, file: Any, scope: Scope, chart: Chart | None) -> list[dict[str, Any]]:
         """Objects of one of these files: a list of them, or a chart as a map of its files."""
         if isinstance(file, dict):
-            values = merged(filled(self.addon.chart, scope), self.wish.values.get("chart", {}))
+            values = _merge_values(filled(self.addon.chart, scope), self.wish.values.get("chart", {}))
             wish = AddonSpec(name=self.name, files=file, values=values, namespace=self.addon.namespace)
             file = chart(wish) if chart else []
         own = [item for item in file if (item["kind"], item["metadata"]["name"]) != ("Namespace", SPACE)]
         return [labelled(in_namespace(item, self.addon.namespace), self.name) for item in own]
+
+
+def _merge_values(base: Any, over: Any) -> Any:
+    """As Helm merges values files. A `null` stays: it removes a default of the chart."""
+    if not (isinstance(base, Mapping) and isinstance(over, Mapping)):
+        return over
+    return {**base, **{name: _merge_values(base.get(name), value) for name, value in over.items()}}
 
 
 def _unique(objects: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:

@@ -1,6 +1,6 @@
-"""Changes of the spec to objects of an addon: maps are merged, `null` removes a field, and lists are merged by the item's key.
+"""Applies the spec's patches to the objects of an addon, as `kubectl patch` does.
 
-A list is merged where Kubernetes does so in a strategic merge patch (`patchMergeKey` in k8s.io/api); other lists are replaced.
+Built-in kinds take strategic merge patches. Custom kinds have no merge keys, so they take JSON merge patches (`--type merge`).
 """
 
 from __future__ import annotations
@@ -9,61 +9,59 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from sloth.errors import ConfigError
+from sloth.kube import merge_patch
+from sloth.kube.strategic_merge import PatchError, find_directives, strategic_merge, supports_strategic_merge
 from sloth.model.spec import AddonSpec
-
-_KEYS = {
-    **dict.fromkeys(("containers", "initContainers", "ephemeralContainers", "env", "volumes", "imagePullSecrets"), "name"),
-    "volumeMounts": "mountPath",
-    "volumeDevices": "devicePath",
-    "hostAliases": "ip",
-    "topologySpreadConstraints": "topologyKey",
-}
-_PORTS = ("port", "containerPort")  # of a Service, of a container
 
 
 def patched(objects: Sequence[dict[str, Any]], wish: AddonSpec, *, whole: bool = True) -> list[dict[str, Any]]:
-    """The objects with the patches of the spec. Raises ConfigError for a patch without its object, if they are `whole`."""
+    """The objects with the patches of the spec. `whole`: they are all objects of the addon, so each patch must find one.
+
+    Raises ConfigError.
+    """
     found = list(objects)
     for patch in wish.patches:
-        at = next((i for i, each in enumerate(found) if _is(each, patch)), None)
-        if at is None and not whole:
-            continue
-        if at is None:
-            known = sorted({f"{each['kind']} {each['metadata']['name']}" for each in objects})
+        targets = [index for index, each in enumerate(found) if _is_target(each, patch, wish.namespace or "default")]
+        if whole and not targets:
+            place = f" in {patch['namespace']}" if patch.get("namespace") else ""
             raise ConfigError(
                 "addons/no-patch-target",
-                f"{wish.name} has no {patch['kind']} {patch['name']} to patch",
-                detail="\n".join(known),
+                f"{wish.name} has no {patch['kind']} {patch['name']}{place} to patch",
+                detail="\n".join(sorted({f"{each['kind']} {each['metadata']['name']}" for each in objects})),
                 where="spec.addons",
                 hint=f"sloth addons show {wish.name} --manifests",
             )
-        found[at] = merged(found[at], patch["patch"])
+        for index in targets:
+            try:
+                found[index] = _apply_patch(found[index], patch["patch"])
+            except PatchError as error:
+                raise ConfigError(
+                    "addons/invalid-patch",
+                    f"{wish.name}: the patch for {patch['kind']} {patch['name']} cannot be applied",
+                    detail=str(error),
+                    where="spec.addons",
+                    hint="correct the patch in the spec",
+                ) from None
     return found
 
 
-def _is(item: Mapping[str, Any], patch: Mapping[str, Any]) -> bool:
-    return bool(item["kind"] == patch["kind"] and item["metadata"]["name"] == patch["name"])
+def _is_target(item: Mapping[str, Any], patch: Mapping[str, Any], default_namespace: str) -> bool:
+    namespace = item["metadata"].get("namespace") or default_namespace
+    wanted = (patch["kind"], patch["name"], patch.get("namespace") or namespace)
+    return (item["kind"], item["metadata"]["name"], namespace) == wanted
 
 
-def merged(value: Any, patch: Any, field: str = "") -> Any:
-    """The value with the patch on top."""
-    if isinstance(value, Mapping) and isinstance(patch, Mapping):
-        kept = {key: item for key, item in value.items() if key not in patch}
-        return kept | {key: merged(value.get(key), item, key) for key, item in patch.items() if item is not None}
-    if isinstance(value, list) and isinstance(patch, list) and (key := _key(field, patch)):
-        places = {item.get(key): at for at, item in enumerate(value)}
-        found = list(value)
-        for item in patch:
-            at = places.get(item[key])
-            if at is None:
-                found.append(item)
-            else:
-                found[at] = merged(found[at], item)
-        return found
-    return patch
-
-
-def _key(field: str, patch: Sequence[Any]) -> str:
-    """The field that tells the items of this list apart, if all items have it."""
-    keys = _PORTS if field == "ports" else (_KEYS.get(field, ""),)
-    return next((key for key in keys if key and all(isinstance(item, Mapping) and key in item for item in patch)), "")
+def _apply_patch(item: dict[str, Any], patch: Mapping[str, Any]) -> dict[str, Any]:
+    if supports_strategic_merge(item):
+        found = strategic_merge(item, patch)
+        # kubectl leaves these in the object, and the server then refuses an unknown field.
+        if path := next(find_directives(found), ""):
+            raise PatchError(path, "this directive has no effect here: the list is replaced as a whole, or the item is new")
+    else:
+        if path := next(find_directives(patch), ""):
+            raise PatchError(path, "a custom kind takes a JSON merge patch, which has no directives: write the whole list")
+        found = merge_patch.patched(item, patch)
+    meta = found.get("metadata")
+    if not (found.get("apiVersion") and found.get("kind") and isinstance(meta, dict) and meta.get("name")):
+        raise PatchError("", "a patch cannot delete its object, nor its `apiVersion`, `kind` or `metadata.name`")
+    return found

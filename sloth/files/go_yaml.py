@@ -13,20 +13,19 @@ import math
 import re
 import struct
 from collections.abc import Iterator
-from functools import cache
-from itertools import islice
 from typing import Any
 
+from sloth.files.yaml_nodes import MAX_VALUES, PLAIN, TAG, Budget, Composer, Mark, Node, NotReadable, TooLarge
 from sloth.files.yaml_signs import pasted
 
-_TAG = "tag:yaml.org,2002:"
-_PLAIN = "plain"  # a word without quotes and without a tag
+__all__ = ["NotReadable", "Values", "decoded", "documents", "nodes"]
+
 _YES, _NO, _NULL = (
     {spelled for word in words for spelled in (word, word.capitalize(), word.upper())}
     for words in (("y", "yes", "true", "on"), ("n", "no", "false", "off"), ("", "~", "null"))
 )
 _ENDLESS = re.compile(r"[-+]?\.(?:inf|Inf|INF)|\.(?:nan|NaN|NAN)")
-_INT = re.compile(r"([-+]?)(?:0[xX]([0-9a-fA-F]+)|0[bB]([01]+)|0[oO]?([0-7]+)|(0|[1-9][0-9]*))")
+_INT = re.compile(r"([-+]?)(?:0[xX]([0-9a-fA-F]+)|0[bB]([01]+)|0[oO]?([0-7]+)|(0|[1-9][0-9]{,19}))")
 _FLOAT = re.compile(r"[-+]?(?:\.[0-9]+|[0-9]+(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]+)?")
 _BETWEEN = re.compile(r"(?<=[0-9])_(?=[0-9])")
 _CONTROL = "[^\t\n\r\x20-\x7e\x85\xa0-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]"  # compiled when it is needed: that takes 9 ms
@@ -43,7 +42,6 @@ _MEANING = (
     ("',' or ']'", "a `[` is not closed"),
     ("expected node content", "a `[` or `{` is not closed, or a value is missing"),
     ("end of stream", "a quotation mark is not closed"),
-    ("undefined alias", "an alias (`*name`) without its anchor (`&name`)"),
     ("alphabetic or numeric", "a value that begins with `*` or `&` needs quotes"),
     ("escape code", "an escape that stands for no character: write the character itself"),
     ("unknown escape", "a backslash before a letter that it means nothing with: use single quotes"),
@@ -52,14 +50,6 @@ _MEANING = (
     ("document indicator", "a `---` within quotes that are not closed"),
     ("", "the indentation of this line fits none of the lines above, or something above is not closed"),
 )
-
-
-class NotReadable(ValueError):
-    """What is wrong, and where: line and column from 1. No value is repeated: it may be a Secret's."""
-
-    def __init__(self, why: str, line: int, column: int) -> None:
-        super().__init__(why)
-        self.why, self.line, self.column = why, line, column
 
 
 def decoded(text: bytes) -> str:
@@ -82,29 +72,45 @@ def _utf8(text: bytes) -> str:
         raise NotReadable(why, before.count(b"\n") + 1, error.start - before.rfind(b"\n")) from None
 
 
-def documents(text: str) -> Iterator[tuple[Any, Any]]:
-    """Each non-empty document: its value, and PyYAML's node (None for JSON that is not valid YAML). Raises NotReadable."""
-    at = 0
-    if text.lstrip()[:1] == "{":
+def documents(text: str, budget: Budget | None = None) -> Iterator[tuple[Any, Any]]:
+    """Each non-empty document: its value, and its node (None for JSON that is not valid YAML).
+
+    `budget`: shared by texts whose limits count together. Raises NotReadable.
+    """
+    budget, at, mark = budget or Budget(), 0, Mark(0, 0)
+    if text.startswith("{", _end(text, 0)):
+        if sum(map(text.count, ",[{")) > 2 * MAX_VALUES:  # JSON's parser cannot be stopped when the budget is spent
+            budget.spend(MAX_VALUES + 1, 0, mark)
         for value, start, end in _json(text):
-            yield value, next(nodes(_blank(text[:start]) + text[start:end], quiet=True), None)
-            at = end
-    before = _blank(text[:at])
-    if text.startswith("---", at):  # right behind the brace, where the first of files put together has no line end
-        before = before.rstrip(" ")
-    for node in nodes(before + text[at:]):
+            mark = _advance(mark, text[at:start])
+            yield value, _compose_json(text[start:end], value, mark, budget)
+            at, mark = end, _advance(mark, text[start:end])
+    # Blanks keep the places. `---` is right behind the brace where the first of files put together has no line end.
+    before = "\n" * mark.line + ("" if text.startswith("---", at) else " " * mark.column)
+    for node in nodes(before + text[at:], budget):
         if node.value or node.id != "scalar":
-            try:
-                value = Values().of(node)
-            except RecursionError:
-                raise _wrong(node, "it is nested too deeply") from None
-            yield value, node
+            yield Values().of(node), node
 
 
-def _blank(text: str) -> str:
-    """As many lines and columns, with nothing in them: what comes behind has its place."""
-    line = len(text) - text.rfind("\n") - 1
-    return "\n" * text.count("\n") + " " * line
+def _advance(mark: Mark, text: str) -> Mark:
+    """The place behind a text that begins at `mark`."""
+    lines = text.count("\n")
+    return Mark(mark.line + lines, len(text) - text.rfind("\n") - 1 + (0 if lines else mark.column))
+
+
+def _compose_json(text: str, value: Any, origin: Mark, budget: Budget) -> Node | None:
+    """The node of one JSON object, for the places of its fields. Raises TooLarge."""
+    import yaml
+
+    spent = budget.values, budget.characters
+    try:
+        return next(Composer(budget, origin).compose(text))
+    except TooLarge:
+        raise
+    except (yaml.YAMLError, ValueError):
+        budget.values, budget.characters = spent
+        budget.spend_on_value(value, origin)
+        return None
 
 
 def _json(text: str) -> Iterator[tuple[Any, int, int]]:
@@ -141,45 +147,16 @@ def _end(text: str, at: int) -> int:
     return found.end() if found else at
 
 
-@cache
-def _loader(*, slow: bool = False) -> Any:
-    """`slow`: the parser in Python, which can be taught that an anchor may be there twice."""
+def nodes(text: str, budget: Budget | None = None) -> Iterator[Node]:
+    """The documents as nodes. Raises NotReadable."""
     import yaml
 
-    class Loader(yaml.SafeLoader if slow else getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
-        """PyYAML's safe parser, which says of words without quotes only that they have none."""
-
-        def resolve(self, kind: Any, value: Any, implicit: Any) -> str:
-            if kind is yaml.ScalarNode:
-                return _PLAIN if implicit[0] else f"{_TAG}str"
-            return _TAG + ("map" if kind is yaml.MappingNode else "seq")
-
-        def compose_node(self, parent: Any, index: Any) -> Any:
-            if not self.check_event(yaml.AliasEvent):
-                self.anchors.pop(self.peek_event().anchor, None)
-            return super().compose_node(parent, index)
-
-    return Loader
-
-
-def nodes(text: str, *, quiet: bool = False, slow: bool = False) -> Iterator[Any]:
-    """The documents as nodes. `quiet`: where it is not valid YAML there is none. Raises NotReadable."""
-    import yaml
-
-    loader, done = None, 0
     try:
-        loader = _loader(slow=slow)(text)
-        while loader.check_node():
-            yield loader.get_node()
-            done += 1
-    except (yaml.YAMLError, ValueError, RecursionError) as error:
-        if not slow and "duplicate anchor" in str(getattr(error, "context", "")):
-            yield from islice(nodes(text, quiet=quiet, slow=True), done, None)
-        elif not quiet:
-            raise _meant(error, text) from None
-    finally:
-        if loader:
-            loader.dispose()
+        yield from Composer(budget or Budget()).compose(text)
+    except NotReadable:
+        raise
+    except (yaml.YAMLError, ValueError) as error:
+        raise _meant(error, text) from None
 
 
 def _meant(error: Exception, text: str) -> NotReadable:
@@ -190,7 +167,7 @@ def _meant(error: Exception, text: str) -> NotReadable:
         at, why = control.start(), f"the control character U+{ord(control[0]):04X}: delete it"
         return NotReadable(why, text.count("\n", 0, at) + 1, at - text.rfind("\n", 0, at))
     if mark is None:
-        return NotReadable("it is nested too deeply, or an escape stands for no character", 1, 1)
+        return NotReadable("an escape stands for no character", 1, 1)
     lines = text.split("\n")
     line = lines[mark.line] if mark.line < len(lines) else ""
     said = str(getattr(error, "problem", "") or getattr(error, "context", ""))
@@ -215,11 +192,8 @@ class Values:
         if node.id == "scalar":
             return self.word(node)
         if id(node) not in self._made:
-            self._made[id(node)] = self  # until it is done
             mapping = node.id == "mapping"
             self._made[id(node)] = self._mapping(node) if mapping else [self.of(each) for each in node.value]
-        if self._made[id(node)] is self:
-            raise _wrong(node, "an anchor that contains itself")
         return self._made[id(node)]
 
     def word(self, node: Any) -> Any:
@@ -237,7 +211,7 @@ class Values:
         found: dict[str, Any] = {}
         own = set()
         for key, value in node.value:
-            if key.value == "<<" and key.tag in (_PLAIN, f"{_TAG}merge"):
+            if key.value == "<<" and key.tag in (PLAIN, f"{TAG}merge"):
                 # In their order: a merge takes the place of what stands before it. Of several the first counts.
                 for each in reversed(value.value if value.id == "sequence" else [value]):
                     if each.id != "mapping":
@@ -259,13 +233,13 @@ def _wrong(node: Any, why: str) -> NotReadable:
 
 def _scalar(node: Any) -> Any:
     """A word as Go's reader resolves it: None, bool, int, float or str. Raises NotReadable."""
-    text, kind = str(node.value), node.tag.removeprefix(_TAG)
+    text, kind = str(node.value), node.tag.removeprefix(TAG)
     if kind == "binary":
         try:
             return base64.b64decode("".join(text.split()), validate=True).decode()
         except ValueError:
             raise _wrong(node, "`!!binary` that is not text: remove the tag, the API takes base64") from None
-    if node.tag == _PLAIN:
+    if node.tag == PLAIN:
         return _resolved(text)
     if kind not in ("bool", "int", "float", "null"):
         return text  # of other tags nothing is known, and they are passed over

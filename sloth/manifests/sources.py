@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -9,7 +10,9 @@ from glob import glob, has_magic
 from pathlib import Path
 
 from sloth.errors import UsageError
-from sloth.manifests.download import LIMIT, download
+from sloth.files.yaml_nodes import MAX_BYTES
+from sloth.kube.applying.manifests import too_large
+from sloth.manifests.download import download
 from sloth.manifests.rendered import Chart, helm, kustomize
 
 Text = tuple[str, bytes]
@@ -49,14 +52,19 @@ class Sources:
                 hint="pass --sha256 once for each URL, in the same order",
             )
         digest = dict(zip(web, self.digests, strict=True)) if self.digests else {}
-        found = [text for name in self.files for text in self._of(name, digest.get(name, ""))]
+        found, size = [], 0
+        for name, text in (each for file in self.files for each in self._of(file, digest.get(file, ""))):
+            size += len(text)
+            if size > MAX_BYTES:
+                raise too_large(name)
+            found.append((name, text))
         found += [kustomize(folder) for folder in self.kustomize]
         return found + [helm(chart) for chart in self.charts]
 
     def _of(self, name: str, digest: str) -> Iterator[Text]:
         path = Path(name)
         if name == "-":
-            yield "stdin", _standard_input()
+            yield "stdin", sys.stdin.buffer.read(MAX_BYTES + 1)
         elif _web(name):
             yield name, download(name, digest, plain_http=self.plain_http)
         elif path.is_dir():
@@ -109,15 +117,11 @@ def _folder(path: Path, *, below: bool) -> Iterator[Text]:
 
 def _content(path: Path) -> bytes:
     try:
-        return path.read_bytes()
+        with path.open("rb") as stream:  # a pipe or a device has no size to ask for
+            if os.fstat(stream.fileno()).st_size > MAX_BYTES:
+                raise too_large(str(path))
+            return stream.read(MAX_BYTES + 1)
     except OSError as error:
         raise UsageError(
             "kube/no-file", f"cannot read {path}: {error.strerror or error}", where=str(path), hint=f"ls -l {path}"
         ) from error
-
-
-def _standard_input() -> bytes:
-    found = sys.stdin.buffer.read(LIMIT + 1)
-    if len(found) > LIMIT:
-        raise UsageError("kube/too-large", f"standard input is larger than {LIMIT >> 20} MiB", hint="apply it in parts")
-    return found

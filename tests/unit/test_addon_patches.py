@@ -1,31 +1,45 @@
-"""A patch merges lists where Kubernetes does."""
+"""Which objects the spec's patches change, and which patches are refused."""
 
 import pytest
 
-from sloth.catalogue.patches import merged
+from sloth.catalogue.patches import patched
+from sloth.errors import ConfigError
+from sloth.model.spec import AddonSpec
 
-PORTS = [{"containerPort": 80}]
-POD = {"containers": [{"name": "a", "image": "x", "args": ["1"], "ports": PORTS}, {"name": "b"}]}
+SPEC = {"containers": [{"name": "a", "image": "x"}, {"name": "b"}], "tolerations": [{"key": "a"}]}
+POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}, "spec": SPEC}
+WIDGET = {**POD, "apiVersion": "example.com/v1", "kind": "Widget"}
+
+
+def apply(objects, patch, **target):
+    entry = {"kind": objects[0]["kind"], "name": "web", "patch": patch, **target}
+    return patched(objects, AddonSpec(name="shop", namespace="shop", patches=(entry,)))
+
+
+def test_lists_are_merged_only_in_built_in_kinds():
+    patch = {"spec": {"containers": [{"name": "a", "image": "y"}], "tolerations": None}}
+    assert apply([POD], patch)[0]["spec"] == {"containers": [{"name": "a", "image": "y"}, {"name": "b"}]}
+    assert apply([WIDGET], patch)[0]["spec"] == {"containers": [{"name": "a", "image": "y"}]}
+
+
+@pytest.mark.parametrize(("namespace", "changed"), [("", [True, True]), ("shop", [True, False]), ("other", [False, True])])
+def test_namespace_selects_among_objects_of_one_name(namespace, changed):
+    objects = [POD, {**POD, "metadata": {"name": "web", "namespace": "other"}}]
+    assert ["hostname" in each["spec"] for each in apply(objects, {"spec": {"hostname": "a"}}, namespace=namespace)] == changed
 
 
 @pytest.mark.parametrize(
-    ("patch", "found"),
+    ("item", "patch", "words"),
     [
-        (
-            {"containers": [{"name": "a", "args": ["2"]}]},
-            {"name": "a", "image": "x", "args": ["2"], "ports": PORTS},
-        ),
-        (
-            {"containers": [{"name": "a", "ports": [{"containerPort": 80, "hostPort": 80}]}]},
-            {"name": "a", "image": "x", "args": ["1"], "ports": [{"containerPort": 80, "hostPort": 80}]},
-        ),
-        ({"containers": [{"name": "a", "image": None}]}, {"name": "a", "args": ["1"], "ports": PORTS}),
+        (POD, {"spec": {"containers": [{"image": "MARKED"}]}}, "spec.containers: each item needs its merge key `name`"),
+        (POD, {"spec": {"tolerations": [{"key": "MARKED", "$patch": "delete"}]}}, "spec.tolerations[0].$patch"),
+        (WIDGET, {"spec": {"containers": [{"name": "a", "$patch": "delete"}]}}, "spec.containers[0].$patch: a custom kind"),
+        (POD, {"$patch": "delete"}, "cannot delete its object"),
+        (WIDGET, {"metadata": None}, "cannot delete its object"),
     ],
 )
-def test_items_are_found_by_their_key(patch, found):
-    assert merged(POD, patch) == {"containers": [found, {"name": "b"}]}
-
-
-def test_new_items_are_added_and_other_lists_replaced():
-    assert merged(POD, {"containers": [{"name": "c"}]})["containers"][2] == {"name": "c"}
-    assert merged({"args": ["1", "2"]}, {"args": ["3"]}) == {"args": ["3"]}
+def test_invalid_patch_is_refused_without_its_values(item, patch, words):
+    with pytest.raises(ConfigError) as refused:
+        apply([item], patch)
+    assert refused.value.code == "addons/invalid-patch"
+    assert words in refused.value.detail and "MARKED" not in refused.value.detail

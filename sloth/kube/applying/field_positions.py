@@ -88,28 +88,17 @@ def _inner(node: Any, step: Step) -> tuple[Any, Any] | None:
     return None
 
 
-def twice(node: Any, aliases: bool = True, most: int = 2_000_000) -> tuple[str, int, int] | None:
-    """A key that a mapping has twice, with line and column; `aliases` where they unfold into more than `most` values.
-
-    Parsers take the last of two in silence, and the server never sees the first. `aliases`: whether there may be any.
-    """
-    sizes: dict[int, int] = {}
-    todo = [(node, False)]
+def twice(node: Any) -> tuple[str, int, int] | None:
+    """A key that a mapping has twice, with line and column. Parsers take the last in silence; the server never sees the first."""
+    todo = [node]
     while todo:
-        each, seen = todo.pop()
-        if each.id == "scalar" or (aliases and id(each) in sizes):
-            continue
-        inner = [part for pair in each.value for part in pair] if each.id == "mapping" else each.value
-        if not seen:
-            if each.id == "mapping" and (again := _again(each)):
+        each = todo.pop()
+        if each.id == "mapping":
+            if again := _again(each):
                 return again
-            if aliases:
-                todo.append((each, True))
-            todo += [(child, False) for child in inner if child.id != "scalar"]
-            continue
-        sizes[id(each)] = 1 + sum(sizes.get(id(child), 1) for child in inner)
-        if sizes[id(each)] > most:
-            return "aliases", each.start_mark.line + 1, each.start_mark.column + 1
+            todo += [value for _, value in each.value if value.id != "scalar"]
+        elif each.id == "sequence":
+            todo += [item for item in each.value if item.id != "scalar"]
     return None
 
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from sloth.errors import UsageError
 from sloth.files.go_yaml import NotReadable, decoded, documents
+from sloth.files.yaml_nodes import MAX_BYTES, Budget, TooLarge
 from sloth.kube.applying.field_positions import Step, locate, twice
 from sloth.kube.wire import Object
 
@@ -47,8 +48,9 @@ class Manifest:
 
 
 def read(texts: Iterable[tuple[str, bytes]]) -> list[Manifest]:
-    """All objects of named texts, in their order. Raises UsageError: no YAML, no object, no name, one twice."""
-    found = [manifest for name, text in texts for manifest in _documents(name, text)]
+    """All objects of named texts, in their order. Raises UsageError: no YAML, no object, no name, one twice, too large."""
+    budget = Budget()
+    found = [manifest for name, text in texts for manifest in _documents(name, text, budget)]
     seen: dict[tuple[str, str, str], Manifest] = {}
     for each in found:
         # The version is no part of it: one object of two versions is one object twice.
@@ -59,19 +61,22 @@ def read(texts: Iterable[tuple[str, bytes]]) -> list[Manifest]:
     return found
 
 
-def _documents(name: str, text: bytes) -> Iterable[Manifest]:
+def _documents(name: str, text: bytes, budget: Budget) -> Iterable[Manifest]:
+    if len(text) > MAX_BYTES:
+        raise too_large(name)
     try:
         content = decoded(text)
         if _PAGE.match(content):
             raise _no(name, "this is a web page: of a file that a page shows, the address behind `Raw` is meant")
-        for value, node in documents(content):
+        for value, node in documents(content, budget):
             where = f"{name}:{node.start_mark.line + 1}" if node else name
-            if node and (again := twice(node, "&" in content)):
+            if node and (again := twice(node)):
                 what, line, column = again
-                why = "its aliases unfold into millions" if what == "aliases" else f"`{what}` is there twice"
-                raise _no(f"{name}:{line}:{column}", why)
+                raise _no(f"{name}:{line}:{column}", f"`{what}` is there twice")
             if value is not None:
                 yield from _objects(value, where, node)
+    except TooLarge as error:
+        raise too_large(f"{name}:{error.line}:{error.column}", error.why) from None
     except NotReadable as error:
         raise _no(f"{name}:{error.line}:{error.column}", f"this is not valid YAML: {error.why}") from None
 
@@ -110,6 +115,11 @@ def _items(listing: dict[str, Any], where: str, node: Any) -> Iterable[Manifest]
         place = f"{where.rpartition(':')[0]}:{part.start_mark.line + 1}" if part else where
         bare = isinstance(item, dict) and not item.get("apiVersion") and not item.get("kind") and head["kind"]
         yield from _objects({**head, **item} if bare else item, place, part)
+
+
+def too_large(where: str, why: str = f"the manifests have more than {MAX_BYTES >> 20} MiB together") -> UsageError:
+    """The error for manifests that are past a limit."""
+    return UsageError("kube/too-large", f"{where} is too large to read", detail=why, hint="correct it, or apply it in parts")
 
 
 def _no(where: str, why: str) -> UsageError:

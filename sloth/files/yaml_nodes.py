@@ -1,0 +1,183 @@
+"""Builds YAML's nodes from the events of PyYAML's parser, within limits on depth and size.
+
+PyYAML's own composer has no limits, recurses in C, and refuses an anchor that is defined twice, which Go accepts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+TAG = "tag:yaml.org,2002:"
+PLAIN = "plain"  # the tag of a word without quotes and without a tag
+MAX_BYTES = 64 << 20
+MAX_VALUES = 2_000_000  # keys, values, maps and lists: about 0.5 GB of memory
+MAX_DEPTH = 200  # what works with objects recurses, in up to three of Python's 1,000 frames for each level
+
+
+class NotReadable(ValueError):
+    """What is wrong, and where: line and column from 1. No value is repeated: it may be a Secret's."""
+
+    def __init__(self, why: str, line: int, column: int) -> None:
+        super().__init__(why)
+        self.why, self.line, self.column = why, line, column
+
+
+class TooLarge(NotReadable):
+    """Valid YAML, perhaps, but past a limit."""
+
+
+class Mark(NamedTuple):
+    """Line and column from 0, as in PyYAML."""
+
+    line: int
+    column: int
+
+
+@dataclass(slots=True, eq=False)
+class Node:
+    """As PyYAML's nodes, in a third of the memory. `value`: a text, a list of nodes, or for a mapping a list of pairs."""
+
+    id: str
+    tag: str
+    value: Any
+    start_mark: Any
+
+    @property
+    def style(self) -> bool:
+        """Whether a scalar has quotes or a tag."""
+        return self.tag != PLAIN
+
+
+@dataclass(slots=True)
+class Budget:
+    """What has been read, by all texts that are in memory together. An alias counts as what it stands for."""
+
+    values: int = 0
+    characters: int = 0
+
+    def spend(self, values: int, characters: int, mark: Any) -> None:
+        """Raises TooLarge."""
+        self.values += values
+        self.characters += characters
+        if self.values > MAX_VALUES or self.characters > MAX_BYTES:
+            amount = f"{MAX_VALUES:,} keys and values" if self.values > MAX_VALUES else f"{MAX_BYTES >> 20} MiB of text"
+            raise TooLarge(f"there are more than {amount}, with aliases unfolded", mark.line + 1, mark.column + 1)
+
+    def spend_on_value(self, value: Any, mark: Any) -> None:
+        """Count a value that was read without nodes. Raises TooLarge."""
+        level = [value]
+        for _ in range(MAX_DEPTH + 1):
+            self.spend(len(level), 0, mark)
+            nested = [each for each in level if isinstance(each, (dict, list))]
+            if not nested:
+                return
+            level = [inner for each in nested for inner in (each.values() if isinstance(each, dict) else each)]
+        raise _too_deep(mark)
+
+
+class _Extent(NamedTuple):
+    """What an alias adds."""
+
+    values: int
+    characters: int
+    depth: int
+
+
+@dataclass(slots=True)
+class _Open:
+    """A mapping or sequence whose end is still to come, and the budget at its start."""
+
+    node: Node
+    values: int
+    characters: int
+    depth: int = 1  # of its deepest part so far
+
+
+class Composer:
+    """Composes the documents of one text. `origin`: where that text begins in its file."""
+
+    def __init__(self, budget: Budget, origin: Mark | None = None) -> None:
+        self._budget, self._origin = budget, origin
+        self._open: list[_Open] = []
+        self._anchors: dict[str, Node] = {}
+        self._extents: dict[Node, _Extent | None] = {}  # of nodes with an anchor; None until their end
+
+    def compose(self, text: str) -> Iterator[Node]:
+        """Yield the root of each document. Raises NotReadable, and PyYAML's errors."""
+        import yaml
+
+        handlers = {
+            yaml.ScalarEvent: self._add_scalar,
+            yaml.AliasEvent: self._add_alias,
+            yaml.MappingStartEvent: lambda event: self._start(event, "mapping"),
+            yaml.SequenceStartEvent: lambda event: self._start(event, "sequence"),
+            yaml.MappingEndEvent: self._end,
+            yaml.SequenceEndEvent: self._end,
+        }
+        parser = getattr(yaml, "CBaseLoader", yaml.BaseLoader)(text)
+        root: Any = None
+        try:
+            while event := parser.get_event():
+                if handle := handlers.get(type(event)):
+                    node = handle(event)
+                    if node and self._open:
+                        self._open[-1].node.value.append(node)
+                    root = node
+                elif isinstance(event, yaml.DocumentEndEvent):
+                    self._anchors, self._extents = {}, {}
+                    yield root
+        finally:
+            parser.dispose()
+
+    def _locate(self, event: Any) -> Any:
+        mark, origin = event.start_mark, self._origin
+        return Mark(origin.line + mark.line, mark.column + (0 if mark.line else origin.column)) if origin else mark
+
+    def _add_scalar(self, event: Any) -> Node:
+        tag = event.tag if event.tag not in (None, "!") else PLAIN if event.implicit[0] else f"{TAG}str"
+        node = Node("scalar", tag, event.value, self._locate(event))
+        self._budget.spend(1, len(node.value), node.start_mark)
+        if event.anchor:
+            self._anchors[event.anchor], self._extents[node] = node, _Extent(1, len(node.value), 0)
+        return node
+
+    def _add_alias(self, event: Any) -> Node:
+        mark, node = self._locate(event), self._anchors.get(event.anchor)
+        if node is None:
+            raise NotReadable("an alias (`*name`) without its anchor (`&name`)", mark.line + 1, mark.column + 1)
+        if (extent := self._extents[node]) is None:
+            raise NotReadable("an anchor that contains itself", node.start_mark.line + 1, node.start_mark.column + 1)
+        self._budget.spend(extent.values, extent.characters, mark)
+        self._deepen(extent.depth, mark)
+        return node
+
+    def _start(self, event: Any, kind: str) -> None:
+        node = Node(kind, "", [], self._locate(event))
+        self._deepen(1, node.start_mark)
+        self._open.append(_Open(node, self._budget.values, self._budget.characters))
+        self._budget.spend(1, 0, node.start_mark)
+        if event.anchor:
+            self._anchors[event.anchor], self._extents[node] = node, None
+
+    def _end(self, _event: Any) -> Node:
+        done, budget = self._open.pop(), self._budget
+        node = done.node
+        if node.id == "mapping":
+            node.value = list(zip(node.value[::2], node.value[1::2], strict=True))
+        if node in self._extents:
+            self._extents[node] = _Extent(budget.values - done.values, budget.characters - done.characters, done.depth)
+        self._deepen(done.depth, node.start_mark)
+        return node
+
+    def _deepen(self, depth: int, mark: Any) -> None:
+        """Note a part with that many levels in the innermost open node. Raises TooLarge."""
+        if len(self._open) + depth > MAX_DEPTH:
+            raise _too_deep(mark)
+        if self._open:
+            self._open[-1].depth = max(self._open[-1].depth, depth + 1)
+
+
+def _too_deep(mark: Any) -> TooLarge:
+    return TooLarge(f"it is nested too deeply: more than {MAX_DEPTH} levels", mark.line + 1, mark.column + 1)
