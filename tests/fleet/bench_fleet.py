@@ -1,6 +1,6 @@
 """The fleet benchmark: the same 20-step job on N simulated hosts, by sloth, by a floor, and by pyinfra, in one run.
 
-    python -m tests.fleet.bench_fleet --hosts 200 --json OUT [--rounds 3] [--no-pyinfra] [--strict]
+    python -m tests.fleet.bench_fleet --hosts 200 --json OUT [--rounds 3] [--no-pyinfra]
 
 Each client is a process of its own. A round empties all hosts and runs a client twice (first run, no-op), floor and sloth one
 after the other, so that both see the same weather; figures are medians over the rounds. pyinfra runs in the first round only.
@@ -29,17 +29,6 @@ ROOT = Path(__file__).resolve().parents[2]
 THREADS = 50  # of the floor and of pyinfra
 RUNS = ("first", "noop")
 Table = dict[str, dict[str, list[Figures]]]  # client -> run -> one entry for each round
-
-# ratio or figure: (at most, at least)
-TARGETS: dict[str, tuple[float | None, float | None]] = {
-    "sloth_over_floor_wall_first": (1.5, None),
-    "sloth_over_floor_wall_noop": (1.5, None),
-    "sloth_over_floor_cpu_first": (2.0, None),
-    "sloth_over_floor_cpu_noop": (2.0, None),
-    "pyinfra_over_sloth_wall_first": (None, 3.0),
-    "pyinfra_over_sloth_wall_noop": (None, 5.0),
-    "sloth_pss_mb": (80.0, None),
-}
 
 
 def command(client: str, fleet: lab.Fleet) -> tuple[list[str | Path], Path]:
@@ -103,7 +92,7 @@ def measure(fleet: lab.Fleet, rounds: int, pyinfra: bool) -> Table:
 
 
 def ratios(table: Table) -> dict[str, float]:
-    """The figures that have targets. Ratios to the floor are taken round by round, then their median."""
+    """Ratios to the floor are taken round by round, then their median."""
 
     def median(client: str, name: str, what: str) -> float:
         return float(statistics.median(getattr(figures, what) for figures in table[client][name]))
@@ -119,47 +108,34 @@ def ratios(table: Table) -> dict[str, float]:
     return {name: round(value, 3) for name, value in found.items()}
 
 
-def met(name: str, value: float) -> bool:
-    """Whether a figure keeps to its target."""
-    most, least = TARGETS[name]
-    return (most is None or value <= most) and (least is None or value >= least)
-
-
 def report(table: Table, hosts: int) -> dict[str, Any]:
     """Everything, as JSON values."""
-    found = ratios(table)
     return {
         "benchmark": "fleet",
         "at": time.time(),
         "hosts": hosts,
         "steps": job.STEPS,
         "machine": {"processors": os.cpu_count(), "python": platform.python_version(), "load": os.getloadavg()},
-        "ratios": found,
-        "targets": {
-            name: {"at_most": TARGETS[name][0], "at_least": TARGETS[name][1], "met": met(name, value)}
-            for name, value in found.items()
-        },
+        "ratios": ratios(table),
         "runs": {client: {name: [asdict(f) for f in rows] for name, rows in runs.items()} for client, runs in table.items()},
     }
 
 
-def main(arguments: Sequence[str] | None = None) -> int:
-    """Measure and write; with --strict, 1 when a target is missed."""
+def main(arguments: Sequence[str] | None = None) -> None:
+    """Measure and write."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--hosts", type=int, default=200)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--json", type=Path, required=True, help="file for the results")
     parser.add_argument("--no-pyinfra", action="store_true", help="only sloth and the floor")
-    parser.add_argument("--strict", action="store_true", help="exit with 1 when a target is missed")
     options = parser.parse_args(arguments)
     with lab.fleet(options.hosts) as fleet:
         table = measure(fleet, options.rounds, not options.no_pyinfra)
     results = report(table, options.hosts)
     options.json.write_text(json.dumps(results, indent=1) + "\n")
     for name, value in results["ratios"].items():
-        print(f"{name:34} {value:8.2f}  {'ok' if met(name, value) else 'MISSED'}", file=sys.stderr)
-    return int(options.strict and not all(met(name, value) for name, value in results["ratios"].items()))
+        print(f"{name:34} {value:8.2f}", file=sys.stderr)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

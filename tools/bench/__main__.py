@@ -1,23 +1,30 @@
-"""`make bench`: run all benchmarks, print the figures, and replace them in docs/benchmarks/results.json."""
+"""`python -m tools.bench [GROUP…]`: run benchmarks, save their results in docs/benchmarks/results.json, and update the pages."""
 
 from __future__ import annotations
 
+import argparse
 import json
 import os
 import platform
+import re
 import subprocess
 import sys
+import tempfile
 import time
+import venv
+from collections.abc import Callable, Mapping
+from contextlib import ExitStack
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-RESULTS = ROOT / "docs" / "benchmarks" / "results.json"
+from tests import services
+from tools.bench.tables import RESULTS, ROOT, update_pages
+
+WITHOUT_NODES = ("cli", "plan", "kube", "informer", "fleet", "clouds")
+WITH_NODES = ("clusters", "up", "demo", "no-op", "streams", "backup", "upgrade")
 
 
-def _installed(folder: Path) -> tuple[str, str]:
+def _install_wheel(folder: Path) -> tuple[str, str]:
     """`sloth` and `python` of a fresh environment with the wheel installed, as a user has it (compiled)."""
-    import venv
-
     venv.create(folder, with_pip=True)
     python = str(folder / "bin" / "python")
     pip = [python, "-m", "pip", "install", "--quiet"]
@@ -30,9 +37,7 @@ def _installed(folder: Path) -> tuple[str, str]:
     return str(folder / "bin" / "sloth"), python
 
 
-def _fleet() -> dict[str, object]:
-    import tempfile
-
+def _run_fleet() -> dict[str, object]:
     with tempfile.NamedTemporaryFile(suffix=".json") as out:
         subprocess.run(
             [sys.executable, "-m", "tests.fleet.bench_fleet", "--hosts", "200", "--json", out.name], cwd=ROOT, check=True
@@ -40,49 +45,60 @@ def _fleet() -> dict[str, object]:
         return {"fleet-200": json.loads(Path(out.name).read_text())}
 
 
-def main(wanted: list[str]) -> None:
-    """Run the benchmarks named, or all."""
-    import tempfile
+def _load_groups(sloth: str, python: str) -> dict[str, Callable[[], Mapping[str, object]]]:
+    os.environ["SLOTH_UNDER_TEST"] = sloth  # tests.e2e.cluster reads it when it is imported
+    from tools.bench import backup, cli, clouds, clusters, informer, kube, plan, streams, upgrade
 
-    results: dict[str, object] = {}
-    with tempfile.TemporaryDirectory() as folder:
-        sloth, python = _installed(Path(folder))
-        os.environ["SLOTH_UNDER_TEST"] = sloth
-        from tests import services
-        from tools.bench import cli, clouds, clusters, informer, kube, plan, streams, transport, upgrade
+    return {
+        "cli": lambda: cli.run(sloth, python),
+        "plan": plan.run,
+        "kube": lambda: kube.run(sloth, python),
+        "informer": lambda: informer.run(python),
+        "fleet": _run_fleet,
+        "clouds": clouds.run,
+        "clusters": clusters.run,
+        "up": clusters.run_up,
+        "demo": clusters.demo_beside_by_hand,
+        "no-op": clusters.no_op_of_five,
+        "streams": lambda: streams.run(sloth, python),
+        "backup": backup.run,
+        "upgrade": upgrade.run,
+    }
 
-        parts = {
-            "cli": lambda: cli.run(sloth, python),
-            "plan": plan.run,
-            "kube": lambda: kube.run(sloth, python),
-            "informer": lambda: informer.run(python),
-            "transport": transport.run,
-            "fleet": _fleet,
-            "clouds": clouds.run,
-            "clusters": clusters.run,
-            "up": clusters.run_up,
-            "demo": clusters.demo_beside_by_hand,
-            "no-op": clusters.no_op_of_five,
-            "streams": lambda: streams.run(sloth, python),
-            "upgrade": upgrade.run,
-        }
-        for name in wanted or list(parts):
-            work = parts[name]
-            if name in ("clusters", "up", "demo", "no-op", "streams", "upgrade"):
-                with services.docker():
-                    results.update(work())
-            else:
-                results.update(work())
+
+def save_results(results: Mapping[str, object]) -> None:
+    """Replace these entries, each with today's date and this machine's hardware."""
+    model = re.search(r"^model name\s*: (.+)", Path("/proc/cpuinfo").read_text(), re.M)
     run = {
         "at": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
         "cores": os.cpu_count(),
+        "cpu": model[1] if model else platform.machine(),
         "kernel": platform.release(),
         "python": platform.python_version(),
     }
     known = json.loads(RESULTS.read_text()) | {name: run | {"result": result} for name, result in results.items()}
     RESULTS.write_text(json.dumps(known, indent=1, sort_keys=True) + "\n")
-    sys.stdout.write(json.dumps(results, indent=2) + "\n")
+
+
+def main() -> None:
+    """Each group is saved when it ends, so that a later failure loses nothing."""
+    names = (*WITHOUT_NODES, *WITH_NODES)
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("groups", nargs="*", metavar="GROUP", help=f"{', '.join(names)}; default: all")
+    wanted = parser.parse_args().groups or names
+    if unknown := [name for name in wanted if name not in names]:
+        parser.error(f"unknown group {unknown[0]}; choose from {', '.join(names)}")
+    with tempfile.TemporaryDirectory() as folder, ExitStack() as engine:
+        groups = _load_groups(*_install_wheel(Path(folder)))
+        first_with_nodes = next((name for name in wanted if name in WITH_NODES), None)
+        for name in wanted:
+            if name == first_with_nodes:
+                engine.enter_context(services.docker())
+            results = groups[name]()
+            print(json.dumps(results, indent=2), flush=True)
+            save_results(results)
+            update_pages()
 
 
 if __name__ == "__main__":
-    main(sys.argv[1:])
+    main()

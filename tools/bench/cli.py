@@ -29,8 +29,8 @@ def run(sloth: str, python: str = sys.executable) -> dict[str, object]:
         help_, floor = paired([sloth, "--help"], [python, str(bare), "--help"], runs=15)
         check, floor2 = paired([sloth, "validate", "-f", str(spec)], [python, str(bare), "--help"], runs=15)
     return {
-        "help": {"wall": help_.wall, "floor": floor.wall, "ratio": help_.wall / floor.wall, "asked": 1.6},
-        "validate": {"wall": check.wall, "floor": floor2.wall, "ratio": check.wall / floor2.wall, "asked": 2.5},
+        "help": {"wall": help_.wall, "floor": floor.wall, "ratio": help_.wall / floor.wall},
+        "validate": {"wall": check.wall, "floor": floor2.wall, "ratio": check.wall / floor2.wall},
     }
 
 

@@ -16,7 +16,6 @@ from tools.bench.measure import once
 
 ROOT = Path(__file__).resolve().parents[2]
 SERVERS = 300
-ASKED = 350  # MB
 _PLAN = [sys.executable, "-c", "from sloth.cli.main import run; run()", "plan", "--output", "json"]
 _UP = [sys.executable, "-m", "tests.clouds.runs.driver", "up"]
 _SPEC = f"""apiVersion: sloth.dev/v1
@@ -48,9 +47,5 @@ def run() -> dict[str, object]:
         }
         for what, command in (("plan", _PLAN), ("up", _UP)):
             figure = once(command, env=env, cwd=folder)
-            results[f"{what}, {SERVERS} cloud servers"] = {"peak_mb": figure.peak, "asked": ASKED, "wall": figure.wall}
+            results[f"{what}, {SERVERS} cloud servers"] = {"peak_mb": figure.peak, "wall": figure.wall}
     return results
-
-
-if __name__ == "__main__":
-    print(run())

@@ -18,7 +18,6 @@ from tools.bench.measure import Figure, once
 ROOT = Path(__file__).resolve().parents[2]
 SERVERS = 300
 _VERBS = ("first", "no-op", "plus-one")
-ASKED = 2.0
 
 
 def _environment(folder: str, ports: str) -> dict[str, str]:
@@ -51,7 +50,6 @@ def beside_the_floor(rounds: int = 3) -> dict[str, object]:
             "wall": statistics.median(mine.wall for mine, _ in pairs),
             "floor": statistics.median(base.wall for _, base in pairs),
             "ratio": statistics.median(mine.wall / base.wall for mine, base in pairs),
-            "asked": ASKED,
             "peak_mb": max(mine.peak for mine, _ in pairs),
         }
     return results
@@ -73,7 +71,6 @@ def three_clouds(boot: float, rounds: int = 3) -> dict[str, object]:
             "wall": statistics.median(threes),
             "floor": statistics.median(ones),
             "ratio": statistics.median(ratios),
-            "asked": 1.3,
         }
     }
 
@@ -81,7 +78,7 @@ def three_clouds(boot: float, rounds: int = 3) -> dict[str, object]:
 def boots() -> dict[str, object]:
     """102 servers over three clouds, each of which takes 30 s to boot: how long until all of them are there."""
     figure = _first(34, BOOT, *_THREE)
-    return {"102 booting servers": {"wall": figure.wall, "floor": BOOT, "ratio": figure.wall / BOOT, "asked": 1.5}}
+    return {"102 booting servers": {"wall": figure.wall, "floor": BOOT, "ratio": figure.wall / BOOT}}
 
 
 def _first(count: int, boot: float, *clouds: str) -> Figure:

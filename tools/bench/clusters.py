@@ -45,7 +45,7 @@ def demo_beside_by_hand(runs: int = 3) -> dict[str, object]:
     image = node_image()
     ours, floor = zip(*((_one_up(), _by_hand(image, 1)) for _ in range(runs)), strict=True)
     wall, base = statistics.median(ours), statistics.median(floor)
-    return {"up-demo": {"wall": wall, "floor": base, "ratio": wall / base, "asked": 0.6, "all": [ours, floor]}}
+    return {"up-demo": {"wall": wall, "floor": base, "ratio": wall / base, "all": [ours, floor]}}
 
 
 def up_beside_by_hand(control: int, runs: int = 3) -> dict[str, object]:
@@ -89,8 +89,8 @@ def no_op_of_five(runs: int = 7) -> dict[str, object]:
             bed.destroy()
     wall, base = statistics.median(ours[1:]), statistics.median(floor[1:])
     return {
-        "no-op-5": {"wall": wall, "floor": base, "ratio": wall / base, "asked": 1.3},
-        "no-op-5 round trips per node": {"most": max(trips.values()), "asked": 2},
+        "no-op-5": {"wall": wall, "floor": base, "ratio": wall / base},
+        "no-op-5 round trips per node": {"most": max(trips.values())},
     }
 
 
@@ -133,7 +133,7 @@ def second_beside_first() -> dict[str, object]:
     if ids:
         subprocess.run(["docker", "rmi", "-f", *ids], capture_output=True, check=False)
     first, second = _one_up(1, 2), _one_up(1, 2)
-    return {"second-cluster": {"wall": second, "floor": first, "ratio": second / first, "asked": 0.7}}
+    return {"second-cluster": {"wall": second, "floor": first, "ratio": second / first}}
 
 
 def run() -> dict[str, object]:

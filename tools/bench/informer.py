@@ -252,25 +252,3 @@ def run(python: str = sys.executable, seconds: int = SECONDS) -> dict[str, objec
             server.stop()
     found["cpu-ratio"] = found["sloth"]["cpu"] / found["official"]["cpu"]
     return {"kube-informer": found}
-
-
-def lines(found: dict[str, Any]) -> str:
-    """The table of docs/benchmarks.md."""
-    ours, theirs = found["sloth"], found["official"]
-    rows = [
-        "| figure | sloth | official | asked |",
-        "|---|---|---|---|",
-        f"| updates a second | {ours['updates-per-second']:.0f} | {theirs['updates-per-second']:.0f} | 1,000 |",
-        f"| updates lost, by number and by resource version | {ours['lost']}, {ours['objects-at-another-version']} "
-        f"| {theirs['lost']}, {theirs['objects-at-another-version']} | 0 |",
-        f"| CPU of the process for all updates | {ours['cpu']:.2f} s | {theirs['cpu']:.2f} s | ≤ ½: {found['cpu-ratio']:.2f} |",
-        f"| lag, median | {ours['lag-median-ms']:.0f} ms | {theirs['lag-median-ms']:.0f} ms | |",
-        f"| lag, p99 | {ours['lag-p99-ms']:.0f} ms | {theirs['lag-p99-ms']:.0f} ms | ≤ 250 ms |",
-        f"| peak memory | {ours['peak']:.0f} MB | {theirs['peak']:.0f} MB | |",
-    ]
-    return "\n".join(rows)
-
-
-if __name__ == "__main__":
-    result: Any = run(seconds=int(sys.argv[1]) if len(sys.argv) > 1 else SECONDS)
-    sys.stdout.write(f"{json.dumps(result, indent=2)}\n\n{lines(result['kube-informer'])}\n")

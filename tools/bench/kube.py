@@ -4,13 +4,12 @@ in turn."""
 from __future__ import annotations
 
 import base64
-import json
 import os
 import subprocess
 import sys
 import tempfile
 import venv
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -228,43 +227,22 @@ def _walk(server: RealKube, folder: Path, sloth: str, python: str, env: dict[str
     return found
 
 
-PARTS = {"first": _first, "apply": _apply, "pods": _pods, "many": _many, "walk": _walk}
+PARTS = (_first, _apply, _pods, _many, _walk)
 
 
-def run(sloth: str, python: str = sys.executable, parts: Sequence[str] = tuple(PARTS)) -> dict[str, object]:
+def run(sloth: str, python: str = sys.executable) -> dict[str, object]:
     """First list of namespaces, applies of 300 objects, `sloth kube get pods` beside kubectl, lists of 1,000 and 10,000 pods, a
     walk over 100,000 objects.
 
     Each part has a server of its own: what one leaves behind is nothing to the next.
     """
-    return {case: _beside(figures) for case, figures in _measured(sloth, python, parts).items()}
+    return {case: _beside(figures) for case, figures in _measured(sloth, python).items()}
 
 
-def _measured(sloth: str, python: str, parts: Sequence[str]) -> dict[str, dict[str, Figure]]:
+def _measured(sloth: str, python: str) -> dict[str, dict[str, Figure]]:
     results: dict[str, dict[str, Figure]] = {}
-    for part in parts:
+    for part in PARTS:
         with _server() as (server, folder):
             env = {**os.environ, "KUBECONFIG": str(folder / "config"), "SLOTH_CACHE_DIR": str(folder / "cache"), "NO_COLOR": "1"}
-            results |= PARTS[part](server, folder, sloth, python, env)
+            results |= part(server, folder, sloth, python, env)
     return results
-
-
-def lines(measured: Mapping[str, Mapping[str, Figure]]) -> str:
-    """The table of docs/benchmarks.md: wall and CPU seconds and MB of each, and sloth's part of it."""
-    rows = ["| case | tool | wall | CPU | memory | sloth ÷ it: wall, CPU, memory |", "|---|---|---|---|---|---|"]
-    for case, figures in measured.items():
-        ours = figures["sloth"]
-        for name, each in figures.items():
-            ratios = f"{ours.wall / each.wall:.2f}, {ours.cpu / each.cpu:.2f}, {ours.peak / each.peak:.2f}"
-            rows.append(f"| {case} | {name} | {each.wall:.3f} s | {each.cpu:.3f} s | {each.peak:.0f} MB | {ratios} |")
-    return "\n".join(rows)
-
-
-def main(parts: Sequence[str]) -> None:
-    """Some parts alone, with the `sloth` beside this interpreter: `python -m tools.bench.kube first pods`."""
-    measured = _measured(str(Path(sys.executable).parent / "sloth"), sys.executable, parts or tuple(PARTS))
-    print(json.dumps({case: _beside(each) for case, each in measured.items()}, indent=1), "", lines(measured), sep="\n")
-
-
-if __name__ == "__main__":
-    main(sys.argv[1:])

@@ -64,14 +64,3 @@ def figures(server: RealKube, folder: Path, sloth: str, env: dict[str, str]) -> 
                         taken[case].setdefault(name, []).append(figure)
                 assert len(client.list("deployments", space)) == EACH, (name, space)
     return {case: {name: median(each) for name, each in by_tool.items()} for case, by_tool in taken.items()}
-
-
-def main() -> None:
-    """These figures alone: `python -m tools.bench.kube_apply`."""
-    from tools.bench.kube import main as parts
-
-    parts(["apply"])
-
-
-if __name__ == "__main__":
-    main()

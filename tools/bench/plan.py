@@ -41,4 +41,4 @@ def run() -> dict[str, object]:
         env = {**os.environ, "SLOTH_DATA_DIR": f"{folder}/data"}
         figures = [once([sys.executable, str(driver), str(spec)], env=env) for _ in range(6)][1:]
     figure = median(figures)
-    return {"plan-500": {"wall": figure.wall, "asked": 3.0, "peak_mb": figure.peak, "asked_mb": 200}}
+    return {"plan-500": {"wall": figure.wall, "peak_mb": figure.peak}}

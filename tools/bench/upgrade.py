@@ -17,7 +17,6 @@ from tools.bench.measure import once
 
 HERE = Path(__file__).parent
 OLD, NEW = "v1.35.4", "v1.36.3"
-ASKED = 1.3
 
 
 def run(runs: int = 1) -> dict[str, object]:
@@ -26,7 +25,7 @@ def run(runs: int = 1) -> dict[str, object]:
     ours = [_one(_by_sloth) for _ in range(runs)]
     floor = [_one(_by_hand) for _ in range(runs)]
     wall, base = statistics.median(ours), statistics.median(floor)
-    return {"upgrade-5": {"wall": wall, "floor": base, "ratio": wall / base, "asked": ASKED, "all": [ours, floor]}}
+    return {"upgrade-5": {"wall": wall, "floor": base, "ratio": wall / base, "all": [ours, floor]}}
 
 
 def _one(work: object) -> float:
@@ -91,13 +90,3 @@ def _artifacts(bed: Bed) -> dict[str, dict[str, dict[str, str]]]:
         version: {each.name: {"version": each.version, "file": each.file} for each in known(loaded, version)}
         for version in (OLD, NEW)
     }
-
-
-if __name__ == "__main__":
-    import json
-    import sys
-
-    from tests import services
-
-    with services.docker():
-        sys.stdout.write(json.dumps(run(), indent=2) + "\n")

@@ -1,0 +1,187 @@
+"""The figures of docs/benchmarks.md and the README, from results.json: `python -m tools.bench.tables` rewrites them.
+
+A page marks each generated part with `<!-- results: NAME -->` and `<!-- end -->`.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import statistics
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).resolve().parents[2]
+RESULTS = ROOT / "docs/benchmarks/results.json"
+PAGES = (ROOT / "docs/benchmarks.md", ROOT / "README.md")
+_BLOCK = re.compile(r"(?P<start><!-- results: (?P<name>[\w-]+) -->\n).*?(?P<end><!-- end -->)", re.S)
+
+Results = Mapping[str, Any]  # name of an entry -> its date, hardware and `result`
+Row = tuple[str, Sequence[str]]  # name of the entry, and the cells
+
+
+def render_page(text: str, results: Results) -> str:
+    """The page with all its marked parts generated again."""
+    return _BLOCK.sub(lambda block: f"{block['start']}\n{_RENDERERS[block['name']](results)}\n\n{block['end']}", text)
+
+
+def update_pages() -> None:
+    """Rewrite the pages from results.json."""
+    results = json.loads(RESULTS.read_text())
+    for page in PAGES:
+        page.write_text(render_page(page.read_text(), results))
+
+
+def _format_seconds(value: float) -> str:
+    digits = 3 if value < 1 else 2 if value < 10 else 1 if value < 100 else 0
+    return f"{value:,.{digits}f} s"
+
+
+def _format_memory(value: float) -> str:
+    return f"{value:,.0f} MB"
+
+
+def _format_hardware(entry: Mapping[str, Any]) -> str:
+    processor = f" ({entry['cpu']})" if "cpu" in entry else ""
+    linux, python = (".".join(re.findall(r"\d+", entry[key])[:2]) for key in ("kernel", "python"))
+    return f"{entry['cores']} cores{processor}, Linux {linux}, Python {python}"
+
+
+def _render_table(results: Results, header: Sequence[str], rows: Sequence[Row]) -> str:
+    """A table with the date of each row, and below it the hardware of each date."""
+    lines = [[*header, "measured"], *([*cells, results[name]["at"][:10]] for name, cells in rows)]
+    head, *body = ("| " + " | ".join(cells) + " |" for cells in lines)
+    dates: dict[str, set[str]] = {}
+    for name, _ in rows:
+        dates.setdefault(_format_hardware(results[name]), set()).add(results[name]["at"][:10])
+    hardware = [text if len(dates) == 1 else f"{text} on {', '.join(sorted(days))}" for text, days in dates.items()]
+    return "\n".join([head, "|" + "---|" * len(lines[0]), *body, "", f"Hardware: {'; '.join(hardware)}."])
+
+
+def _beside_floor(titles: Mapping[str, str]) -> Callable[[Results], str]:
+    def format_cells(result: Mapping[str, float]) -> list[str]:
+        memory = f", {_format_memory(result['peak_mb'])}" if "peak_mb" in result else ""
+        floor = [_format_seconds(result["floor"]), f"{result['ratio']:.2f}"] if "floor" in result else ["", ""]
+        return [_format_seconds(result["wall"]) + memory, *floor]
+
+    def render(results: Results) -> str:
+        rows = [(name, [title, *format_cells(results[name]["result"])]) for name, title in titles.items() if name in results]
+        return _render_table(results, ["work", "sloth", "floor", "ratio"], rows)
+
+    return render
+
+
+def _beside_tools(tools: Mapping[str, str], titles: Mapping[str, str], *, memory: bool = False) -> Callable[[Results], str]:
+    def format_cell(figure: Mapping[str, float] | None) -> str:
+        if figure is None:
+            return ""
+        return _format_seconds(figure["wall"]) + (f", {_format_memory(figure['peak'])}" if memory else "")
+
+    def render(results: Results) -> str:
+        rows = [
+            (name, [title, *(format_cell(results[name]["result"].get(tool)) for tool in tools)]) for name, title in titles.items()
+        ]
+        return _render_table(results, ["work", *tools.values()], rows)
+
+    return render
+
+
+def _render_fleet(results: Results) -> str:
+    def format_cells(runs: Mapping[str, Any]) -> Iterator[str]:
+        for rounds in (runs["first"], runs["noop"]):
+            yield ", ".join(_format_seconds(statistics.median(each[key] for each in rounds)) for key in ("wall", "cpu"))
+        yield _format_memory(max(each["pss"] for each in (*runs["first"], *runs["noop"])))
+
+    clients = results["fleet-200"]["result"]["runs"]
+    rows = [("fleet-200", [client, *format_cells(clients[client])]) for client in ("sloth", "floor", "pyinfra")]
+    return _render_table(results, ["client", "first run: time, CPU", "nothing to do: time, CPU", "memory (PSS)"], rows)
+
+
+def _render_informer(results: Results) -> str:
+    def format_cells(figures: Mapping[str, float]) -> list[str]:
+        lag = f"{figures['lag-median-ms']:.0f} ms, {figures['lag-p99-ms']:.0f} ms"
+        return [str(figures["lost"]), _format_seconds(figures["cpu"]), lag, _format_memory(figures["peak"])]
+
+    result = results["kube-informer"]["result"]
+    rows = [("kube-informer", [client, *format_cells(result[client])]) for client in ("sloth", "official")]
+    return _render_table(results, ["client", "updates lost", "CPU", "lag: median, p99", "peak memory"], rows)
+
+
+def _render_first_run(results: Results) -> str:
+    result = results["first-run"]["result"]
+    cells = ["from `git clone` to three nodes Ready", _format_seconds(result["wall"]), _format_seconds(result["cpu"])]
+    return _render_table(results, ["work", "time", "CPU"], [("first-run", cells)])
+
+
+def _render_headline(results: Results) -> str:
+    bare, demo, no_op = (results[name]["result"]["wall"] for name in ("up-3", "up-demo", "no-op-5"))
+    return (
+        f"**Speed,** on {results['up-3']['cores']} cores: three local nodes are Ready in {bare:.0f} s ({demo:.0f} s with the "
+        f"default addons), a `sloth up` with nothing to do takes {no_op:.1f} s for five nodes\n"
+        "([benchmarks](docs/benchmarks.md))."
+    )
+
+
+_RENDERERS: dict[str, Callable[[Results], str]] = {
+    "headline": _render_headline,
+    "local": _beside_floor(
+        {
+            "up-3": "`sloth up`, 1 + 2 new local nodes without addons; floor: kubeadm by hand (`tools/bench/floor_up.sh`)",
+            "up-5": "the same with 3 + 2 nodes",
+            "up-demo": "1 + 2 nodes with the default addons, as in the README; the same floor, which installs none",
+            "no-op-5": "`sloth up`, 5 nodes with the default addons, nothing to do; "
+            "floor: `sloth validate` and one `ssh NODE true` per node in parallel",
+            "second-cluster": "a second local cluster; floor: the first one, which builds the node image",
+            "help": "`sloth --help`; floor: a minimal Typer program",
+            "validate": "`sloth validate`; the same floor",
+            "plan-500": "`sloth plan`, 500 nodes, fakes",
+        }
+    ),
+    "fleet": _render_fleet,
+    "clouds": _beside_floor(
+        {
+            "cloud-300 first": "first `up`",
+            "cloud-300 no-op": "plan with no changes",
+            "cloud-300 plus-one": "one more server",
+            "102 booting servers": "102 servers on three clouds; floor: the 30 s in which each boots",
+            "3 clouds x 100, boot 30 s": "three clouds with 100 servers each, which boot in 30 s; floor: one such cloud",
+            "3 clouds x 100, boot 0 s": "the same with servers that boot at once",
+            "plan, 300 cloud servers": "the whole `sloth plan` of 300 new servers, with every step on every node",
+            "up, 300 cloud servers": "`sloth up` of these, until the machines exist",
+        }
+    ),
+    "lists": _beside_tools(
+        {"sloth": "sloth", "lightkube": "lightkube", "official": "official client", "kr8s": "kr8s", "kubectl": "kubectl"},
+        {
+            "kube-first-list": "start, then list namespaces",
+            "kube-pods-1000": "list 1,000 pods of 10 kB",
+            "kube-pods-10000": "list 10,000 pods of 10 kB",
+            "kube-get-pods-table": "`get pods`, 1,000 pods",
+            "walk-10000": "page through 10,000 custom objects of 1 kB",
+            "walk-100000": "the same with 100,000",
+        },
+        memory=True,
+    ),
+    "apply": _beside_tools(
+        {"sloth": "sloth", "kubectl": "kubectl", "kubectl-server-side": "`kubectl apply --server-side`"},
+        {"kube-apply-300-first": "apply 300 new objects", "kube-apply-300-unchanged": "apply 300 unchanged objects"},
+    ),
+    "copy": _beside_tools(
+        {"sloth": "sloth", "client": "transfer only", "kubectl": "kubectl"},
+        {"kube-cp-up-100MB": "to the pod", "kube-cp-down-100MB": "from the pod"},
+    ),
+    "informer": _render_informer,
+    "operations": _beside_floor(
+        {
+            "backup-create": "`sloth backup create`, 3 + 1 nodes with 400 ConfigMaps",
+            "backup-verify": "`sloth backup verify`",
+            "backup-restore": "`sloth backup restore` onto 3 + 1 new machines",
+            "upgrade-5": "upgrade 3 + 2 nodes from 1.35 to 1.36; floor: a shell script (`tools/bench/floor_upgrade.sh`)",
+        }
+    ),
+    "first-run": _render_first_run,
+}
+
+if __name__ == "__main__":
+    update_pages()
