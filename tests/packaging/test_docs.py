@@ -1,6 +1,8 @@
-"""What the pages say is so: links lead somewhere, commands exist, tables equal the code, dated things are dated."""
+"""What the pages say is so: links lead somewhere, commands and names exist, tables equal the code, dated things are dated."""
 
+import pkgutil
 import re
+import subprocess
 from functools import cache
 from pathlib import Path
 
@@ -9,6 +11,8 @@ import pytest
 from sloth import errors
 from sloth.cli.kube.arguments import VERBS, Parser
 from sloth.cli.kube.command import find
+from sloth.config.check import schema
+from tests.contract.test_error_codes import ENTRY, FAMILIES
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = sorted(
@@ -21,6 +25,10 @@ PAGES = sorted(
 LINK = re.compile(r"!?\[[^\]]*\]\(([^)\s]+)\)")
 FENCE = re.compile(r"^```[a-z]*\n(.*?)^```$", re.M | re.S)
 SPAN = re.compile(r"(?<!`)`([^`\n]+)`(?!`)")
+TOP = ("sloth", "providers", "distributions", "addons", "templates", "tests", "tools", "docs", "integrations", "requirements")
+PLACEHOLDER = re.compile(r"\b(?!README)[A-Z]{3,}\b|cirrus")  # cirrus is the cloud that write-a-cloud.md invents
+LEDGER = "tests/passed.txt"  # the test runner creates it
+CODES = set(ENTRY.findall((ROOT / "docs/troubleshooting.md").read_text()))
 
 
 def named(path):
@@ -190,3 +198,103 @@ def test_specs_that_are_shown_are_valid(text, tmp_path):
     path = tmp_path / "sloth.yaml"
     path.write_text(text)
     assert load([path]).spec.name
+
+
+def assert_exist(pattern, exists):
+    """Assert `exists(name)` for each name in backticks that the pattern's group finds."""
+    missing = {f"{named(page)}: {name}" for page in PAGES for name in _find(pattern, page) if not exists(name)}
+    assert not missing, "\n".join(sorted(missing))
+
+
+def _find(pattern, page):
+    return [match[1] for span in _read_spans(page) for match in re.finditer(pattern, span)]
+
+
+@cache
+def _read_spans(page):
+    return SPAN.findall(FENCE.sub("", page.read_text()))
+
+
+@cache
+def list_files():
+    """Also new files, but nothing that a build left behind."""
+    listed = subprocess.check_output(["git", "ls-files", "--cached", "--others", "--exclude-standard"], cwd=ROOT, text=True)
+    return [name for name in listed.splitlines() if (ROOT / name).is_file()]
+
+
+@cache
+def read_code():
+    names = [name for name in list_files() if not name.endswith((".md", ".png", ".json")) and "/golden/" not in name]
+    return "\n".join((ROOT / name).read_text(errors="replace") for name in names)
+
+
+def test_paths_from_the_root_exist():
+    def exists(path):
+        return path in (*CODES, LEDGER) or any(ROOT.glob(PLACEHOLDER.sub("*", path).rstrip("/")))
+
+    assert_exist(rf"^((?:{'|'.join(TOP)})/[\w./*-]*)$", exists)
+
+
+def test_partial_paths_of_python_files_exist():
+    def exists(path):
+        return PLACEHOLDER.search(path) or any(f"/{name}".endswith(f"/{path}") for name in list_files())
+
+    assert_exist(r"^(\w[\w/]*\.py)$", exists)
+
+
+def test_named_tests_exist():
+    assert_exist(r"^(test_\w+)…?$", lambda name: f"def {name}" in read_code())
+
+
+def test_python_names_can_be_imported():
+    def exists(name):
+        try:
+            return name.endswith(".NAME") or pkgutil.resolve_name(name) is not None
+        except (ImportError, AttributeError):
+            return False
+
+    files = "yaml|lock|d|path|dev|schema|sloth"  # sloth.yaml is a file, sloth.path a setting of the editor
+    assert_exist(rf"^(sloth\.(?!(?:{files})\b)\w+(?:\.\w+)*)(?:\(.*)?$", exists)
+
+
+def test_modules_to_run_exist():
+    def exists(name):
+        path = ROOT / name.replace(".", "/")
+        return path.with_suffix(".py").exists() or (path / "__main__.py").exists()
+
+    assert_exist(r"python -m ((?:tests|tools)[\w.]+)", exists)
+
+
+def test_variables_are_in_the_code():
+    known = set(re.findall(r"SLOTH_[A-Z0-9_]+", read_code()))
+    assert_exist(r"\b(SLOTH_[A-Z0-9_]+)", lambda name: name in known)
+
+
+def test_make_targets_exist():
+    rules = re.findall(r"^(?:GROUPS := )?([a-z][\w -]*)(?::|$)", (ROOT / "Makefile").read_text(), re.M)
+    targets = {word for rule in rules for word in rule.split()}
+    assert_exist(r"^make ([a-z][a-z0-9 -]*)", lambda words: set(words.split()) <= targets)
+
+
+def test_error_codes_exist():
+    def exists(code):
+        return code in CODES or (ROOT / code).exists() or (ROOT / "sloth" / code).exists()
+
+    assert_exist(rf"^((?:{'|'.join(FAMILIES)})/[a-z0-9-]+)$", exists)
+
+
+def test_spec_fields_exist():
+    spec = schema()["properties"]["spec"]
+
+    def exists(field):
+        node = spec
+        for key in field.split("."):
+            if key.isupper() or "properties" not in node:  # a placeholder, or a free map
+                return True
+            if key not in node["properties"]:
+                return False
+            node = node["properties"][key]
+        return True
+
+    # Kubernetes' objects have a `spec` too, with other fields.
+    assert_exist(rf"^spec\.((?:{'|'.join(spec['properties'])})(?:\.\w+)+)", exists)

@@ -19,10 +19,10 @@ spec:
 """
 DRIVER = """
 import sys
-from sloth.runtime.context import Desk
+from sloth.runtime.context import RunContext
 from sloth.testing.machines import FakeMachines
 machines = FakeMachines()
-Desk.machines = lambda self, provider: machines
+RunContext.machines = lambda self, provider: machines
 from sloth.cli.main import run
 sys.argv = ["sloth", "plan", "-f", sys.argv[1], "--output", "json"]
 run()
