@@ -23,7 +23,7 @@ _PROGRAMS = "apt-get|cat|df|getent|ip|journalctl|k3s|kubeadm|ls|mount|nft|rke2|s
 _THERE = re.compile(rf"(/|({_PROGRAMS})( |\Z))")
 
 
-def led(hint: str, options: Options) -> str:
+def with_options(hint: str, options: Options) -> str:
     """Add the options that select the spec, cluster and state to a sloth command; keep other hints."""
     if hint.startswith(f"sloth up {limits.OPTION} ") and _is_repeatable(options.command):
         return _with_factor(options.command, hint.rpartition(" ")[2])
@@ -54,10 +54,12 @@ def _with_factor(command: tuple[str, ...], factor: str) -> str:
 def with_next(text: str, options: Options) -> str:
     """The text of an outcome, with the same options in the lines that say what to type next, as they can be typed."""
     lines = text.split("\n")
-    return "\n".join(f"next: {typed(led(line[6:], options))}" if line.startswith("next: ") else line for line in lines)
+    return "\n".join(
+        f"next: {for_shell(with_options(line[6:], options))}" if line.startswith("next: ") else line for line in lines
+    )
 
 
-def typed(hint: str) -> str:
+def for_shell(hint: str) -> str:
     """The hint for people: `.venv/bin/sloth up` where the shell does not find `sloth`. Programs get it without the path."""
     return f"{_program(sys.argv[0])}{hint[5:]}" if hint.startswith("sloth ") else hint
 
@@ -92,7 +94,7 @@ def _asked(options: Options, hint: str) -> Iterator[str]:
             yield from (name, shlex.quote(value))
 
 
-def at_cluster(hint: str, cluster: str) -> str:
+def with_cluster(hint: str, cluster: str) -> str:
     """`kubectl get pods` for exactly this cluster, because kubectl's current context may be another one."""
     command = re.sub(r"\Akubectl ", "sloth kube ", hint)
     if not command.startswith("sloth kube ") or _NAMED.search(f"{command} "):

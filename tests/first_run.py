@@ -56,7 +56,7 @@ def healthy(sloth: Path, folder: Path, env: Mapping[str, str], *words: str) -> N
 
 
 def installed_compiled(python: Path, folder: Path, env: Mapping[str, str]) -> None:
-    """No module is compiled while sloth starts: where byte code is not written at run time, each start would do it anew."""
+    """No module is compiled while sloth starts: where byte code is not written at run time, each start would do it again."""
     told = subprocess.run(
         [str(python), "-v", "-c", "import sloth.cli.main, sloth.runtime.spec, sloth.ssh.session"],
         cwd=folder,

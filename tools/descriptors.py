@@ -1,4 +1,4 @@
-"""Make `sloth/testing/kube_protobuf/kinds.gz` anew: the messages of Kubernetes' built-in kinds, and how each field looks in JSON.
+"""Regenerate `sloth/testing/kube_protobuf/kinds.gz`: the messages of Kubernetes' built-in kinds, and each field's form in JSON.
 
     python -m tools.descriptors v0.36.0
 

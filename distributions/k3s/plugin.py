@@ -19,7 +19,7 @@ class K3s(K3sFamily):
     downloads = DOWNLOADS
     founding = {"cluster-init": True}
     disable_example = ("traefik", "servicelb")
-    flavour = K3sVariant(
+    variant = K3sVariant(
         name="k3s",
         server_unit="k3s",
         agent_unit="k3s-agent",

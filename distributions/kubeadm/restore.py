@@ -85,7 +85,7 @@ def restore(node: Node, cluster: Cluster, snapshot: str) -> Script[None]:
 def _identify(node: Node) -> list[Step]:
     """Register the node again if the data knows it as another machine: `spec.providerID` cannot be changed."""
     known, get = node.machine.provider_id, f"kubectl get node {node.name} {QUICK}"
-    anew = Do(
+    recreate = Do(
         title="register the node with the id of its new machine",
         unless=f"id=$({get} -o jsonpath='{{.spec.providerID}}') && [ \"${{id:-{known}}}\" = {quote(known)} ]",
         run=f"kubectl delete node {node.name} {QUICK} >/dev/null && systemctl restart kubelet && "
@@ -94,7 +94,7 @@ def _identify(node: Node) -> list[Step]:
         timeout=180.0,
         hint=f"sloth ssh {node.name} -- journalctl -u kubelet -n 50",
     )
-    return [anew] if known else []
+    return [recreate] if known else []
 
 
 def force_alone(node: Node, cluster: Cluster) -> Script[None]:

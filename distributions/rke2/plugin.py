@@ -38,7 +38,7 @@ class Rke2(K3sFamily):
     releases = RELEASES
     downloads = DOWNLOADS
     disable_example = ("rke2-traefik", "rke2-metrics-server")
-    flavour = K3sVariant(
+    variant = K3sVariant(
         name="rke2",
         server_unit="rke2-server",
         agent_unit="rke2-agent",

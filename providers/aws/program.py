@@ -11,7 +11,7 @@ import pulumi_aws as aws
 
 from sloth.api import ANYWHERE, CloudPlan, ServerPlan, Shared, fitting, user_data
 
-# The next `sloth up` makes it anew; one that is only stopped would stay away.
+# The next `sloth up` recreates it; one that is only stopped would stay away.
 _SPOT = {"market_type": "spot", "spot_options": {"instance_interruption_behavior": "terminate", "spot_instance_type": "one-time"}}
 
 
@@ -76,7 +76,7 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
     made = aws.lb.LoadBalancer(  # without a name: 32 characters are too few for that of every cluster
         **_named(plan, "api"), load_balancer_type="network", security_groups=[shared["group"]],
         # Not in every zone: some are closed to balancers. Those that it is in pass on to nodes in all others, and a balancer
-        # would have to be made anew to leave one.
+        # would have to be recreated to leave one.
         subnets=[shared[f"public-{zone}"] for zone in sorted(plan.places)], enable_cross_zone_load_balancing=True,
         opts=pulumi.ResourceOptions(ignore_changes=["subnets"]),
     )  # fmt: skip
@@ -119,9 +119,9 @@ def _rules(plan: CloudPlan) -> list[Any]:
         "jump": _rule("SSH among nodes", "tcp", (), 22, itself=True),
         "api": _rule("Kubernetes API", "tcp", (), 6443, itself=True),
     }
-    for door in plan.doors():
-        sources = door.v4 if door.protocol == "icmp" else door.sources  # ICMP of IPv6 is another protocol
-        rules[door.name] = _rule(door.text, door.protocol, sources, door.port or -1, itself=door.name == "api")
+    for rule in plan.firewall_rules():
+        sources = rule.v4 if rule.protocol == "icmp" else rule.sources  # ICMP of IPv6 is another protocol
+        rules[rule.name] = _rule(rule.text, rule.protocol, sources, rule.port or -1, itself=rule.name == "api")
     services = [{**_rule("NodePorts", "tcp", [plan.network], 30000), "to_port": 32767}] if plan.ccm else []
     return [rules[name] for name in ("mesh", "icmp", "ssh", "jump", "api") if name in rules] + services
 

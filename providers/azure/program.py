@@ -17,7 +17,7 @@ from . import PLUGIN, zone_of
 ZONE_TAG = "sloth:zone"  # functions of the SDK do not tell a machine's zone
 # Each would replace the machine, or switch it off as all others.
 _PINNED = ["customData", "sourceImageReference", "sourceImageId", "adminSshKeys", "osDisk"]
-_SPOT = {"priority": "Spot", "eviction_policy": "Delete"}  # the next `sloth up` makes it anew; a stopped one would stay away
+_SPOT = {"priority": "Spot", "eviction_policy": "Delete"}  # the next `sloth up` recreates it; a stopped one would stay away
 _STANDARD = {"sku": "Standard", "allocation_method": "Static"}
 
 

@@ -105,8 +105,8 @@ def _fence(plan: CloudPlan) -> do.LoadBalancerFirewallArgs:
 def _inbound(plan: CloudPlan, mark: Any) -> list[do.FirewallInboundRuleArgs]:
     """Allowed incoming traffic on the public and the private interface; the rest is blocked."""
     rules = {
-        door.name: _inbound_rule(door.protocol, str(door.port) if door.port else None, source_addresses=[*door.sources])
-        for door in plan.doors()
+        rule.name: _inbound_rule(rule.protocol, str(rule.port) if rule.port else None, source_addresses=[*rule.sources])
+        for rule in plan.firewall_rules()
     }
     if plan.private:  # private Droplets are reached through a public one
         rules["jump"] = _inbound_rule("tcp", "22", source_tags=[mark])

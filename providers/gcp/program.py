@@ -16,7 +16,7 @@ from . import PLUGIN
 _PROBERS = ["35.191.0.0/16", "209.85.152.0/22", "209.85.204.0/22"]  # health checks of passthrough balancers, says Google
 _SPOT = {
     "provisioning_model": "SPOT", "preemptible": True, "automatic_restart": False, "on_host_maintenance": "TERMINATE",
-    "instance_termination_action": "DELETE",  # the next `sloth up` makes it anew; one that is only stopped would stay away
+    "instance_termination_action": "DELETE",  # the next `sloth up` recreates it; one that is only stopped would stay away
 }  # fmt: skip
 # Cloud NAT serves those machines that have no address of their own.
 _ALL = {"nat_ip_allocate_option": "AUTO_ONLY", "source_subnetwork_ip_ranges_to_nat": "ALL_SUBNETWORKS_ALL_IP_RANGES"}
@@ -35,9 +35,9 @@ def network(plan: CloudPlan) -> Shared:
         **plan.called("subnet"), network=net, ip_cidr_range=plan.network, private_ip_google_access=True, **place
     )
     # A VPC refuses by itself what no rule lets in. The subnet has IPv4 only: IPv6 sources cannot occur.
-    for door in plan.doors():
-        if door.port and door.v4:
-            _allow(plan, door.name, net, door.port, door.v4, protocol=door.protocol)
+    for rule in plan.firewall_rules():
+        if rule.port and rule.v4:
+            _allow(plan, rule.name, net, rule.port, rule.v4, protocol=rule.protocol)
     # The most domains that there are: control planes stand on different hardware.
     spread = compute.ResourcePolicy(**plan.called("spread"), group_placement_policy={"availability_domain_count": 8}, **place)
     shared = {"network": net, "subnet": subnet.id, "spread": spread.id}

@@ -96,12 +96,12 @@ def _rules(plan: CloudPlan) -> list[hcloud.FirewallRuleArgs]:
     return [
         hcloud.FirewallRuleArgs(
             direction="in",
-            description=door.text,
-            protocol=door.protocol,
-            source_ips=[*door.sources],
-            port=str(door.port) if door.port else None,
+            description=rule.text,
+            protocol=rule.protocol,
+            source_ips=[*rule.sources],
+            port=str(rule.port) if rule.port else None,
         )
-        for door in plan.doors()
+        for rule in plan.firewall_rules()
     ]
 
 

@@ -84,7 +84,7 @@ def _private(interfaces: Any) -> str:
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
     """TCP 6443 to the servers' addresses in the VPC."""
     subnet, ours = number(shared["subnet"]), tags(plan)
-    firewall = _firewall(plan, "balancer-firewall", [_rule(door) for door in plan.doors() if door.name == "api"])
+    firewall = _firewall(plan, "balancer-firewall", [_rule(rule) for rule in plan.firewall_rules() if rule.name == "api"])
     vpc = linode.NodeBalancerVpcArgs(subnet_id=subnet)
     made = linode.NodeBalancer(
         **_labelled(plan, "balancer"), region=plan.location, tags=ours, firewall_id=number(firewall.id), vpcs=[vpc]
@@ -104,17 +104,17 @@ def _firewall(plan: CloudPlan, name: str, rules: list[linode.FirewallInboundArgs
 
 def _inbound(plan: CloudPlan) -> list[linode.FirewallInboundArgs]:
     """Allowed traffic from the internet and inside the VPC."""
-    return [_rule(door) for door in (*plan.doors(), *plan.inner_doors())]
+    return [_rule(rule) for rule in (*plan.firewall_rules(), *plan.internal_rules())]
 
 
-def _rule(door: FirewallRule) -> linode.FirewallInboundArgs:
+def _rule(rule: FirewallRule) -> linode.FirewallInboundArgs:
     return linode.FirewallInboundArgs(
-        label="ping" if door.name == "icmp" else door.name,
+        label="ping" if rule.name == "icmp" else rule.name,
         action="ACCEPT",
-        protocol=door.protocol.upper(),
-        ports=str(door.port) if door.port else None,
-        ipv4s=door.v4 or None,
-        ipv6s=door.v6 or None,
+        protocol=rule.protocol.upper(),
+        ports=str(rule.port) if rule.port else None,
+        ipv4s=rule.v4 or None,
+        ipv6s=rule.v6 or None,
     )
 
 

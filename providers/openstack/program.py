@@ -108,7 +108,7 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
     subnet = shared["subnet"]
     made = loadbalancer.LoadBalancer(**_named(plan, "balancer"), vip_subnet_id=subnet)
     # An empty list would let in everybody; the address is of IPv4, and the list may hold nothing else.
-    allowed = [cidr for door in plan.doors() if door.name == "api" for cidr in door.v4] or [plan.network]
+    allowed = [cidr for opening in plan.firewall_rules() if opening.name == "api" for cidr in opening.v4] or [plan.network]
     port = {"protocol": "TCP", "protocol_port": 6443, "allowed_cidrs": allowed}
     listener = loadbalancer.Listener(**_named(plan, "balancer-listener"), loadbalancer_id=made.id, **port)
     spread = {"protocol": "TCP", "lb_method": "ROUND_ROBIN"}
@@ -132,9 +132,9 @@ def _rules(plan: CloudPlan) -> dict[str, dict[str, Any]]:
         more = {"description": what, "ethertype": f"IPv{source.version}", "remote_ip_prefix": str(source), **ports}
         found[f"firewall-{what}-{str(source).replace(':', '-')}"] = {"protocol": kind, **more}
 
-    for door in (*plan.doors(), *plan.inner_doors()):
-        for cidr in door.sources:
-            rule(door.name, cidr, door.protocol, door.port)
+    for opening in (*plan.firewall_rules(), *plan.internal_rules()):
+        for cidr in opening.sources:
+            rule(opening.name, cidr, opening.protocol, opening.port)
     return found
 
 

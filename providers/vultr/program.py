@@ -21,11 +21,11 @@ def network(plan: CloudPlan) -> Shared:
     vpc = vultr.Vpc(**plan.called("network", "description"), **place)
     # A server with a firewall group gets only what the group's rules let in.
     group = vultr.FirewallGroup(**plan.called("firewall", "description"))
-    for door in plan.doors():
-        for source in door.sources:
+    for rule in plan.firewall_rules():
+        for source in rule.sources:
             # The name tells the content, so that another list of addresses touches only the rules that differ.
-            name = f"firewall-{door.name}-{source.replace(':', '-')}"
-            vultr.FirewallRule(name, firewall_group_id=group.id, **_rule(door, source))
+            name = f"firewall-{rule.name}-{source.replace(':', '-')}"
+            vultr.FirewallRule(name, firewall_group_id=group.id, **_rule(rule, source))
     key = vultr.SSHKey(**plan.called("ssh-key"), ssh_key=plan.ssh_public_key)
     return {"network": vpc.id, "firewall": group.id, "key": key.id}
 
@@ -83,10 +83,10 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
     return made.ipv4
 
 
-def _rule(door: FirewallRule, cidr: str) -> dict[str, Any]:
+def _rule(rule: FirewallRule, cidr: str) -> dict[str, Any]:
     found = ip_network(cidr, strict=False)
     subnet = {"ip_type": _version(cidr), "subnet": str(found.network_address), "subnet_size": found.prefixlen}
-    return {"notes": door.name, "protocol": door.protocol, **subnet, **({"port": str(door.port)} if door.port else {})}
+    return {"notes": rule.name, "protocol": rule.protocol, **subnet, **({"port": str(rule.port)} if rule.port else {})}
 
 
 def _version(cidr: str) -> str:

@@ -1,4 +1,4 @@
-"""The one door for plugin authors: everything that a provider, a cloud, a distribution or an addon may import from sloth.
+"""The API for plugin authors: everything that a provider, a cloud, a distribution or an addon may import from sloth.
 
     from sloth.api import Machine, Provider
 

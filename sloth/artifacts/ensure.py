@@ -10,9 +10,9 @@ from typing import Any, Literal
 from sloth.artifacts.build_from_source.source import GoBuilder
 from sloth.artifacts.build_from_source.toolchain import find_toolchain
 from sloth.artifacts.entries import Entry
-from sloth.artifacts.fetch import Http, trusting
+from sloth.artifacts.fetch import Http, tls_context
 from sloth.artifacts.from_mirror import MIRROR_HTTP, ForeignMirror
-from sloth.artifacts.full import telling_full
+from sloth.artifacts.full import explain_full_disk
 from sloth.artifacts.layout import ARCH, Origin, Variant
 from sloth.artifacts.lock import Lock, pinned_origin, read_lock
 from sloth.artifacts.mirror import Mirror
@@ -60,7 +60,7 @@ def ensure(
     """
     lock = read_lock(lock_path)
     work = _Work(
-        needs=wanted(needs, lock, update),
+        needs=required_needs(needs, lock, update),
         lock=lock.without(_every([need for need in needs if need.name in update], [arch])),
         pinned_origin=_pinned_origin(lock, needs, arch),
         store=Store(cache),
@@ -71,9 +71,9 @@ def ensure(
         meanwhile=tuple(meanwhile),
         update=update,
         registries=registries,
-        http=Http(context=trusting(authorities)),
+        http=Http(context=tls_context(authorities)),
     )
-    with telling_full():
+    with explain_full_disk():
         found = _with_digests(work.get(source, mirror))
         artifacts = tuple(artifact for artifact, _ in found)
         work.mirror.publish(found)
@@ -92,7 +92,7 @@ def ensure_each(architectures: Sequence[str], needs: Sequence[Need], *, source: 
     return tuple(found)
 
 
-def wanted(needs: Sequence[Need], lock: Lock, update: Collection[str] = ()) -> tuple[Need, ...]:
+def required_needs(needs: Sequence[Need], lock: Lock, update: Collection[str] = ()) -> tuple[Need, ...]:
     """The needs without the optional ones that this lock was made without: its cluster stays as it is."""
     pinned = {variant.need for variant in _every(needs, ARCHITECTURES) if lock.pin(variant)}
     return tuple(need for need in needs if not need.optional or not pinned or need in pinned or need.name in update)
@@ -111,13 +111,13 @@ def _every(needs: Sequence[Need], architectures: Sequence[str]) -> list[Variant]
     return [Variant(need=need, origin=each, arch=arch) for need in needs for each in _ORIGIN.values() for arch in architectures]
 
 
-def present(
+def find_complete(
     needs: Sequence[Need], *, cache: Path, source_dirs: Path, lock_path: Path | None = None, arch: str = ARCH
 ) -> tuple[Artifact, ...] | None:
     """The result of `ensure` if nothing has to be downloaded or built, else None."""
     lock = read_lock(lock_path)
     work = _Work(
-        needs=wanted(needs, lock),
+        needs=required_needs(needs, lock),
         lock=lock,
         pinned_origin=_pinned_origin(lock, needs, arch),
         store=Store(cache),

@@ -42,7 +42,7 @@ def entry(artifact: Artifact) -> Entry:
     return whole if artifact.origin == "upstream" else replace(whole, digest="")
 
 
-def kept(new: Entry, known: Iterable[Entry]) -> Entry:
+def keep_unknown_fields(new: Entry, known: Iterable[Entry]) -> Entry:
     """The new entry, with the further fields of a known one for the same content."""
     return next((replace(new, more=each.more) for each in known if replace(each, digest=new.digest) == new), new)
 

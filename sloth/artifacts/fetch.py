@@ -103,7 +103,7 @@ class Http:
             )
 
 
-def trusting(authorities: str) -> SSLContext | None:
+def tls_context(authorities: str) -> SSLContext | None:
     """A context with this machine's certificate authorities and these (PEM); None if there are no further ones."""
     return _context(authorities) if authorities else None
 

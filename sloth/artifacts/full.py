@@ -16,7 +16,7 @@ _WORDS = ("no space left on device", "enough free space", "disk quota exceeded")
 _ERRORS = (errno.ENOSPC, errno.EDQUOT)
 
 
-def says_full(text: str) -> bool:
+def reports_full_disk(text: str) -> bool:
     """Whether a program's output reports a full disk."""
     return any(words in text.lower() for words in _WORDS)
 
@@ -33,7 +33,7 @@ def disk_full(detail: str) -> MachinesError:
 
 
 @contextmanager
-def telling_full() -> Iterator[None]:
+def explain_full_disk() -> Iterator[None]:
     """Convert errors about a full disk to MachinesError."""
     try:
         yield

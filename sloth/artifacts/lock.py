@@ -8,9 +8,9 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from sloth.artifacts.entries import NO_IMAGES, Entry, Images, dump, entry, kept, load, load_images, load_more
+from sloth.artifacts.entries import NO_IMAGES, Entry, Images, dump, entry, keep_unknown_fields, load, load_images, load_more
 from sloth.artifacts.layout import Variant
-from sloth.artifacts.oci import replacing
+from sloth.artifacts.oci import open_replacement
 from sloth.errors import StateError
 from sloth.model.architecture import ARCHITECTURES
 from sloth.model.artifact import Artifact
@@ -66,7 +66,7 @@ class Lock:
         plugins = bool(artifacts) and all(_is_plugin(artifact) for artifact in artifacts)
         stay = [each for each in self.entries if plugins or _is_plugin(each)]
         stay += [each for variant in beside if (each := self.pin(variant))]
-        found = [kept(entry(artifact), self.entries) for artifact in artifacts]
+        found = [keep_unknown_fields(entry(artifact), self.entries) for artifact in artifacts]
         pins = {(each.name, each.kind, each.file): each for each in (*stay, *found)}
         self._write(list(pins.values()), self.images)
 
@@ -114,7 +114,7 @@ class Lock:
         old = dump(self.entries, self.images, self.more) if self.entries or self.images else ""
         if self.path is None or text == old:
             return
-        with replacing(self.path.resolve()) as stream:
+        with open_replacement(self.path.resolve()) as stream:
             stream.write(text.encode())
 
 

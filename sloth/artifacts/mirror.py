@@ -10,8 +10,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from sloth.artifacts.entries import Entry, dump, entry, kept, load, load_more
-from sloth.artifacts.oci import replacing
+from sloth.artifacts.entries import Entry, dump, entry, keep_unknown_fields, load, load_more
+from sloth.artifacts.oci import open_replacement
 from sloth.artifacts.store import Stored
 from sloth.errors import MachinesError
 from sloth.model.artifact import Artifact
@@ -49,11 +49,11 @@ class Mirror:
                 # Size and time alone do not tell two builds of one version apart.
                 listed = artifact.file in known and known[artifact.file].sha256 == blob.sha256
                 self._place(self.root / artifact.file, blob, listed=listed)
-            ours = {artifact.file: kept(entry(artifact), known.values()) for artifact, _ in found}
+            ours = {artifact.file: keep_unknown_fields(entry(artifact), known.values()) for artifact, _ in found}
             if {**known, **ours} != known:
                 index = self.root / INDEX
                 more = load_more(index.read_text(encoding="utf-8")) if known else {}
-                with replacing(index) as stream:
+                with open_replacement(index) as stream:
                     stream.write(dump({**known, **ours}.values(), more=more).encode())
 
     def _place(self, target: Path, blob: Stored, *, listed: bool) -> None:

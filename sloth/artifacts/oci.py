@@ -122,7 +122,7 @@ def write_archive(target: Path, ref: str, *, config: Blob, layers: Sequence[Blob
         "manifest.json": [{"Config": config.name, "RepoTags": [ref], "Layers": [layer.name for layer in layers]}],
     }
     blobs = {blob.name: blob for blob in (config, *layers, manifest)}
-    with replacing(target) as stream, tarfile.open(fileobj=stream, mode="w", format=tarfile.PAX_FORMAT) as tar:
+    with open_replacement(target) as stream, tarfile.open(fileobj=stream, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for name, text in sorted(texts.items()):
             _add(tar, name, bytes_blob("", compact(text)))
         for name, blob in sorted(blobs.items()):
@@ -171,7 +171,7 @@ def compact(value: Any) -> bytes:
 
 
 @contextmanager
-def replacing(target: Path) -> Iterator[IO[bytes]]:
+def open_replacement(target: Path) -> Iterator[IO[bytes]]:
     """Yield a stream whose content replaces `target` if the block succeeds."""
     handle, name = tempfile.mkstemp(dir=target.parent, prefix=".part-")
     try:

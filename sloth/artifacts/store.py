@@ -21,7 +21,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from sloth.artifacts.oci import replacing
+from sloth.artifacts.oci import open_replacement
 from sloth.errors import MachinesError
 from sloth.files.folders import private
 
@@ -107,14 +107,14 @@ class Store:
 
     def remember(self, key: str, blob: Stored) -> None:
         """Remember this blob under that key."""
-        with replacing(self._root / "keys" / key) as stream:
+        with open_replacement(self._root / "keys" / key) as stream:
             stream.write(f"{blob.sha256}\n".encode())
 
     def note(self, key: str, text: str = "") -> str:
         """Return a small remembered text ("" if there is none), or set it if `text` is given."""
         path = self._root / "keys" / key
         if text:
-            with replacing(path) as stream:
+            with open_replacement(path) as stream:
                 stream.write(text.encode())
         return path.read_text() if path.exists() else ""
 

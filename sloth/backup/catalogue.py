@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from sloth.backup.manifest import Manifest, Unreadable, split
 from sloth.backup.names import ARCHIVE, MANIFEST, MARK, VERIFIED, backups_in, manifests_in, taken_at
 from sloth.backup.place import Place
-from sloth.backup.record import Keys, ahead, keyring, passed_over, place_used, proof
+from sloth.backup.record import Keys, dated_in_future, keyring, passed_over, place_used, proof
 from sloth.backup.scripts import Sending, send_to_folder, send_to_s3
 from sloth.errors import ConfigError, KubernetesError, SlothError, StateError, UsageError
 from sloth.files.paths import data_dir
@@ -21,7 +21,7 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import BackupSpec, ClusterSpec
 from sloth.model.versions import minor, minor_text
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 
 if TYPE_CHECKING:
     from sloth.object_store.url import StateUrl
@@ -96,7 +96,7 @@ def _credentials(backup: BackupSpec) -> dict[str, str]:
     }
 
 
-def prove(place: Place, cluster: str, record: Record) -> None:
+def require_mounted(place: Place, cluster: str, record: Record) -> None:
     """Raise StateError `backup/not-mounted` if a folder that had backups is now an empty mount point."""
     from sloth.backup.places import FolderPlace
 
@@ -129,13 +129,13 @@ def mark_mounted(place: Place, cluster: str, record: Record) -> None:
     from sloth.backup.places import FolderPlace
 
     if isinstance(place, FolderPlace) and place.folder.is_dir():
-        prove(place, cluster, record)
+        require_mounted(place, cluster, record)
         mark(place)
 
 
 def catalogue(place: Place, cluster: str, record: Record) -> list[Row]:
     """All backups of that cluster, newest first. Unusable ones have a reason."""
-    prove(place, cluster, record)
+    require_mounted(place, cluster, record)
     files = place.sizes()
     keys = keyring(record)
     return [_row(place, name, keys, files) for name in manifests_in(files, cluster)]
@@ -149,13 +149,13 @@ def newest_usable(options: Options, spec: ClusterSpec, record: Record) -> str:
         return ""
 
 
-def outliving(options: Options, spec: ClusterSpec, record: Record, *, forget: bool) -> str:
+def describe_remaining(options: Options, spec: ClusterSpec, record: Record, *, forget: bool) -> str:
     """Text about the remaining backups of a deleted cluster; "" if there are none."""
     if not keyring(record):
         return ""
     try:
         place = place_of(options, spec)
-        what = f"{counted(len(backups_in(place.names(), spec.name)), 'backup')} at {place.address}"
+        what = f"{pluralize(len(backups_in(place.names(), spec.name)), 'backup')} at {place.address}"
     except SlothError as error:
         what = f"backups at {spec.backup.to}, which cannot be reached now ({error.summary})"
     if forget:
@@ -166,7 +166,7 @@ def outliving(options: Options, spec: ClusterSpec, record: Record, *, forget: bo
 def _row(place: Place, name: str, keys: Sequence[Keys], files: Mapping[str, int]) -> Row:
     row = Row(name, taken_at(name))
     try:
-        manifest = trusted(place, name, keys)
+        manifest = read_trusted_manifest(place, name, keys)
     except SlothError as error:
         return replace(row, problem=error.summary)
     size = files.get(name + ARCHIVE)
@@ -183,7 +183,7 @@ def _verified(place: Place, name: str) -> int:
         return 0
 
 
-def trusted(place: Reads, name: str, ring: Sequence[Keys]) -> Manifest:
+def read_trusted_manifest(place: Reads, name: str, ring: Sequence[Keys]) -> Manifest:
     """Manifest of a backup, signed by a node of this cluster and encrypted for one of its keys. Raises KubernetesError."""
     from sloth.backup.keys import check_signature, fingerprint
 
@@ -230,7 +230,7 @@ def choose(place: Place, cluster: str, record: Record, name: str, *, certain: bo
             hint="sloth backup list",
         )
     if named and named.problem:
-        trusted(place, name, keyring(record))  # it may know better what is wrong
+        read_trusted_manifest(place, name, keyring(record))  # it may know better what is wrong
         raise KubernetesError("backup/damaged", named.problem, where=place.address, hint="sloth backup list")
     usable = [row.manifest for row in rows if row.manifest and name in ("", row.name)]
     if not usable:
@@ -259,7 +259,7 @@ def nearest(usable: Sequence[Manifest], record: Record) -> Manifest:
     """
     restored = proof(record, "restored")
     since = _since(usable, record) or [each for each in usable if restored and each.name == restored.name] or usable
-    early = ahead({each.name: each.taken for each in since}, time.time())
+    early = dated_in_future({each.name: each.taken for each in since}, time.time())
     return next((each for each in since if each.name not in early), since[0])
 
 
@@ -288,7 +288,7 @@ def _refuse_doubt(latest: Manifest, usable: Sequence[Manifest], record: Record) 
         )
 
 
-def fits(manifest: Manifest, distribution: str, version: str) -> None:
+def check_compatible(manifest: Manifest, distribution: str, version: str) -> None:
     """Raise UsageError `backup/does-not-fit` if this Kubernetes cannot read the data.
 
     An API server does not read data of a newer minor version (kubernetes.io, "Version Skew Policy": no downgrades).
@@ -320,7 +320,7 @@ def remove(place: Place, name: str) -> None:
         place.delete(name + suffix)
 
 
-def sending(spec: ClusterSpec) -> Sending:
+def upload_settings(spec: ClusterSpec) -> Sending:
     """Settings for uploads from nodes. Raises UsageError, CredentialsError."""
     backup = spec.backup
     address = _address(backup) if backup.to else None

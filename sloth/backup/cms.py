@@ -71,7 +71,7 @@ class _Reader:
             raise NotSealed("it was not encrypted by sloth")
 
 
-def opened(source: BinaryIO, key: Secret) -> Iterator[bytes]:
+def decrypt(source: BinaryIO, key: Secret) -> Iterator[bytes]:
     """Yield the decrypted data. The last chunk comes only if the authentication tag is valid. Raises NotSealed.
 
     Use nothing before the iteration has ended: the tag at the end authenticates everything.

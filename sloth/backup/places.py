@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth.backup.place import Place
-from sloth.files.durable import explained, readable, replace_file, sync_folder
-from sloth.files.folders import private, there
+from sloth.files.durable import explain_read_errors, explain_write_errors, replace_file, sync_folder
+from sloth.files.folders import folder_exists, private
 
 if TYPE_CHECKING:
     from sloth.object_store.store import ObjectStore
@@ -38,27 +38,27 @@ class FolderPlace:
 
     def sizes(self) -> Mapping[str, int]:
         """Sizes of all files; files of interrupted writes are excluded."""
-        with readable(self.folder):
-            if not there(self.folder):
+        with explain_read_errors(self.folder):
+            if not folder_exists(self.folder):
                 return {}
             found = [entry for entry in self.folder.iterdir() if entry.is_file() and not entry.name.startswith(".")]
             return {entry.name: entry.stat().st_size for entry in found}
 
     def read(self, name: str) -> bytes:
-        with readable(self.folder):
+        with explain_read_errors(self.folder):
             try:
                 return (self.folder / name).read_bytes()
             except FileNotFoundError:
                 return b""
 
     def write(self, name: str, data: bytes) -> None:
-        with explained(self.folder):
+        with explain_write_errors(self.folder):
             private(self.folder)
             replace_file(self.folder / name, data)
 
     def store(self, name: str, source: Path) -> None:
         """Store a large file atomically."""
-        with explained(self.folder):
+        with explain_write_errors(self.folder):
             private(self.folder)
             aside = self.folder / f".{name}.part"
             try:
@@ -76,12 +76,12 @@ class FolderPlace:
 
     def pieces(self, name: str) -> Iterator[bytes]:
         """Yield a large file in chunks."""
-        with explained(self.folder), (self.folder / name).open("rb") as stream:
+        with explain_write_errors(self.folder), (self.folder / name).open("rb") as stream:
             while piece := stream.read(_PIECE):
                 yield piece
 
     def delete(self, name: str) -> None:
-        with explained(self.folder), suppress(FileNotFoundError):
+        with explain_write_errors(self.folder), suppress(FileNotFoundError):
             (self.folder / name).unlink()
 
 

@@ -59,7 +59,7 @@ def keyring(record: Record) -> tuple[Keys, ...]:
     return (*([now] if now else []), *(Keys(**values) for values in record.backup.get("older", ())))
 
 
-def restoring(record: Record) -> Restoring | None:
+def unfinished_restore(record: Record) -> Restoring | None:
     """The unfinished restore, if any."""
     values: Mapping[str, Any] | None = record.backup.get("restoring")
     return Restoring(**values) if values else None
@@ -84,7 +84,7 @@ def with_keyring(record: Record, others: Iterable[Keys]) -> Record:
     return _with(with_keys(record, ring[0]), older=[_plain(keys) for keys in ring[1:]])
 
 
-def remains(record: Record) -> Record | None:
+def record_after_delete(record: Record) -> Record | None:
     """What to keep of a deleted cluster: the backup keys, and the spec, which has their location.
 
     None if it never had a backup.
@@ -139,7 +139,7 @@ def with_scheduled(record: Record, schedule: str, to: str) -> Record:
     return _with(record, scheduled={"schedule": schedule, "to": to} if schedule else {})
 
 
-def scheduled(record: Record) -> tuple[str, str]:
+def installed_schedule(record: Record) -> tuple[str, str]:
     """Schedule and location last installed on the control plane; empty if unknown."""
     told: Mapping[str, str] = record.backup.get("scheduled", {})
     return told.get("schedule", ""), told.get("to", "")
@@ -165,7 +165,7 @@ def summary(record: Record, now: float) -> dict[str, Any] | None:
         return None
     return {
         "name": last["name"] if last else "",
-        "age": max(0, int(now - last["taken"])) if last and not ahead({"": last["taken"]}, now) else None,
+        "age": max(0, int(now - last["taken"])) if last and not dated_in_future({"": last["taken"]}, now) else None,
         "verified": {"name": verified.name, "at": verified.at, "seconds": verified.seconds} if verified else None,
         "restored": (
             {"name": restored.name, "at": restored.at, "rto": restored.seconds, "rpo": restored.behind} if restored else None
@@ -176,6 +176,6 @@ def summary(record: Record, now: float) -> dict[str, Any] | None:
 _APART = 600  # seconds by which clocks may differ
 
 
-def ahead(taken: Mapping[str, int], now: float) -> set[str]:
+def dated_in_future(taken: Mapping[str, int], now: float) -> set[str]:
     """Backups with a time in the future, which is therefore unreliable."""
     return {name for name, at in taken.items() if at > now + _APART}

@@ -8,19 +8,19 @@ HOUR, DAY, WEEK = 3600, 86400, 604800  # seconds
 _MONDAY = 4 * DAY  # the Unix epoch was a Thursday; weeks begin on Monday, as in ISO 8601
 
 
-def keep(taken: Mapping[str, int], verified: Iterable[str], wish: Mapping[str, int]) -> set[str]:
-    """Names of the backups to keep. `taken`: name -> Unix seconds; `wish`: numbers for `last`, `hourly`, `daily`, `weekly`.
+def keep(taken: Mapping[str, int], verified: Iterable[str], policy: Mapping[str, int]) -> set[str]:
+    """Names of the backups to keep. `taken`: name -> Unix seconds; `policy`: numbers for `last`, `hourly`, `daily`, `weekly`.
 
-    Always includes the newest backup and the newest verified one. With an empty `wish`, all are kept.
+    Always includes the newest backup and the newest verified one. With an empty `policy`, all are kept.
     """
-    if not any(wish.values()):
+    if not any(policy.values()):
         return set(taken)
     newest = sorted(taken, key=lambda name: (taken[name], name), reverse=True)
-    kept = set(newest[: max(1, wish.get("last", 0))])
+    kept = set(newest[: max(1, policy.get("last", 0))])
     known = set(verified)
     kept.update([name for name in newest if name in known][:1])
     for kind, period in _PERIODS.items():
-        kept |= _one_each(newest, lambda name, period=period: period(taken[name]), wish.get(kind, 0))  # type: ignore[misc]
+        kept |= _one_each(newest, lambda name, period=period: period(taken[name]), policy.get(kind, 0))  # type: ignore[misc]
     return kept
 
 

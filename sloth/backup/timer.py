@@ -19,7 +19,7 @@ CURL = f"{OWN}/place.curl"
 UNIT = "sloth-backup"
 
 
-def withdrawn() -> Do:
+def remove_timer() -> Do:
     """Remove the timer, the upload script and its credentials, if they exist."""
     units = f"{UNITS}/{UNIT}.timer {UNITS}/{UNIT}.service"
     return Do(

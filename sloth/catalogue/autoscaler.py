@@ -9,30 +9,30 @@ NAME = "autoscaler"
 SERVICE = "sloth.autoscaler.svc:8086"
 
 
-def wish_of(spec: ClusterSpec) -> AddonSpec | None:
+def find_autoscaler_spec(spec: ClusterSpec) -> AddonSpec | None:
     """The addon's entry in the spec, switched on or off."""
-    return next((wish for wish in spec.addons if wish.name == NAME), None)
+    return next((addon_spec for addon_spec in spec.addons if addon_spec.name == NAME), None)
 
 
-def address(wish: AddonSpec | None) -> str:
+def address(addon_spec: AddonSpec | None) -> str:
     """`HOST:PORT` at which cluster-autoscaler calls sloth."""
-    return str((wish and wish.values.get("address")) or SERVICE)
+    return str((addon_spec and addon_spec.values.get("address")) or SERVICE)
 
 
-def purpose(wish: AddonSpec | None) -> str:
+def purpose(addon_spec: AddonSpec | None) -> str:
     """Name of the authority. Each generation has other keys."""
-    return f"{NAME} {wish.values.get('generation', 1) if wish else 1}"
+    return f"{NAME} {addon_spec.values.get('generation', 1) if addon_spec else 1}"
 
 
-def connection(wish: AddonSpec, seed: str) -> dict[str, str]:
+def connection(addon_spec: AddonSpec, seed: str) -> dict[str, str]:
     """`${cluster.autoscaler.NAME}` in its manifests, masked without the cluster's `seed`. Other addons get nothing."""
-    if wish.name != NAME:
+    if addon_spec.name != NAME:
         return {}
     from sloth.certificates.derived import identity
 
-    own = identity(seed, purpose(wish)) if seed else None
+    own = identity(seed, purpose(addon_spec)) if seed else None
     return {
-        "autoscaler.address": address(wish),
+        "autoscaler.address": address(addon_spec),
         "autoscaler.authority": own.authority if own else MASK,
         "autoscaler.certificate": own.certificate if own else MASK,
         "autoscaler.key": own.key.reveal() if own else MASK,

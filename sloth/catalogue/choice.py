@@ -40,7 +40,7 @@ class Chosen:
 
     addon: Addon
     release: Release
-    wish: AddonSpec
+    spec: AddonSpec
     cluster: Mapping[str, Any] = field(default_factory=dict)  # `${cluster.NAME}` in manifests
 
     @property
@@ -57,8 +57,8 @@ class Chosen:
 
     def at(self, cluster: Cluster) -> Chosen:
         """With what depends on the cluster's machines and on its other addons."""
-        known = {**self.cluster, **cloud_facts(self.wish, cluster)}
-        return replace(self, wish=with_one_default(self.wish, cluster.spec), cluster=known)
+        known = {**self.cluster, **cloud_facts(self.spec, cluster)}
+        return replace(self, spec=with_one_default(self.spec, cluster.spec), cluster=known)
 
     def objects(
         self, delivery: Delivery, *, key: str = "", secrets: bool = False, chart: Chart | None = None
@@ -70,32 +70,32 @@ class Chosen:
         """
         images = {each.name: each.ref for each in delivery.artifacts if each.kind == "image"}
         hidden = {name: self._secret(name, reveal=secrets) for name in self.addon.secrets()}
-        cluster = {**cloud_facts(self.wish), **self.cluster, **connection(self.wish, key if secrets else "")}
-        scope = scope_of(self.addon, self.release, {**self.wish.values, **hidden}, images, cluster)
+        cluster = {**cloud_facts(self.spec), **self.cluster, **connection(self.spec, key if secrets else "")}
+        scope = scope_of(self.addon, self.release, {**self.spec.values, **hidden}, images, cluster)
         upstream = _unique(item for file in self._files(delivery) for item in self._upstream(file, scope, chart))
-        theirs = [value for value in self.wish.values.values() if isinstance(value, str)]
-        strict = not self.wish.values.get("chart")  # these values can switch on sub-charts, whose images nodes then pull
+        theirs = [value for value in self.spec.values.values() if isinstance(value, str)]
+        strict = not self.spec.values.get("chart")  # these values can switch on sub-charts, whose images nodes then pull
         found = with_images([*upstream, *render(self.addon, scope)], images, self.name, theirs, strict=strict)
-        patches = (*filled(list(self.addon.patches), scope), *self.wish.patches)
+        patches = (*filled(list(self.addon.patches), scope), *self.spec.patches)
         whole = bool(upstream and chart) or not self.addon.files
-        return restarting(patched(found, replace(self.wish, patches=patches), whole=whole), key)
+        return restarting(patched(found, replace(self.spec, patches=patches), whole=whole), key)
 
     def installation(self, delivery: Delivery, key: str, render_external: RenderExternal) -> Installation:
         """For a cluster. Secrets, charts and repositories are read when it is installed or compared."""
 
         @cache
         def objects(client: Client) -> Sequence[dict[str, Any]]:
-            if not self.wish.external:
-                return self.objects(delivery, key=key, secrets=True, chart=lambda wish: render_external(wish, client))
-            own = [labelled(item, self.name) for item in render_external(self.wish, client)]
-            return restarting(patched(own, self.wish), key)
+            if not self.spec.external:
+                return self.objects(delivery, key=key, secrets=True, chart=lambda addon_spec: render_external(addon_spec, client))
+            own = [labelled(item, self.name) for item in render_external(self.spec, client)]
+            return restarting(patched(own, self.spec), key)
 
         return Installation(
             name=self.name, objects=objects, version=self.release.version, probes=[*map(self.addon.probe, self.addon.ready)]
         )
 
     def _secret(self, name: str, *, reveal: bool) -> str:
-        ref = self.wish.values.get(name)
+        ref = self.spec.values.get(name)
         if not ref:
             return ""
         return resolve(ref).reveal() if reveal else MASK
@@ -109,9 +109,9 @@ class Chosen:
     def _upstream(self, file: Any, scope: Scope, chart: Chart | None) -> list[dict[str, Any]]:
         """Objects of one of these files: a list of them, or a chart as a map of its files."""
         if isinstance(file, dict):
-            values = _merge_values(filled(self.addon.chart, scope), self.wish.values.get("chart", {}))
-            wish = AddonSpec(name=self.name, files=file, values=values, namespace=self.addon.namespace)
-            file = chart(wish) if chart else []
+            values = _merge_values(filled(self.addon.chart, scope), self.spec.values.get("chart", {}))
+            addon_spec = AddonSpec(name=self.name, files=file, values=values, namespace=self.addon.namespace)
+            file = chart(addon_spec) if chart else []
         own = [item for item in file if (item["kind"], item["metadata"]["name"]) != ("Namespace", SPACE)]
         return [labelled(in_namespace(item, self.addon.namespace), self.name) for item in own]
 
@@ -136,11 +136,11 @@ def chosen(spec: ClusterSpec, version: str) -> list[Chosen]:
     that the distribution includes, and those without a release for this version, which the spec's check refuses.
     """
     found = []
-    for wish in spec.addons:
-        each = addon_of(wish)
-        release = each.release(version, wish.version)
-        if wish.enabled and release and not each.included_in(spec):
-            found.append(Chosen(addon=each, release=release, wish=wish, cluster=facts(spec)))
+    for addon_spec in spec.addons:
+        each = addon_of(addon_spec)
+        release = each.release(version, addon_spec.version)
+        if addon_spec.enabled and release and not each.included_in(spec):
+            found.append(Chosen(addon=each, release=release, spec=addon_spec, cluster=facts(spec)))
     return in_order(found)
 
 
@@ -163,8 +163,8 @@ def with_defaults(spec: ClusterSpec, record: Record | None, pinned: Mapping[str,
     A cluster keeps the defaults that it was created with, and the versions that it has: a newer sloth installs and upgrades
     nothing in it by itself. `pinned`: versions of sloth.lock, for addons that are not installed yet.
     """
-    named = {wish.name for wish in spec.addons}
-    served = {capability for wish in spec.addons if wish.enabled for capability in addon_of(wish).provides}
+    named = {addon_spec.name for addon_spec in spec.addons}
+    served = {capability for addon_spec in spec.addons if addon_spec.enabled for capability in addon_of(addon_spec).provides}
     names = record.default_addons if record and record.founded else defaults(spec.kubernetes.distribution)
     if spec.network.cni != "mesh":
         served.add("network-policy")  # the task of that network
@@ -172,12 +172,12 @@ def with_defaults(spec: ClusterSpec, record: Record | None, pinned: Mapping[str,
     if spec.network.cni not in ("mesh", "none", *named):
         more.append(AddonSpec(name=spec.network.cni))
     have = {**(pinned or {}), **(record.addons if record else {})}
-    return replace(spec, addons=tuple(_kept(wish, have.get(wish.name, "")) for wish in (*spec.addons, *more)))
+    return replace(spec, addons=tuple(_kept(addon_spec, have.get(addon_spec.name, "")) for addon_spec in (*spec.addons, *more)))
 
 
-def _kept(wish: AddonSpec, installed: str) -> AddonSpec:
+def _kept(addon_spec: AddonSpec, installed: str) -> AddonSpec:
     """With the installed version, unless the spec says one. That of an external addon is in the spec only."""
-    return wish if wish.external or wish.version else replace(wish, version=installed)
+    return addon_spec if addon_spec.external or addon_spec.version else replace(addon_spec, version=installed)
 
 
 def defaults(distribution: str) -> tuple[str, ...]:
@@ -215,7 +215,7 @@ def missing(each: Addon, others: Collection[Addon]) -> list[str]:
 
 def require_helm(wanted: Iterable[Chosen]) -> None:
     """For a new cluster, before machines are paid for. Raises KubernetesError."""
-    names = [each.name for each in wanted if each.addon.chart or each.wish.chart]
+    names = [each.name for each in wanted if each.addon.chart or each.spec.chart]
     if names and not shutil.which("helm"):
         raise KubernetesError(
             "kube/no-tool",

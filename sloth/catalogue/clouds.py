@@ -17,14 +17,18 @@ BALANCERS, VOLUMES = "ccm", "csi"
 _EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers"
 
 
-def provider_of(wish: AddonSpec, *kinds: str) -> str:
+def provider_of(addon_spec: AddonSpec, *kinds: str) -> str:
     """The cloud of such an addon; "" for any other."""
-    name, _, kind = wish.name.rpartition("-")
-    return name if kind in (kinds or (BALANCERS, VOLUMES)) and not wish.external and name in registry.names("providers") else ""
+    name, _, kind = addon_spec.name.rpartition("-")
+    return (
+        name
+        if kind in (kinds or (BALANCERS, VOLUMES)) and not addon_spec.external and name in registry.names("providers")
+        else ""
+    )
 
 
 def providers_with(spec: ClusterSpec, kind: str) -> list[str]:
-    return [name for wish in spec.addons if wish.enabled and (name := provider_of(wish, kind))]
+    return [name for addon_spec in spec.addons if addon_spec.enabled and (name := provider_of(addon_spec, kind))]
 
 
 def finds_by_name(provider: str) -> bool:
@@ -46,9 +50,9 @@ def balancer_labels(spec: ClusterSpec, provider: str, machine: Machine) -> dict[
     return {_EXCLUDED: ""} if clouds and not found else {}
 
 
-def cloud_facts(wish: AddonSpec, cluster: Cluster | None = None) -> Mapping[str, Any]:
+def cloud_facts(addon_spec: AddonSpec, cluster: Cluster | None = None) -> Mapping[str, Any]:
     """`${cluster.cloud.NAME}` in manifests; without a cluster, those of the cloud's example."""
-    name = provider_of(wish)
+    name = provider_of(addon_spec)
     cloud = registry.provider(name) if name else None
     if not isinstance(cloud, Cloud):
         return {}
@@ -70,18 +74,22 @@ def default_classes(spec: ClusterSpec) -> list[AddonSpec]:
     """
     if not providers_with(spec, VOLUMES):
         return []
-    storage = [wish for wish in spec.addons if wish.enabled and _is_storage(wish)]
-    told = [wish for wish in storage if wish.values.get("default", "default" not in addon_of(wish).defaults())]
-    return told or [wish for wish in storage if provider_of(wish) and "default" not in wish.values][:1]
+    storage = [addon_spec for addon_spec in spec.addons if addon_spec.enabled and _is_storage(addon_spec)]
+    told = [
+        addon_spec for addon_spec in storage if addon_spec.values.get("default", "default" not in addon_of(addon_spec).defaults())
+    ]
+    return told or [addon_spec for addon_spec in storage if provider_of(addon_spec) and "default" not in addon_spec.values][:1]
 
 
-def with_one_default(wish: AddonSpec, spec: ClusterSpec) -> AddonSpec:
+def with_one_default(addon_spec: AddonSpec, spec: ClusterSpec) -> AddonSpec:
     """With `default: false` if another addon has the default class."""
     others = default_classes(spec)
     return (
-        replace(wish, values={**wish.values, "default": False}) if others and wish not in others and _is_storage(wish) else wish
+        replace(addon_spec, values={**addon_spec.values, "default": False})
+        if others and addon_spec not in others and _is_storage(addon_spec)
+        else addon_spec
     )
 
 
-def _is_storage(wish: AddonSpec) -> bool:
-    return bool(provider_of(wish, VOLUMES)) or "storage" in addon_of(wish).provides
+def _is_storage(addon_spec: AddonSpec) -> bool:
+    return bool(provider_of(addon_spec, VOLUMES)) or "storage" in addon_of(addon_spec).provides

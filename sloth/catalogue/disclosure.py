@@ -13,7 +13,7 @@ def stored_secrets(addons: Iterable[Chosen]) -> list[dict[str, str]]:
     return [
         {"addon": each.name, "value": name, "source": _source(ref)}
         for each in addons
-        for name, ref in sorted({**each.wish.secrets, **{x: each.wish.values.get(x) for x in each.addon.secrets()}}.items())
+        for name, ref in sorted({**each.spec.secrets, **{x: each.spec.values.get(x) for x in each.addon.secrets()}}.items())
         if ref
     ]
 

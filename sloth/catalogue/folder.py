@@ -153,13 +153,13 @@ def addon(name: str) -> Addon:
     return read(registry.addon(name))
 
 
-def addon_of(wish: AddonSpec) -> Addon:
+def addon_of(addon_spec: AddonSpec) -> Addon:
     """The addon of an entry in the spec; an external one has no more than a name and a version."""
-    if not wish.external:
-        return addon(wish.name)
-    release = Release(version=wish.version or wish.ref or "folder", kubernetes=("1.0", "1.999"))
-    found = Addon(name=wish.name, summary="From the spec", folder=Path(), stage="apps", releases=(release,))
-    return replace(found, stage="network", provides=(CNI,)) if wish.name == CNI else found
+    if not addon_spec.external:
+        return addon(addon_spec.name)
+    release = Release(version=addon_spec.version or addon_spec.ref or "folder", kubernetes=("1.0", "1.999"))
+    found = Addon(name=addon_spec.name, summary="From the spec", folder=Path(), stage="apps", releases=(release,))
+    return replace(found, stage="network", provides=(CNI,)) if addon_spec.name == CNI else found
 
 
 def in_catalogue(name: str) -> bool:

@@ -12,7 +12,7 @@ _CONTROLLERS = ("traefik", "ingress-nginx")  # how the names of those that distr
 def has_ingress(spec: ClusterSpec) -> bool:
     """Whether the spec names an addon for it, or the distribution includes one that is not disabled."""
     distribution = spec.kubernetes.distribution
-    named = [addon_of(wish) for wish in spec.addons if wish.enabled]
+    named = [addon_of(addon_spec) for addon_spec in spec.addons if addon_spec.enabled]
     if any(INGRESS in each.provides and not each.included_in(spec) for each in named):
         return True
     if any(name.endswith(_CONTROLLERS) for name in spec.kubernetes.options.get("disable", ())):

@@ -14,22 +14,22 @@ from sloth.kube.strategic_merge import PatchError, find_directives, strategic_me
 from sloth.model.spec import AddonSpec
 
 
-def patched(objects: Sequence[dict[str, Any]], wish: AddonSpec, *, whole: bool = True) -> list[dict[str, Any]]:
+def patched(objects: Sequence[dict[str, Any]], addon_spec: AddonSpec, *, whole: bool = True) -> list[dict[str, Any]]:
     """The objects with the patches of the spec. `whole`: they are all objects of the addon, so each patch must find one.
 
     Raises ConfigError.
     """
     found = list(objects)
-    for patch in wish.patches:
-        targets = [index for index, each in enumerate(found) if _is_target(each, patch, wish.namespace or "default")]
+    for patch in addon_spec.patches:
+        targets = [index for index, each in enumerate(found) if _is_target(each, patch, addon_spec.namespace or "default")]
         if whole and not targets:
             place = f" in {patch['namespace']}" if patch.get("namespace") else ""
             raise ConfigError(
                 "addons/no-patch-target",
-                f"{wish.name} has no {patch['kind']} {patch['name']}{place} to patch",
+                f"{addon_spec.name} has no {patch['kind']} {patch['name']}{place} to patch",
                 detail="\n".join(sorted({f"{each['kind']} {each['metadata']['name']}" for each in objects})),
                 where="spec.addons",
-                hint=f"sloth addons show {wish.name} --manifests",
+                hint=f"sloth addons show {addon_spec.name} --manifests",
             )
         for index in targets:
             try:
@@ -37,7 +37,7 @@ def patched(objects: Sequence[dict[str, Any]], wish: AddonSpec, *, whole: bool =
             except PatchError as error:
                 raise ConfigError(
                     "addons/invalid-patch",
-                    f"{wish.name}: the patch for {patch['kind']} {patch['name']} cannot be applied",
+                    f"{addon_spec.name}: the patch for {patch['kind']} {patch['name']} cannot be applied",
                     detail=str(error),
                     where="spec.addons",
                     hint="correct the patch in the spec",

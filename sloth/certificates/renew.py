@@ -13,7 +13,7 @@ from sloth.model.phase import Each, PhaseRun
 from sloth.model.secret import Secret
 
 
-def able(distribution: Distribution) -> Certificates:
+def require_renewal(distribution: Distribution) -> Certificates:
     """Check that the distribution can renew certificates. Raises UsageError."""
     if isinstance(distribution, Certificates):
         return distribution
@@ -84,7 +84,7 @@ class RenewCertificates:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """One node after the other; each must be healthy before the next."""
-        plugin = able(self.distribution)
+        plugin = require_renewal(self.distribution)
         if not self.expired:
             refuse_rotating(cluster, "cannot renew certificates")
             refuse_absent(cluster, "cannot renew certificates")

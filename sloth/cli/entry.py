@@ -10,7 +10,7 @@ import gc
 import os
 import sys
 
-from sloth.runtime.run_command import ready_streams
+from sloth.runtime.run_command import configure_streams
 
 
 def run() -> None:
@@ -18,7 +18,7 @@ def run() -> None:
     if sys.argv[1:2] == ["kube"] and "_SLOTH_COMPLETE" not in os.environ:
         from sloth.cli.kube.command import run as run_kube
 
-        ready_streams()
+        configure_streams()
         sys.exit(run_kube(sys.argv[2:]))
     # Most objects belong to modules and live until exit. Scanning them for garbage during imports and at exit takes 0.2 s.
     gc.set_threshold(20_000)

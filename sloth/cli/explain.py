@@ -57,9 +57,9 @@ def explain_code(code: str) -> Outcome:
 
 def explain_field(path: str) -> Outcome:
     """Type, default and meaning of a field, and the fields in it. Raises UsageError."""
-    from sloth.config.describe import described
+    from sloth.config.describe import describe_field
 
-    field = described(path)
+    field = describe_field(path)
     lines = [f"{field['path']} ({field['type']})", "", *([field["description"]] if field["description"] else [])]
     lines += [f"{label}: {field[key]}" for label, key in (("default", "default"), ("example", "example")) if field[key]]
     lines += _table(field["fields"])

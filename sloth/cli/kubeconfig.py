@@ -25,15 +25,15 @@ def give_kubeconfig(options: Options, *, merge: bool) -> Outcome:
     """The verb without its command line. Raises SlothError."""
     from sloth.files.paths import cluster_dir
     from sloth.kube.pem import unfit
-    from sloth.runtime.api_access import administrator, closed, connection_in
+    from sloth.runtime.api_access import connection_in, is_api_closed, load_admin_kubeconfig
     from sloth.runtime.kubeconfig_merge import merge as merge_into_files
     from sloth.runtime.kubeconfig_remove import remember
     from sloth.runtime.prompts import say
     from sloth.runtime.spec import data_root
 
-    record, text = administrator(options)
+    record, text = load_admin_kubeconfig(options)
     name = record.cluster
-    if closed(record):
+    if is_api_closed(record):
         say(f"nobody reaches the API of {name} from outside: this file works on its nodes; here: sloth kube --cluster {name} …")
     if not merge:
         return Outcome("Kubeconfig", data={"cluster": name, "kubeconfig": text}, text=text)

@@ -24,7 +24,7 @@ from sloth.operations.outdated import command as outdated
 from sloth.operations.power import command as power
 from sloth.operations.recover import command as recover
 from sloth.operations.state import unlock_command as unlock
-from sloth.runtime.run_command import output_lost, ready_streams
+from sloth.runtime.run_command import configure_streams, output_lost
 
 # The command groups, in the order of `sloth --help`: where each is registered, and its line there.
 GROUPS = {
@@ -81,7 +81,7 @@ kube.register(app, "Look at and change what is in a cluster: get, apply, logs ..
 
 def run() -> None:
     """The console script's entry point."""
-    ready_streams()
+    configure_streams()
     try:
         app()
     except OSError as error:  # of help and version, which no verb prints

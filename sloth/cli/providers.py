@@ -72,7 +72,7 @@ def _live(plugin: Provider, options: Options) -> dict[str, Any]:
     """What is available to the account of the spec, else of the credentials in the environment."""
     from sloth.contracts.cloud import Cloud
     from sloth.model.spec import ClusterSpec
-    from sloth.runtime.cloud_engine import offer
+    from sloth.runtime.cloud_engine import query_offer
     from sloth.runtime.spec import load
 
     if not isinstance(plugin, Cloud):
@@ -81,7 +81,7 @@ def _live(plugin: Provider, options: Options) -> dict[str, Any]:
             f"{plugin.name} is not a cloud, so --live does not apply",
             hint=f"sloth providers show {plugin.name}",
         )
-    catalogue = offer(plugin, load(options).spec if options.files else ClusterSpec(name="providers"))
+    catalogue = query_offer(plugin, load(options).spec if options.files else ClusterSpec(name="providers"))
     return {
         "locations": sorted(catalogue.locations),
         "sizes": [

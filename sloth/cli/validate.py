@@ -5,7 +5,7 @@ from __future__ import annotations
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 from sloth.runtime.command import verb
 
 
@@ -21,5 +21,5 @@ def register(app: typer.Typer) -> None:
         spec = loaded.spec
         count = sum(pool.count for pool in spec.pools)
         data = {"cluster": spec.name, "nodes": count, "pools": [pool.name for pool in spec.pools]}
-        text = f"{spec.name}: valid, {counted(count, 'node')} in {counted(len(spec.pools), 'pool')}"
+        text = f"{spec.name}: valid, {pluralize(count, 'node')} in {pluralize(len(spec.pools), 'pool')}"
         return Outcome("Validation", data=data, text=text, warnings=loaded.warnings)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from sloth.clouds.faults import image_fault, location_faults, nowhere_fault, quota_faults, size_faults
-from sloth.clouds.places import Placement, PoolRequest, Spread, bootable, image_id, image_key, offered, size_of
+from sloth.clouds.places import Placement, PoolRequest, Spread, image_id, image_key, is_bootable, is_offered, size_of
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError
 from sloth.model.architecture import AMD64
@@ -18,13 +18,13 @@ from sloth.model.spec import ClusterSpec, PoolSpec
 Chosen = tuple[dict[str, Placement], list[ConfigError]]
 
 
-def wanted(cloud: Cloud, spec: ClusterSpec) -> Wanted:
+def catalogue_request(cloud: Cloud, spec: ClusterSpec) -> Wanted:
     """All sizes, locations and images in the spec for this cloud, to request from its catalogue."""
-    wishes = [PoolRequest.of(cloud, spec, pool) for pool in spec.pools if pool.provider == cloud.name]
+    requests = [PoolRequest.of(cloud, spec, pool) for pool in spec.pools if pool.provider == cloud.name]
     return Wanted(
-        sizes=tuple(dict.fromkeys(size for wish in wishes for size in wish.sizes)),
-        locations=tuple(dict.fromkeys(place for wish in wishes for place in wish.locations)),
-        images=tuple(dict.fromkeys(wish.image for wish in wishes)),
+        sizes=tuple(dict.fromkeys(size for request in requests for size in request.sizes)),
+        locations=tuple(dict.fromkeys(place for request in requests for place in request.locations)),
+        images=tuple(dict.fromkeys(request.image for request in requests)),
     )
 
 
@@ -53,22 +53,22 @@ def choose(
     for pool in pools.values():
         mine = [name for name in new if pool_of(name) == pool.name]
         if mine:
-            wish = PoolRequest.of(cloud, spec, pool)
+            request = PoolRequest.of(cloud, spec, pool)
             # A size in a list is a fallback: one that the cloud has given up stops nothing while another can be had.
-            problems += [] if _sizes_of(wish, catalogue) else size_faults(wish, catalogue)
-            problems += location_faults(wish, catalogue)
-            found, faults = _place(wish, catalogue, mine, spread, pinned or {})
+            problems += [] if _sizes_of(request, catalogue) else size_faults(request, catalogue)
+            problems += location_faults(request, catalogue)
+            found, faults = _place(request, catalogue, mine, spread, pinned or {})
             placements |= found
             problems += faults
     problems += quota_faults(cloud.name, catalogue, _sizes(pools, new, placements, cloud, spec), pools)
     return placements, list({(each.code, each.where, each.summary): each for each in problems}.values())
 
 
-def left_out(cloud: Cloud, spec: ClusterSpec, catalogue: Catalogue, new: Sequence[str]) -> list[str]:
+def skipped_size_notes(cloud: Cloud, spec: ClusterSpec, catalogue: Catalogue, new: Sequence[str]) -> list[str]:
     """Notes about skipped sizes in the lists of pools with new nodes."""
     growing = {pool_of(name) for name in new}
-    wishes = [PoolRequest.of(cloud, spec, pool) for pool in spec.pools if pool.provider == cloud.name and pool.name in growing]
-    faults = {wish.pool.name: size_faults(wish, catalogue) for wish in wishes if _sizes_of(wish, catalogue)}
+    requests = [PoolRequest.of(cloud, spec, pool) for pool in spec.pools if pool.provider == cloud.name and pool.name in growing]
+    faults = {request.pool.name: size_faults(request, catalogue) for request in requests if _sizes_of(request, catalogue)}
     return [
         f"pool {pool}: {fault.summary}; using the other entries of the list" for pool, found in faults.items() for fault in found
     ]
@@ -79,39 +79,39 @@ def pool_of(node: str) -> str:
     return node.rpartition("-")[0]
 
 
-def _place(wish: PoolRequest, catalogue: Catalogue, names: Sequence[str], spread: Spread, pinned: Mapping[str, str]) -> Chosen:
+def _place(request: PoolRequest, catalogue: Catalogue, names: Sequence[str], spread: Spread, pinned: Mapping[str, str]) -> Chosen:
     """Placements and problems of one pool's new nodes."""
-    sizes = _sizes_of(wish, catalogue)
-    places = [place for place in wish.locations if not catalogue.locations or place in catalogue.locations]
+    sizes = _sizes_of(request, catalogue)
+    places = [place for place in request.locations if not catalogue.locations or place in catalogue.locations]
     placements: dict[str, Placement] = {}
     faults: list[ConfigError] = []
     for name in names if sizes and places else ():  # otherwise the caller has said why
-        turn = spread.order(wish.pool, places)
-        found = next(((size, place) for size in sizes for place in turn if offered(catalogue, size, place)), None)
+        turn = spread.order(request.pool, places)
+        found = next(((size, place) for size in sizes for place in turn if is_offered(catalogue, size, place)), None)
         if found is None:
-            return {}, [nowhere_fault(wish, catalogue, sizes, places)]
+            return {}, [nowhere_fault(request, catalogue, sizes, places)]
         size, place = found
         architecture = size_of(catalogue, size).architecture
-        image = image_id(catalogue, pinned, wish.image, place, architecture)
+        image = image_id(catalogue, pinned, request.image, place, architecture)
         if not image:
-            faults.append(image_fault(wish, catalogue, place, architecture))
-        spread.add(wish.pool, place)
+            faults.append(image_fault(request, catalogue, place, architecture))
+        spread.add(request.pool, place)
         placements[name] = {
             "size": size,
             "location": place,
             "image": image,
-            "image_name": image_key(catalogue, wish.image, place, architecture),
+            "image_name": image_key(catalogue, request.image, place, architecture),
             **({} if architecture == AMD64 else {"architecture": architecture}),
             **_price(catalogue, size, place),
-            **_why(wish, size, place, turn[0]),
+            **_why(request, size, place, turn[0]),
         }
     return placements, faults
 
 
-def _sizes_of(wish: PoolRequest, catalogue: Catalogue) -> list[str]:
+def _sizes_of(request: PoolRequest, catalogue: Catalogue) -> list[str]:
     """Usable sizes of the list."""
-    known = [size for size in wish.sizes if catalogue.sizes is None or size in catalogue.sizes]
-    return [size for size in known if bootable(catalogue, wish.image, size)]
+    known = [size for size in request.sizes if catalogue.sizes is None or size in catalogue.sizes]
+    return [size for size in known if is_bootable(catalogue, request.image, size)]
 
 
 def _price(catalogue: Catalogue, size: str, place: str) -> dict[str, object]:
@@ -119,10 +119,10 @@ def _price(catalogue: Catalogue, size: str, place: str) -> dict[str, object]:
     return {} if price is None else {"price": price, "currency": catalogue.currency}
 
 
-def _why(wish: PoolRequest, size: str, place: str, turn: str) -> dict[str, str]:
+def _why(request: PoolRequest, size: str, place: str, turn: str) -> dict[str, str]:
     """Why this is not the first choice; empty if it is."""
-    if size != wish.sizes[0]:
-        return {"why": f"{wish.sizes[0]} is not available in {', '.join(wish.locations)}"}
+    if size != request.sizes[0]:
+        return {"why": f"{request.sizes[0]} is not available in {', '.join(request.locations)}"}
     return {"why": f"{size} is not available in {turn}"} if place != turn else {}
 
 

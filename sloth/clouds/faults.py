@@ -6,7 +6,7 @@ import difflib
 import re
 from collections.abc import Collection, Mapping, Sequence
 
-from sloth.clouds.places import PoolRequest, bootable, images_of, size_of
+from sloth.clouds.places import PoolRequest, images_of, is_bootable, size_of
 from sloth.errors import ConfigError
 from sloth.model.cloud import Catalogue, Quota
 from sloth.model.spec import PoolSpec
@@ -19,72 +19,73 @@ _VOLUMES = frozenset({"volumes", "disks"})
 _MEMORY = frozenset({"memory (mib)"})
 
 
-def size_faults(wish: PoolRequest, catalogue: Catalogue) -> list[ConfigError]:
+def size_faults(request: PoolRequest, catalogue: Catalogue) -> list[ConfigError]:
     """Errors for unknown sizes of a pool, and for those that cannot boot its image."""
     unknown = [
         ConfigError(
             "cloud/unknown-size",
-            f"{wish.cloud} has no machine type `{size}`",
-            where=wish.paths["size"],
+            f"{request.cloud} has no machine type `{size}`",
+            where=request.paths["size"],
             detail=_known("machine types", catalogue.sizes or ()),
-            hint=_advice(size, catalogue.sizes or (), f"sloth providers show {wish.cloud}"),
+            hint=_advice(size, catalogue.sizes or (), f"sloth providers show {request.cloud}"),
         )
-        for size in wish.sizes
+        for size in request.sizes
         if catalogue.sizes is not None and size not in catalogue.sizes
     ]
     return unknown + [
         ConfigError(
             "cloud/architecture",
-            f"machine type `{size}` of {wish.cloud} is {size_of(catalogue, size).architecture}; image `{wish.image}` is not",
-            where=wish.paths["size"],
-            hint=f"set another size or image in pool {wish.pool.name}",
+            f"machine type `{size}` of {request.cloud} is {size_of(catalogue, size).architecture}; "
+            f"image `{request.image}` is not",
+            where=request.paths["size"],
+            hint=f"set another size or image in pool {request.pool.name}",
         )
-        for size in wish.sizes
-        if not bootable(catalogue, wish.image, size)
+        for size in request.sizes
+        if not is_bootable(catalogue, request.image, size)
     ]
 
 
-def location_faults(wish: PoolRequest, catalogue: Catalogue) -> list[ConfigError]:
+def location_faults(request: PoolRequest, catalogue: Catalogue) -> list[ConfigError]:
     """Errors for unknown locations of a pool. Each one counts, because the nodes should be spread."""
     return [
         ConfigError(
             "cloud/unknown-location",
-            f"{wish.cloud} has no location `{place}`",
-            where=wish.paths["location"],
+            f"{request.cloud} has no location `{place}`",
+            where=request.paths["location"],
             detail=_known("locations", catalogue.locations),
-            hint=_advice(place, catalogue.locations, f"sloth providers show {wish.cloud}"),
+            hint=_advice(place, catalogue.locations, f"sloth providers show {request.cloud}"),
         )
-        for place in wish.locations
+        for place in request.locations
         if catalogue.locations and place not in catalogue.locations
     ]
 
 
-def nowhere_fault(wish: PoolRequest, catalogue: Catalogue, sizes: Sequence[str], places: Sequence[str]) -> ConfigError:
+def nowhere_fault(request: PoolRequest, catalogue: Catalogue, sizes: Sequence[str], places: Sequence[str]) -> ConfigError:
     """Error if none of the pool's sizes is available in any of its locations."""
     has = {size: sorted(size_of(catalogue, size).locations & catalogue.locations) for size in sizes}
     elsewhere = sorted({place for found in has.values() for place in found} - set(places))
-    there = f"add a location such as {elsewhere[0]} to pool {wish.pool.name}, or " if elsewhere else ""
+    there = f"add a location such as {elsewhere[0]} to pool {request.pool.name}, or " if elsewhere else ""
     return ConfigError(
         "cloud/not-available",
-        f"{_list(sizes)} not available at {wish.cloud} in {_list(places)}",
-        where=wish.paths["size"],
+        f"{_list(sizes)} not available at {request.cloud} in {_list(places)}",
+        where=request.paths["size"],
         detail="\n".join(f"{size} can be had in: {', '.join(found[:_LISTED]) or 'none'}" for size, found in has.items()),
         hint=f"{there or 'write '}another size",
     )
 
 
-def image_fault(wish: PoolRequest, catalogue: Catalogue, place: str, architecture: str) -> ConfigError:
+def image_fault(request: PoolRequest, catalogue: Catalogue, place: str, architecture: str) -> ConfigError:
     """Error for an unknown image at that location."""
     names = {key.partition("@")[0] for key in images_of(catalogue, architecture)}
-    elsewhere = wish.image in names
+    elsewhere = request.image in names
     return ConfigError(
         "cloud/unknown-image",
-        f"{wish.cloud} has no image `{wish.image}`" + (f" in {place}" if elsewhere else ""),
-        where=wish.paths["image"],
+        f"{request.cloud} has no image `{request.image}`" + (f" in {place}" if elsewhere else ""),
+        where=request.paths["image"],
         detail=_known("images", names),
         hint=f"remove {place} from the pool's locations, or use another image"
         if elsewhere
-        else _advice(wish.image, names, f"sloth providers show {wish.cloud}"),
+        else _advice(request.image, names, f"sloth providers show {request.cloud}"),
     )
 
 

@@ -65,7 +65,7 @@ def size_of(catalogue: Catalogue, name: str) -> Size:
     return (catalogue.sizes or {}).get(name) or Size(name=name)
 
 
-def offered(catalogue: Catalogue, name: str, location: str) -> bool:
+def is_offered(catalogue: Catalogue, name: str, location: str) -> bool:
     """Whether that size is available there, as far as the cloud reports it."""
     places = size_of(catalogue, name).locations
     return not places or location in places
@@ -77,7 +77,7 @@ def images_of(catalogue: Catalogue, architecture: str) -> dict[str, str]:
     return {key.replace(mark, ""): ident for key, ident in catalogue.images.items() if (mark in key) == (architecture == ARM64)}
 
 
-def bootable(catalogue: Catalogue, image: str, size: str) -> bool:
+def is_bootable(catalogue: Catalogue, image: str, size: str) -> bool:
     """False if the cloud has this image only for another architecture than that of the size."""
     offers = {each: images_of(catalogue, each) for each in (AMD64, ARM64)}
     has = [each for each, found in offers.items() if image in {*(key.partition("@")[0] for key in found), *found.values()}]

@@ -4,24 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from sloth.cluster.release import FindMade, Made, Release
+from sloth.cluster.release import CloudResources, FindCloudResources, Release
 from sloth.model.phase import Phase
 from sloth.phases.clean import CleanHosts
 from sloth.phases.connect import Connect
 from sloth.phases.destroy import Destroy
-from sloth.phases.dns import Withdraw
-from sloth.phases.looks import reach
+from sloth.phases.dns import DeleteDns
+from sloth.phases.looks import connect_phases
 from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 
 
-def look(tools: Tools, drivers: tuple[str, ...], tell: Callable[[Made], None]) -> list[Phase]:
+def find_resources_phases(tools: Tools, drivers: tuple[str, ...], tell: Callable[[CloudResources], None]) -> list[Phase]:
     """What Kubernetes made at clouds. Changes nothing."""
-    return [*reach(tools), FindMade(drivers, tell)]
+    return [*connect_phases(tools), FindCloudResources(drivers, tell)]
 
 
 def phases(
-    tools: Tools, *, existing: bool, made: Made | None = None, tell: Callable[[Made], None] = lambda _: None
+    tools: Tools, *, existing: bool, made: CloudResources | None = None, tell: Callable[[CloudResources], None] = lambda _: None
 ) -> list[Phase]:
     """The phases of `down`. `existing` = some hosts are not created by sloth and must be cleaned, which needs a login.
 
@@ -30,4 +30,4 @@ def phases(
     release: list[Phase] = [Release(made, tell)] if made and made.going else []
     clean: list[Phase] = [CleanHosts(tools.distribution)] if existing else []
     login: list[Phase] = [Survey(), Connect(tools.login_for)] if release or clean else []
-    return [*login, *release, *clean, Withdraw(), Destroy()]
+    return [*login, *release, *clean, DeleteDns(), Destroy()]

@@ -12,7 +12,7 @@ from sloth.model.options import Options, Outcome
 from sloth.runtime.command import SummaryFile, verb
 
 if TYPE_CHECKING:
-    from sloth.cluster.release import Made
+    from sloth.cluster.release import CloudResources
     from sloth.cluster.summary_file import Page
     from sloth.contracts.cloud import Cloud
     from sloth.model.secret import Secret
@@ -36,9 +36,9 @@ def register(app: typer.Typer) -> None:
 def take_down(options: Options, *, yes: bool, forget_backups: bool = False, summary: Path | None = None) -> Outcome:
     """Run the command. Raises SlothError."""
     from sloth.cluster.summary import down_lines
-    from sloth.cluster.summary_file import summarized
+    from sloth.cluster.summary_file import write_summary
 
-    with summarized(summary, "down") as page:
+    with write_summary(summary, "down") as page:
         data, backups = _take_down(options, page, yes=yes, forget_backups=forget_backups)
         page.lines = down_lines(data)
     what = "billable resources " if data["billed"] else ""
@@ -51,7 +51,7 @@ def take_down(options: Options, *, yes: bool, forget_backups: bool = False, summ
 
 def _take_down(options: Options, page: Page, *, yes: bool, forget_backups: bool) -> tuple[dict[str, Any], str]:
     """Delete everything; return the result's data and the text about backups."""
-    from sloth.backup.catalogue import outliving
+    from sloth.backup.catalogue import describe_remaining
     from sloth.cluster.down import phases
     from sloth.cluster.volume_loss import find_loss
     from sloth.model.event import Event
@@ -74,7 +74,7 @@ def _take_down(options: Options, page: Page, *, yes: bool, forget_backups: bool)
         clouds = _clouds(context)
         made = _made(context, clouds if going else [])
         going = [*(each for each in going if not made.knows(each)), *made.going]
-        backups = outliving(options, spec, context.record, forget=forget_backups)
+        backups = describe_remaining(options, spec, context.record, forget=forget_backups)
         existing = any(pool.hosts for pool in spec.pools)
         loss = find_loss(context, [lease.name for lease in context.record.leases] if going or existing else [])
         # Scripts may rely on it: without a terminal, existing hosts alone need no --yes.
@@ -106,23 +106,23 @@ def _clouds(context: RunContext) -> list[Cloud]:
     return [each for each in found if isinstance(each, Cloud)]
 
 
-def _made(context: RunContext, clouds: list[Cloud]) -> Made:
+def _made(context: RunContext, clouds: list[Cloud]) -> CloudResources:
     """What Kubernetes made at clouds; without an answer of its API, the machines are deleted all the same."""
-    from sloth.cluster.down import look
-    from sloth.cluster.release import Made
+    from sloth.cluster.down import find_resources_phases
+    from sloth.cluster.release import CloudResources
     from sloth.errors import ManyErrors, SlothError
 
-    found = [Made()]
+    found = [CloudResources()]
     if clouds and context.record.kubeconfig:
         drivers = tuple(cloud.kubernetes["driver"] for cloud in clouds if cloud.kubernetes)
         try:
-            context.attempt(look(context.tools, drivers, found.append), context.cluster(as_recorded=True))
+            context.attempt(find_resources_phases(context.tools, drivers, found.append), context.cluster(as_recorded=True))
         except (SlothError, ManyErrors) as error:
-            return Made(trouble=str(error))
+            return CloudResources(trouble=str(error))
     return found[-1]
 
 
-def _left(made: Made) -> list[str]:
+def _left(made: CloudResources) -> list[str]:
     """What Kubernetes made and nobody deleted."""
     unknown = f"perhaps load balancers and volumes that Kubernetes made: its API did not answer ({made.trouble})"
     return [*made.going, *made.staying, *([unknown] if made.trouble else [])]
@@ -131,10 +131,10 @@ def _left(made: Made) -> list[str]:
 def _take_out(options: Options, name: str, kubeconfig: Secret | None) -> list[str]:
     """Remove the entries of `sloth kubeconfig --merge` from the user's files, and report it."""
     from sloth.files.paths import cluster_dir
-    from sloth.runtime.kubeconfig_remove import forget, remembered, take_out
+    from sloth.runtime.kubeconfig_remove import forget, remembered_files, remove_cluster
     from sloth.runtime.spec import data_root
 
     folder = cluster_dir(data_root(options), name)
-    told = take_out(kubeconfig.reveal(), remembered(folder)) if kubeconfig else []
+    told = remove_cluster(kubeconfig.reveal(), remembered_files(folder)) if kubeconfig else []
     forget(folder)
     return told

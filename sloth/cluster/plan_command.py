@@ -67,11 +67,11 @@ def show_plan(
     from sloth.cluster.plan_file import check_target, save
     from sloth.cluster.rehearsal import rehearse, saved
     from sloth.cluster.summary import plan_lines
-    from sloth.cluster.summary_file import summarized
+    from sloth.cluster.summary_file import write_summary
     from sloth.engine.plan_data import changes
     from sloth.runtime.spec import load
 
-    with summarized(summary, "plan") as page:
+    with write_summary(summary, "plan") as page:
         if out:
             check_target(out)
         loaded = load(options)

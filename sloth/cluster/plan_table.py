@@ -12,9 +12,9 @@ from rich.text import Text
 
 from sloth.model.options import Options
 from sloth.model.plan import SERVER, title_of
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 from sloth.terminal.console import print_table, stdout
-from sloth.terminal.named import named
+from sloth.terminal.named import summarize_names
 
 STEPS_IN_FULL = 60  # lines; of a longer plan only the number of steps is shown
 _EACH = 10  # new nodes whose addresses are shown one by one
@@ -83,7 +83,7 @@ def sections(data: dict[str, Any], *, full: bool = False) -> dict[str, list[Row]
 
 def in_short(summary: dict[str, Any]) -> str:
     """`3 to create, 0 to replace, 1 to delete, 2 nodes to change; 5 unchanged`."""
-    changing = f"{counted(summary['change'], 'node')} to change"
+    changing = f"{pluralize(summary['change'], 'node')} to change"
     rare = [f"{summary[word]} to {word}" for word in ("import", "start") if summary[word]]
     words = [f"{summary['create']} to create", *rare, *(f"{summary[word]} to {word}" for word in ("replace", "delete")), changing]
     shared = ", ".join(f"{count} to {action}" for action, count in summary["resources"].items())
@@ -109,12 +109,12 @@ def _machines(changes: Iterable[dict[str, Any]]) -> Iterator[Row]:
         folded.setdefault(key, []).append(x["node"])
     for (action, what, provider, detail, cause, name), nodes in folded.items():
         why = f"because of {cause}" if cause else ""
-        yield Row(action, what, name or named(nodes), "; ".join(word for word in (why, provider, detail) if word))
+        yield Row(action, what, name or summarize_names(nodes), "; ".join(word for word in (why, provider, detail) if word))
 
 
 def _volume(volume: dict[str, Any]) -> Row:
     fate = "data is lost already" if volume["gone"] else "data is lost"
-    return Row("delete", volume["title"], named(volume["nodes"]), ", ".join(filter(None, (fate, volume["size"]))))
+    return Row("delete", volume["title"], summarize_names(volume["nodes"]), ", ".join(filter(None, (fate, volume["size"]))))
 
 
 def _peers(data: dict[str, Any]) -> Iterator[Row]:
@@ -125,11 +125,11 @@ def _peers(data: dict[str, Any]) -> Iterator[Row]:
             yield Row("create", "new peer", name, f"{leases[name]['mesh']}, pods {leases[name]['pods']}")
     else:
         first, last = leases[mesh["new"][0]], leases[mesh["new"][-1]]
-        yield Row("create", f"{len(mesh['new'])} new peers", named(mesh["new"]), f"{first['mesh']} … {last['mesh']}")
+        yield Row("create", f"{len(mesh['new'])} new peers", summarize_names(mesh["new"]), f"{first['mesh']} … {last['mesh']}")
     if mesh["gone"]:
-        yield Row("delete", "remove peer", named(mesh["gone"]))
+        yield Row("delete", "remove peer", summarize_names(mesh["gone"]))
     if mesh["peers"]:
-        yield Row("change", "update peers", named(mesh["peers"]))
+        yield Row("change", "update peers", summarize_names(mesh["peers"]))
 
 
 def _objects(objects: Iterable[dict[str, str]]) -> Iterator[Row]:
@@ -137,7 +137,7 @@ def _objects(objects: Iterable[dict[str, str]]) -> Iterator[Row]:
     for thing in objects:
         folded.setdefault((thing["action"], thing["kind"], thing["detail"]), []).append(thing["name"])
     for (action, kind, detail), names in folded.items():
-        yield Row(action, kind, named(names), detail)
+        yield Row(action, kind, summarize_names(names), detail)
 
 
 Group = tuple[str, tuple[tuple[str, bool], ...], list[str]]  # phase, steps (title, predicted), nodes
@@ -161,8 +161,8 @@ def _groups(steps: Iterable[dict[str, Any]], order: Sequence[str]) -> list[Group
 def _steps(groups: Iterable[Group], full: bool) -> Iterator[Row]:
     for phase, titles, nodes in groups:
         guessed = all(predicted for _, predicted in titles)
-        count = counted(len(titles), "step")
-        on = named(nodes) if any(nodes) else "the cluster"
+        count = pluralize(len(titles), "step")
+        on = summarize_names(nodes) if any(nodes) else "the cluster"
         yield Row("change", f"{phase}: {count}", on, "predicted" if guessed else "", guessed)
         if full:
             for title, predicted in titles:

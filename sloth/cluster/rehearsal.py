@@ -14,7 +14,7 @@ from sloth.cluster.target_filter import narrow, only, refuse_spread
 from sloth.cluster.up import phases
 from sloth.cluster.versions import refuse_other_version
 from sloth.cluster.volume_loss import find_loss
-from sloth.engine.moved import moved, moved_inputs
+from sloth.engine.moved import changed_inputs, describe_changes
 from sloth.engine.plan_data import plan_data
 from sloth.errors import ManyErrors, SlothError, StateError
 from sloth.model.cluster import Cluster
@@ -22,7 +22,7 @@ from sloth.model.options import Options
 from sloth.model.phase import Phase
 from sloth.model.plan import SERVER, SavedPlan
 from sloth.model.record import Record
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 from sloth.phases.mesh import Mesh
 from sloth.phases.survey import providers
 from sloth.phases.tools import Tools
@@ -108,14 +108,16 @@ def still_true(then: SavedPlan, options: Options, loaded: Loaded) -> Rehearsed:
 
     record = state_of(options, loaded.spec.name).load() or Record(cluster=loaded.spec.name)
     now = saved(loaded, revision=record.revision, version=version_of(loaded.spec, record))
-    inputs = moved_inputs(then, now)
+    inputs = changed_inputs(then, now)
     try:
         again = rehearse(options, loaded, then.plan["targets"])
     except (SlothError, ManyErrors) as error:
         if not inputs:
             raise
         raise has_moved([*inputs, f"cannot inspect machines and nodes: {error}"], then) from error
-    found = moved(then, saved(loaded, revision=again.revision, version=again.version, data=again.data, world=again.world))
+    found = describe_changes(
+        then, saved(loaded, revision=again.revision, version=again.version, data=again.data, world=again.world)
+    )
     if found:
         raise has_moved(found, then)
     return again
@@ -129,7 +131,7 @@ def same_revision(then: SavedPlan, record: Record) -> None:
 
 def has_moved(found: Sequence[str], then: SavedPlan) -> StateError:
     """The error for an outdated plan."""
-    count = counted(len(found), "difference")
+    count = pluralize(len(found), "difference")
     return StateError(
         "plan/moved",
         f"the plan of {then.created} is outdated: {count}; nothing was changed",

@@ -42,7 +42,7 @@ class Disk:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Made:
+class CloudResources:
     """What the controllers made."""
 
     services: tuple[Named, ...] = ()
@@ -66,11 +66,11 @@ class Made:
 
 
 @dataclass(frozen=True)
-class FindMade:
+class FindCloudResources:
     """Pass what the controllers made to `tell`. Changes nothing."""
 
     drivers: tuple[str, ...]  # CSI drivers of the clouds in use
-    tell: Callable[[Made], None]
+    tell: Callable[[CloudResources], None]
     title: str = "Find what Kubernetes made at clouds"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -84,8 +84,8 @@ class FindMade:
 class Release:
     """Have the controllers delete what they made, and pass what is left to `tell`. Failures do not stop the run."""
 
-    made: Made
-    tell: Callable[[Made], None]
+    made: CloudResources
+    tell: Callable[[CloudResources], None]
     title: str = "Delete what Kubernetes made at clouds"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -106,12 +106,12 @@ def _order(title: str, work: Callable[..., Any], cluster: Cluster) -> Api | None
     return Api(title=title, node=servers[0].name, servers=servers, work=work) if servers else None
 
 
-def find(drivers: tuple[str, ...], client: Client, _say: object = None) -> Made:
+def find(drivers: tuple[str, ...], client: Client, _say: object = None) -> CloudResources:
     """Services with a load balancer, and disks of these CSI drivers. Raises ApiError."""
     found = [each["metadata"] for each in client.each("services", "*")]
     balanced = [each for each in found if {*_BALANCED} & {*each.get("finalizers", ())}]
     disks = tuple(_disks(drivers, client))
-    return Made(
+    return CloudResources(
         services=tuple((each["namespace"], each["name"]) for each in balanced),
         disks=disks,
         ids=(*(_balancer(each["uid"]) for each in balanced), *(disk.handle for disk in disks)),
@@ -138,7 +138,7 @@ def _disks(drivers: tuple[str, ...], client: Client) -> Iterator[Disk]:
             )
 
 
-def release(made: Made, client: Client, _say: object = None, *, seconds: float = _PATIENCE) -> Made:
+def release(made: CloudResources, client: Client, _say: object = None, *, seconds: float = _PATIENCE) -> CloudResources:
     """Delete the Services, and the claims with the pods that use them; return what is left. Raises ApiError."""
     claims = {disk.claim for disk in made.disks if not disk.stays}
     for namespace, name in made.services:

@@ -14,11 +14,11 @@ from sloth.model.cluster import Cluster
 from sloth.model.phase import Phase
 from sloth.model.plan import Plan
 from sloth.phases.leave_check import LeaveCheck
-from sloth.phases.looks import look
+from sloth.phases.looks import find_server_phases
 from sloth.phases.tools import Tools
 
 
-def leaving(cluster: Cluster, names: Collection[str]) -> Cluster:
+def plan_removal(cluster: Cluster, names: Collection[str]) -> Cluster:
     """The cluster with a plan in which these nodes leave and none joins. Raises UsageError, ConfigError."""
     here = {lease.name: lease for lease in cluster.record.leases}
     unknown = [name for name in names if name not in here]
@@ -50,6 +50,6 @@ def leaving(cluster: Cluster, names: Collection[str]) -> Cluster:
     )
 
 
-def may_leave(tools: Tools, names: Sequence[str]) -> list[Phase]:
+def check_quorum_without(tools: Tools, names: Sequence[str]) -> list[Phase]:
     """Check that etcd keeps its quorum without these nodes."""
-    return [*look(tools), LeaveCheck(tools.distribution, tuple(names))]
+    return [*find_server_phases(tools), LeaveCheck(tools.distribution, tuple(names))]

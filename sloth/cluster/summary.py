@@ -13,9 +13,9 @@ from sloth.cluster.plan_table import in_short, needs_flag, sections
 from sloth.errors import ManyErrors, SlothError
 from sloth.model.secret import mask
 from sloth.model.volume import Volume, reset_command
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 from sloth.terminal.json_view import errors_of
-from sloth.terminal.named import named
+from sloth.terminal.named import summarize_names
 
 _ROWS = 200  # of one table; job pages have a limit of 1 MiB
 _FAILURES = 20
@@ -52,12 +52,12 @@ def plan_lines(data: dict[str, Any]) -> list[str]:
 def up_lines(data: dict[str, Any], nodes: Sequence[dict[str, str]]) -> list[str]:
     """Completed changes, and the current nodes."""
     changed = set(data["changed"])
-    count = counted(len(nodes), "node")
+    count = pluralize(len(nodes), "node")
     gone = sorted(changed - {row["node"] for row in nodes})
-    news = f"{plain(named(sorted(changed)))}" if changed else "nothing"
+    news = f"{plain(summarize_names(sorted(changed)))}" if changed else "nothing"
     lines = [f"{count} Ready, Kubernetes {plain(data['kubernetes'])}, API {code(data['api'])}. Changed: {news}.", ""]
     if gone:
-        lines += [f"Removed: {plain(named(gone))}.", ""]
+        lines += [f"Removed: {plain(summarize_names(gone))}.", ""]
     rows = [(*(plain(str(value)) for value in row.values()), "yes" if row["node"] in changed else "") for row in nodes]
     return lines + _table((*(nodes[0] if nodes else ()), "changed"), rows)
 

@@ -18,7 +18,7 @@ class Page:
 
 
 @contextmanager
-def summarized(path: Path | None, verb: str) -> Iterator[Page]:
+def write_summary(path: Path | None, verb: str) -> Iterator[Page]:
     """Append the summary or the error to `path`. Raises UsageError first if the file is not writable."""
     page = Page()
     if path is None:

@@ -16,7 +16,7 @@ from sloth.model.facts import Facts
 from sloth.model.node import Lease, Machine
 from sloth.model.phase import MakeMachines, Order, Phase, PhaseRun, SurveyMachines, Together
 from sloth.model.plan import Plan
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 from sloth.phases.connect import Connect
 from sloth.phases.encryption import EncryptionKey, EncryptSecrets
 from sloth.phases.inspect import Inspect
@@ -183,7 +183,7 @@ def _refuse(found: Sequence[tuple[str, str]]) -> None:
     names = list(dict.fromkeys(node for node, _ in found))
     raise UsageError(
         "plan/target-others",
-        f"this needs changes on {counted(len(names), 'other node')}: nothing was changed",
+        f"this needs changes on {pluralize(len(names), 'other node')}: nothing was changed",
         detail="\n".join(dict.fromkeys(f"{node}: {why}" for node, why in found)),
         hint="sloth up" if len(names) > 3 else "add " + " ".join(f"--target {name}" for name in names),
     )

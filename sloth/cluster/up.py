@@ -20,13 +20,13 @@ from sloth.phases.leases import Leases
 from sloth.phases.loaded_images import LoadedImages
 from sloth.phases.machines import Machines
 from sloth.phases.mesh import Mesh
-from sloth.phases.nothing_under_way import NothingUnderWay
+from sloth.phases.nothing_under_way import RequireNoRestore
 from sloth.phases.pod_network import PodNetwork
 from sloth.phases.preflight import Preflight
 from sloth.phases.prepare import Prepare
-from sloth.phases.remove_nodes import Depart
+from sloth.phases.remove_nodes import RemoveNodes
 from sloth.phases.settings import Settings
-from sloth.phases.settle import Settle
+from sloth.phases.settle import ClusterServices
 from sloth.phases.start_addons import StartAddons
 from sloth.phases.tools import Tools
 from sloth.phases.workers import Workers
@@ -35,7 +35,7 @@ from sloth.phases.workers import Workers
 def phases(tools: Tools) -> list[Phase]:
     """The phases of `up`, in order."""
     return [
-        NothingUnderWay(),
+        RequireNoRestore(),
         Leases(tools.make_key, tools.make_seed),
         Preflight(),
         Machines(tools.make_key, strict=True),
@@ -43,7 +43,7 @@ def phases(tools: Tools) -> list[Phase]:
         Inspect(tools.distribution),
         Versions(),
         Dns(),
-        Depart(tools.distribution, tools.login_for),
+        RemoveNodes(tools.distribution, tools.login_for),
         Mesh(),
         Latency(),
         EncryptionKey(tools.distribution, tools.make_seed),
@@ -56,6 +56,6 @@ def phases(tools: Tools) -> list[Phase]:
         EncryptSecrets(tools.distribution),
         Kubeconfig(tools.distribution),
         StartAddons(tools),
-        Settle(tools.distribution, network=PodNetwork(tools)),
+        ClusterServices(tools.distribution, network=PodNetwork(tools)),
         Addons(tools.seal, tools.render_external),
     ]

@@ -12,7 +12,7 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 from sloth.runtime.command import LoseVolumes, SummaryFile, Targets, verb
 
 if TYPE_CHECKING:
@@ -58,7 +58,13 @@ def register(app: typer.Typer) -> None:
             return show_plan(options, targets=target or (), summary=summary)
         _fit_together(plan, {"--dry-run": dry_run, "--target": target, "--replace": replace})
         return bring_up(
-            options, yes=yes, lose_volumes=lose_volumes, plan=plan, targets=target or (), anew=replace or (), summary=summary
+            options,
+            yes=yes,
+            lose_volumes=lose_volumes,
+            plan=plan,
+            targets=target or (),
+            to_replace=replace or (),
+            summary=summary,
         )
 
 
@@ -83,7 +89,7 @@ def bring_up(
     lose_volumes: bool = False,
     plan: Path | None = None,
     targets: Sequence[str] = (),
-    anew: Sequence[str] = (),
+    to_replace: Sequence[str] = (),
     summary: Path | None = None,
     loaded: Loaded | None = None,
     prepare: Callable[[RunContext], Sequence[str]] | None = None,
@@ -94,11 +100,11 @@ def bring_up(
     whose removal is confirmed.
     """
     from sloth.cluster.rehearsal import rehearse, still_true
-    from sloth.cluster.summary_file import summarized
+    from sloth.cluster.summary_file import write_summary
     from sloth.cluster.volume_loss import with_advice
     from sloth.runtime.spec import load
 
-    with summarized(summary, "up") as page:
+    with write_summary(summary, "up") as page:
         then: SavedPlan | None = None
         loaded = loaded or load(options)
         page.cluster = loaded.spec.name
@@ -111,14 +117,14 @@ def bring_up(
         elif targets:
             rehearse(options, loaded, targets)  # refuses what cannot be done safely before anything is touched
         data, nodes, record, lost = _run(
-            options, loaded, targets, then, anew=anew, yes=yes, lose_volumes=lose_volumes, prepare=prepare
+            options, loaded, targets, then, to_replace=to_replace, yes=yes, lose_volumes=lose_volumes, prepare=prepare
         )
         if summary:  # its tables are slow to import
             from sloth.cluster.summary import up_lines, volume_lines
 
             page.lines = [*up_lines(data, nodes), *volume_lines(lost)]
     changed = data["changed"]
-    what = f"{data['cluster']}: {counted(len(nodes), 'node')} Ready, Kubernetes {data['kubernetes']}"
+    what = f"{data['cluster']}: {pluralize(len(nodes), 'node')} Ready, Kubernetes {data['kubernetes']}"
     news = f"changed: {', '.join(changed)}" if changed else "nothing to change"
     unscheduled = _without_schedule(loaded, record, nodes, changed)
     text = "\n".join([f"{what}; {news} ({data['seconds']} s)", *unscheduled, f"next: {next_step(options)}"])
@@ -127,12 +133,12 @@ def bring_up(
 
 def _without_schedule(loaded: Loaded, record: Record, nodes: Sequence[Mapping[str, str]], changed: Sequence[str]) -> list[str]:
     """Control-plane nodes without the current backup schedule, which `sloth backup schedule` installs."""
-    from sloth.backup.record import scheduled
+    from sloth.backup.record import installed_schedule
 
-    wish = loaded.spec.backup
+    backup_spec = loaded.spec.backup
     servers = [row["node"] for row in nodes if row["role"] == "control-plane"]
-    names = [name for name in servers if name in changed or scheduled(record) != (wish.schedule, wish.to)]
-    if not names or not wish.schedule:
+    names = [name for name in servers if name in changed or installed_schedule(record) != (backup_spec.schedule, backup_spec.to)]
+    if not names or not backup_spec.schedule:
         return []
     return [f"{', '.join(names)} cannot create the scheduled backups yet: sloth backup schedule"]
 
@@ -143,7 +149,7 @@ def _run(
     targets: Sequence[str],
     then: SavedPlan | None,
     *,
-    anew: Sequence[str],
+    to_replace: Sequence[str],
     yes: bool,
     lose_volumes: bool,
     prepare: Callable[[RunContext], Sequence[str]] | None,
@@ -159,7 +165,7 @@ def _run(
             same_revision(then, context.record)
         before = context.record
         agreed = set(prepare(context)) if prepare else set()
-        lost = _take_out(context, anew, yes=yes, lose_volumes=lose_volumes) if anew else []
+        lost = _take_out(context, to_replace, yes=yes, lose_volumes=lose_volumes) if to_replace else []
         cluster, phases = flow(context.cluster(), context.tools, targets)
         going = [lease.name for lease in cluster.plan.remove]
         if not agreed.issuperset(going):
@@ -192,7 +198,7 @@ def _run(
 
 def _take_out(context: RunContext, names: Sequence[str], *, yes: bool, lose_volumes: bool) -> list[Volume]:
     """Remove the nodes that will be replaced; return the volumes that are lost with them."""
-    from sloth.cluster.replace import leaving, may_leave
+    from sloth.cluster.replace import check_quorum_without, plan_removal
     from sloth.cluster.up import phases
     from sloth.cluster.versions import refuse_other_version
     from sloth.cluster.volume_loss import check_loss
@@ -203,12 +209,12 @@ def _take_out(context: RunContext, names: Sequence[str], *, yes: bool, lose_volu
     refuse_other_version(context.cluster())
     sizes = Counter(lease.pool for lease in context.cluster().plan.leases)  # an autoscaled pool would stay smaller
     context.loaded = replace(context.loaded, spec=with_counts(context.loaded.spec, sizes))
-    coming = context.cluster().plan.add  # an earlier run was cut off between taking out and making anew
+    coming = context.cluster().plan.add  # an earlier run was cut off between taking out and recreating
     names = [name for name in names if name not in coming]
     if not names:
         return []
-    cluster = leaving(context.cluster(), names)
-    context.run([Preflight(), *may_leave(context.tools, names)], context.cluster(as_recorded=True))
+    cluster = plan_removal(context.cluster(), names)
+    context.run([Preflight(), *check_quorum_without(context.tools, names)], context.cluster(as_recorded=True))
     going = dict.fromkeys([*names, *(lease.name for lease in context.cluster().plan.remove)])
     loss = check_loss(context, going, allowed=lose_volumes)
     if not yes:

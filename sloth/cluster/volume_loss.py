@@ -12,7 +12,7 @@ from sloth.model.event import Event
 from sloth.model.options import Outcome
 from sloth.model.record import Record
 from sloth.model.volume import Volume, reset_command
-from sloth.phases.looks import look, reach
+from sloth.phases.looks import connect_phases, find_server_phases
 from sloth.phases.survey import Survey
 from sloth.phases.volume_guard import FindVolumes, refuse_loss, unknown_volumes
 
@@ -41,7 +41,10 @@ def find_loss(context: RunContext, names: Collection[str], *, patient: bool = Fa
         return Loss()
     found: list[Volume] = []
     tools = context.tools
-    phases = [*(look if patient else reach)(tools), FindVolumes(tools.distribution, names, found.extend, patient)]
+    phases = [
+        *(find_server_phases if patient else connect_phases)(tools),
+        FindVolumes(tools.distribution, names, found.extend, patient),
+    ]
     try:
         context.attempt(phases, context.cluster(as_recorded=True))
     except Interrupted:

@@ -15,7 +15,7 @@ from sloth.config.merge import without_nulls
 from sloth.config.problem import Finding, combine, in_order
 from sloth.config.rules import ALL
 from sloth.config.rules.context import RuleContext
-from sloth.config.rules.plugins import news, plugins
+from sloth.config.rules.plugins import new_findings, plugins
 from sloth.config.rules.secrets import literals, masked_values
 from sloth.config.salvage import rests_on, salvage
 from sloth.config.tree import Path, Places, Tree
@@ -77,7 +77,7 @@ def _across(document: Schema, given: Any, faults: Sequence[Fault], places: Place
     checked = Checked(spec=build(document, effective), effective=effective, defaulted=defaulted)
     context = RuleContext(spec=checked.spec, places=places)
     found = [finding for rule in ALL for finding in rule(context)]
-    return checked, found if faults else [*found, *news(list(plugins(context)), found)]
+    return checked, found if faults else [*found, *new_findings(list(plugins(context)), found)]
 
 
 def _providers(given: Any) -> tuple[str, ...]:

@@ -14,7 +14,7 @@ from sloth.config.reference import kind_of
 from sloth.errors import UsageError
 
 
-def described(path: str) -> dict[str, Any]:
+def describe_field(path: str) -> dict[str, Any]:
     """Path, type, description, default, example and inner fields of a field such as `spec.pools.count`. Raises UsageError."""
     document = assemble(registry.names("providers"), registry.names("distributions"))
     words = [word for word in re.split(r"[.\[\]]+", path) if word and not word.isdecimal()]

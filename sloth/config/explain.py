@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
-from sloth.config.problem import Finding, advice, nearest, one_of, shown
-from sloth.config.rules.secrets import secretish
+from sloth.config.problem import Finding, advice, format_value, nearest, one_of
+from sloth.config.rules.secrets import is_secret_field
 from sloth.config.tree import Path, Places, show_path
 from sloth.contracts.secret_ref import FORMS
 from sloth.errors import ConfigError
@@ -76,7 +76,7 @@ def _bad_name(fault: Fault, places: Places) -> Iterator[Finding]:
     mark = places.of_key(path)
     problem = ConfigError(
         "config/bad-key",
-        f"`{shown(fault.value)}` is not a valid key of `{show_path(fault.path)}`",
+        f"`{format_value(fault.value)}` is not a valid key of `{show_path(fault.path)}`",
         where=str(mark),
         detail=f"rule: {fault.rule or fault.message}",
         hint=f"use {fault.rule}" if fault.rule else "rename the key",
@@ -117,10 +117,10 @@ def _unknown_keys(fault: Fault, places: Places) -> Iterator[Finding]:
         meant = nearest(name, [key for key in known if key not in fault.value])
         problem = ConfigError(
             "config/unknown-key",
-            f"`{shown(name)}` is not a field of {_owner(fault.path)}",
+            f"`{format_value(name)}` is not a field of {_owner(fault.path)}",
             where=str(mark),
             detail=f"value: {_value(path, fault.value[name])}\nrule: known fields are {one_of(sorted(known))}",
-            hint=f"did you mean `{meant}`?" if meant else f"remove `{shown(name)}`",
+            hint=f"did you mean `{meant}`?" if meant else f"remove `{format_value(name)}`",
         )
         yield Finding(path=path, problem=problem, mark=mark, depends=((*fault.path, meant),) if meant else ())
 
@@ -134,7 +134,7 @@ def _owner(path: Path) -> str:
 
 
 def _value(path: Path, value: Any) -> str:
-    return "***" if isinstance(value, str) and secretish(path) else shown(value)
+    return "***" if isinstance(value, str) and is_secret_field(path) else format_value(value)
 
 
 def _missing_keys(fault: Fault, places: Places) -> Iterator[Finding]:
@@ -189,12 +189,12 @@ def _quote_hint(written: str, fault: Fault) -> str:
 
 def _wrong_choice(fault: Fault, places: Places) -> Iterator[Finding]:
     choices = [fault.limit] if fault.keyword == "const" else list(fault.limit)
-    written = places.text(fault.path) or shown(fault.value)
+    written = places.text(fault.path) or format_value(fault.value)
     yield _finding(
         fault,
         places,
         "config/choice",
-        f"`{shown(written)}` is not a valid value of `{show_path(fault.path)}`",
+        f"`{format_value(written)}` is not a valid value of `{show_path(fault.path)}`",
         advice(str(fault.value), choices),
         rule=f"one of {one_of(choices)}",
     )
@@ -216,7 +216,7 @@ def _out_of_range(fault: Fault, places: Places) -> Iterator[Finding]:
         fault,
         places,
         "config/range",
-        f"`{show_path(fault.path)}` is {shown(fault.value)}, but must be {bound} {fault.limit}",
+        f"`{show_path(fault.path)}` is {format_value(fault.value)}, but must be {bound} {fault.limit}",
         f"use {fault.rule}" if fault.rule else f"use {bound} {fault.limit}",
     )
 
@@ -239,15 +239,15 @@ def _repeated(fault: Fault, places: Places) -> Iterator[Finding]:
         fault,
         places,
         "config/duplicate",
-        f"`{shown(twice)}` appears twice in `{show_path(fault.path)}`",
-        f"remove one `{shown(twice)}`",
+        f"`{format_value(twice)}` appears twice in `{show_path(fault.path)}`",
+        f"remove one `{format_value(twice)}`",
         rule="no duplicates",
     )
 
 
 def _other(fault: Fault, places: Places) -> Iterator[Finding]:
     summary = f"`{show_path(fault.path)}` has an invalid value: `{_value(fault.path, fault.value)}`"
-    rule = fault.rule or f"{fault.keyword}: {shown(fault.limit)}"
+    rule = fault.rule or f"{fault.keyword}: {format_value(fault.limit)}"
     yield _finding(
         fault,
         places,
@@ -260,9 +260,9 @@ def _other(fault: Fault, places: Places) -> Iterator[Finding]:
 
 def _finding(fault: Fault, places: Places, code: str, summary: str, hint: str, *, rule: str = "", said: str = "") -> Finding:
     mark = places.of(fault.path)
-    rule = rule or fault.rule or str(fault.schema.get("description", "")) or f"{fault.keyword}: {shown(fault.limit)}"
-    value = "***" if "***" in _value(fault.path, fault.value) else said or shown(fault.value)
-    problem = ConfigError(code, summary, where=str(mark), detail=f"value: {shown(value)}\nrule: {rule}", hint=hint)
+    rule = rule or fault.rule or str(fault.schema.get("description", "")) or f"{fault.keyword}: {format_value(fault.limit)}"
+    value = "***" if "***" in _value(fault.path, fault.value) else said or format_value(fault.value)
+    problem = ConfigError(code, summary, where=str(mark), detail=f"value: {format_value(value)}\nrule: {rule}", hint=hint)
     return Finding(path=fault.path, problem=problem, mark=mark)
 
 

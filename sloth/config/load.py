@@ -14,8 +14,8 @@ from pathlib import Path as FilePath
 from typing import TYPE_CHECKING, Any
 
 from sloth.config.problem import advice, combine
-from sloth.config.renamed import current
-from sloth.config.tree import Mark, Path, Tree, plant
+from sloth.config.renamed import apply_renames
+from sloth.config.tree import Mark, Path, Tree, build_tree
 from sloth.errors import ConfigError
 from sloth.model.spec import ClusterSpec
 
@@ -48,7 +48,7 @@ def load(paths: Sequence[FilePath | str], *, env: str | None = None, texts: Mapp
 
     names = file_names(paths, env)
     given = texts or {}
-    trees = [current(read(given[name] if name in given else file_bytes(name), name)) for name in names]
+    trees = [apply_renames(read(given[name] if name in given else file_bytes(name), name)) for name in names]
     uses = [use for _, found in trees for use in found]
     if refusals := [use.refusal(names) for use in uses if use.expired]:
         raise combine(refusals, names)
@@ -72,7 +72,7 @@ def from_document(document: Mapping[str, Any]) -> Loaded:
     from sloth.config.check import trust
 
     name = "the cluster's record"
-    tree, _ = current(plant(document, Mark(name, 1, 1)))
+    tree, _ = apply_renames(build_tree(document, Mark(name, 1, 1)))
     try:
         return _loaded(tree, [name])
     except ConfigError:

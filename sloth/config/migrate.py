@@ -9,7 +9,7 @@ from sloth.config.assemble import core
 from sloth.config.edit import Edit
 from sloth.config.load import file_bytes, load
 from sloth.config.reader import encoding_of, read
-from sloth.config.renamed import current
+from sloth.config.renamed import apply_renames
 from sloth.config.text import line_ending, offset
 from sloth.config.tree import Tree
 from sloth.errors import ConfigError
@@ -37,7 +37,7 @@ def migrate(names: Sequence[str]) -> Edit:
 
 
 def _rename_fields(content: bytes, name: str) -> tuple[bytes, list[str]]:
-    tree, uses = current(read(content, name))
+    tree, uses = apply_renames(read(content, name))
     text = content.decode(encoding_of(content))
     for use in sorted(uses, key=lambda use: use.mark, reverse=True):
         start = offset(text, use.mark)

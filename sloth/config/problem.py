@@ -24,7 +24,7 @@ class Finding:
     depends: tuple[Path, ...] = ()
 
 
-def shown(value: Any) -> str:
+def format_value(value: Any) -> str:
     """A value for messages: one line, shortened, without control characters."""
     if isinstance(value, bool):
         text = str(value).lower()

@@ -16,7 +16,7 @@ import yaml
 
 from sloth.config.tree import Mark, Tree
 from sloth.errors import ConfigError
-from sloth.files.yaml_signs import pasted
+from sloth.files.yaml_signs import explain_pasted_text
 
 MAX_BYTES = 1 << 20  # a spec of 5000 existing hosts is about 400 kB
 MAX_NODES = 100_000  # values and keys, aliases counted as often as they are used
@@ -174,7 +174,7 @@ def _syntax(error: yaml.MarkedYAMLError, document: str, file: str) -> ConfigErro
             hint=in_place("expand -t 2", file),
         )
     _, meaning, hint = next((entry for entry in _ADVICE if words.startswith(entry[0])), _OTHERWISE)
-    meaning, hint = pasted(document, mark.line - 1) or (meaning, hint)
+    meaning, hint = explain_pasted_text(document, mark.line - 1) or (meaning, hint)
     detail = f"{line[:200]}\n{words}"
     return ConfigError("config/syntax", f"not valid YAML: {meaning or words}", where=str(mark), detail=detail, hint=hint)
 

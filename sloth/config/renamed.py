@@ -47,7 +47,7 @@ class Use:
         return ConfigError("config/renamed", summary, where=str(self.mark), hint=hint)
 
 
-def current(tree: Tree) -> tuple[Tree, list[Use]]:
+def apply_renames(tree: Tree) -> tuple[Tree, list[Use]]:
     """The tree with today's names, and the former names that it had. Raises ConfigError if a map has both."""
     uses: list[Use] = []
     for rename in RENAMES:

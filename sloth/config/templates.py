@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from importlib.resources import files
 from pathlib import Path
 
-from sloth.config.problem import nearest, shown
+from sloth.config.problem import format_value, nearest
 from sloth.config.reader import read
 from sloth.errors import ConfigError, UsageError
 from sloth.files.yaml_text import yaml_line
@@ -56,7 +56,7 @@ def first_spec(name: str, template: str = "first") -> str:
     if not re.fullmatch(r"[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?", name):
         raise ConfigError(
             "config/format",
-            f"`{shown(name)}` is not a valid cluster name",
+            f"`{format_value(name)}` is not a valid cluster name",
             detail="rule: a DNS-1123 label: lower-case letters, digits and `-`, at most 40 characters",
             hint="sloth init demo",
         )

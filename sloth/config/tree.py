@@ -51,12 +51,12 @@ class Tree:
             yield from child.walk((*path, name))
 
 
-def plant(data: Any, mark: Mark) -> Tree:
+def build_tree(data: Any, mark: Mark) -> Tree:
     """A tree of data that was not in a file: everything is at `mark`."""
     if isinstance(data, Mapping):
-        return Tree(value={str(name): plant(child, mark) for name, child in data.items()}, mark=mark, key=mark)
+        return Tree(value={str(name): build_tree(child, mark) for name, child in data.items()}, mark=mark, key=mark)
     if isinstance(data, (list, tuple)):
-        return Tree(value=[plant(item, mark) for item in data], mark=mark, key=mark)
+        return Tree(value=[build_tree(item, mark) for item in data], mark=mark, key=mark)
     return Tree(value=data, mark=mark, key=mark)
 
 

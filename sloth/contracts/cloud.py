@@ -62,9 +62,9 @@ class Cloud(CloudSpec):
     settings: ClassVar[Mapping[str, str]] = {}  # further variables of the engine's plugin
     # Token of a server -> the properties that hold its user-data: sealed in the state also where the cloud tells them in plain.
     sealed: ClassVar[Mapping[str, Sequence[str]]] = {}
-    # Tokens of parts that carry nothing: one that cannot be changed in place may be made anew, old one first.
+    # Tokens of parts that carry nothing: one that cannot be changed in place may be recreated, old one first.
     fluid: ClassVar[frozenset[str]] = frozenset()
-    # Tokens of parts whose making has two steps (a volume, and its attachment): one that stopped half way is made anew.
+    # Tokens of parts whose making has two steps (a volume, and its attachment): one that stopped half way is recreated.
     halves: ClassVar[frozenset[str]] = frozenset()
     clinging: ClassVar[frozenset[str]] = frozenset()  # tokens of parts that can be deleted only after what has or fills them
     files: ClassVar[Mapping[str, str]] = {}  # path -> content, on every node before its SSH server starts

@@ -156,12 +156,12 @@ class CloudSpec(Provider):
                 where=f"{where}.image",
                 hint=f"image: {self.default_image}",
             )
-        wishes = {
+        requested = {
             "public": ("private", pool.options.get("public") is False),
             "spot": ("spot", bool(pool.options.get("spot"))),
             "volumes": ("volumes", bool(pool.options.get("volumes"))),
         }
-        for field, (ability, asked) in wishes.items():
+        for field, (ability, asked) in requested.items():
             if asked and not getattr(self.abilities, ability):
                 yield ConfigError(
                     "cloud/not-possible",

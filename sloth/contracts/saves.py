@@ -14,7 +14,7 @@ class Saves(HasEtcd, Restores, Protocol):
     """Abilities that a distribution needs for backups."""
 
 
-def able(distribution: Distribution) -> Saves:
+def require_backups(distribution: Distribution) -> Saves:
     """Check that the distribution supports backups. Raises UsageError."""
     if not isinstance(distribution, Saves):
         raise UsageError(

@@ -59,7 +59,7 @@ class History(Protocol):
         """Save a new revision over any existing record, even an unreadable one. A newer sloth's is not overwritten."""
 
 
-class Kept(State, History, Protocol):
+class StoredState(State, History, Protocol):
     """The state that the command line uses."""
 
     @property

@@ -18,7 +18,7 @@ class ApiRequests:
     """The orders of one run."""
 
     def __init__(self, adapters: Adapters, sessions: Sessions) -> None:
-        self._rig, self._sessions = adapters, sessions
+        self._adapters, self._sessions = adapters, sessions
         self._session: ApiSession | None = None
         self._servers: tuple[str, ...] = ()
 
@@ -28,7 +28,7 @@ class ApiRequests:
         Raises what that raises, UsageError, and Interrupted between two requests when the end was asked for. In a rehearsal
         an order that awaits something answers True: it would be done.
         """
-        if self._rig.rehearsing and order.awaits:
+        if self._adapters.rehearsing and order.awaits:
             emit(Event(kind="step-finished", phase=phase, node=order.node, title=order.title, changed=True, predicted=True))
             return True
         session = self._opened(order, record)
@@ -37,7 +37,7 @@ class ApiRequests:
             emit(Event(kind="note", phase=phase, node=order.node, title=text))
 
         if order.changes:
-            self._rig.journal.before(phase, order.node, [order.title])
+            self._adapters.journal.before(phase, order.node, [order.title])
         emit(Event(kind="script-started", phase=phase, node=order.node, total=1))
         emit(Event(kind="step-started", phase=phase, node=order.node, title=order.title))
         ok, changed = False, False
@@ -51,7 +51,7 @@ class ApiRequests:
             raise
         finally:
             if order.changes:
-                self._rig.journal.after(phase, order.node, [(order.title, ok, changed)])
+                self._adapters.journal.after(phase, order.node, [(order.title, ok, changed)])
             emit(Event(kind="step-finished", phase=phase, node=order.node, title=order.title, changed=changed, ok=ok))
             emit(Event(kind="script-finished", phase=phase, node=order.node, changed=changed, ok=ok))
 
@@ -60,13 +60,15 @@ class ApiRequests:
         if self._session is not None and names == self._servers:
             return self._session
         self.close()
-        if self._rig.api is None:
+        if self._adapters.api is None:
             raise InternalError("engine/no-api", f"“{order.title}”: this run has no access to the API", hint="report it")
         kubeconfig = record.kubeconfig or order.kubeconfig
         if kubeconfig is None:
             raise UsageError("kubeconfig/none", f"{record.cluster} has no kubeconfig yet", hint="sloth up")
         ways = [(server.mesh_address, self._sessions.login(server.name)) for server in order.servers]
-        made = self._rig.api.open(kubeconfig, endpoints(ways), dry_run=self._rig.rehearsing, check=self._rig.stop.check)
+        made = self._adapters.api.open(
+            kubeconfig, endpoints(ways), dry_run=self._adapters.rehearsing, check=self._adapters.stop.check
+        )
         self._session, self._servers = made, names
         return made
 

@@ -245,7 +245,7 @@ class Sessions:
         """Session of a node, which connects on first use. Raises InternalError for a node without login."""
         kept = self._kept.get(node)
         if kept is None:
-            raise InternalError("engine/no-login", f"{node}: a script needs it before any `Connect`", hint="sloth up --debug")
+            raise InternalError("engine/no-login", f"{node}: a script needs it before any `UseLogins`", hint="sloth up --debug")
         return kept
 
     def login(self, node: str) -> Login:

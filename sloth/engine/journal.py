@@ -198,7 +198,7 @@ class Unfinished:
         return f"`sloth {self.verb}` from {when} was interrupted{where} after {self.finished} steps{tail}"
 
 
-def unfinished(path: Path) -> Unfinished | None:
+def find_interrupted_run(path: Path) -> Unfinished | None:
     """The last run, if it was interrupted."""
     entries = read(path)
     starts = [entry for entry in entries if entry.get("kind") == "run"]

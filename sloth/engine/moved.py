@@ -12,7 +12,7 @@ _NAMED = 3  # nodes of a line that are named
 Survey = Mapping[str, Mapping[str, Mapping[str, Any]]]  # provider -> node -> id, running
 
 
-def moved_inputs(then: SavedPlan, now: SavedPlan) -> list[str]:
+def changed_inputs(then: SavedPlan, now: SavedPlan) -> list[str]:
     """Differences that need no queries: version, spec, lock file, record."""
     found = []
     if then.sloth != now.sloth:
@@ -29,9 +29,9 @@ def moved_inputs(then: SavedPlan, now: SavedPlan) -> list[str]:
     return found
 
 
-def moved(then: SavedPlan, now: SavedPlan) -> list[str]:
+def describe_changes(then: SavedPlan, now: SavedPlan) -> list[str]:
     """Descriptions of all differences, causes first."""
-    return [*moved_inputs(then, now), *moved_world(then.world, now.world), *moved_plan(then.plan, now.plan)]
+    return [*changed_inputs(then, now), *moved_world(then.world, now.world), *moved_plan(then.plan, now.plan)]
 
 
 def moved_world(then: Survey, now: Survey) -> list[str]:

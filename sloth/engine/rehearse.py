@@ -62,7 +62,7 @@ class Rehearsal:
             self.planned.append(Planned(event.phase, event.node, event.title, event.changed, event.predicted))
 
 
-def rehearsing(adapters: Adapters) -> tuple[Adapters, Rehearsal]:
+def wrap_for_rehearsal(adapters: Adapters) -> tuple[Adapters, Rehearsal]:
     """Wrap adapters so that they change nothing, and collect the predicted changes."""
     rehearsal = Rehearsal()
 

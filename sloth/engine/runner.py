@@ -18,22 +18,22 @@ from sloth.model.cluster import Cluster
 from sloth.model.event import Event, Kind
 from sloth.model.phase import (
     Api,
-    Balance,
-    Connect,
+    BalanceApi,
+    ChoosePlacements,
     DeleteMachines,
     DestroyMachines,
     Each,
-    Keep,
+    FetchArtifacts,
     MakeMachines,
     Order,
     Phase,
     PhaseRun,
-    Preflight,
-    Publish,
+    PublishDns,
     Say,
-    Supply,
     SurveyMachines,
     Together,
+    UpdateRecord,
+    UseLogins,
 )
 from sloth.model.record import Record
 
@@ -78,16 +78,16 @@ class _Run:
     def __init__(self, adapters: Adapters, record: Record) -> None:
         self.sessions = Sessions(adapters.transport)
         self.changed = False
-        self._rig = adapters
+        self._adapters = adapters
         self._record = record
-        self._talks = ApiRequests(adapters, self.sessions)
+        self._api_requests = ApiRequests(adapters, self.sessions)
         self._title = ""
         self._busy = False  # whether the phase ordered anything
         self._phase_changed = False
 
     def close(self) -> None:
         self.sessions.close()
-        self._talks.close()
+        self._api_requests.close()
 
     def note_stop(self) -> None:
         """Explain the effect of the first Ctrl-C."""
@@ -104,7 +104,7 @@ class _Run:
         finally:
             kind: Kind = "phase-finished" if self._busy or not ok else "phase-skipped"
             event = Event(kind=kind, phase=self._title, title=self._title, ok=ok, changed=self._phase_changed)
-            self._rig.emit(event)
+            self._adapters.emit(event)
         return replace(cluster, record=self._record)
 
     def _follow(self, orders: PhaseRun) -> Cluster:
@@ -135,15 +135,15 @@ class _Run:
                 hint="sloth up --debug",
             )
         # What is done is saved even after Ctrl-C; nothing else is begun.
-        if not isinstance(order, (Keep, Say)):
-            self._rig.stop.check()
-        self._busy = self._busy or not isinstance(order, (Say, Connect, Preflight))
+        if not isinstance(order, (UpdateRecord, Say)):
+            self._adapters.stop.check()
+        self._busy = self._busy or not isinstance(order, (Say, UseLogins, ChoosePlacements))
         return handler(self, order)
 
     def _each(self, order: Each) -> dict[str, Any]:
         jobs = {node: partial(self._script, node, script) for node, script in order.scripts.items()}
         try:
-            return fan_out(jobs, title=order.title, stop=self._rig.stop, width=order.width, gather=order.gather)
+            return fan_out(jobs, title=order.title, stop=self._adapters.stop, width=order.width, gather=order.gather)
         finally:
             for script in order.scripts.values():
                 with suppress(ValueError):  # still running: this is the second Ctrl-C
@@ -156,38 +156,38 @@ class _Run:
             node=node,
             phase=self._title,
             emit=self._watch,
-            journal=self._rig.journal,
-            stop=self._rig.stop,
+            journal=self._adapters.journal,
+            stop=self._adapters.stop,
         )
 
     def _api(self, order: Api) -> Any:
-        return self._talks.carry_out(order, self._record, self._title, self._watch)
+        return self._api_requests.carry_out(order, self._record, self._title, self._watch)
 
     def _watch(self, event: Event) -> None:
         if event.changed:
             self._note_change()
-        self._rig.emit(event)
+        self._adapters.emit(event)
 
     def _note_change(self) -> None:
         self.changed = self._phase_changed = True
 
-    def _keep(self, order: Keep) -> Record:
+    def _keep(self, order: UpdateRecord) -> Record:
         wanted = order.change(self._record)
         if wanted != self._record:
-            self._record = self._rig.state.save(wanted)
+            self._record = self._adapters.state.save(wanted)
         return self._record
 
-    def _connect(self, order: Connect) -> None:
+    def _connect(self, order: UseLogins) -> None:
         self.sessions.use(order.logins)
 
-    def _preflight(self, order: Preflight) -> dict[str, Any]:
+    def _preflight(self, order: ChoosePlacements) -> dict[str, Any]:
         asked, refused = self._asked(list(order.names))
         jobs = {
             name: partial(machines.preflight, order.names[name], order.known.get(name, {}))
             for name, machines in asked.items()
             if isinstance(machines, Prepares) and not refused
         }
-        answers = fan_out(jobs, title="preflight", stop=self._rig.stop, gather=True)
+        answers = fan_out(jobs, title="preflight", stop=self._adapters.stop, gather=True)
         found = {name: answer for name, answer in answers.items() if answer}
         self._busy = self._busy or bool(found)
         return found or refused
@@ -198,48 +198,48 @@ class _Run:
         refused: dict[str, Any] = {}
         for name in names:
             try:
-                machines[name] = self._rig.machines(name)
+                machines[name] = self._adapters.machines(name)
             except SlothError as error:
                 refused[name] = error
         return machines, refused
 
-    def _supply(self, order: Supply) -> Any:
-        assert self._rig.supply  # noqa: S101  a run without it has no delivery that can grow
-        return self._rig.supply(order.architectures)
+    def _supply(self, order: FetchArtifacts) -> Any:
+        assert self._adapters.supply  # noqa: S101  a run without it has no delivery that can grow
+        return self._adapters.supply(order.architectures)
 
     def _make(self, order: MakeMachines) -> tuple[Any, ...]:
-        return tuple(self._rig.machines(order.provider).apply(order.wanted))
+        return tuple(self._adapters.machines(order.provider).apply(order.wanted))
 
     def _delete(self, order: DeleteMachines) -> None:
         if order.names:
-            self._rig.machines(order.provider).delete(order.names)
+            self._adapters.machines(order.provider).delete(order.names)
             self._note_change()
 
     def _destroy(self, order: DestroyMachines) -> tuple[str, ...]:
-        machines = self._rig.machines(order.provider)
+        machines = self._adapters.machines(order.provider)
         machines.destroy()
         self._note_change()
         return tuple(machines.leftovers())
 
     def _survey(self, order: SurveyMachines) -> tuple[Any, ...]:
-        return tuple(self._rig.machines(order.provider).survey())
+        return tuple(self._adapters.machines(order.provider).survey())
 
     def _together(self, order: Together) -> tuple[Any, ...]:
         for each in order.orders:
-            self._rig.machines(each.provider)  # made here: not for several threads
+            self._adapters.machines(each.provider)  # made here: not for several threads
         jobs = {f"{number} {each.provider}": partial(self._carry_out, each) for number, each in enumerate(order.orders)}
-        return tuple(fan_out(jobs, title=self._title, stop=self._rig.stop).values())
+        return tuple(fan_out(jobs, title=self._title, stop=self._adapters.stop).values())
 
-    def _balance(self, order: Balance) -> str:
-        machines = self._rig.machines(order.provider)
+    def _balance(self, order: BalanceApi) -> str:
+        machines = self._adapters.machines(order.provider)
         if order.ingress is not None and isinstance(machines, Exposes):
             machines.expose(order.ingress)
         if order.forward is not None and isinstance(machines, Forwards):
             machines.forward(order.forward)
         return machines.balance(order.targets) if isinstance(machines, Balancer) else ""
 
-    def _publish(self, order: Publish) -> None:
-        machines = self._rig.machines(order.provider)
+    def _publish(self, order: PublishDns) -> None:
+        machines = self._adapters.machines(order.provider)
         if isinstance(machines, Publishes) and machines.publish(order.wanted, order.before):  # else the spec's check refused it
             self._note_change()
 
@@ -247,22 +247,22 @@ class _Run:
         self._emit("warning" if order.warning else "note", order.text)
 
     def _emit(self, kind: Kind, title: str = "") -> None:
-        self._rig.emit(Event(kind=kind, phase=self._title, title=title or self._title))
+        self._adapters.emit(Event(kind=kind, phase=self._title, title=title or self._title))
 
 
 _HANDLERS: dict[type, Callable[[_Run, Any], Any]] = {
     Each: _Run._each,
     Api: _Run._api,
-    Keep: _Run._keep,
-    Connect: _Run._connect,
-    Preflight: _Run._preflight,
-    Supply: _Run._supply,
+    UpdateRecord: _Run._keep,
+    UseLogins: _Run._connect,
+    ChoosePlacements: _Run._preflight,
+    FetchArtifacts: _Run._supply,
     MakeMachines: _Run._make,
     DeleteMachines: _Run._delete,
     DestroyMachines: _Run._destroy,
     SurveyMachines: _Run._survey,
     Together: _Run._together,
-    Balance: _Run._balance,
-    Publish: _Run._publish,
+    BalanceApi: _Run._balance,
+    PublishDns: _Run._publish,
     Say: _Run._say,
 }

@@ -50,7 +50,7 @@ def read_members(listed: str, health: str, status: str = "", names: Mapping[str,
     return [_member(fields, well, alive, names or {}) for fields in map(_fields, listed.splitlines()) if len(fields) == 6]
 
 
-def at(members: Iterable[Member], peers: Collection[str]) -> Member | None:
+def find_member(members: Iterable[Member], peers: Collection[str]) -> Member | None:
     """The member with one of these peer URLs."""
     return next((member for member in members if not set(peers).isdisjoint(member.peers)), None)
 

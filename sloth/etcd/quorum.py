@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from sloth.errors import KubernetesError
 from sloth.etcd.members import Member
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -40,7 +40,7 @@ class Tally:
     @property
     def members(self) -> str:
         """`3 voting members, 2 healthy, 2 needed`."""
-        return f"{counted(self.voting, 'voting member')}, {str(self).partition(', ')[2]}"
+        return f"{pluralize(self.voting, 'voting member')}, {str(self).partition(', ')[2]}"
 
     def __str__(self) -> str:
         return f"{self.voting} voting, {self.healthy} healthy, {self.needed} needed"
@@ -74,7 +74,7 @@ def tally(members: Sequence[Member]) -> Tally:
     return Tally(voting=len(voters), healthy=sum(member.healthy for member in voters))
 
 
-def take_out(members: Sequence[Member], leaving: Sequence[Member]) -> Verdict:
+def check_removal(members: Sequence[Member], leaving: Sequence[Member]) -> Verdict:
     """Remove members one after the other, in this order: the members before each removal decide about it."""
     after = []
     gone: list[Member] = []
@@ -85,7 +85,7 @@ def take_out(members: Sequence[Member], leaving: Sequence[Member]) -> Verdict:
     return Verdict(now=tally(members), after=tuple(after))
 
 
-def pause(members: Sequence[Member], stopping: Sequence[Member]) -> Verdict:
+def check_pause(members: Sequence[Member], stopping: Sequence[Member]) -> Verdict:
     """Stop members temporarily and together (a reboot, an upgrade): they stay members, so their votes are missing."""
     if not stopping:
         return Verdict(now=tally(members), after=())
@@ -95,7 +95,7 @@ def pause(members: Sequence[Member], stopping: Sequence[Member]) -> Verdict:
     return Verdict(now=tally(members), after=((f"while {', '.join(each.label for each in stopping)} is down", left),))
 
 
-def alone(members: Sequence[Member], survivor: Member) -> str:
+def describe_single_member(members: Sequence[Member], survivor: Member) -> str:
     """What continuing with this member alone means, line by line."""
     now = tally(members)
     answering = 1 + sum(member.answers for member in members if not member.learner and member is not survivor)

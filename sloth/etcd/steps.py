@@ -46,7 +46,7 @@ def members_of(results: Sequence[Result], access: EtcdAccess, names: Mapping[str
     return read_members(listed.out, health.out, status.out, {access.peer(address): name for address, name in names.items()})
 
 
-def look(access: EtcdAccess, server: Node, cluster: Cluster) -> Script[list[Member]]:
+def query_members(access: EtcdAccess, server: Node, cluster: Cluster) -> Script[list[Member]]:
     """The members as seen by that control-plane node, with the names of known nodes. One round trip."""
     known = addresses(cluster)
     results = cast(list[Result], (yield ask_members(access, server.mesh_address, known)))
@@ -78,7 +78,7 @@ def wait_healthy(access: EtcdAccess, address: str, name: str, *, timeout: float 
     )
 
 
-def room(access: EtcdAccess, *, folder: str = SNAPSHOTS) -> Ask:
+def check_snapshot_space(access: EtcdAccess, *, folder: str = SNAPSHOTS) -> Ask:
     """Check for free space before anything starts that saves a snapshot. Changes nothing."""
     data = f"{quote(access.data_dir)}/member/snap/db"
     text = f"""at={quote(folder)}; until [ -e "$at" ]; do at=${{at%/*}}; done

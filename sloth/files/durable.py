@@ -97,7 +97,7 @@ def sync_folder(folder: Path) -> None:
 
 
 @contextmanager
-def guarded(path: Path) -> Iterator[None]:
+def hold_flock(path: Path) -> Iterator[None]:
     """Hold flock(2) on `path`, which is created if missing. If it was deleted while waiting, a new one is taken."""
     while True:
         private(path.parent)
@@ -121,7 +121,7 @@ def _is_still(path: Path, handle: int) -> bool:
 
 
 @contextmanager
-def readable(folder: Path) -> Iterator[None]:
+def explain_read_errors(folder: Path) -> Iterator[None]:
     """Convert errors on reading to StateError: `state/unreadable`."""
     try:
         yield
@@ -136,7 +136,7 @@ def readable(folder: Path) -> Iterator[None]:
 
 
 @contextmanager
-def explained(folder: Path) -> Iterator[None]:
+def explain_write_errors(folder: Path) -> Iterator[None]:
     """Convert errors on writing to StateErrors: `state/disk-full`, `state/not-writable`."""
     try:
         yield

@@ -31,7 +31,7 @@ def age(path: Path) -> float:
     return path.parent.stat().st_mtime - path.stat().st_mtime
 
 
-def there(path: Path) -> bool:
+def folder_exists(path: Path) -> bool:
     """Whether the folder exists. Raises OSError if it cannot be determined, and for a broken link, which may mean a missing
     disk.
     """

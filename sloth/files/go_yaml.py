@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from sloth.files.yaml_nodes import MAX_VALUES, PLAIN, TAG, Budget, Composer, Mark, Node, NotReadable, TooLarge
-from sloth.files.yaml_signs import pasted
+from sloth.files.yaml_signs import explain_pasted_text
 
 __all__ = ["NotReadable", "Values", "decoded", "documents", "nodes"]
 
@@ -173,7 +173,7 @@ def _meant(error: Exception, text: str) -> NotReadable:
     said = str(getattr(error, "problem", "") or getattr(error, "context", ""))
     if "\t" in line[: len(line) - len(line.lstrip())] or "tab character" in said:
         return NotReadable("a tab: YAML is indented with spaces", mark.line + 1, mark.column + 1)
-    strange = pasted(text, mark.line)
+    strange = explain_pasted_text(text, mark.line)
     why = ": ".join(strange) if strange else next(meaning for part, meaning in _MEANING if part in said)
     return NotReadable(why, mark.line + 1, mark.column + 1)
 

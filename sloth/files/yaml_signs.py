@@ -20,7 +20,7 @@ _SIGNS = (
 )
 
 
-def pasted(text: str, line: int) -> tuple[str, str] | None:
+def explain_pasted_text(text: str, line: int) -> tuple[str, str] | None:
     """Description and solution if one of them is in that line (from 0) or the previous one."""
     lines = "\n".join(text.split("\n")[max(0, line - 1) : line + 1])
     return next(((what, cure) for sign, what, cure in _SIGNS if sign.search(lines)), None)

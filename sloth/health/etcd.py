@@ -14,7 +14,7 @@ from typing import Any
 from sloth.health.damage import damage
 from sloth.health.finding import Finding, critical, healthy, unknown, warning
 from sloth.health.view import MEMBERS, STATUS, WORDS, View
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 
 QUOTA = 2 << 30  # bytes: etcd's default --quota-backend-bytes, above which it takes no more writes
 FULL = 80  # percent of the quota in use
@@ -94,7 +94,7 @@ def _number(value: Any) -> int:
     return int(value) if isinstance(value, (int, str)) and str(value).isdigit() else 0
 
 
-def standing(view: View) -> frozenset[str]:
+def responding_nodes(view: View) -> frozenset[str]:
     """Nodes whose own member answers them, with or without quorum."""
     own = {lease.name: lease.mesh_address for lease in view.servers}
     return frozenset(
@@ -104,7 +104,7 @@ def standing(view: View) -> frozenset[str]:
     )
 
 
-def at(found: tuple[Member, ...], address: str) -> Member | None:
+def find_member(found: tuple[Member, ...], address: str) -> Member | None:
     """The member with that mesh address as its peer."""
     return next((each for each in found if address in {_host(url) for url in each.peers}), None)
 
@@ -158,7 +158,7 @@ def _leader(found: tuple[Member, ...], name: str) -> Iterator[Finding]:
     elif len(leaders) > 1:
         yield critical("etcd", "", f"the members disagree about the leader: {len(leaders)} in one term", "sloth recover")
     else:
-        yield healthy("etcd", "", f"{name or 'an unnamed member'} leads {counted(len(found), 'member')}")
+        yield healthy("etcd", "", f"{name or 'an unnamed member'} leads {pluralize(len(found), 'member')}")
 
 
 def _majority(found: tuple[Member, ...]) -> Iterator[Finding]:

@@ -10,7 +10,7 @@ from sloth.health.finding import Finding, critical, healthy, unknown, warning
 from sloth.health.nodes import known_to_kubernetes
 from sloth.health.view import FOLDERS, VOLUMES, View
 from sloth.model.volume import Volume, is_local, read_volume
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 
 # Tab-separated, one PersistentVolume a line; kubectl prints the spec as JSON.
 COLUMNS = '{.metadata.name}{"\\t"}{.metadata.deletionTimestamp}{"\\t"}{.status.phase}{"\\t"}{.spec}{"\\n"}'
@@ -41,7 +41,7 @@ def has_folder_on(volume: Volume, node: str) -> bool:
     return bool(volume.path) and volume.nodes == (node,)
 
 
-def lost(view: View) -> Iterator[tuple[Volume, str]]:
+def find_lost_volumes(view: View) -> Iterator[tuple[Volume, str]]:
     """Each volume whose data is gone, with the evidence."""
     # Existing hosts have no number; their provider does not list one that left the spec, although it is still there.
     present = {x.name for x in view.leases if not x.ordinal or view.machine(x.name) != "missing"}
@@ -62,11 +62,11 @@ def volumes(view: View) -> Iterator[Finding]:
     if not listed:
         return
     found = []
-    for volume, evidence in lost(view):
+    for volume, evidence in find_lost_volumes(view):
         blocks = volume.bound and (volume.needs_path or not view.running.intersection(volume.nodes))
         summary = f"the data of {volume.title} is lost: {evidence}"
         found.append((critical if blocks else warning)("volumes", volume.id, summary, f"sloth volumes reset {volume.id}"))
     for node in view.names:
         if view.machine(node) != "missing" and not view.fact(node).get(FOLDERS) and any(has_folder_on(x, node) for x in listed):
             found.append(unknown("volumes", node, "the folders of its volumes could not be checked", "sloth health"))
-    yield from found or [healthy("volumes", "", f"{counted(len(listed), 'local volume')}, none is lost")]
+    yield from found or [healthy("volumes", "", f"{pluralize(len(listed), 'local volume')}, none is lost")]

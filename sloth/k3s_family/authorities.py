@@ -19,7 +19,7 @@ from typing import cast
 from sloth.certificates.rotation import Authority, Rotation
 from sloth.certificates.steps import published, restart_workloads
 from sloth.k3s_family.prepare import RESTART
-from sloth.k3s_family.state import works
+from sloth.k3s_family.state import ready_condition
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -38,38 +38,38 @@ _NAMES = {
 _WORK = ("trust", "drop")  # the stages in which something is done
 
 
-def paths(flavour: K3sVariant, ending: str) -> dict[str, str]:
+def paths(variant: K3sVariant, ending: str) -> dict[str, str]:
     """Paths of all authorities: `crt` certificates, `key` keys."""
-    return {name: f"{flavour.data}/server/tls/{file}.{ending}" for name, file in _NAMES.items()}
+    return {name: f"{variant.data}/server/tls/{file}.{ending}" for name, file in _NAMES.items()}
 
 
-def has(rotation: Rotation, flavour: K3sVariant) -> Script[bool]:
+def has(rotation: Rotation, variant: K3sVariant) -> Script[bool]:
     """Whether this node started with this stage's bundle: its agent keeps a copy."""
     if rotation.stage not in _WORK:
         return True
-    seen = yield Ask(title="read its authorities", run=_started(rotation, flavour), check=False, expected="")
+    seen = yield Ask(title="read its authorities", run=_started(rotation, variant), check=False, expected="")
     return cast(Result, seen).ok
 
 
-def apply(node: Node, cluster: Cluster, rotation: Rotation, flavour: K3sVariant) -> Script[None]:
+def apply(node: Node, cluster: Cluster, rotation: Rotation, variant: K3sVariant) -> Script[None]:
     """Restart this node with this stage's bundle. The first server loads it for all; repeating that is safe."""
     if rotation.stage not in _WORK:
         return
     if node.name == cluster.control_plane[0].name:
-        look = Ask(title="read the installed authorities", run=_has(rotation, paths(flavour, "crt")["server"]), check=False)
+        look = Ask(title="read the installed authorities", run=_has(rotation, paths(variant, "crt")["server"]), check=False)
         if not cast(Result, (yield look)).ok:
-            yield _load(rotation, flavour)
-    token = flavour.server_token if node.is_control_plane else flavour.agent_token
-    yield [_rename(token, rotation.authorities["server"]), _restart(node, flavour), _arrived(node, rotation, flavour)]
+            yield _load(rotation, variant)
+    token = variant.server_token if node.is_control_plane else variant.agent_token
+    yield [_rename(token, rotation.authorities["server"]), _restart(node, variant), _arrived(node, rotation, variant)]
 
 
-def spread(rotation: Rotation, flavour: K3sVariant) -> Script[None]:
+def spread(rotation: Rotation, variant: K3sVariant) -> Script[None]:
     """Update the namespaces and roll the pods before the old ones are removed."""
     if rotation.stage not in _WORK:
         return
-    steps: list[Step] = [published(rotation.authorities["server"], rotation, flavour.admin)]
+    steps: list[Step] = [published(rotation.authorities["server"], rotation, variant.admin)]
     if rotation.stage == "trust":
-        steps.append(restart_workloads(rotation, flavour.admin))
+        steps.append(restart_workloads(rotation, variant.admin))
     yield steps
 
 
@@ -79,9 +79,9 @@ def _bundle(rotation: Rotation, name: str) -> str:
     return one.new if rotation.stage == "drop" else one.chain
 
 
-def _load(rotation: Rotation, flavour: K3sVariant) -> list[Step]:
+def _load(rotation: Rotation, variant: K3sVariant) -> list[Step]:
     """Load them from a separate folder, because files in use must not be overwritten. The last stage keeps the keys."""
-    at = f"{flavour.data}/server/sloth-authorities"
+    at = f"{variant.data}/server/sloth-authorities"
     steps: list[Step] = [
         Put(path=f"{at}/tls/{file}.crt", content=_bundle(rotation, name), mode=0o600) for name, file in _NAMES.items()
     ]
@@ -90,9 +90,9 @@ def _load(rotation: Rotation, flavour: K3sVariant) -> list[Step]:
         steps += [Put(path=f"{at}/tls/{file}.key", content=key, mode=0o600) for file, key in keys.items()]
     load = Do(
         title="load the authorities into the datastore",
-        run=f"{flavour.binary} certificate rotate-ca {flavour.itself} --path={at} >/dev/null && rm -rf {at}",
+        run=f"{variant.binary} certificate rotate-ca {variant.itself} --path={at} >/dev/null && rm -rf {at}",
         timeout=120.0,
-        hint=f"journalctl -u {flavour.server_unit} -n 50",
+        hint=f"journalctl -u {variant.server_unit} -n 50",
     )
     return [*steps, load]
 
@@ -114,8 +114,8 @@ def fingerprint(authority: Authority) -> str:
     return sha256(b64decode("".join(body.split()))).hexdigest()
 
 
-def _restart(node: Node, flavour: K3sVariant) -> Do:
-    unit = flavour.unit(server=node.is_control_plane)
+def _restart(node: Node, variant: K3sVariant) -> Do:
+    unit = variant.unit(server=node.is_control_plane)
     return Do(
         title=f"restart {unit} with the authorities",
         run=RESTART if node.is_control_plane else f"systemctl restart {unit}",
@@ -124,19 +124,19 @@ def _restart(node: Node, flavour: K3sVariant) -> Do:
     )
 
 
-def _arrived(node: Node, rotation: Rotation, flavour: K3sVariant) -> Wait:
+def _arrived(node: Node, rotation: Rotation, variant: K3sVariant) -> Wait:
     return Wait(
         title=f"wait until {node.name} works with them",
-        until=f"{_started(rotation, flavour)} && {works(node, flavour)}",
+        until=f"{_started(rotation, variant)} && {ready_condition(node, variant)}",
         timeout=420.0,
         diagnose=WHY,
-        hint=f"sloth ssh {node.name} -- journalctl -u {flavour.unit(server=node.is_control_plane)} -n 100; "
+        hint=f"sloth ssh {node.name} -- journalctl -u {variant.unit(server=node.is_control_plane)} -n 100; "
         "then sloth certs rotate --ca",
     )
 
 
-def _started(rotation: Rotation, flavour: K3sVariant) -> str:
-    return _has(rotation, f"{flavour.data}/agent/server-ca.crt")
+def _started(rotation: Rotation, variant: K3sVariant) -> str:
+    return _has(rotation, f"{variant.data}/agent/server-ca.crt")
 
 
 def _has(rotation: Rotation, file: str) -> str:

@@ -28,9 +28,9 @@ _ETCD_AUTHORITIES = {"etcd server CA": "server-ca", "etcd peer CA": "peer-ca"}
 _AGENT = {"kubelet client": "client-kubelet", "kubelet server": "serving-kubelet", "kube-proxy": "client-kube-proxy"}
 
 
-def files(flavour: K3sVariant) -> list[CertificateFile]:
+def files(variant: K3sVariant) -> list[CertificateFile]:
     """All certificates: those of servers, then those of every node's agent."""
-    tls, agent = f"{flavour.data}/server/tls", f"{flavour.data}/agent"
+    tls, agent = f"{variant.data}/server/tls", f"{variant.data}/agent"
     leaves = [(tls, _LEAVES), (f"{tls}/etcd", _ETCD_LEAVES)]
     signers = [(tls, _AUTHORITIES), (f"{tls}/etcd", _ETCD_AUTHORITIES)]
     return [
@@ -44,17 +44,17 @@ def files(flavour: K3sVariant) -> list[CertificateFile]:
     ]
 
 
-def renew(node: Node, cluster: Cluster, flavour: K3sVariant) -> Script[None]:
+def renew(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
     """Stop the service, renew the certificates and keys of all components, start it, and wait until the node works."""
-    unit = flavour.unit(server=node.is_control_plane)
+    unit = variant.unit(server=node.is_control_plane)
     yield [
         Do(
             title="renew certificates",
             # Started again whatever came of it: a server must not stay down because its certificates could not be renewed.
-            run=f"systemctl stop {unit}; {flavour.binary} certificate rotate >/dev/null; code=$?; "
+            run=f"systemctl stop {unit}; {variant.binary} certificate rotate >/dev/null; code=$?; "
             f"systemctl start --no-block {unit}; [ $code = 0 ] || {{ {WHY} >&2; false; }}",
             timeout=180.0,
-            hint=f"{flavour.name} certificate check --output table",
+            hint=f"{variant.name} certificate check --output table",
         ),
-        wait_working(node, flavour, title="wait until the node works with its new certificates"),
+        wait_working(node, variant, title="wait until the node works with its new certificates"),
     ]

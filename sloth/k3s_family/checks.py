@@ -14,18 +14,18 @@ from sloth.node_setup.own_flags import OWN_FLAGS
 _OWN = {**OWN_FLAGS, "apiServer": OWN_FLAGS["apiServer"] | {"advertise-port", "encryption-provider-config"}}
 
 
-def problems(spec: ClusterSpec, flavour: K3sVariant) -> list[SlothError]:
+def problems(spec: ClusterSpec, variant: K3sVariant) -> list[SlothError]:
     """Every problem, in spec order."""
     found: list[SlothError] = []
     for part, flags in spec.kubernetes.args.items():
-        found += _flags(part, flags, flavour)
-    found += _fields("spec.kubernetes.kubelet.config", spec.kubernetes.kubelet, flavour)
+        found += _flags(part, flags, variant)
+    found += _fields("spec.kubernetes.kubelet.config", spec.kubernetes.kubelet, variant)
     for pool in spec.pools:
-        found += _fields(f"spec.pools[{pool.name}].kubelet", pool.kubelet, flavour)
+        found += _fields(f"spec.pools[{pool.name}].kubelet", pool.kubelet, variant)
     return found
 
 
-def _flags(part: str, flags: Mapping[str, str], flavour: K3sVariant) -> Iterator[SlothError]:
+def _flags(part: str, flags: Mapping[str, str], variant: K3sVariant) -> Iterator[SlothError]:
     where = f"spec.kubernetes.{part}.args"
     for flag in flags:
         # A sign at the end would be read as "put before" or "add to" (k3s-io/k3s: pkg/util/args.go).
@@ -39,18 +39,18 @@ def _flags(part: str, flags: Mapping[str, str], flavour: K3sVariant) -> Iterator
         elif flag in _OWN.get(part, ()):
             yield ConfigError(
                 "kubernetes/own-flag",
-                f"{where}: {flavour.name} or sloth sets flag `{flag}`; remove it from the spec",
+                f"{where}: {variant.name} or sloth sets flag `{flag}`; remove it from the spec",
                 where=f"{where}.{flag}",
                 hint=f"remove `{flag}`",
             )
 
 
-def _fields(where: str, fields: Mapping[str, Any], flavour: K3sVariant) -> Iterator[SlothError]:
+def _fields(where: str, fields: Mapping[str, Any], variant: K3sVariant) -> Iterator[SlothError]:
     for name in ("cgroupDriver", "containerRuntimeEndpoint", "staticPodPath"):
         if name in fields:
             yield ConfigError(
                 "kubernetes/own-kubelet-field",
-                f"{where}: {flavour.name} sets field `{name}`; remove it from the spec",
+                f"{where}: {variant.name} sets field `{name}`; remove it from the spec",
                 where=f"{where}.{name}",
                 hint=f"remove `{name}`",
             )

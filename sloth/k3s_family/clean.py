@@ -18,41 +18,41 @@ from sloth.node_setup.sweep import sweep_network
 from sloth.node_setup.text import HOSTING
 
 
-def stop_all(flavour: K3sVariant) -> str:
+def stop_all(variant: K3sVariant) -> str:
     """Shell text that stops its processes and removes its mounts and interfaces."""
-    units = f"{flavour.server_unit} {flavour.agent_unit}"
-    return TEXTS.text("stop-all.sh", UNITS=units, DATA=flavour.data, PUT_BACK=PUT_BACK, MOUNTS=HOSTING.text("mounts.sh"))
+    units = f"{variant.server_unit} {variant.agent_unit}"
+    return TEXTS.text("stop-all.sh", UNITS=units, DATA=variant.data, PUT_BACK=PUT_BACK, MOUNTS=HOSTING.text("mounts.sh"))
 
 
-def reset(node: Node, cluster: Cluster, flavour: K3sVariant) -> Do:
+def reset(node: Node, cluster: Cluster, variant: K3sVariant) -> Do:
     """Undo an interrupted creation or join, including the etcd membership."""
     others = [other for other in cluster.control_plane if other.name != node.name] if node.is_control_plane else []
     text = TEXTS.text(
         "reset.sh",
-        PEERS=",".join(flavour.etcd.client(other.mesh_address) for other in others),
+        PEERS=",".join(variant.etcd.client(other.mesh_address) for other in others),
         ADDRESS=node.mesh_address,
-        DATA=flavour.data,
-        NOTE=flavour.note,
-        MEMBERSHIP=flavour.membership,
-        STOP_ALL=stop_all(flavour),
+        DATA=variant.data,
+        NOTE=variant.note,
+        MEMBERSHIP=variant.membership,
+        STOP_ALL=stop_all(variant),
     )
     return Do(title="undo an interrupted join", run=f"sh -c {quote(text)}", timeout=180.0, hint="sloth up")
 
 
-def host_paths(node: Node, cluster: Cluster, flavour: K3sVariant) -> list[str]:
+def host_paths(node: Node, cluster: Cluster, variant: K3sVariant) -> list[str]:
     """What the supervisor and sloth's commands write on a host."""
-    units = [f"/etc/systemd/system/{unit}.service" for unit in (flavour.server_unit, flavour.agent_unit)]
+    units = [f"/etc/systemd/system/{unit}.service" for unit in (variant.server_unit, variant.agent_unit)]
     own = [
-        f"/etc/sloth/{flavour.name}",
-        f"/var/lib/sloth/{flavour.name}-reset.log",
+        f"/etc/sloth/{variant.name}",
+        f"/var/lib/sloth/{variant.name}-reset.log",
         "/etc/rancher/node",
         "/run/k3s",
         "/run/flannel",
     ]
     programs = [each.path for each in cluster.delivery.artifacts if each.path and node.role in each.roles]
-    return [*units, *own, *programs, "/usr/local/bin/kubectl", flavour.binary, flavour.etc, flavour.data]
+    return [*units, *own, *programs, "/usr/local/bin/kubectl", variant.binary, variant.etc, variant.data]
 
 
-def remove(flavour: K3sVariant) -> Script[None]:
+def remove(variant: K3sVariant) -> Script[None]:
     """Stop everything on the host, and take it out of the kernel."""
-    yield [Do(title=f"stop {flavour.name}", run=f"sh -c {quote(stop_all(flavour))}", hint="sloth down"), sweep_network()]
+    yield [Do(title=f"stop {variant.name}", run=f"sh -c {quote(stop_all(variant))}", hint="sloth down"), sweep_network()]

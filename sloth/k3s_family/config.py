@@ -28,7 +28,7 @@ _COMPONENTS = {
     "scheduler": "kube-scheduler-arg",
     "etcd": "etcd-arg",
 }
-# What a machine's profile may ask of kube-proxy, as flags: these flavours take no KubeProxyConfiguration.
+# What a machine's profile may ask of kube-proxy, as flags: these variants take no KubeProxyConfiguration.
 _PROXY_FLAGS = {("mode",): "proxy-mode", ("conntrack", "maxPerCore"): "conntrack-max-per-core"}
 # The supervisor finds out itself what the host's cgroups allow, and tells containerd and the kubelet the same.
 _LEFT_TO_IT = ("cgroupDriver",)
@@ -50,8 +50,8 @@ def kubelet_text(node: Node, cluster: Cluster) -> str:
     return kubelet_file(kubelet(node, cluster))
 
 
-def config_text(node: Node, cluster: Cluster, flavour: K3sVariant, own: Mapping[str, Any]) -> str:
-    """config.yaml of this node; `own` has the flavour's keys. Contains no secrets: tokens are in separate files."""
+def config_text(node: Node, cluster: Cluster, variant: K3sVariant, own: Mapping[str, Any]) -> str:
+    """config.yaml of this node; `own` has the variant's keys. Contains no secrets: tokens are in separate files."""
     both = {
         "node-name": node.name,
         "node-ip": node.mesh_address,
@@ -61,15 +61,15 @@ def config_text(node: Node, cluster: Cluster, flavour: K3sVariant, own: Mapping[
         "kube-proxy-arg": _proxy(node, cluster),
     }
     if not node.is_control_plane:
-        return yaml_text({**_filled(both), "token-file": flavour.agent_token, **own})
-    return yaml_text({**_filled(both), **_server(node, cluster, flavour), **own})
+        return yaml_text({**_filled(both), "token-file": variant.agent_token, **own})
+    return yaml_text({**_filled(both), **_server(node, cluster, variant), **own})
 
 
-def _server(node: Node, cluster: Cluster, flavour: K3sVariant) -> dict[str, Any]:
+def _server(node: Node, cluster: Cluster, variant: K3sVariant) -> dict[str, Any]:
     network = cluster.spec.network
     return {
-        "token-file": flavour.server_token,
-        "agent-token-file": flavour.agent_token,
+        "token-file": variant.server_token,
+        "agent-token-file": variant.agent_token,
         "advertise-address": node.mesh_address,
         "tls-san": names(node, cluster),
         "write-kubeconfig-mode": "0600",
@@ -128,10 +128,10 @@ def _filled(values: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def founding_text(found: Mapping[str, Any]) -> str:
-    """Membership file of the node that creates the cluster; `found` is the flavour's key."""
+    """Membership file of the node that creates the cluster; `found` is the variant's key."""
     return yaml_text(found) if found else "# founds the cluster\n"
 
 
-def joining_text(flavour: K3sVariant) -> str:
+def joining_text(variant: K3sVariant) -> str:
     """Membership file of all other nodes. A server with etcd data uses it only to rejoin (docs.k3s.io)."""
-    return yaml_text({"server": flavour.join_url})
+    return yaml_text({"server": variant.join_url})

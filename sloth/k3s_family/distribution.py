@@ -16,7 +16,7 @@ from sloth.k3s_family import tokens as token_rotation
 from sloth.k3s_family.config import disabled
 from sloth.k3s_family.prepare import TEXTS, prepare_steps
 from sloth.k3s_family.releases import Downloads, Release
-from sloth.k3s_family.state import taken_out
+from sloth.k3s_family.state import removed_condition
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.artifact import Need
 from sloth.model.cluster import Cluster
@@ -29,16 +29,26 @@ from sloth.model.step import Script, Step
 from sloth.node_setup.host import HOST_TOOLS
 from sloth.node_setup.kubectl.leave import leave
 
+_VARIANT_NAMES = ("variant", "flavour")
+
 
 class K3sFamily(Distribution):
     """Base class of the K3s and RKE2 plugins."""
 
-    flavour: ClassVar[K3sVariant]
+    variant: ClassVar[K3sVariant]
     releases: ClassVar[Sequence[Release]]  # newest first
     downloads: ClassVar[Downloads]
     founding: ClassVar[Mapping[str, Any]] = {}  # keys of the configuration that found a cluster
-    disable_example: ClassVar[Sequence[str]]  # components that the flavour brings, as its documentation names them
+    disable_example: ClassVar[Sequence[str]]  # components that the variant brings, as its documentation names them
     packages = tuple(HOST_TOOLS.values())
+
+    def __init_subclass__(cls) -> None:
+        """Plugins may set and read `variant` under its former name."""
+        super().__init_subclass__()
+        for name in _VARIANT_NAMES:
+            if name in vars(cls):
+                for alias in _VARIANT_NAMES:
+                    setattr(cls, alias, vars(cls)[name])
 
     @abstractmethod
     def own_settings(self, node: Node, cluster: Cluster) -> Mapping[str, Any]:
@@ -66,22 +76,22 @@ class K3sFamily(Distribution):
 
     def kubelet_unit(self, role: Role) -> str:
         """The supervisor's unit, which runs the kubelet."""
-        return self.flavour.unit(server=role == "control-plane")
+        return self.variant.unit(server=role == "control-plane")
 
     def versions(self) -> Sequence[str]:
         """Known exact versions, newest first: `v1.36.2+k3s1`."""
         return tuple(release.version for release in self.releases)
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
-        return checks.problems(spec, self.flavour)
+        return checks.problems(spec, self.variant)
 
     def needs(self, version: str) -> Sequence[Need]:
         """The supervisor and its files. Raises KeyError for a version that `release` does not accept."""
-        return releases.needs(releases.find(version, self.releases), self.flavour, self.downloads)
+        return releases.needs(releases.find(version, self.releases), self.variant, self.downloads)
 
     def older_needs(self, version: str) -> Sequence[Need]:
         """Images that only older clusters use."""
-        return releases.older_needs(releases.find(version, self.releases), self.flavour, self.downloads)
+        return releases.older_needs(releases.find(version, self.releases), self.variant, self.downloads)
 
     def release(self, asked: str) -> str:
         """Accept any patch of a known minor version."""
@@ -89,113 +99,113 @@ class K3sFamily(Distribution):
 
     def probe(self) -> str:
         """State, version, units; on servers also the API server, etcd and the nodes that Kubernetes knows."""
-        flavour = self.flavour
+        variant = self.variant
         return TEXTS.text(
             "probe.sh",
-            NAME=flavour.name,
-            DATA=flavour.data,
-            MEMBERSHIP=flavour.membership,
-            NOTE=flavour.note,
-            BINARY=flavour.binary,
-            VERSION_NOTE=flavour.version_note,
-            SERVER_UNIT=flavour.server_unit,
-            AGENT_UNIT=flavour.agent_unit,
-            PORT=str(flavour.admin.port),
-            KUBECTL=flavour.kubectl,
-            ADMIN=flavour.admin.flags,
-            TAKEN_OUT=taken_out(flavour),
+            NAME=variant.name,
+            DATA=variant.data,
+            MEMBERSHIP=variant.membership,
+            NOTE=variant.note,
+            BINARY=variant.binary,
+            VERSION_NOTE=variant.version_note,
+            SERVER_UNIT=variant.server_unit,
+            AGENT_UNIT=variant.agent_unit,
+            PORT=str(variant.admin.port),
+            KUBECTL=variant.kubectl,
+            ADMIN=variant.admin.flags,
+            TAKEN_OUT=removed_condition(variant),
         )
 
     def prepare(self, node: Node, cluster: Cluster) -> Sequence[Step]:
         return prepare_steps(
             node,
             cluster,
-            self.flavour,
+            self.variant,
             own=self.own_settings(node, cluster),
             host=self.own_host(node, cluster),
             sysctl=self.own_sysctl(cluster),
         )
 
     def first_server(self, node: Node, cluster: Cluster) -> Script[None]:
-        return member.found(node, cluster, self.flavour, self.founding)
+        return member.found(node, cluster, self.variant, self.founding)
 
     def join_info(self, node: Node, cluster: Cluster) -> Script[JoinInfo]:
-        return member.join_info(node, cluster, self.flavour)
+        return member.join_info(node, cluster, self.variant)
 
     def join(self, node: Node, cluster: Cluster, info: JoinInfo) -> Script[None]:
-        return member.join(node, cluster, info, self.flavour)
+        return member.join(node, cluster, info, self.variant)
 
     def settle(self, server: Node, cluster: Cluster) -> Script[None]:
-        return self.flavour.settling(disabled(cluster.spec)).settle(cluster)
+        return self.variant.settling(disabled(cluster.spec)).settle(cluster)
 
     def evict(self, server: Node, name: str, cluster: Cluster) -> Script[None]:
         """Remove from Kubernetes, then etcd. Its unit does not start again after its member was removed."""
         return leave(server, name, cluster, kubectl=self.kubectl(), etcd=self.etcd_access())
 
     def remove(self, node: Node, cluster: Cluster) -> Script[None]:
-        return clean.remove(self.flavour)
+        return clean.remove(self.variant)
 
     def host_paths(self, node: Node, cluster: Cluster) -> Sequence[str]:
-        return clean.host_paths(node, cluster, self.flavour)
+        return clean.host_paths(node, cluster, self.variant)
 
     def kubeconfig(self, server: Node, cluster: Cluster) -> Script[Secret]:
         """The administrator's kubeconfig. Its server is the node itself, which the caller replaces."""
-        return member.kubeconfig(self.flavour)
+        return member.kubeconfig(self.variant)
 
     def etcd_access(self) -> EtcdAccess:
-        return self.flavour.etcd
+        return self.variant.etcd
 
     def kubectl(self) -> str:
-        return f"kubectl {self.flavour.admin.quick}"
+        return f"kubectl {self.variant.admin.quick}"
 
     def ctr(self) -> str:
-        return self.flavour.containerd
+        return self.variant.containerd
 
     def certificates(self) -> Sequence[CertificateFile]:
-        return certs.files(self.flavour)
+        return certs.files(self.variant)
 
     def renew(self, node: Node, cluster: Cluster) -> Script[None]:
-        return certs.renew(node, cluster, self.flavour)
+        return certs.renew(node, cluster, self.variant)
 
     def new_tokens(self, node: Node, cluster: Cluster, tokens: JoinTokens) -> Script[Secret]:
-        return token_rotation.renew(node, cluster, tokens, self.flavour)
+        return token_rotation.renew(node, cluster, tokens, self.variant)
 
     def take_tokens(self, node: Node, cluster: Cluster, tokens: JoinTokens) -> Script[None]:
-        return token_rotation.take(node, tokens, self.flavour)
+        return token_rotation.take(node, tokens, self.variant)
 
     def renew_worker(self, node: Node, cluster: Cluster) -> Script[None]:
         """Agents renew their certificates when they start; they are valid for a year."""
-        return certs.renew(node, cluster, self.flavour)
+        return certs.renew(node, cluster, self.variant)
 
     def authorities(self) -> Mapping[str, str]:
-        return authorities.paths(self.flavour, "crt")
+        return authorities.paths(self.variant, "crt")
 
     def authority_keys(self) -> Mapping[str, str]:
-        return authorities.paths(self.flavour, "key")
+        return authorities.paths(self.variant, "key")
 
     def has_authorities(self, node: Node, rotation: Rotation) -> Script[bool]:
-        return authorities.has(rotation, self.flavour)
+        return authorities.has(rotation, self.variant)
 
     def apply_authorities(self, node: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
-        return authorities.apply(node, cluster, rotation, self.flavour)
+        return authorities.apply(node, cluster, rotation, self.variant)
 
     def spread_authorities(self, server: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
-        return authorities.spread(rotation, self.flavour)
+        return authorities.spread(rotation, self.variant)
 
     def rotate_secret_key(self, server: Node, cluster: Cluster) -> Script[bool]:
-        return encryption.rotate(server, self.flavour)
+        return encryption.rotate(server, self.variant)
 
     def take_secret_key(self, node: Node, cluster: Cluster) -> Script[None]:
-        return encryption.take(node, cluster, self.flavour)
+        return encryption.take(node, cluster, self.variant)
 
     def await_secret_key(self, server: Node, cluster: Cluster) -> Script[None]:
-        return encryption.agree(self.flavour)
+        return encryption.agree(self.variant)
 
     def preload(self, node: Node, cluster: Cluster) -> Sequence[Step]:
-        return upgrade.preload(node, cluster, self.flavour)
+        return upgrade.preload(node, cluster, self.variant)
 
     def upgrade(self, node: Node, cluster: Cluster, *, first: bool) -> Script[None]:
-        return upgrade.upgrade(node, cluster, self.flavour)
+        return upgrade.upgrade(node, cluster, self.variant)
 
     def settings_applied(self, facts: Facts, cluster: Cluster) -> bool:
         """Whether the supervisor started with the current files."""
@@ -203,31 +213,31 @@ class K3sFamily(Distribution):
 
     def apply_settings(self, node: Node, cluster: Cluster) -> Script[None]:
         """Restart the supervisor if `prepare` could not."""
-        return upgrade.restart(node, cluster, self.flavour)
+        return upgrade.restart(node, cluster, self.variant)
 
     def components(self, version: str) -> Mapping[str, Sequence[str]]:
         """CoreDNS and metrics-server, with the versions in the release notes."""
         parts = next((release.parts for release in self.releases if release.version == version), {})
-        named = {self.flavour.coredns: "CoreDNS", self.flavour.metrics: "metrics-server"}
+        named = {self.variant.coredns: "CoreDNS", self.variant.metrics: "metrics-server"}
         return {workload: (parts[part],) for workload, part in named.items() if part in parts}
 
     def backup_paths(self) -> Sequence[str]:
-        return restore.backup_paths(self.flavour)
+        return restore.backup_paths(self.variant)
 
     def halt(self, node: Node, cluster: Cluster) -> Script[None]:
-        return restore.halt(node, self.flavour)
+        return restore.halt(node, self.variant)
 
     def restore(self, node: Node, cluster: Cluster, snapshot: str) -> Script[None]:
-        return restore.restore(node, cluster, snapshot, self.flavour)
+        return restore.restore(node, cluster, snapshot, self.variant)
 
     def force_alone(self, node: Node, cluster: Cluster) -> Script[None]:
-        return restore.force_alone(node, cluster, self.flavour)
+        return restore.force_alone(node, cluster, self.variant)
 
     def revive(self, node: Node, cluster: Cluster) -> Script[None]:
-        return restore.revive(node, self.flavour, cluster.spec.network.cni)
+        return restore.revive(node, self.variant, cluster.spec.network.cni)
 
     def belongs(self, node: Node, cluster: Cluster, info: JoinInfo) -> Script[bool]:
-        return restore.belongs(info, self.flavour)
+        return restore.belongs(info, self.variant)
 
     def scratch_etcd(self, cluster: Cluster) -> tuple[str, str]:
         return restore.scratch_etcd()

@@ -22,38 +22,38 @@ from sloth.model.node import Node
 from sloth.model.step import Ask, Do, Result, Script, Wait
 from sloth.node_setup.admin import WHY
 
-_PATIENCE = 3600.0  # seconds: some five Secrets are written anew in a second
+_PATIENCE = 3600.0  # seconds: some five Secrets are rewritten in a second
 _NEXT = {"start": "prepare", "reencrypt_finished": "prepare", "prepare": "rotate", "rotate": "reencrypt"}
 _TITLES = {"prepare": "create a new key", "rotate": "encrypt with the new key", "reencrypt": "rewrite all Secrets"}
 _WRITING = ("reencrypt_request", "reencrypt_active")
 
 
-def rotate(node: Node, flavour: K3sVariant) -> Script[bool]:
+def rotate(node: Node, variant: K3sVariant) -> Script[bool]:
     """Start the next stage on one server; return whether another one follows.
 
     If servers differ, or one is still writing, an earlier run was interrupted: all restart first. A server that was writing then
     returns to the previous stage, in which all servers have both keys.
     """
-    status = _status(flavour)
+    status = _status(variant)
     told = Wait(
         title="wait for the state of the encryption keys",
         until=f"{status} 2>/dev/null | grep -q '\"stage\"'",
         diagnose=f"{status}; {WHY}",
-        hint=f"sloth ssh {node.name} -- journalctl -u {flavour.server_unit} -n 50",
+        hint=f"sloth ssh {node.name} -- journalctl -u {variant.server_unit} -n 50",
     )
     ask = Ask(
         title="read the stage of the key rotation", run=f'echo "$({status})"', expected='{"stage": "start", "hashmatch": true}'
     )
-    said = _read(cast(list[Result], (yield [told, ask]))[1].out, node, flavour)
+    said = _read(cast(list[Result], (yield [told, ask]))[1].out, node, variant)
     stage = str(said["stage"])
     if stage in _WRITING or not said.get("hashmatch"):
         return stage != "reencrypt_finished"
     verb = _NEXT[stage]
     yield Do(
         title=_TITLES[verb],
-        run=f"{flavour.binary} secrets-encrypt {verb} {flavour.itself} >/dev/null",
+        run=f"{variant.binary} secrets-encrypt {verb} {variant.itself} >/dev/null",
         timeout=120.0,
-        hint=f"sloth ssh {node.name} -- journalctl -u {flavour.server_unit} -n 50",
+        hint=f"sloth ssh {node.name} -- journalctl -u {variant.server_unit} -n 50",
     )
     if verb != "reencrypt":
         return True
@@ -68,49 +68,49 @@ def rotate(node: Node, flavour: K3sVariant) -> Script[bool]:
     return False
 
 
-def take(node: Node, cluster: Cluster, flavour: K3sVariant) -> Script[None]:
+def take(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
     """Restart this server, which loads the keys when it starts, and wait until its API server has them."""
     restart = Do(
-        title=f"restart {flavour.server_unit} with the keys",
+        title=f"restart {variant.server_unit} with the keys",
         run=RESTART,
         timeout=1500.0,
-        hint=f"journalctl -u {flavour.server_unit} -n 100",
+        hint=f"journalctl -u {variant.server_unit} -n 100",
     )
     has = Wait(
         title="wait until the API server has the keys",
-        until=_loaded(flavour),
+        until=_loaded(variant),
         timeout=180.0,
         every=2.0,
-        diagnose=f"{_status(flavour)}; {WHY}",
-        hint=f"sloth ssh {node.name} -- journalctl -u {flavour.server_unit} -n 50",
+        diagnose=f"{_status(variant)}; {WHY}",
+        hint=f"sloth ssh {node.name} -- journalctl -u {variant.server_unit} -n 50",
     )
-    yield [restart, wait_working(node, flavour), has]
+    yield [restart, wait_working(node, variant), has]
 
 
-def agree(flavour: K3sVariant) -> Script[None]:
+def agree(variant: K3sVariant) -> Script[None]:
     """Wait until every server has the same keys."""
     yield Wait(
         title="wait until all servers have the same keys",
-        until=f"{_status(flavour)} 2>/dev/null | grep -qE '\"hashmatch\": ?true'",
+        until=f"{_status(variant)} 2>/dev/null | grep -qE '\"hashmatch\": ?true'",
         timeout=120.0,
-        diagnose=_status(flavour),
+        diagnose=_status(variant),
         hint="sloth certs rotate --encryption-key",
     )
 
 
-def _status(flavour: K3sVariant) -> str:
-    return f"{flavour.binary} secrets-encrypt status {flavour.itself} --output json"
+def _status(variant: K3sVariant) -> str:
+    return f"{variant.binary} secrets-encrypt status {variant.itself} --output json"
 
 
-def _loaded(flavour: K3sVariant) -> str:
+def _loaded(variant: K3sVariant) -> str:
     """Shell condition: this node's API server uses the current file."""
-    kube = f"kubectl --kubeconfig {flavour.kubeconfig} --cache-dir /run/sloth/kubectl --request-timeout=10s"
-    digest = f"$(sha256sum <{flavour.data}/server/cred/encryption-config.json | cut -d' ' -f1)"
+    kube = f"kubectl --kubeconfig {variant.kubeconfig} --cache-dir /run/sloth/kubectl --request-timeout=10s"
+    digest = f"$(sha256sum <{variant.data}/server/cred/encryption-config.json | cut -d' ' -f1)"
     metric = "apiserver_encryption_config_controller_last_config_info"
     return f'{kube} get --raw /metrics 2>/dev/null | grep "^{metric}" | grep -qF "sha256:{digest}"'
 
 
-def _read(text: str, node: Node, flavour: K3sVariant) -> Mapping[str, Any]:
+def _read(text: str, node: Node, variant: K3sVariant) -> Mapping[str, Any]:
     try:
         said = json.loads(text)
     except ValueError:
@@ -118,9 +118,9 @@ def _read(text: str, node: Node, flavour: K3sVariant) -> Mapping[str, Any]:
     if not isinstance(said, dict) or said.get("stage") not in (*_NEXT, *_WRITING):
         raise KubernetesError(
             "encryption/unknown-stage",
-            f"{flavour.name} on {node.name} does not report the stage of its key rotation",
+            f"{variant.name} on {node.name} does not report the stage of its key rotation",
             detail=text,
             where=node.name,
-            hint=f"sloth ssh {node.name} -- {flavour.name} secrets-encrypt status",
+            hint=f"sloth ssh {node.name} -- {variant.name} secrets-encrypt status",
         )
     return said

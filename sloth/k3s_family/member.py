@@ -18,7 +18,7 @@ from sloth.contracts.distribution import JoinInfo
 from sloth.errors import KubernetesError
 from sloth.k3s_family.clean import reset
 from sloth.k3s_family.config import founding_text, joining_text
-from sloth.k3s_family.state import PORTS, look, note_member, revive, start, wait_last_run, wait_working, works
+from sloth.k3s_family.state import PORTS, ask_state, note_member, ready_condition, revive, start, wait_last_run, wait_working
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -31,32 +31,32 @@ from sloth.node_setup.slow_api import comes_up
 _TOKEN = re.compile(r"^K10([0-9a-f]{64})::server:(\S+)$", re.M)
 
 
-def found(node: Node, cluster: Cluster, flavour: K3sVariant, word: Mapping[str, Any]) -> Script[None]:
+def found(node: Node, cluster: Cluster, variant: K3sVariant, word: Mapping[str, Any]) -> Script[None]:
     """Create the cluster here. Skips a finished node, completes one that is coming up, and repeats other interrupted attempts."""
     cni = cluster.spec.network.cni
-    seen = cast(Result, (yield look(node, flavour))).out.splitlines()
+    seen = cast(Result, (yield ask_state(node, variant))).out.splitlines()
     if "member" in seen:
-        yield [revive(node, flavour, cni)]
+        yield [revive(node, variant, cni)]
         return
-    last: list[Step] = [Put(path=flavour.membership, content=joining_text(flavour), mode=0o600), note_member("first", flavour)]
+    last: list[Step] = [Put(path=variant.membership, content=joining_text(variant), mode=0o600), note_member("first", variant)]
     if "answers" in seen:
-        yield [wait_working(node, flavour, cni), *last]
+        yield [wait_working(node, variant, cni), *last]
         return
-    if "started" in seen and "left" in seen and (yield from comes_up(node, wait_last_run(node, flavour, cni))):
+    if "started" in seen and "left" in seen and (yield from comes_up(node, wait_last_run(node, variant, cni))):
         yield last
         return
     error = None if "left" in seen else taken_port(node, seen, PORTS)
     if error:
         raise error
     # Nothing of value can be lost: no node but this one was ever a member, and its API never answered.
-    before: list[Step] = [reset(node, cluster, flavour)] if "left" in seen else []
-    membership = Put(path=flavour.membership, content=founding_text(word), mode=0o600)
-    yield [*before, *_make_tokens(flavour), membership, start(node, flavour), wait_working(node, flavour, cni), *last]
+    before: list[Step] = [reset(node, cluster, variant)] if "left" in seen else []
+    membership = Put(path=variant.membership, content=founding_text(word), mode=0o600)
+    yield [*before, *_make_tokens(variant), membership, start(node, variant), wait_working(node, variant, cni), *last]
 
 
-def _make_tokens(flavour: K3sVariant) -> list[Step]:
+def _make_tokens(variant: K3sVariant) -> list[Step]:
     """Generate tokens of 256 random bits on the node, without showing them."""
-    return [_make_token(path) for path in (flavour.server_token, flavour.agent_token)]
+    return [_make_token(path) for path in (variant.server_token, variant.agent_token)]
 
 
 def _make_token(path: str) -> Do:
@@ -69,13 +69,13 @@ def _make_token(path: str) -> Do:
     )
 
 
-def join_info(node: Node, cluster: Cluster, flavour: K3sVariant) -> Script[JoinInfo]:
+def join_info(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[JoinInfo]:
     """The agents' token, the hash of the cluster's CA and, while control-plane nodes are missing, the servers' token."""
-    full = f"{flavour.data}/server/token"
+    full = f"{variant.data}/server/token"
     steps: list[Step] = [
-        Wait(title="wait for the Kubernetes API", until=flavour.admin.api_answers, diagnose=WHY, hint="sloth status"),
+        Wait(title="wait for the Kubernetes API", until=variant.admin.api_answers, diagnose=WHY, hint="sloth status"),
         Ask(title="read the server token", run=f"cat {full}", secret=True, expected=f"K10{'0' * 64}::server:predicted"),
-        Ask(title="read the agent token", run=f"cat {flavour.agent_token}", secret=True, expected="predicted"),
+        Ask(title="read the agent token", run=f"cat {variant.agent_token}", secret=True, expected="predicted"),
     ]
     _, server, agent = cast(list[Result], (yield steps))
     parts = _TOKEN.search(server.out)
@@ -84,48 +84,48 @@ def join_info(node: Node, cluster: Cluster, flavour: K3sVariant) -> Script[JoinI
             "kubernetes/no-join-token",
             f"{node.name} returned no usable join token",
             where=node.name,
-            hint=f"sloth ssh {node.name} -- ls -l {full} {flavour.agent_token}",
+            hint=f"sloth ssh {node.name} -- ls -l {full} {variant.agent_token}",
         )
     more_servers = any(cluster.fact(other.name).get("kube.state") != "joined" for other in cluster.control_plane)
     key = Secret(parts[2])
     return JoinInfo(token=Secret(agent.out.strip()), ca_hash=parts[1], certificate_key=key if more_servers else None)
 
 
-def join(node: Node, cluster: Cluster, info: JoinInfo, flavour: K3sVariant) -> Script[None]:
+def join(node: Node, cluster: Cluster, info: JoinInfo, variant: K3sVariant) -> Script[None]:
     """Join this node. Completes an interrupted attempt if it works, else undoes and repeats it."""
     cni = cluster.spec.network.cni
-    seen = cast(Result, (yield look(node, flavour))).out.splitlines()
+    seen = cast(Result, (yield ask_state(node, variant))).out.splitlines()
     if "member" in seen:
-        yield revive(node, flavour, cni)
+        yield revive(node, variant, cni)
         return
     if "left" not in seen:
         error = taken_port(node, seen, PORTS)
         if error:
             raise error
-        yield _join(node, info, flavour, cni)
+        yield _join(node, info, variant, cni)
         return
     ask = Ask(
         title="check whether the membership works",
-        run=f"test -e {flavour.membership} && {works(node, flavour, cni)}",
+        run=f"test -e {variant.membership} && {ready_condition(node, variant, cni)}",
         check=False,
     )
-    done = cast(Result, (yield ask)).ok or ("started" in seen and (yield from comes_up(node, wait_last_run(node, flavour, cni))))
-    yield [note_member("joined", flavour)] if done else [reset(node, cluster, flavour), *_join(node, info, flavour, cni)]
+    done = cast(Result, (yield ask)).ok or ("started" in seen and (yield from comes_up(node, wait_last_run(node, variant, cni))))
+    yield [note_member("joined", variant)] if done else [reset(node, cluster, variant), *_join(node, info, variant, cni)]
 
 
-def _join(node: Node, info: JoinInfo, flavour: K3sVariant, cni: str) -> list[Step]:
+def _join(node: Node, info: JoinInfo, variant: K3sVariant, cni: str) -> list[Step]:
     return [
         Wait(
             title="wait for the Kubernetes API",
-            until=flavour.admin.api_answers,
+            until=variant.admin.api_answers,
             diagnose="systemctl --no-pager status sloth-api-balancer; journalctl -u sloth-api-balancer -n 20 --no-pager -o cat",
             hint="sloth status",
         ),
-        *_tokens(node, info, flavour),
-        Put(path=flavour.membership, content=joining_text(flavour), mode=0o600),
-        start(node, flavour),
-        wait_working(node, flavour, cni),
-        note_member("joined", flavour),
+        *_tokens(node, info, variant),
+        Put(path=variant.membership, content=joining_text(variant), mode=0o600),
+        start(node, variant),
+        wait_working(node, variant, cni),
+        note_member("joined", variant),
     ]
 
 
@@ -134,25 +134,25 @@ def agent_token(info: JoinInfo) -> Secret:
     return Secret(f"K10{info.ca_hash}::node:{info.token.reveal()}")
 
 
-def _tokens(node: Node, info: JoinInfo, flavour: K3sVariant) -> list[Step]:
+def _tokens(node: Node, info: JoinInfo, variant: K3sVariant) -> list[Step]:
     """A server needs the agents' plain password to compare it; joining nodes use one that authenticates the cluster."""
     if not node.is_control_plane:
-        return [Put(path=flavour.agent_token, content=agent_token(info), mode=0o600)]
+        return [Put(path=variant.agent_token, content=agent_token(info), mode=0o600)]
     key = info.certificate_key.reveal() if info.certificate_key else ""
     return [
-        Put(path=flavour.server_token, content=Secret(f"K10{info.ca_hash}::server:{key}"), mode=0o600),
-        Put(path=flavour.agent_token, content=info.token, mode=0o600),
+        Put(path=variant.server_token, content=Secret(f"K10{info.ca_hash}::server:{key}"), mode=0o600),
+        Put(path=variant.agent_token, content=info.token, mode=0o600),
     ]
 
 
-def kubeconfig(flavour: K3sVariant) -> Script[Secret]:
+def kubeconfig(variant: K3sVariant) -> Script[Secret]:
     """Read the administrator's kubeconfig as a single line of JSON (valid YAML), so that the masker learns no ordinary line."""
     import base64
     import json
 
     import yaml
 
-    ask = Ask(title="read the administrator's kubeconfig", run=f"cat {quote(flavour.kubeconfig)} | base64 -w0", secret=True)
+    ask = Ask(title="read the administrator's kubeconfig", run=f"cat {quote(variant.kubeconfig)} | base64 -w0", secret=True)
     document = yaml.safe_load(base64.b64decode(cast(Result, (yield ask)).out)) or {}
     for user in document.get("users", ()) if isinstance(document, Mapping) else ():
         Secret(str(user["user"].get("client-key-data", "")))  # known to the masker on its own from here on

@@ -16,7 +16,7 @@ from typing import Any
 from sloth.contracts.delivery import deliver
 from sloth.k3s_family.config import AUTHENTICATION, config_text, containerd_text, kubelet, kubelet_text
 from sloth.k3s_family.releases import keeps_pins
-from sloth.k3s_family.state import taken_out
+from sloth.k3s_family.state import removed_condition
 from sloth.k3s_family.variant import CONTAINERD, K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -43,28 +43,28 @@ ConditionPathExists=!{}
 
 
 def prepare_steps(
-    node: Node, cluster: Cluster, flavour: K3sVariant, *, own: Mapping[str, Any], host: Sequence[Step], sysctl: Mapping[str, str]
+    node: Node, cluster: Cluster, variant: K3sVariant, *, own: Mapping[str, Any], host: Sequence[Step], sysctl: Mapping[str, str]
 ) -> list[Step]:
     """All steps in order.
 
-    `own`: the flavour's keys of config.yaml; `host`, `sysctl`: its additional requirements for the host.
+    `own`: the variant's keys of config.yaml; `host`, `sysctl`: its additional requirements for the host.
     """
     swap = not kubelet(node, cluster).get("failSwapOn", True)
-    unit = supervisor(node, cluster, flavour)
+    unit = supervisor(node, cluster, variant)
     return [
         *host_packages(node, HOST_TOOLS),
         *delivered(node, cluster),
-        *addon_images(cluster, flavour),
-        _kubectl(flavour),
-        Put(path=WHY, content=_why(node, flavour), mode=0o755),
+        *addon_images(cluster, variant),
+        _kubectl(variant),
+        Put(path=WHY, content=_why(node, variant), mode=0o755),
         *host_kernel(swap=swap, more=sysctl, shared=node.machine.profile.shared_kernel, unit=unit.name),
         *host,
         *pod_network_steps(node, cluster),
-        *balancer_steps(cluster, flavour.fronts),
-        *_files(node, cluster, flavour, own),
+        *balancer_steps(cluster, variant.fronts),
+        *_files(node, cluster, variant, own),
         *runtime_settings(node, cluster.spec, unit, prefix=_ONLY_CONTAINERD),
-        *unit.steps(**_places(node, flavour), OUTBOUND=runtime_unit_lines(cluster.spec)),
-        note_version(flavour),
+        *unit.steps(**_places(node, variant), OUTBOUND=runtime_unit_lines(cluster.spec)),
+        note_version(variant),
     ]
 
 
@@ -86,28 +86,28 @@ def delivered(node: Node, cluster: Cluster, *, below: str = "") -> list[Step]:
     return [step for artifact in wanted for step in deliver(artifact, delivery, baked=baked)]
 
 
-def addon_images(cluster: Cluster, flavour: K3sVariant) -> list[Step]:
+def addon_images(cluster: Cluster, variant: K3sVariant) -> list[Step]:
     """Images of addons: archives that are imported when the node starts, and at once on a running one."""
     steps: list[Step] = []
     for image in cluster.delivery.artifacts:
         if image.kind == "image":
-            archive = replace(image, kind="binary", path=f"{flavour.data}/agent/images/{image.name}.tar")
-            there = f"! [ -S {CONTAINERD} ] || {flavour.containerd} images ls -q name=={quote(image.ref)} | grep -q ."
+            archive = replace(image, kind="binary", path=f"{variant.data}/agent/images/{image.name}.tar")
+            there = f"! [ -S {CONTAINERD} ] || {variant.containerd} images ls -q name=={quote(image.ref)} | grep -q ."
             steps += deliver(archive, cluster.delivery)
-            steps.append(Do(title=f"import {image.ref}", unless=there, run=f"{flavour.containerd} images import {archive.path}"))
+            steps.append(Do(title=f"import {image.ref}", unless=there, run=f"{variant.containerd} images import {archive.path}"))
     return steps
 
 
-def supervisor(node: Node, cluster: Cluster, flavour: K3sVariant) -> Unit:
+def supervisor(node: Node, cluster: Cluster, variant: K3sVariant) -> Unit:
     """The node's unit. Creating or joining the cluster starts it first; a server restarts only while no other one does."""
     server = node.is_control_plane
-    reads = [flavour.config, f"{flavour.etc}/registries.yaml", _kubelet_file(flavour)]
-    reads += [_containerd_file(flavour)] if containerd_text(node) else []
+    reads = [variant.config, f"{variant.etc}/registries.yaml", _kubelet_file(variant)]
+    reads += [_containerd_file(variant)] if containerd_text(node) else []
     return Unit(
-        name=flavour.unit(server=server),
+        name=variant.unit(server=server),
         reads=[*reads, AUTHENTICATION] if server else reads,
-        binary=flavour.binary,
-        when=f"[ -s {flavour.note} ] && ! {taken_out(flavour)}",
+        binary=variant.binary,
+        when=f"[ -s {variant.note} ] && ! {removed_condition(variant)}",
         restart=f"{RESTART} try" if server else "",
         timeout=1500.0,
         texts=TEXTS,
@@ -115,73 +115,73 @@ def supervisor(node: Node, cluster: Cluster, flavour: K3sVariant) -> Unit:
     )
 
 
-def note_version(flavour: K3sVariant) -> Do:
+def note_version(variant: K3sVariant) -> Do:
     """Record the binary's version with its size and time."""
-    here = f"$(stat -c %s:%Y {flavour.binary})"
-    version = f"$({flavour.binary} --version | sed -n 's/^{flavour.name} version \\([^ ]*\\).*/\\1/p')"
+    here = f"$(stat -c %s:%Y {variant.binary})"
+    version = f"$({variant.binary} --version | sed -n 's/^{variant.name} version \\([^ ]*\\).*/\\1/p')"
     return Do(
-        title=f"record the version of {flavour.name}",
-        unless=f'grep -qF "{here} " {flavour.version_note}',
-        run=f'mkdir -p /etc/sloth/{flavour.name} && v={version} && [ -n "$v" ] && echo "{here} $v" >{flavour.version_note}',
-        hint=f"{flavour.binary} --version",
+        title=f"record the version of {variant.name}",
+        unless=f'grep -qF "{here} " {variant.version_note}',
+        run=f'mkdir -p /etc/sloth/{variant.name} && v={version} && [ -n "$v" ] && echo "{here} $v" >{variant.version_note}',
+        hint=f"{variant.binary} --version",
     )
 
 
-def _places(node: Node, flavour: K3sVariant) -> dict[str, str]:
+def _places(node: Node, variant: K3sVariant) -> dict[str, str]:
     server = node.is_control_plane
     return {
-        "NAME": flavour.name,
+        "NAME": variant.name,
         "ROLE": "server" if server else "agent",
-        "DOCS": f"https://docs.{flavour.name}.io",
-        "MEMBERSHIP": flavour.membership,
-        "MEMBER": _MEMBER.format(flavour.tombstone) if flavour.tombstone else "",
-        "BINARY": flavour.binary,
-        "TYPE": "notify" if server or flavour.static_pods else "exec",
+        "DOCS": f"https://docs.{variant.name}.io",
+        "MEMBERSHIP": variant.membership,
+        "MEMBER": _MEMBER.format(variant.tombstone) if variant.tombstone else "",
+        "BINARY": variant.binary,
+        "TYPE": "notify" if server or variant.static_pods else "exec",
     }
 
 
-def _why(node: Node, flavour: K3sVariant) -> str:
-    unit = flavour.unit(server=node.is_control_plane)
-    admin = flavour.admin.flags
+def _why(node: Node, variant: K3sVariant) -> str:
+    unit = variant.unit(server=node.is_control_plane)
+    admin = variant.admin.flags
     return TEXTS.text(
         "kube-why.sh",
         UNIT=unit,
-        DATA=flavour.data,
-        KUBECONFIG=flavour.kubeconfig,
+        DATA=variant.data,
+        KUBECONFIG=variant.kubeconfig,
         ADMIN=admin,
-        TAKEN_OUT=taken_out(flavour),
+        TAKEN_OUT=removed_condition(variant),
     )
 
 
-def _kubectl(flavour: K3sVariant) -> Do:
+def _kubectl(variant: K3sVariant) -> Do:
     return Do(
         title="put kubectl into PATH",
-        unless=f'[ "$(readlink /usr/local/bin/kubectl)" = {flavour.kubectl} ]',
-        run=f"ln -sfn {flavour.kubectl} /usr/local/bin/kubectl",
+        unless=f'[ "$(readlink /usr/local/bin/kubectl)" = {variant.kubectl} ]',
+        run=f"ln -sfn {variant.kubectl} /usr/local/bin/kubectl",
         hint="ls -l /usr/local/bin/kubectl",
     )
 
 
-def _kubelet_file(flavour: K3sVariant) -> str:
-    return f"{flavour.data}/agent/etc/kubelet.conf.d/10-sloth.conf"
+def _kubelet_file(variant: K3sVariant) -> str:
+    return f"{variant.data}/agent/etc/kubelet.conf.d/10-sloth.conf"
 
 
-def _containerd_file(flavour: K3sVariant) -> str:
-    return f"{flavour.data}/agent/etc/containerd/config-v3.toml.d/10-sloth.toml"
+def _containerd_file(variant: K3sVariant) -> str:
+    return f"{variant.data}/agent/etc/containerd/config-v3.toml.d/10-sloth.toml"
 
 
-def _files(node: Node, cluster: Cluster, flavour: K3sVariant, own: Mapping[str, Any]) -> list[Step]:
+def _files(node: Node, cluster: Cluster, variant: K3sVariant, own: Mapping[str, Any]) -> list[Step]:
     containerd = containerd_text(node)
     steps: list[Step] = [
-        file_with_logins(f"{flavour.etc}/registries.yaml", registries_text(cluster.spec), cluster.spec),
-        Put(path=_kubelet_file(flavour), content=kubelet_text(node, cluster)),
-        _cache(cluster.version, flavour),
-        Put(path=flavour.config, content=config_text(node, cluster, flavour, own), mode=0o600),
+        file_with_logins(f"{variant.etc}/registries.yaml", registries_text(cluster.spec), cluster.spec),
+        Put(path=_kubelet_file(variant), content=kubelet_text(node, cluster)),
+        _cache(cluster.version, variant),
+        Put(path=variant.config, content=config_text(node, cluster, variant, own), mode=0o600),
     ]
     if containerd:
-        steps.insert(2, Put(path=_containerd_file(flavour), content=containerd))
+        steps.insert(2, Put(path=_containerd_file(variant), content=containerd))
     if node.is_control_plane:
-        restart = _restart_text(node, flavour)
+        restart = _restart_text(node, variant)
         steps += [
             Put(path=AUTHENTICATION, content=HOSTING.text("authentication.yaml"), mode=0o600),
             Put(path=RESTART, content=restart, mode=0o755),
@@ -189,21 +189,21 @@ def _files(node: Node, cluster: Cluster, flavour: K3sVariant, own: Mapping[str, 
     return steps
 
 
-def _restart_text(node: Node, flavour: K3sVariant) -> str:
-    etcd = flavour.etcd
+def _restart_text(node: Node, variant: K3sVariant) -> str:
+    etcd = variant.etcd
     return TEXTS.text(
         "restart-server.sh",
-        UNIT=flavour.server_unit,
+        UNIT=variant.server_unit,
         NODE=node.name,
-        ADMIN=flavour.admin.flags,
+        ADMIN=variant.admin.flags,
         OWN=etcd.flags(node.mesh_address),
         CREDENTIALS=etcd.credentials(seconds=5, indirect=True),
     )
 
 
-def _cache(version: str, flavour: K3sVariant) -> Do:
+def _cache(version: str, variant: K3sVariant) -> Do:
     """If skipping an import would expose images to garbage collection, import all at every start."""
-    folder = f"{flavour.data}/agent/images"
+    folder = f"{variant.data}/agent/images"
     if not keeps_pins(version):
         return Do(
             title="import image archives at every start",

@@ -43,7 +43,7 @@ class Release:
 
 @dataclass(frozen=True, kw_only=True)
 class Downloads:
-    """URLs of a flavour's files. Placeholders are those of `Need`."""
+    """URLs of a variant's files. Placeholders are those of `Need`."""
 
     base: str  # of one release
     binary: str  # file name
@@ -86,36 +86,36 @@ def keeps_pins(version: str) -> bool:
     return patch >= _PINS.get((major, minor), 0)
 
 
-def needs(release: Release, flavour: K3sVariant, downloads: Downloads) -> tuple[Need, ...]:
+def needs(release: Release, variant: K3sVariant, downloads: Downloads) -> tuple[Need, ...]:
     """The supervisor, its images, the CNI plugins, and etcd's tools on servers."""
     return (
         Need(
-            name=flavour.name,
+            name=variant.name,
             version=release.version,
             kind="binary",
-            path=flavour.binary,
+            path=variant.binary,
             url=downloads.base + downloads.binary,
             checksum_url=downloads.base + downloads.sums,
             member=downloads.member,
         ),
-        _images(f"{flavour.name}-images", downloads.images, release, flavour, downloads),
+        _images(f"{variant.name}-images", downloads.images, release, variant, downloads),
         *cni_needs(),
         *(_etcd(name, path, release) for name, path in _ETCD.items()),
     )
 
 
-def older_needs(release: Release, flavour: K3sVariant, downloads: Downloads) -> tuple[Need, ...]:
+def older_needs(release: Release, variant: K3sVariant, downloads: Downloads) -> tuple[Need, ...]:
     """Image archives for components that only clusters of an older minor version have."""
     apart = downloads.apart.get(release.minor, {})
-    return tuple(_images(f"{flavour.name}-images-{name}", file, release, flavour, downloads) for name, file in apart.items())
+    return tuple(_images(f"{variant.name}-images-{name}", file, release, variant, downloads) for name, file in apart.items())
 
 
-def _images(name: str, file: str, release: Release, flavour: K3sVariant, downloads: Downloads) -> Need:
+def _images(name: str, file: str, release: Release, variant: K3sVariant, downloads: Downloads) -> Need:
     return Need(
         name=name,
         version=release.version,
         kind="binary",  # one file for the supervisor's import folder, not one image with a name
-        path=f"{flavour.data}/agent/images/{file}",
+        path=f"{variant.data}/agent/images/{file}",
         url=downloads.base + file,
         checksum_url=downloads.base + downloads.sums,
     )

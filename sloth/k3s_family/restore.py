@@ -27,101 +27,101 @@ ASIDE = "/var/lib/sloth/aside"  # data of earlier control planes of this node: t
 SCRATCH_ETCD = "/usr/local/lib/sloth/etcd"  # upstream's server, for trying a backup out
 
 
-def backup_paths(flavour: K3sVariant) -> list[str]:
+def backup_paths(variant: K3sVariant) -> list[str]:
     """The tokens; everything else is in etcd's data, encrypted with the servers' token."""
-    return [flavour.server_token, flavour.agent_token]
+    return [variant.server_token, variant.agent_token]
 
 
-def halt(node: Node, flavour: K3sVariant) -> Script[None]:
+def halt(node: Node, variant: K3sVariant) -> Script[None]:
     """Move the server's data to ASIDE instead of deleting it."""
-    left = f"{flavour.data}/server {flavour.note} {flavour.membership} {flavour.data}/agent/client-kubelet.crt"
+    left = f"{variant.data}/server {variant.note} {variant.membership} {variant.data}/agent/client-kubelet.crt"
     run = TEXTS.text(
         "halt.sh",
         ASIDE=ASIDE,
-        NAME=flavour.name,
-        DATA=flavour.data,
-        NOTE=flavour.note,
-        MEMBERSHIP=flavour.membership,
-        STOP_ALL=stop_all(flavour),
+        NAME=variant.name,
+        DATA=variant.data,
+        NOTE=variant.note,
+        MEMBERSHIP=variant.membership,
+        STOP_ALL=stop_all(variant),
     )
     yield Do(
         title="stop the control plane and move its data aside",
         unless=f"! ls -d {left} 2>/dev/null | grep -q .",
         run=f"(\n{run})",
         timeout=240.0,
-        hint=f"sloth ssh {node.name} -- journalctl -u {flavour.server_unit} -n 50",
+        hint=f"sloth ssh {node.name} -- journalctl -u {variant.server_unit} -n 50",
     )
 
 
-def restore(node: Node, cluster: Cluster, snapshot: str, flavour: K3sVariant) -> Script[None]:
+def restore(node: Node, cluster: Cluster, snapshot: str, variant: K3sVariant) -> Script[None]:
     """Restore the tokens, then the data, then start. Repeats an interrupted attempt."""
     yield [
         Do(title="restore the cluster's tokens", run=f"tar -C / --no-overwrite-dir -xpf {snapshot}/files.tar"),
-        Put(path=flavour.membership, content=founding_text({}), mode=0o600),
+        Put(path=variant.membership, content=founding_text({}), mode=0o600),
         Do(
             title="restore the snapshot",
-            run=f"systemctl stop {flavour.server_unit} 2>/dev/null; rm -rf {flavour.data}/server; "
-            + _once(flavour, f"--cluster-reset --cluster-reset-restore-path={snapshot}/etcd.db"),
+            run=f"systemctl stop {variant.server_unit} 2>/dev/null; rm -rf {variant.data}/server; "
+            + _once(variant, f"--cluster-reset --cluster-reset-restore-path={snapshot}/etcd.db"),
             timeout=600.0,
-            hint=f"sloth ssh {node.name} -- tail -n 50 {_said(flavour)}",
+            hint=f"sloth ssh {node.name} -- tail -n 50 {_said(variant)}",
         ),
-        *_again(node, cluster, flavour),
-        note_member("restored", flavour),
+        *_again(node, cluster, variant),
+        note_member("restored", variant),
     ]
 
 
-def force_alone(node: Node, cluster: Cluster, flavour: K3sVariant) -> Script[None]:
+def force_alone(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
     """Run `--cluster-reset` with this member's data. Does nothing if it is done."""
-    flags = flavour.etcd.flags(node.mesh_address)
-    alone = f'[ "$(etcdctl member list -w simple {flags} 2>/dev/null | wc -l)" = 1 ] && {flavour.admin.own_api_answers}'
-    ask = Ask(title="check whether etcd has a single member", run=f"test -s {flavour.note} && {alone}", check=False)
+    flags = variant.etcd.flags(node.mesh_address)
+    alone = f'[ "$(etcdctl member list -w simple {flags} 2>/dev/null | wc -l)" = 1 ] && {variant.admin.own_api_answers}'
+    ask = Ask(title="check whether etcd has a single member", run=f"test -s {variant.note} && {alone}", check=False)
     result = yield ask
     assert isinstance(result, Result)  # noqa: S101  one step, one result
     if result.ok:
         return
-    kept = f"{ASIDE}/{flavour.name}-before-alone"
-    stop = f"systemctl stop {flavour.server_unit}" + (f"; {_end_etcd(flavour)}" if flavour.static_pods else "")
+    kept = f"{ASIDE}/{variant.name}-before-alone"
+    stop = f"systemctl stop {variant.server_unit}" + (f"; {_end_etcd(variant)}" if variant.static_pods else "")
     yield [
         Do(
             title="keep a copy of etcd's data",
-            run=f"umask 077; {stop}; mkdir -p {ASIDE} && rm -rf {kept} && cp -a {flavour.data}/server/db {kept}",
+            run=f"umask 077; {stop}; mkdir -p {ASIDE} && rm -rf {kept} && cp -a {variant.data}/server/db {kept}",
             timeout=300.0,
             hint=f"sloth ssh {node.name} -- df -h /var/lib",
         ),
-        Put(path=flavour.membership, content=founding_text({}), mode=0o600),
+        Put(path=variant.membership, content=founding_text({}), mode=0o600),
         Do(
             title="restart etcd with a single member",
             # The flag's own guard against doing it twice; here it was asked whether it is done.
-            run=f"rm -f {flavour.data}/server/db/reset-flag {flavour.tombstone}; " + _once(flavour, "--cluster-reset"),
+            run=f"rm -f {variant.data}/server/db/reset-flag {variant.tombstone}; " + _once(variant, "--cluster-reset"),
             timeout=600.0,
-            hint=f"sloth ssh {node.name} -- tail -n 50 {_said(flavour)}",
+            hint=f"sloth ssh {node.name} -- tail -n 50 {_said(variant)}",
         ),
-        *_again(node, cluster, flavour),
+        *_again(node, cluster, variant),
     ]
 
 
-def _end_etcd(flavour: K3sVariant) -> str:
+def _end_etcd(variant: K3sVariant) -> str:
     """Stop etcd's pod, which survives the unit (rancher/rke2 bundle/lib/systemd/system/rke2-server.service, KillMode=process)."""
-    etcd = f"-f '^([^ ]*/)?etcd --config-file={flavour.data}/server/db/etcd/config'"
+    etcd = f"-f '^([^ ]*/)?etcd --config-file={variant.data}/server/db/etcd/config'"
     return f"pkill {etcd}; for _ in $(seq 100); do pgrep {etcd} >/dev/null || break; sleep 0.2; done"
 
 
-def revive(node: Node, flavour: K3sVariant, cni: str) -> Script[None]:
+def revive(node: Node, variant: K3sVariant, cni: str) -> Script[None]:
     """Restart the kubelet, which registers its node with the password that the restored data no longer has."""
-    unit = flavour.unit(server=node.is_control_plane)
+    unit = variant.unit(server=node.is_control_plane)
     yield [
         Do(
             title=f"restart {unit}",
             run=f"systemctl restart --no-block {unit}",
             hint=f"sloth ssh {node.name} -- journalctl -u {unit} -n 50",
         ),
-        wait_working(node, flavour, cni, title=f"wait until {node.name} is a member of the restored cluster"),
+        wait_working(node, variant, cni, title=f"wait until {node.name} is a member of the restored cluster"),
     ]
 
 
-def belongs(info: JoinInfo, flavour: K3sVariant) -> Script[bool]:
+def belongs(info: JoinInfo, variant: K3sVariant) -> Script[bool]:
     """Compare the agent's token, which names the servers' authority and contains the agents' password."""
-    ask = Ask(title="check whether its token is valid", run=f"sha256sum {flavour.agent_token}", check=False)
+    ask = Ask(title="check whether its token is valid", run=f"sha256sum {variant.agent_token}", check=False)
     result = yield ask
     assert isinstance(result, Result)  # noqa: S101  one step, one result
     return result.out.split()[:1] == [hashlib.sha256(agent_token(info).reveal().encode()).hexdigest()]
@@ -132,40 +132,40 @@ def scratch_etcd() -> tuple[str, str]:
     return f"etcd={SCRATCH_ETCD}", ":"
 
 
-def _said(flavour: K3sVariant) -> str:
-    return f"/var/lib/sloth/{flavour.name}-reset.log"
+def _said(variant: K3sVariant) -> str:
+    return f"/var/lib/sloth/{variant.name}-reset.log"
 
 
-def _once(flavour: K3sVariant, flags: str) -> str:
+def _once(variant: K3sVariant, flags: str) -> str:
     """Run the supervisor until it has reset its etcd. Only its last lines are evidence."""
-    said = _said(flavour)
+    said = _said(variant)
     return (
-        f"mkdir -p /var/lib/sloth && {flavour.binary} server {flags} >{said} 2>&1; code=$?; chmod 600 {said}; "
+        f"mkdir -p /var/lib/sloth && {variant.binary} server {flags} >{said} 2>&1; code=$?; chmod 600 {said}; "
         f"[ $code = 0 ] || {{ tail -n 25 {said} >&2; false; }}"
     )
 
 
-def _again(node: Node, cluster: Cluster, flavour: K3sVariant) -> list[Step]:
+def _again(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
     return [
-        start(node, flavour),
-        _forget_passwords(cluster, flavour),
-        wait_working(node, flavour, cluster.spec.network.cni),
-        Put(path=flavour.membership, content=joining_text(flavour), mode=0o600),
+        start(node, variant),
+        _forget_passwords(cluster, variant),
+        wait_working(node, variant, cluster.spec.network.cni),
+        Put(path=variant.membership, content=joining_text(variant), mode=0o600),
     ]
 
 
-def _forget_passwords(cluster: Cluster, flavour: K3sVariant) -> Wait:
+def _forget_passwords(cluster: Cluster, variant: K3sVariant) -> Wait:
     """Delete the restored password of this node, or its server would exit some seconds after every start.
 
     This is a single request, repeated until the API answers once; the next start then works.
     """
-    kube = f"kubectl --kubeconfig {flavour.kubeconfig} --cache-dir /run/sloth/kubectl --request-timeout=5s -n kube-system"
-    secrets = " ".join(f"{node.name}.node-password.{flavour.name}" for node in cluster.nodes)
+    kube = f"kubectl --kubeconfig {variant.kubeconfig} --cache-dir /run/sloth/kubectl --request-timeout=5s -n kube-system"
+    secrets = " ".join(f"{node.name}.node-password.{variant.name}" for node in cluster.nodes)
     return Wait(
         title="delete the nodes' old passwords",
         until=f"{kube} delete secret {secrets} --ignore-not-found --wait=false >/dev/null 2>&1",
         timeout=300.0,
         every=0.2,
         diagnose=WHY,
-        hint=f"journalctl -u {flavour.server_unit} -n 100",
+        hint=f"journalctl -u {variant.server_unit} -n 100",
     )

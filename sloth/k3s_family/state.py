@@ -14,16 +14,16 @@ from sloth.node_setup.slow_api import API_ANSWERS_EVENTUALLY, API_STATE
 PORTS = {6443: "the API server", 9345: "the supervisor", **CONTROL_PLANE_PORTS}
 
 
-def taken_out(flavour: K3sVariant) -> str:
+def removed_condition(variant: K3sVariant) -> str:
     """Shell condition: this server's etcd member was removed. Only reads.
 
     Without a local sign, the other servers are asked through the load balancer, and only while etcd here is not ready. `member
     list` ensures that a majority stands behind their list.
     """
-    if flavour.tombstone:
-        return f"[ -e {flavour.tombstone} ]"
-    etcd = flavour.etcd
-    own = f"own=$(sed -n 's/^node-ip: //p' {flavour.config})"
+    if variant.tombstone:
+        return f"[ -e {variant.tombstone} ]"
+    etcd = variant.etcd
+    own = f"own=$(sed -n 's/^node-ip: //p' {variant.config})"
     line = rf"s/^ *server [^ ]+ ([^ ]+):{API_PORT}$/https:\/\/\1:{etcd.client_port}/p"
     others = f"others=$(sed -nE '{line}' {BALANCER_CONFIG} | grep -vF \"/$own:\" | sort -u | paste -sd, -)"
     listed = f"listed=$(etcdctl member list -w simple --endpoints=$others {etcd.credentials(seconds=5)} 2>/dev/null)"
@@ -34,26 +34,26 @@ def taken_out(flavour: K3sVariant) -> str:
     )
 
 
-def look(node: Node, flavour: K3sVariant) -> Ask:
+def ask_state(node: Node, variant: K3sVariant) -> Ask:
     """The node's state: `member`, `answers` or `slow` (its API server), `left` (incomplete data), `started` (the service of an
     unfinished attempt runs), `port N NAME PID`.
     """
     answers = f"{API_STATE}; " if node.is_control_plane else ""
-    unit = flavour.unit(server=node.is_control_plane)
+    unit = variant.unit(server=node.is_control_plane)
     return Ask(
         title="read the node's state",
-        run=f"test -s {flavour.note} && ! {taken_out(flavour)} && echo member; {answers}"
-        f"ls -d {flavour.membership} {flavour.data}/server/db {flavour.data}/agent/*.crt 2>/dev/null | grep -q . && echo left; "
-        f"[ ! -s {flavour.note} ] && systemctl is-active {unit} | grep -q ^activ && echo started; "
+        run=f"test -s {variant.note} && ! {removed_condition(variant)} && echo member; {answers}"
+        f"ls -d {variant.membership} {variant.data}/server/db {variant.data}/agent/*.crt 2>/dev/null | grep -q . && echo left; "
+        f"[ ! -s {variant.note} ] && systemctl is-active {unit} | grep -q ^activ && echo started; "
         f"{listeners(PORTS)}",
         check=False,
         expected="",
     )
 
 
-def note_member(how: str, flavour: K3sVariant) -> Do:
+def note_member(how: str, variant: K3sVariant) -> Do:
     """Record that this node is a member, so that later runs never reset it."""
-    note = flavour.note
+    note = variant.note
     return Do(
         title="record the membership",
         unless=f"[ -s {note} ]",
@@ -61,9 +61,9 @@ def note_member(how: str, flavour: K3sVariant) -> Do:
     )
 
 
-def start(node: Node, flavour: K3sVariant) -> Do:
+def start(node: Node, variant: K3sVariant) -> Do:
     """Start the supervisor without waiting; it retries by itself."""
-    unit = flavour.unit(server=node.is_control_plane)
+    unit = variant.unit(server=node.is_control_plane)
     return Do(
         title=f"start {unit}",
         unless=f"systemctl is-active -q {unit}",
@@ -72,47 +72,47 @@ def start(node: Node, flavour: K3sVariant) -> Do:
     )
 
 
-def works(node: Node, flavour: K3sVariant, cni: str = "mesh") -> str:
+def ready_condition(node: Node, variant: K3sVariant, cni: str = "mesh") -> str:
     """Shell condition: the node is Ready and a server's API answers. Another `cni` comes later, so the node may lack it."""
-    unit = flavour.unit(server=node.is_control_plane)
+    unit = variant.unit(server=node.is_control_plane)
     path = "'{.status.conditions[?(@.type==\"Ready\")].status}'"
-    own = f"--kubeconfig {flavour.kubelet_kubeconfig} --cache-dir /run/sloth/kubectl --request-timeout=3s"
+    own = f"--kubeconfig {variant.kubelet_kubeconfig} --cache-dir /run/sloth/kubectl --request-timeout=3s"
     ready = f'[ "$(kubectl get node {node.name} -o jsonpath={path} {own} 2>/dev/null)" = True ]'
     if cni != "mesh":  # the reason is containerd's, in the kubelet's message
         path = path.replace(".status}", "}")
         ready = (
             f"kubectl get node {node.name} -o jsonpath={path} {own} 2>/dev/null | grep -qE 'KubeletReady|NetworkPluginNotReady'"
         )
-    api = f" && {flavour.admin.own_api_answers}" if node.is_control_plane else ""
+    api = f" && {variant.admin.own_api_answers}" if node.is_control_plane else ""
     return f"systemctl is-active -q {unit} && {ready}{api}"
 
 
 def wait_working(
-    node: Node, flavour: K3sVariant, cni: str = "mesh", *, title: str = "wait until the node is a working member"
+    node: Node, variant: K3sVariant, cni: str = "mesh", *, title: str = "wait until the node is a working member"
 ) -> Wait:
     """Wait until the node is a working member."""
-    flavour.unit(server=node.is_control_plane)
+    variant.unit(server=node.is_control_plane)
     return Wait(
         title=title,
-        until=works(node, flavour, cni),
+        until=ready_condition(node, variant, cni),
         timeout=420.0,
         diagnose=WHY,
         hint="sloth up",
     )
 
 
-def wait_last_run(node: Node, flavour: K3sVariant, cni: str) -> Wait:
+def wait_last_run(node: Node, variant: K3sVariant, cni: str) -> Wait:
     """Wait for a service that an interrupted run has started. Short, because a broken one is undone afterwards."""
-    until = works(node, flavour, cni).replace(flavour.admin.own_api_answers, API_ANSWERS_EVENTUALLY)
+    until = ready_condition(node, variant, cni).replace(variant.admin.own_api_answers, API_ANSWERS_EVENTUALLY)
     return Wait(title="wait for the service of the last run", until=until, timeout=120.0, diagnose=WHY, hint="sloth up")
 
 
-def revive(node: Node, flavour: K3sVariant, cni: str) -> Wait:
+def revive(node: Node, variant: K3sVariant, cni: str) -> Wait:
     """Start the service of a member that does not work. Never touches its data."""
-    unit = flavour.unit(server=node.is_control_plane)
+    unit = variant.unit(server=node.is_control_plane)
     return Wait(
         title="wait for the node to be a working member again",
-        until=f"systemctl is-active -q {unit} || systemctl start --no-block {unit}; {works(node, flavour, cni)}",
+        until=f"systemctl is-active -q {unit} || systemctl start --no-block {unit}; {ready_condition(node, variant, cni)}",
         timeout=180.0,
         diagnose=WHY,
         hint=f"journalctl -u {unit} -n 100",

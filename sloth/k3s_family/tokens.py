@@ -26,29 +26,29 @@ from sloth.model.step import Ask, Do, Put, Result, Script, Step
 _TOKEN = re.compile(r"^(K10[0-9a-f]{64})::server:\S+$")
 
 
-def renew(node: Node, cluster: Cluster, tokens: JoinTokens, flavour: K3sVariant) -> Script[Secret]:
+def renew(node: Node, cluster: Cluster, tokens: JoinTokens, variant: K3sVariant) -> Script[Secret]:
     """On the first server; returns the servers' new token. Repeating it is safe, because no other node has the first one yet."""
-    full = f"{flavour.data}/server/token"
+    full = f"{variant.data}/server/token"
     steps: list[Step] = [
-        Put(path=flavour.agent_token, content=tokens.agent, mode=0o600),
+        Put(path=variant.agent_token, content=tokens.agent, mode=0o600),
         Do(
             title="create new join tokens",
-            unless=_noted(tokens, "made", flavour),
+            unless=_noted(tokens, "made", variant),
             run=TEXTS.text(
                 "rotate-tokens.sh",
-                UNIT=flavour.server_unit,
-                ROTATE=f"{flavour.binary} token rotate {flavour.itself}",
-                AGENT=flavour.agent_token,
-                PASSWORDS=f"{flavour.data}/server/cred/passwd",
+                UNIT=variant.server_unit,
+                ROTATE=f"{variant.binary} token rotate {variant.itself}",
+                AGENT=variant.agent_token,
+                PASSWORDS=f"{variant.data}/server/cred/passwd",
                 FULL=full,
-                SERVER=flavour.server_token,
-                NOTE=_note(flavour),
+                SERVER=variant.server_token,
+                NOTE=_note(variant),
                 ID=tokens.id,
             ),
             timeout=120.0,
-            hint=f"journalctl -u {flavour.server_unit} -n 50",
+            hint=f"journalctl -u {variant.server_unit} -n 50",
         ),
-        *_restarted(node, tokens, flavour),
+        *_restarted(node, tokens, variant),
         Ask(title="read the servers' token", run=f"cat {full}", secret=True, expected=f"K10{'0' * 64}::server:predicted"),
     ]
     said = cast(list[Result], (yield steps))[-1].out.strip()
@@ -62,30 +62,30 @@ def renew(node: Node, cluster: Cluster, tokens: JoinTokens, flavour: K3sVariant)
     return Secret(said)
 
 
-def take(node: Node, tokens: JoinTokens, flavour: K3sVariant) -> Script[None]:
+def take(node: Node, tokens: JoinTokens, variant: K3sVariant) -> Script[None]:
     """On all other nodes: write the files and restart."""
     assert tokens.server is not None  # noqa: S101  the first server comes first
     found = _TOKEN.match(tokens.server.reveal())
     assert found is not None  # noqa: S101  `renew` has looked
     agent = tokens.agent if node.is_control_plane else Secret(f"{found[1]}::node:{tokens.agent.reveal()}")
-    files: list[Step] = [Put(path=flavour.agent_token, content=agent, mode=0o600)]
+    files: list[Step] = [Put(path=variant.agent_token, content=agent, mode=0o600)]
     if node.is_control_plane:
-        files.append(Put(path=flavour.server_token, content=tokens.server, mode=0o600))
-    yield [*files, *_restarted(node, tokens, flavour)]
+        files.append(Put(path=variant.server_token, content=tokens.server, mode=0o600))
+    yield [*files, *_restarted(node, tokens, variant)]
 
 
-def _note(flavour: K3sVariant) -> str:
-    return f"/etc/sloth/{flavour.name}/tokens"
+def _note(variant: K3sVariant) -> str:
+    return f"/etc/sloth/{variant.name}/tokens"
 
 
-def _noted(tokens: JoinTokens, what: str, flavour: K3sVariant) -> str:
-    return f"grep -q '^{tokens.id} .*{what}' {_note(flavour)} 2>/dev/null"
+def _noted(tokens: JoinTokens, what: str, variant: K3sVariant) -> str:
+    return f"grep -q '^{tokens.id} .*{what}' {_note(variant)} 2>/dev/null"
 
 
-def _restarted(node: Node, tokens: JoinTokens, flavour: K3sVariant) -> list[Step]:
+def _restarted(node: Node, tokens: JoinTokens, variant: K3sVariant) -> list[Step]:
     """Restart with the current files unless the node has recorded it; then record it."""
-    unit = flavour.unit(server=node.is_control_plane)
-    started = _noted(tokens, "started", flavour)
+    unit = variant.unit(server=node.is_control_plane)
+    started = _noted(tokens, "started", variant)
     return [
         Do(
             title=f"restart {unit} with new tokens",
@@ -94,6 +94,6 @@ def _restarted(node: Node, tokens: JoinTokens, flavour: K3sVariant) -> list[Step
             timeout=1500.0,
             hint=f"journalctl -u {unit} -n 100",
         ),
-        wait_working(node, flavour, title="wait until the node works with them"),
-        Do(title="record the tokens", unless=started, run=f"echo '{tokens.id} made started' >{_note(flavour)}"),
+        wait_working(node, variant, title="wait until the node works with them"),
+        Do(title="record the tokens", unless=started, run=f"echo '{tokens.id} made started' >{_note(variant)}"),
     ]

@@ -131,7 +131,7 @@ class K3sVariant:
         )
 
     def settling(self, disabled: tuple[str, ...]) -> Settling:
-        """Settings for the settling phase. A flavour labels its own servers."""
+        """Settings for the settling phase. A variant labels its own servers."""
         off = {"coredns", f"{self.name}-coredns"} & set(disabled)
         rollouts = () if off else (f"deployment/{self.coredns}",)
         dns = self.coredns if self.scale_dns and not off else ""

@@ -38,62 +38,71 @@ class ExternalAddons:
     below: Path | None
     pins: SourcePins = field(default_factory=SourcePins)
 
-    def __call__(self, wish: AddonSpec, client: Client) -> Sequence[dict[str, Any]]:
+    def __call__(self, addon_spec: AddonSpec, client: Client) -> Sequence[dict[str, Any]]:
         """Its objects for that cluster. Raises UsageError, KubernetesError, MachinesError, CredentialsError."""
         from sloth.kube.applying.manifests import read
 
         with ExitStack() as stack:
             folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="sloth-addon-")))
-            found = [each.object for each in read(self._texts(wish, client, folder))]
+            found = [each.object for each in read(self._texts(addon_spec, client, folder))]
         found = [each for each in found if not (each["metadata"].get("annotations") or {}).get(_HOOK)]
-        return [*_space(wish), *(_placed(each, wish, client) for each in found)]
+        return [*_space(addon_spec), *(_placed(each, addon_spec, client) for each in found)]
 
-    def _texts(self, wish: AddonSpec, client: Client, folder: Path) -> Iterable[tuple[str, bytes]]:
-        if wish.files:
-            return [self._chart(wish, str(_written(wish.files, folder / "chart")), client, folder)]
-        if wish.chart:
-            local = not wish.chart.startswith(("oci://", "https://", "http://")) and self._at(wish, wish.chart).exists()
-            place = self._at(wish, wish.chart) if local else pull_chart(wish.chart, wish.version, folder / "chart")
+    def _texts(self, addon_spec: AddonSpec, client: Client, folder: Path) -> Iterable[tuple[str, bytes]]:
+        if addon_spec.files:
+            return [self._chart(addon_spec, str(_written(addon_spec.files, folder / "chart")), client, folder)]
+        if addon_spec.chart:
+            local = (
+                not addon_spec.chart.startswith(("oci://", "https://", "http://"))
+                and self._at(addon_spec, addon_spec.chart).exists()
+            )
+            place = (
+                self._at(addon_spec, addon_spec.chart)
+                if local
+                else pull_chart(addon_spec.chart, addon_spec.version, folder / "chart")
+            )
             if not local:
-                self.pins.check(wish.chart, wish.version, place)
-            return [self._chart(wish, str(place), client, folder)]
-        if wish.git:
-            _clone(wish, folder / "repository")
-            self.pins.check(wish.git, wish.ref, folder / "repository")
-            place = folder / "repository" / wish.path
-        elif wish.oci:
-            _pull(wish, folder / "artifact")
-            address, _, tag = wish.oci.rpartition(":")
+                self.pins.check(addon_spec.chart, addon_spec.version, place)
+            return [self._chart(addon_spec, str(place), client, folder)]
+        if addon_spec.git:
+            _clone(addon_spec, folder / "repository")
+            self.pins.check(addon_spec.git, addon_spec.ref, folder / "repository")
+            place = folder / "repository" / addon_spec.path
+        elif addon_spec.oci:
+            _pull(addon_spec, folder / "artifact")
+            address, _, tag = addon_spec.oci.rpartition(":")
             self.pins.check(address, tag, folder / "artifact")
-            place = folder / "artifact" / wish.path
+            place = folder / "artifact" / addon_spec.path
         else:
-            place = self._at(wish, wish.path)
+            place = self._at(addon_spec, addon_spec.path)
         if (place / "Chart.yaml").is_file():
-            return [self._chart(wish, str(place), client, folder)]
+            return [self._chart(addon_spec, str(place), client, folder)]
         if any((place / name).is_file() for name in _KUSTOMIZATIONS):
             return [kustomize(str(place))]
         return Sources(files=[str(place)]).read()
 
-    def _at(self, wish: AddonSpec, path: str) -> Path:
+    def _at(self, addon_spec: AddonSpec, path: str) -> Path:
         if self.below is None and not Path(path).expanduser().is_absolute():
             raise UsageError(
                 "addons/no-folder",
-                f"{wish.name} comes from {path}, which is next to the spec file",
+                f"{addon_spec.name} comes from {path}, which is next to the spec file",
                 hint="use --file with the spec instead of --cluster",
             )
         return (self.below or Path()) / Path(path).expanduser()
 
-    def _chart(self, wish: AddonSpec, chart: str, client: Client, folder: Path) -> tuple[str, bytes]:
-        made = Chart(chart, wish.name, wish.namespace, wish.version, values=self._values(wish, folder), hooks=True)
+    def _chart(self, addon_spec: AddonSpec, chart: str, client: Client, folder: Path) -> tuple[str, bytes]:
+        made = Chart(
+            chart, addon_spec.name, addon_spec.namespace, addon_spec.version, values=self._values(addon_spec, folder), hooks=True
+        )
         return helm(replace(made, cluster=capabilities(client)))
 
-    def _values(self, wish: AddonSpec, folder: Path) -> Sequence[str]:
+    def _values(self, addon_spec: AddonSpec, folder: Path) -> Sequence[str]:
         """Files with values: the user's own, then those of the spec with their secrets."""
-        file = wish.values.get("file") if len(wish.values) == 1 else None
-        own = {} if isinstance(file, str) else dict(wish.values)
-        for path, ref in wish.secrets.items():
+        file = addon_spec.values.get("file") if len(addon_spec.values) == 1 else None
+        own = {} if isinstance(file, str) else dict(addon_spec.values)
+        for path, ref in addon_spec.secrets.items():
             _put(own, path.split("."), resolve(ref).reveal())
-        names = [str(self._at(wish, file))] if isinstance(file, str) else []
+        names = [str(self._at(addon_spec, file))] if isinstance(file, str) else []
         if own:
             import json
 
@@ -118,11 +127,11 @@ def _put(values: dict[str, Any], path: Sequence[str], value: str) -> None:
     values[path[-1]] = value
 
 
-def _space(wish: AddonSpec) -> list[dict[str, Any]]:
-    return [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": wish.namespace}}] if wish.namespace else []
+def _space(addon_spec: AddonSpec) -> list[dict[str, Any]]:
+    return [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": addon_spec.namespace}}] if addon_spec.namespace else []
 
 
-def _placed(item: dict[str, Any], wish: AddonSpec, client: Client) -> dict[str, Any]:
+def _placed(item: dict[str, Any], addon_spec: AddonSpec, client: Client) -> dict[str, Any]:
     """The object in the addon's namespace, unless it names one or has none."""
     meta = item["metadata"]
     if meta.get("namespace"):
@@ -130,16 +139,16 @@ def _placed(item: dict[str, Any], wish: AddonSpec, client: Client) -> dict[str, 
     try:
         namespaced = client.resource(f"{item['apiVersion']}/{item['kind']}").namespaced
     except UsageError:  # its kind comes with the addon
-        namespaced = bool(wish.namespace)
-    return {**item, "metadata": {**meta, "namespace": wish.namespace or "default"}} if namespaced else item
+        namespaced = bool(addon_spec.namespace)
+    return {**item, "metadata": {**meta, "namespace": addon_spec.namespace or "default"}} if namespaced else item
 
 
-def _clone(wish: AddonSpec, folder: Path) -> None:
+def _clone(addon_spec: AddonSpec, folder: Path) -> None:
     """Fetch one commit. Raises KubernetesError."""
     env = {**os.environ, "GIT_TERMINAL_PROMPT": "0", "GIT_ALLOW_PROTOCOL": "https:ssh:file"}
     for command in (
         ["git", "init", "--quiet", str(folder)],
-        ["git", "-C", str(folder), "fetch", "--quiet", "--depth", "1", "--", wish.git, wish.ref],
+        ["git", "-C", str(folder), "fetch", "--quiet", "--depth", "1", "--", addon_spec.git, addon_spec.ref],
         ["git", "-C", str(folder), "-c", "core.autocrlf=false", "checkout", "--quiet", "FETCH_HEAD"],
     ):
         try:
@@ -158,14 +167,14 @@ def _clone(wish: AddonSpec, folder: Path) -> None:
         if why:
             raise KubernetesError(
                 "addons/no-repository",
-                f"{wish.name}: cannot fetch {wish.ref} of {wish.git}",
+                f"{addon_spec.name}: cannot fetch {addon_spec.ref} of {addon_spec.git}",
                 detail=why,
-                hint=f"git ls-remote {quote(wish.git)}",
+                hint=f"git ls-remote {quote(addon_spec.git)}",
             )
 
 
-def _pull(wish: AddonSpec, folder: Path) -> None:
+def _pull(addon_spec: AddonSpec, folder: Path) -> None:
     from sloth.artifacts.fetch import Http
     from sloth.artifacts.registry_pull import pull_folder
 
-    pull_folder(wish.oci.removeprefix("oci://"), folder, http=Http())
+    pull_folder(addon_spec.oci.removeprefix("oci://"), folder, http=Http())

@@ -28,7 +28,7 @@ def _text(name: str) -> str:
     return files("sloth.templates").joinpath("mesh", name).read_text(encoding="utf-8")
 
 
-def managed(layout: Layout) -> tuple[str, ...]:
+def managed_files(layout: Layout) -> tuple[str, ...]:
     """Files whose manual changes the stamp must detect."""
     return (SCRIPT, UNIT, layout.settings, layout.private_key)
 
@@ -109,7 +109,7 @@ def apply(layout: Layout) -> Do:
     )
 
 
-def listed(output: str) -> dict[str, str]:
+def parse_peers(output: str) -> dict[str, str]:
     """Parse the output of `read_peers`: peer name -> SHA-256 of its file."""
     rows = (line.split() for line in output.splitlines())
     return {path.rpartition("/")[2].removesuffix(".conf"): digest for digest, path in rows}

@@ -107,22 +107,26 @@ class CloudPlan:
         of_options = (given,) if isinstance(given, str) else given
         return tuple(dict.fromkeys((*self.locations, *(server.location for server in self.servers), *of_options)))
 
-    def doors(self) -> list[FirewallRule]:
+    def firewall_rules(self) -> list[FirewallRule]:
         """Allowed traffic from outside; a cloud's firewall blocks the rest."""
-        doors = [
+        rules = [
             # From anywhere: nodes at other clouds have addresses that nobody knows yet. WireGuard answers only known keys.
             FirewallRule(name="mesh", text="mesh", protocol="udp", sources=ANYWHERE, port=self.mesh_port),
             FirewallRule(name="icmp", text="ping and path MTU", protocol="icmp", sources=ANYWHERE),
             FirewallRule(name="ssh", text="SSH", protocol="tcp", sources=self.access_ssh, port=22),
             FirewallRule(name="api", text="Kubernetes API", protocol="tcp", sources=self.access_api, port=6443),
         ]
-        return [door for door in doors if door.sources]
+        return [rule for rule in rules if rule.sources]
 
-    def inner_doors(self) -> list[FirewallRule]:
+    def internal_rules(self) -> list[FirewallRule]:
         """Allowed traffic from inside the network, if the cloud's firewall filters that too."""
         inside: dict[str, Any] = {"protocol": "tcp", "sources": (self.network,)}
-        doors = [FirewallRule(name="jump", text="SSH among nodes", port=22, **inside)] if self.private else []
-        return [*doors, *([FirewallRule(name="balancer", text="load balancer", port=6443, **inside)] if self.balance else [])]
+        rules = [FirewallRule(name="jump", text="SSH among nodes", port=22, **inside)] if self.private else []
+        return [*rules, *([FirewallRule(name="balancer", text="load balancer", port=6443, **inside)] if self.balance else [])]
+
+    # Former names, for plugins that use them.
+    doors = firewall_rules
+    inner_doors = internal_rules
 
     @property
     def forwarder(self) -> str:

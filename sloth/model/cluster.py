@@ -21,7 +21,7 @@ EMPTY: Mapping[str, Any] = MappingProxyType({})
 
 @dataclass(frozen=True, kw_only=True)
 class Cluster:
-    """The view of one cluster in one run. `record` is updated by every `Keep`."""
+    """The view of one cluster in one run. `record` is updated by every `UpdateRecord`."""
 
     spec: ClusterSpec
     record: Record

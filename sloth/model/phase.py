@@ -46,7 +46,7 @@ class Api:
 
     title: str
     node: str
-    servers: tuple[Node, ...]  # control-plane nodes, logged in to as `Connect` said
+    servers: tuple[Node, ...]  # control-plane nodes, logged in to as `UseLogins` said
     work: Callable[[Any, Callable[[str], None]], Any]
     changes: bool = True
     awaits: bool = False
@@ -54,21 +54,21 @@ class Api:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Keep:
+class UpdateRecord:
     """Change and save the record. Result: the saved Record."""
 
     change: Callable[[Record], Record]
 
 
 @dataclass(frozen=True, kw_only=True)
-class Connect:
+class UseLogins:
     """Use these logins from now on (closes older connections to these nodes). Result: None. Connections open on first use."""
 
     logins: tuple[Login, ...]
 
 
 @dataclass(frozen=True, kw_only=True)
-class Preflight:
+class ChoosePlacements:
     """Let providers choose the placement of new nodes. Result: `{provider: {node: placement}}` for providers that choose.
 
     Providers work in parallel, and nothing is created. An exception can take the place of a provider's placements.
@@ -79,7 +79,7 @@ class Preflight:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Supply:
+class FetchArtifacts:
     """Get the run's artifacts for these architectures. Result: `{Kubernetes version: Delivery}`, the cluster's version first."""
 
     architectures: tuple[str, ...]
@@ -116,7 +116,7 @@ class SurveyMachines:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Balance:
+class BalanceApi:
     """Load-balance the API over these nodes, if the provider can. Result: `host:port` or ""."""
 
     provider: str
@@ -126,7 +126,7 @@ class Balance:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Publish:
+class PublishDns:
     """Publish the API's name in that provider's DNS as in `wanted`; None = delete that in `before`. Result: None."""
 
     provider: str
@@ -155,17 +155,17 @@ class Say:
 Order: TypeAlias = (
     Each
     | Api
-    | Keep
-    | Connect
-    | Preflight
-    | Supply
+    | UpdateRecord
+    | UseLogins
+    | ChoosePlacements
+    | FetchArtifacts
     | MakeMachines
     | DeleteMachines
     | DestroyMachines
     | SurveyMachines
     | Together
-    | Balance
-    | Publish
+    | BalanceApi
+    | PublishDns
     | Say
 )
 PhaseRun: TypeAlias = Generator[Order, Any, Cluster]

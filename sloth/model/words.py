@@ -8,7 +8,7 @@ import re
 _ACTING = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 
 
-def counted(count: int, noun: str) -> str:
+def pluralize(count: int, noun: str) -> str:
     """`1 pod`, `2 pods`: a number with a noun whose plural ends in s."""
     return f"{count} {noun}{'' if count == 1 else 's'}"
 

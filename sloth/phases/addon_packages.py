@@ -9,7 +9,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Do, once
 from sloth.node_setup.host import host_packages
-from sloth.phases.stamp import digest, stamped
+from sloth.phases.stamp import digest, with_stamp
 
 _STAMP = "addons"
 
@@ -31,7 +31,7 @@ class AddonPackages:
         for node in cluster.nodes if hosts else ():
             steps = [*host_packages(node, packages), *starts]
             if not cluster.fact(node.name).stamped(_STAMP, digest(steps)):
-                scripts[node.name] = once(stamped(_STAMP, steps, []))
+                scripts[node.name] = once(with_stamp(_STAMP, steps, []))
         if scripts:
             yield Each(title="install packages for addons", scripts=scripts)
         return cluster

@@ -11,7 +11,7 @@ from sloth.catalogue.choice import Chosen, RenderExternal, chosen, waves
 from sloth.catalogue.live import compare, install, settled, start
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Api, Keep, PhaseRun, Say
+from sloth.model.phase import Api, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.phases.addon_packages import AddonPackages
 from sloth.phases.server import working_server
@@ -53,12 +53,12 @@ class Addons:
             changing = [each for each in group if self.insist or not settled(plans.get(each.name))]
             if changing:
                 # Saved first: the next run completes an interrupted upgrade, and a failed installation can be removed.
-                yield Keep(change=partial(_installed, changing))
+                yield UpdateRecord(change=partial(_installed, changing))
                 title = f"{'install' if self.wait else 'start'} {', '.join(each.title for each in changing)}"
                 some = [made[each.name] for each in changing]
                 work = partial(install, some, self.seal, self.insist) if self.wait else partial(start, some, self.seal)
                 yield _order(title, server, cluster, work, awaits=True)
-        return replace(cluster, record=(yield Keep(change=partial(_installed, wanted))))
+        return replace(cluster, record=(yield UpdateRecord(change=partial(_installed, wanted))))
 
 
 def digest_key(record: Record) -> str:

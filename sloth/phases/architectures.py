@@ -7,17 +7,17 @@ from dataclasses import replace
 
 from sloth.model.architecture import ARCHITECTURES
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Keep, PhaseRun, Supply
+from sloth.model.phase import FetchArtifacts, PhaseRun, UpdateRecord
 
 
-def supplied(cluster: Cluster, names: Iterable[str]) -> PhaseRun:
+def ensure_artifacts(cluster: Cluster, names: Iterable[str]) -> PhaseRun:
     """The cluster with artifacts for these nodes. Orders nothing if it has them, or if the command installs nothing."""
     have = cluster.delivery.by_architecture
     wanted = {cluster.architecture(name) for name in names}
     if have is None or wanted <= set(have):
         return cluster
     # Those that it has come first: the others get the same origin, and so the same image tags.
-    deliveries = yield Supply(architectures=(*have, *(each for each in ARCHITECTURES if each in wanted - set(have))))
+    deliveries = yield FetchArtifacts(architectures=(*have, *(each for each in ARCHITECTURES if each in wanted - set(have))))
     return replace(cluster, delivery=next(iter(deliveries.values())), deliveries=deliveries)
 
 
@@ -27,5 +27,5 @@ def recorded(cluster: Cluster) -> PhaseRun:
     record = cluster.record
     new = {name: each for name, each in found.items() if record.node(name).architecture != each}
     if new:
-        record = yield Keep(change=lambda record: record.with_architectures(new))
+        record = yield UpdateRecord(change=lambda record: record.with_architectures(new))
     return replace(cluster, record=record)

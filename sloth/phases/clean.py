@@ -9,13 +9,13 @@ from collections.abc import Callable, Generator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from sloth.backup.timer import withdrawn
+from sloth.backup.timer import remove_timer
 from sloth.contracts.distribution import Distribution
 from sloth.errors import SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Lease, Login, Machine, Node
-from sloth.model.phase import Connect, Each, Keep, Order, PhaseRun, Say
+from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord, UseLogins
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Ask, Result, Script
@@ -52,7 +52,7 @@ def _clean(distribution: Distribution, node: Node, cluster: Cluster) -> Script[l
     yield [*mesh_notes(node, cluster), *(prepare_notes(distribution, node, cluster, ()) if fact.get("host.prepared") else ())]
     if fact.get("host.prepared"):
         yield from distribution.remove(node, cluster)
-    results = yield [withdrawn(), *mesh_stop(cluster), undo_step()]
+    results = yield [remove_timer(), *mesh_stop(cluster), undo_step()]
     assert isinstance(results, list)  # noqa: S101  a list was yielded
     return results[-1].out.splitlines()
 
@@ -75,7 +75,7 @@ def remember(cluster: Cluster) -> PhaseRun:
             record = record.with_node(name, host=place)
         return record
 
-    return replace(cluster, record=(yield Keep(change=change)))
+    return replace(cluster, record=(yield UpdateRecord(change=change)))
 
 
 def _place(node: Node, spec: ClusterSpec) -> Mapping[str, Any]:
@@ -98,7 +98,7 @@ def clean_left(
             outcome = error
         else:
             keys = login.host_keys or tuple(filter(None, (known["hostKey"],)))
-            yield Connect(logins=(replace(login, host_keys=keys, patience=_PATIENCE),))
+            yield UseLogins(logins=(replace(login, host_keys=keys, patience=_PATIENCE),))
             scripts = {lease.name: _clean(distribution, node, cluster)}
             outcome = (yield Each(title=f"clean {lease.name}", scripts=scripts, gather=True))[lease.name]
     if isinstance(outcome, (str, Exception)):

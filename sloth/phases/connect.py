@@ -13,8 +13,8 @@ from dataclasses import dataclass, replace
 from sloth.errors import ConnectError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Login, Node
-from sloth.model.phase import Connect as Use
-from sloth.model.phase import Each, Keep, PhaseRun
+from sloth.model.phase import Each, PhaseRun, UpdateRecord
+from sloth.model.phase import UseLogins as Use
 from sloth.model.record import NodeRecord, Record
 from sloth.model.step import Ask, Do, Result, Script
 
@@ -63,12 +63,12 @@ class Connect:
         if not new or not self.rotate:
             return cluster
         made: Mapping[str, tuple[str, ...]] = yield Each(title="generate host keys", scripts={n.name: _make(n) for n in new})
-        record = yield Keep(change=lambda record: _with_keys(record, made))
+        record = yield UpdateRecord(change=lambda record: _with_keys(record, made))
         # From here on the machine may show either; the connection in hand goes on.
         yield Each(title="activate the host keys", scripts={node.name: _activate() for node in new})
         yield Use(logins=tuple(replace(self._login(node, record), host_keys=made[node.name]) for node in new))
         yield Each(title="read the new host keys", scripts={node.name: _look() for node in new})
-        return replace(cluster, record=(yield Keep(change=lambda record: _without_boot_keys(record, made))))
+        return replace(cluster, record=(yield UpdateRecord(change=lambda record: _without_boot_keys(record, made))))
 
     def _patient(self, node: Node, cluster: Cluster) -> Login:
         """Wait longer for machines that were just created or started."""
@@ -79,10 +79,10 @@ class Connect:
 
     def _login(self, node: Node, record: Record) -> Login:
         login = self.login_for(node, record)
-        return replace(login, host_keys=accepted(record.node(node.name)) or login.host_keys)
+        return replace(login, host_keys=accepted_host_keys(record.node(node.name)) or login.host_keys)
 
 
-def accepted(known: NodeRecord) -> tuple[str, ...]:
+def accepted_host_keys(known: NodeRecord) -> tuple[str, ...]:
     """Recorded host keys: the host's own, and the one-time key until the others are confirmed."""
     return (*known.host_keys, *((known.boot_public_key,) if known.boot_public_key else ()))
 

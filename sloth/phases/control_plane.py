@@ -14,9 +14,9 @@ from sloth.errors import KubernetesError, raise_all
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
-from sloth.model.phase import Each, Keep, PhaseRun
+from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.phases.drain import emptied
+from sloth.phases.drain import drain_if_alive
 from sloth.phases.prepare import preparations, start_together
 from sloth.phases.quorum import clear_way, guard
 from sloth.phases.server import working_server
@@ -90,13 +90,13 @@ def joined(cluster: Cluster, nodes: Sequence[Node]) -> PhaseRun:
     return replace(cluster, record=record, changed=cluster.changed | frozenset(names))
 
 
-def _keep_joined(names: Sequence[str]) -> Keep:
+def _keep_joined(names: Sequence[str]) -> UpdateRecord:
     def change(record: Record) -> Record:
         for name in names:
             record = record.with_node(name, joined=True)
         return record
 
-    return Keep(change=change)
+    return UpdateRecord(change=change)
 
 
 def evict_predecessor(distribution: Distribution, server: Node, node: Node, cluster: Cluster) -> PhaseRun:
@@ -105,7 +105,7 @@ def evict_predecessor(distribution: Distribution, server: Node, node: Node, clus
     if lost:
         if node.is_control_plane:
             yield from guard(distribution, server, [node.name], cluster)
-        yield from emptied(distribution, server, node.name, cluster)
+        yield from drain_if_alive(distribution, server, node.name, cluster)
         yield Each(
             title=f"remove the lost member {node.name}",
             scripts={server.name: distribution.evict(server, node.name, cluster)},

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 from sloth.errors import MachinesError
 from sloth.model.cluster import Cluster
-from sloth.model.phase import DestroyMachines, Keep, PhaseRun, Together
+from sloth.model.phase import DestroyMachines, PhaseRun, Together, UpdateRecord
 from sloth.model.record import Record
 from sloth.phases.survey import providers
 
@@ -33,4 +33,4 @@ class Destroy:
             names = [lease.name for lease in record.leases]
             return replace(record.without_placements(names), nodes={}, leases=(), kubeconfig=None)
 
-        return replace(cluster, record=(yield Keep(change=forget)), nodes=())
+        return replace(cluster, record=(yield UpdateRecord(change=forget)), nodes=())

@@ -9,7 +9,7 @@ from typing import Any
 
 from sloth.model.cluster import Cluster
 from sloth.model.names import NamePlan
-from sloth.model.phase import Balance, Keep, PhaseRun, Publish
+from sloth.model.phase import BalanceApi, PhaseRun, PublishDns, UpdateRecord
 from sloth.model.record import Record
 
 _MEMORY = "dns"  # key in what the record remembers of a provider
@@ -28,35 +28,35 @@ class Dns:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Save the name in the record before it is published."""
         chosen = cluster.spec.network.dns.provider
-        for provider, known in published(cluster).items():
+        for provider, known in published_names(cluster).items():
             if provider != chosen:
-                yield Publish(provider=provider, wanted=None, before=known)
-                cluster = replace(cluster, record=(yield Keep(change=partial(forgotten, provider=provider))))
+                yield PublishDns(provider=provider, wanted=None, before=known)
+                cluster = replace(cluster, record=(yield UpdateRecord(change=partial(forgotten, provider=provider))))
         if not chosen:
             return cluster
-        before = published(cluster).get(chosen)
+        before = published_names(cluster).get(chosen)
         wanted = replace(_plan(cluster), targets=(yield from _targets(cluster)))
         if before is None:
-            yield Keep(change=lambda record: _remembered(record, chosen, wanted))
-        yield Publish(provider=chosen, wanted=wanted, before=before)
-        record = yield Keep(change=lambda record: _remembered(record, chosen, wanted))
+            yield UpdateRecord(change=lambda record: _remembered(record, chosen, wanted))
+        yield PublishDns(provider=chosen, wanted=wanted, before=before)
+        record = yield UpdateRecord(change=lambda record: _remembered(record, chosen, wanted))
         return replace(cluster, record=record)
 
 
 @dataclass(frozen=True)
-class Withdraw:
+class DeleteDns:
     """Delete the name before its targets."""
 
     title: str = "Delete DNS record"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        for provider, known in published(cluster).items():
-            yield Publish(provider=provider, wanted=None, before=known)
-            cluster = replace(cluster, record=(yield Keep(change=partial(forgotten, provider=provider))))
+        for provider, known in published_names(cluster).items():
+            yield PublishDns(provider=provider, wanted=None, before=known)
+            cluster = replace(cluster, record=(yield UpdateRecord(change=partial(forgotten, provider=provider))))
         return cluster
 
 
-def published(cluster: Cluster) -> dict[str, NamePlan]:
+def published_names(cluster: Cluster) -> dict[str, NamePlan]:
     """Published or planned names, by provider."""
     memories = {provider: memory.get(_MEMORY) for provider, memory in cluster.record.providers.items()}
     return {provider: _known(cluster, provider, memory) for provider, memory in memories.items() if memory}
@@ -93,6 +93,6 @@ def _targets(cluster: Cluster) -> Any:
     nodes = [node for node in cluster.control_plane if node.machine.jump is None and node.machine.address]
     if cluster.spec.kubernetes.load_balancer == "provider" and cluster.control_plane:
         provider = cluster.control_plane[0].lease.provider
-        place: str = yield Balance(provider=provider, targets=tuple(node.name for node in cluster.control_plane))
+        place: str = yield BalanceApi(provider=provider, targets=tuple(node.name for node in cluster.control_plane))
         return (place.rpartition(":")[0].strip("[]"),) if place else ()
     return tuple(node.machine.address for node in nodes)

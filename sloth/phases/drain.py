@@ -12,8 +12,8 @@ from sloth.errors import KubernetesError, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Api, Each, Order
-from sloth.node_setup.kubectl.api import see
-from sloth.node_setup.kubectl.cordon import few
+from sloth.node_setup.kubectl.api import check_node_alive
+from sloth.node_setup.kubectl.cordon import abbreviate_names
 from sloth.phases.server import kubectl_of
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 SECONDS = 300.0  # that a drain may take where the spec does not know the node's pool any more
 
 
-def emptied(
+def drain_if_alive(
     distribution: Distribution,
     server: Node,
     name: str,
@@ -40,12 +40,12 @@ def emptied(
     If it is in Kubernetes, it is drained within `seconds` or its pool's timeout. `budgets` are overridden once; `why` is the
     reason for the annotation. Raises KubernetesError that names blocking budgets, and UsageError.
     """
-    look = see(name, cluster, kubectl_of(distribution), ready=ready)
+    look = check_node_alive(name, cluster, kubectl_of(distribution), ready=ready)
     answers = yield Each(title=f"check whether {name} is alive", scripts={server.name: look})
     lives: bool | None = answers[server.name]
     if lives is not None:
         how = rules(seconds or limit(name, cluster), lives=lives, budgets=budgets)
-        yield (yield from with_kubeconfig(drains({name: how}, server, cluster, why=why), distribution, cluster))
+        yield (yield from with_kubeconfig(drain_order({name: how}, server, cluster, why=why), distribution, cluster))
     return lives
 
 
@@ -58,13 +58,13 @@ def with_kubeconfig(order: Api, distribution: Distribution, cluster: Cluster) ->
     return replace(order, kubeconfig=read[server.name])
 
 
-def drains(nodes: Mapping[str, Rules], server: Node, cluster: Cluster, *, why: str = "", then: str = "") -> Api:
+def drain_order(nodes: Mapping[str, Rules], server: Node, cluster: Cluster, *, why: str = "", then: str = "") -> Api:
     """The order that drains these nodes in parallel, through `server` if possible. `then`: command to repeat after a failure."""
     others = [node for node in cluster.control_plane if node.name not in {server.name, *nodes}]
     members = [node for node in others if cluster.record.node(node.name).joined]
     names = list(nodes)
     work = partial(empty, nodes, why, then)
-    return Api(title=f"drain {few(names)}", node=names[0], servers=(server, *members), work=work, awaits=True)
+    return Api(title=f"drain {abbreviate_names(names)}", node=names[0], servers=(server, *members), work=work, awaits=True)
 
 
 def limit(name: str, cluster: Cluster) -> float:
@@ -123,6 +123,6 @@ def _all_well(names: Iterable[str], results: Sequence[object], then: str) -> Non
     (_, first), *others = failed
     if not others and not then:
         raise first
-    nor = f"; {few([name for name, _ in others])} could not be drained either" if others else ""
+    nor = f"; {abbreviate_names([name for name, _ in others])} could not be drained either" if others else ""
     hint = f"{first.hint}; then {then}" if then else first.hint
     raise KubernetesError(first.code, f"{first.summary}{nor}", detail=first.detail, where=first.where, hint=hint) from first

@@ -15,7 +15,7 @@ from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.encryption import IDENTITY, Encryption, advance, founding, parse, to_identity, to_new_key
 from sloth.model.node import Node
-from sloth.model.phase import Each, Keep, PhaseRun, Say
+from sloth.model.phase import Each, PhaseRun, Say, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.phases.immutable_fields import refuse_switched_encryption
 
@@ -41,7 +41,7 @@ class EncryptionKey:
         wanted = self._wanted(now, cluster)
         if wanted is not None and wanted != now:
             kept = wanted.dump()
-            cluster = replace(cluster, record=(yield Keep(change=lambda record: replace(record, encryption=kept))))
+            cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: replace(record, encryption=kept))))
         return cluster
 
     def _wanted(self, now: Encryption | None, cluster: Cluster) -> Encryption | None:
@@ -87,7 +87,7 @@ class EncryptSecrets:
             if now.must_rewrite:
                 server = cluster.control_plane[0]
                 yield Each(title="rewrite all Secrets", scripts={server.name: self.distribution.rewrite_secrets(server, cluster)})
-                now = advance(now)  # written anew: what is next needs another configuration
+                now = advance(now)  # rewritten: what is next needs another configuration
             now = advance(now)
             cluster = yield from _keep(cluster, now)
 
@@ -111,7 +111,7 @@ def _keep(cluster: Cluster, now: Encryption) -> PhaseRun:
         word = "stored as plain text" if now.providers[0] == IDENTITY else f"encrypted with {now.providers[0]} only"
         yield Say(text=f"all Secrets are now {word}")
     kept = now.dump()
-    return replace(cluster, record=(yield Keep(change=lambda record: replace(record, encryption=kept))))
+    return replace(cluster, record=(yield UpdateRecord(change=lambda record: replace(record, encryption=kept))))
 
 
 def _refuse_absent(cluster: Cluster) -> None:

@@ -39,7 +39,7 @@ def refuse_changes(record: Record, wanted: Mapping[str, Any], distribution: Dist
             raise _fixed(field, before, now, why, record.cluster)
 
 
-def told(record: Record, wanted: Mapping[str, Any], distribution: Distribution) -> list[str]:
+def change_warnings(record: Record, wanted: Mapping[str, Any], distribution: Distribution) -> list[str]:
     """Notes of a distribution (`x-change` in its schema) about its own fields that change on a running cluster."""
     found = []
     for name, schema in distribution.options_schema().get("properties", {}).items():

@@ -17,7 +17,7 @@ from sloth.model.facts import Facts
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, Say
 from sloth.model.step import Ask, Result, Script
-from sloth.phases.architectures import supplied
+from sloth.phases.architectures import ensure_artifacts
 from sloth.phases.host_requirements import PORTS, problems
 from sloth.phases.host_use import conflicts, use_question
 from sloth.phases.mesh import with_mtu
@@ -47,7 +47,7 @@ class Inspect:
             yield Say(text=error.summary if isinstance(error, SlothError) else str(error), warning=True)
         # Machines that a plan only predicts get what their provider expects.
         seen = [name for name in facts if facts[name].get("arch") or not cluster.delivery.by_architecture]
-        return (yield from supplied(with_mtu(replace(cluster, facts=facts)), seen))
+        return (yield from ensure_artifacts(with_mtu(replace(cluster, facts=facts)), seen))
 
     def _ask(self, node: Node, cluster: Cluster) -> Script[Facts]:
         result = yield Ask(title="inspect the node", run=question(node, cluster, self.distribution.probe()))

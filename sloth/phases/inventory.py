@@ -7,7 +7,7 @@ from contextlib import suppress
 from shlex import quote
 from typing import Any
 
-from sloth.backup.timer import withdrawn
+from sloth.backup.timer import remove_timer
 from sloth.contracts.distribution import Distribution
 from sloth.mesh import host as mesh
 from sloth.mesh.layout import layout_of
@@ -21,7 +21,7 @@ from sloth.node_setup.inventory import note_steps, written_paths
 from sloth.node_setup.network import CONF_DIR, POD_NETWORK_UNITS, cni_path
 from sloth.node_setup.outbound import OUTBOUND_FILES, outbound_removal
 from sloth.node_setup.packages import BEGUN
-from sloth.phases.stamp import FOLDER, digest, stamped
+from sloth.phases.stamp import FOLDER, digest, with_stamp
 
 _STAMP = "inventory"
 # What nodes of every distribution get. sloth's folders are named by their parts: a host may keep sloth's state or specs there.
@@ -48,7 +48,7 @@ def take_inventory(cluster: Cluster) -> Generator[Order, Any, None]:
     for node in cluster.nodes:
         steps = mesh_notes(node, cluster)
         if steps and not cluster.fact(node.name).stamped(_STAMP, digest(steps)):
-            scripts[node.name] = once(stamped(_STAMP, steps, written_paths(steps)))
+            scripts[node.name] = once(with_stamp(_STAMP, steps, written_paths(steps)))
     if scripts:
         yield Each(title="take the inventory of existing hosts", scripts=scripts)
 
@@ -71,7 +71,7 @@ def prepare_notes(distribution: Distribution, node: Node, cluster: Cluster, step
         *_paths(distribution, node, cluster, steps),
         *(_CNI_PATHS if cluster.spec.network.cni != "mesh" else ()),
     ]
-    return note_steps("prepare", node, cluster, paths, [*_commands(distribution.remove(node, cluster)), withdrawn()])
+    return note_steps("prepare", node, cluster, paths, [*_commands(distribution.remove(node, cluster)), remove_timer()])
 
 
 def announce_replaced(distribution: Distribution, cluster: Cluster) -> Generator[Order, Any, None]:

@@ -8,7 +8,7 @@ from sloth.catalogue.ingress import has_ingress
 from sloth.contracts.distribution import Distribution
 from sloth.files.yaml_text import yaml_text
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Balance, Each, Keep, PhaseRun
+from sloth.model.phase import BalanceApi, Each, PhaseRun, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.phases.server import working_server
 
@@ -28,15 +28,15 @@ class Kubeconfig:
         if server is None:
             return cluster
         targets = tuple(node.name for node in cluster.control_plane)
-        doors = tuple(node.name for node in cluster.nodes) if has_ingress(cluster.spec) else ()
+        ingress_nodes = tuple(node.name for node in cluster.nodes) if has_ingress(cluster.spec) else ()
         mesh = {node.name: node.mesh_address for node in cluster.nodes}
-        balanced: str = yield Balance(provider=server.lease.provider, targets=targets, ingress=doors, forward=mesh)
+        balanced: str = yield BalanceApi(provider=server.lease.provider, targets=targets, ingress=ingress_nodes, forward=mesh)
         endpoint = balanced or f"{cluster.spec.kubernetes.hostname or server.machine.address}:{API_PORT}"
         kept = cluster.record.kubeconfig
         if kept is None or f"https://{endpoint}" not in kept.reveal().split():
             read = yield Each(title=self.title, scripts={server.name: self.distribution.kubeconfig(server, cluster)})
             text = named(read[server.name], cluster.spec.name, endpoint)
-            record = yield Keep(change=lambda record: replace(record, kubeconfig=text))
+            record = yield UpdateRecord(change=lambda record: replace(record, kubeconfig=text))
             cluster = replace(cluster, record=record)
         return replace(cluster, endpoint=endpoint)
 
@@ -56,7 +56,9 @@ class ReadKubeconfig:
             return cluster
         read = yield Each(title=self.title, scripts={server.name: self.distribution.kubeconfig(server, cluster)})
         text = named(read[server.name], cluster.spec.name, endpoint)
-        return replace(cluster, record=(yield Keep(change=lambda record: replace(record, kubeconfig=text))), endpoint=endpoint)
+        return replace(
+            cluster, record=(yield UpdateRecord(change=lambda record: replace(record, kubeconfig=text))), endpoint=endpoint
+        )
 
 
 def _endpoint(kubeconfig: str) -> str:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from sloth.mesh.layout import OWN
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Keep, PhaseRun
+from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 
@@ -27,7 +27,7 @@ class Leases:
         """Save missing addresses, the cluster's SSH key and the mesh seed; mark leaving nodes."""
         wanted = self._complete(cluster.record, cluster)
         if wanted != cluster.record:
-            cluster = replace(cluster, record=(yield Keep(change=lambda _: wanted)))
+            cluster = replace(cluster, record=(yield UpdateRecord(change=lambda _: wanted)))
         return cluster
 
     def _complete(self, record: Record, cluster: Cluster) -> Record:

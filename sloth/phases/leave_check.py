@@ -8,13 +8,13 @@ from dataclasses import dataclass, replace
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd
 from sloth.etcd.access import EtcdAccess
-from sloth.etcd.steps import room
+from sloth.etcd.steps import check_snapshot_space
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, Keep, PhaseRun
+from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import Script
 from sloth.phases.quorum import guard_removal
-from sloth.phases.server import members, server_of
+from sloth.phases.server import require_members, server_of
 
 
 @dataclass(frozen=True)
@@ -27,7 +27,7 @@ class LeaveCheck:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises UsageError for an unknown node, KubernetesError `etcd/quorum`, StepError `node/disk-full`."""
-        names = members(cluster, self.names)
+        names = require_members(cluster, self.names)
         servers = [lease.name for lease in cluster.record.leases if lease.role == "control-plane" and lease.name in names]
         if servers and isinstance(self.distribution, HasEtcd):
             server = server_of(cluster, avoid=names)
@@ -39,7 +39,7 @@ class LeaveCheck:
 
 
 def _room(access: EtcdAccess) -> Script[None]:
-    yield room(access)
+    yield check_snapshot_space(access)
 
 
 @dataclass(frozen=True)
@@ -50,10 +50,10 @@ class MarkLeaving:
     title: str = "Record leaving nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        return replace(cluster, record=(yield Keep(change=lambda record: marked(record, self.names))))
+        return replace(cluster, record=(yield UpdateRecord(change=lambda record: mark_leaving(record, self.names))))
 
 
-def marked(record: Record, names: Collection[str]) -> Record:
+def mark_leaving(record: Record, names: Collection[str]) -> Record:
     """The record with these nodes marked as leaving."""
     for name in names:
         record = record.with_node(name, leaving=True)

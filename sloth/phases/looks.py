@@ -15,11 +15,11 @@ def phases(tools: Tools) -> list[Phase]:
     return [Survey(), Connect(tools.login_for, rotate=False), HealthProbe(tools.distribution)]
 
 
-def look(tools: Tools) -> list[Phase]:
+def find_server_phases(tools: Tools) -> list[Phase]:
     """The first phases of commands that use a control-plane node. Changes nothing and asks only control-plane nodes."""
     return [Survey(), Connect(tools.login_for, rotate=False), FindServer(tools.distribution)]
 
 
-def reach(tools: Tools) -> list[Phase]:
+def connect_phases(tools: Tools) -> list[Phase]:
     """Running nodes and their logins, for commands that need at most the Kubernetes API."""
     return [Survey(), Connect(tools.login_for, rotate=False)]

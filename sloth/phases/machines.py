@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from sloth.catalogue.clouds import balancer_labels
 from sloth.model.cluster import Cluster
 from sloth.model.node import Lease, Machine, Node
-from sloth.model.phase import Keep, MakeMachines, PhaseRun, SurveyMachines, Together
+from sloth.model.phase import MakeMachines, PhaseRun, SurveyMachines, Together, UpdateRecord
 from sloth.model.plan import MachineRequest
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
@@ -58,7 +58,7 @@ class Machines:
                 record = record.with_node(name, boot_key=private, boot_public_key=public, host_keys=(), mesh_public_key="")
             return record
 
-        return replace(cluster, record=(yield Keep(change=change)))
+        return replace(cluster, record=(yield UpdateRecord(change=change)))
 
 
 def request(lease: Lease, cluster: Cluster) -> MachineRequest:

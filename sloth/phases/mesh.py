@@ -6,20 +6,20 @@ from collections.abc import Generator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from sloth.mesh.host import all_peers, changed_peers, listed, managed, read_key, read_peers, setup
+from sloth.mesh.host import all_peers, changed_peers, managed_files, parse_peers, read_key, read_peers, setup
 from sloth.mesh.layout import layout_of
 from sloth.mesh.wireguard import MeshView, files_digest, fitting_mtu, peer_files, settings
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
-from sloth.model.phase import Each, Keep, Order, PhaseRun
+from sloth.model.phase import Each, Order, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Script
 from sloth.phases.inventory import take_inventory
 from sloth.phases.mesh_check import check
 from sloth.phases.outbound import update_outbound
-from sloth.phases.stamp import digest, stamped
+from sloth.phases.stamp import digest, with_stamp
 
 STAMP = "mesh"
 
@@ -39,8 +39,8 @@ class Mesh:
         cluster = with_mtu(cluster)
         cluster, made = yield from self.set_up(cluster)
         view = view_of(cluster)
-        stale = [node for node in cluster.nodes if node.name in made or not in_force(node, view, cluster.fact(node.name))]
-        scripts = {node.name: give_peers(node, view, cluster.fact(node.name)) for node in stale}
+        stale = [node for node in cluster.nodes if node.name in made or not is_mesh_current(node, view, cluster.fact(node.name))]
+        scripts = {node.name: update_peers(node, view, cluster.fact(node.name)) for node in stale}
         grown: Mapping[str, bool] = yield Each(title="update peers", scripts=scripts)
         yield from check(cluster, view, frozenset(name for name, more in grown.items() if more))
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
@@ -54,11 +54,11 @@ class Mesh:
         for node in cluster.nodes:
             steps = setup(settings(node, view), view.layout)
             if not keys[node.name] or not cluster.fact(node.name).stamped(STAMP, digest(steps)):
-                steps = stamped(STAMP, steps, managed(view.layout))
+                steps = with_stamp(STAMP, steps, managed_files(view.layout))
                 scripts[node.name] = _set_up(node.name, [*steps, read_key(node.name, view.layout)])
         keys |= yield Each(title="set up the mesh", scripts=scripts)
         if any(cluster.record.node(name).mesh_public_key != key for name, key in keys.items()):
-            cluster = replace(cluster, record=(yield Keep(change=lambda record: _with_keys(record, keys))))
+            cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: _with_keys(record, keys))))
         return cluster, frozenset(scripts)
 
 
@@ -96,19 +96,19 @@ def _set_up(name: str, steps: list[Any]) -> Script[str]:
     return str(results[-1].out).strip()  # type: ignore[index]  # a list was yielded
 
 
-def in_force(node: Node, view: MeshView, fact: Facts) -> bool:
+def is_mesh_current(node: Node, view: MeshView, fact: Facts) -> bool:
     """Whether the node's mesh matches the record and the spec."""
     if fact.get("mesh.applied") != "ok":
         return False
     return fact.get("mesh.files") == files_digest(settings(node, view), peer_files(node, view))
 
 
-def give_peers(node: Node, view: MeshView, fact: Facts) -> Script[bool]:
+def update_peers(node: Node, view: MeshView, fact: Facts) -> Script[bool]:
     """Update the node's peers. Returns whether one is new, so that the pair must be tested."""
     if not fact.get("mesh.files"):
         yield all_peers(lambda: peer_files(node, view), view.layout)
         return True
     result = yield read_peers(view.layout)
-    steps = changed_peers(peer_files(node, view), listed(result.out), view.layout)  # type: ignore[union-attr]
+    steps = changed_peers(peer_files(node, view), parse_peers(result.out), view.layout)  # type: ignore[union-attr]
     yield steps
     return not all(isinstance(step, Do) for step in steps)

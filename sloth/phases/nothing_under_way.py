@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.backup.record import restoring
+from sloth.backup.record import unfinished_restore
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
 
 
 @dataclass(frozen=True)
-class NothingUnderWay:
+class RequireNoRestore:
     """Refuse `sloth up` while a restore is not finished."""
 
     title: str = "No restore under way"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises KubernetesError `backup/restore-unfinished`."""
-        now = restoring(cluster.record)
+        now = unfinished_restore(cluster.record)
         if now:
             raise KubernetesError(
                 "backup/restore-unfinished",

@@ -9,7 +9,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, Order
 from sloth.model.step import Do, Put, Step, once
 from sloth.node_setup.outbound import apt_settings, outbound_removal
-from sloth.phases.stamp import FOLDER, digest, stamped
+from sloth.phases.stamp import FOLDER, digest, with_stamp
 
 STAMP = "outbound"  # a node that has this stamp, valid or not, may have such settings
 
@@ -29,5 +29,5 @@ def update_outbound(cluster: Cluster) -> Generator[Order, Any, None]:
 
 def _install(steps: list[Step]) -> list[Step]:
     """The stamp is spoilt instead of removed, so that the files of an interrupted run are found, too."""
-    _, *rest = stamped(STAMP, steps, [step.path for step in steps if isinstance(step, Put)])
+    _, *rest = with_stamp(STAMP, steps, [step.path for step in steps if isinstance(step, Put)])
     return [Do(title=f"begin {STAMP}", run=f"mkdir -p -m 0700 {FOLDER} && echo unfinished >{FOLDER}/{STAMP}"), *rest]

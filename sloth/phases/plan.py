@@ -19,7 +19,7 @@ from sloth.model.spec import ClusterSpec, PoolSpec
 
 
 @dataclass(frozen=True)
-class _Wish:
+class _PlannedNode:
     """One node of a pool, with its recorded addresses if it has any."""
 
     pool: PoolSpec
@@ -43,16 +43,16 @@ def plan(spec: ClusterSpec, record: Record) -> Plan:
     by_pool: dict[str, list[Lease]] = {}
     for lease in staying.values():
         by_pool.setdefault(lease.pool, []).append(lease)
-    wishes = [wish for pool in spec.pools for wish in _wishes(pool, by_pool.get(pool.name, []), staying, leaving)]
-    kept = [wish.lease for wish in wishes if wish.lease]
-    _raise_problems([*_changed_roles(wishes), *_moved(spec, kept)])
-    made = _make([wish for wish in wishes if not wish.lease], spec, record)
-    names = {wish.name for wish in wishes}
+    planned = [node for pool in spec.pools for node in _plan_pool(pool, by_pool.get(pool.name, []), staying, leaving)]
+    kept = [node.lease for node in planned if node.lease]
+    _raise_problems([*_changed_roles(planned), *_moved(spec, kept)])
+    made = _make([node for node in planned if not node.lease], spec, record)
+    names = {node.name for node in planned}
     removed = [lease for lease in record.leases if lease.name not in names]
     _keep_one_server(kept, removed, record)
     return Plan(
-        leases=tuple(wish.lease or made[wish.name] for wish in wishes),
-        add=tuple(wish.name for wish in wishes if not wish.lease),
+        leases=tuple(node.lease or made[node.name] for node in planned),
+        add=tuple(node.name for node in planned if not node.lease),
         keep=tuple(lease.name for lease in kept),
         remove=tuple(sorted(removed, key=lambda lease: (lease.role == "control-plane", lease.pool, -lease.ordinal, lease.name))),
     )
@@ -63,36 +63,36 @@ def with_counts(spec: ClusterSpec, counts: Mapping[str, int]) -> ClusterSpec:
     return replace(spec, pools=tuple(replace(pool, count=pool.size(counts.get(pool.name, 0))) for pool in spec.pools))
 
 
-def _wishes(pool: PoolSpec, have: Sequence[Lease], staying: dict[str, Lease], leaving: frozenset[str]) -> list[_Wish]:
+def _plan_pool(pool: PoolSpec, have: Sequence[Lease], staying: dict[str, Lease], leaving: frozenset[str]) -> list[_PlannedNode]:
     """The pool's nodes: existing ones with the lowest numbers, then the lowest free numbers."""
     if pool.hosts:
         names = [f"{pool.name}-{host.name}" for host in pool.hosts]
-        return [_Wish(pool, name, 0, staying.get(name)) for name in names if name not in leaving]
+        return [_PlannedNode(pool, name, 0, staying.get(name)) for name in names if name not in leaving]
     size = pool.size(len(have))
     numbered = sorted((lease for lease in have if lease.ordinal), key=lambda lease: lease.ordinal)[:size]
     used = {lease.ordinal for lease in numbered}
     free = (n for n in count(1) if n not in used and f"{pool.name}-{n}" not in leaving)
-    fresh = [_Wish(pool, f"{pool.name}-{n}", n, None) for n in islice(free, size - len(numbered))]
-    return sorted([*(_Wish(pool, x.name, x.ordinal, x) for x in numbered), *fresh], key=lambda wish: wish.ordinal)
+    fresh = [_PlannedNode(pool, f"{pool.name}-{n}", n, None) for n in islice(free, size - len(numbered))]
+    return sorted([*(_PlannedNode(pool, x.name, x.ordinal, x) for x in numbered), *fresh], key=lambda node: node.ordinal)
 
 
-def _make(wishes: Sequence[_Wish], spec: ClusterSpec, record: Record) -> dict[str, Lease]:
+def _make(planned: Sequence[_PlannedNode], spec: ClusterSpec, record: Record) -> dict[str, Lease]:
     """Assign addresses to new nodes. Those of leaving nodes are not free until they are gone."""
     addresses = free_mesh_addresses(spec.mesh.cidr, (lease.mesh_address for lease in record.leases))
     pods = free_pod_cidrs(spec.network.pods, (lease.pod_cidr for lease in record.leases))
     made = {}
-    for wish in sorted(wishes, key=lambda wish: wish.order):
+    for node in sorted(planned, key=lambda node: node.order):
         address, cidr = next(addresses, ""), next(pods, "")
         if not address or not cidr:
-            raise _exhausted(wish.name, spec, len(record.leases) + len(wishes), mesh=not address)
-        made[wish.name] = Lease(
-            name=wish.name,
-            pool=wish.pool.name,
-            role=wish.pool.role,
-            provider=wish.pool.provider,
+            raise _exhausted(node.name, spec, len(record.leases) + len(planned), mesh=not address)
+        made[node.name] = Lease(
+            name=node.name,
+            pool=node.pool.name,
+            role=node.pool.role,
+            provider=node.pool.provider,
             mesh_address=address,
             pod_cidr=cidr,
-            ordinal=wish.ordinal,
+            ordinal=node.ordinal,
         )
     return made
 
@@ -109,17 +109,17 @@ def _exhausted(name: str, spec: ClusterSpec, nodes: int, *, mesh: bool) -> Confi
     )
 
 
-def _changed_roles(wishes: Iterable[_Wish]) -> list[ConfigError]:
+def _changed_roles(planned: Iterable[_PlannedNode]) -> list[ConfigError]:
     return [
         ConfigError(
             "plan/role-changed",
-            f"{wish.name}: {what} {was} cannot change to {now}, because that would be another machine",
-            where=f"spec.pools[{wish.pool.name}].{what}",
-            hint=f"set {what} of pool {wish.pool.name} back to {was}, and add another pool with {what} {now}",
+            f"{node.name}: {what} {was} cannot change to {now}, because that would be another machine",
+            where=f"spec.pools[{node.pool.name}].{what}",
+            hint=f"set {what} of pool {node.pool.name} back to {was}, and add another pool with {what} {now}",
         )
-        for wish in wishes
-        if wish.lease
-        for what, was, now in (("role", wish.lease.role, wish.pool.role), ("provider", wish.lease.provider, wish.pool.provider))
+        for node in planned
+        if node.lease
+        for what, was, now in (("role", node.lease.role, node.pool.role), ("provider", node.lease.provider, node.pool.provider))
         if was != now
     ]
 

@@ -11,10 +11,10 @@ from typing import Any
 
 from sloth.errors import ConfigError, ManyErrors, SlothError, flat, raise_all
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Keep, Order, PhaseRun, Say, SurveyMachines
-from sloth.model.phase import Preflight as Choose
+from sloth.model.phase import ChoosePlacements as Choose
+from sloth.model.phase import Order, PhaseRun, Say, SurveyMachines, UpdateRecord
 from sloth.model.record import Record
-from sloth.phases.architectures import supplied
+from sloth.phases.architectures import ensure_artifacts
 
 Placements = Mapping[str, Mapping[str, Any]]  # node -> placement
 
@@ -35,11 +35,11 @@ class Preflight:
         _raise([answer for answer in answers.values() if isinstance(answer, Exception)])
         chosen = {provider: answer for provider, answer in answers.items() if not isinstance(answer, Exception)}
         if chosen:
-            cluster = replace(cluster, record=(yield Keep(change=lambda record: _placed(record, chosen))))
+            cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: _placed(record, chosen))))
         for provider, placements in chosen.items():
             for text, warning in report(provider, placements):
                 yield Say(text=text, warning=warning)
-        return (yield from supplied(cluster, [name for placements in chosen.values() for name in placements]))
+        return (yield from ensure_artifacts(cluster, [name for placements in chosen.values() for name in placements]))
 
 
 def _new(cluster: Cluster) -> Generator[Order, Any, dict[str, tuple[str, ...]]]:

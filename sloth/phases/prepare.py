@@ -14,7 +14,7 @@ from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Put, Script, Step, Upload, once
 from sloth.phases.architectures import recorded
 from sloth.phases.inventory import announce_replaced, prepare_notes
-from sloth.phases.stamp import digest, stamped
+from sloth.phases.stamp import digest, with_stamp
 
 STAMP = "prepare"
 
@@ -51,7 +51,7 @@ def preparations(distribution: Distribution, nodes: Sequence[Node], cluster: Clu
         steps = [*prepare_notes(distribution, node, cluster.at(node.name), steps), *steps]
         fact = cluster.fact(node.name)
         if not fact.stamped(STAMP, digest(steps)) or _drifted(fact):
-            scripts[node.name] = once(stamped(STAMP, steps, managed_paths(steps)))
+            scripts[node.name] = once(with_stamp(STAMP, steps, managed_paths(steps)))
     return scripts
 
 

@@ -10,9 +10,9 @@ from typing import Any, cast
 
 from sloth.contracts.lifecycle import HasEtcd
 from sloth.etcd.access import EtcdAccess, addresses
-from sloth.etcd.members import Member, at
-from sloth.etcd.quorum import Verdict, pause, refusal, take_out, tally
-from sloth.etcd.steps import look, remove_member, snapshot
+from sloth.etcd.members import Member, find_member
+from sloth.etcd.quorum import Verdict, check_pause, check_removal, refusal, tally
+from sloth.etcd.steps import query_members, remove_member, snapshot
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, Say
@@ -40,7 +40,7 @@ def guard_removal(distribution: HasEtcd, server: Node, names: Sequence[str], clu
     """Only check the quorum, without a snapshot or any change. Raises KubernetesError `etcd/quorum`."""
     members, leaving = yield from _count(distribution.etcd_access(), server, names, cluster)
     if leaving:
-        yield from _judge(take_out(members, leaving), names, members)
+        yield from _judge(check_removal(members, leaving), names, members)
     return leaving
 
 
@@ -55,7 +55,7 @@ def guard_pause(
         return ()
     members, stopping = yield from _count(distribution.etcd_access(), server, names, cluster)
     if stopping:
-        yield from _judge(pause(members, stopping), names, members, accept=accept, hint=hint)
+        yield from _judge(check_pause(members, stopping), names, members, accept=accept, hint=hint)
     return stopping
 
 
@@ -70,10 +70,10 @@ def guard_restart(
     if not isinstance(distribution, HasEtcd):
         return
     access = distribution.etcd_access()
-    answers = yield Each(title="list etcd members", scripts={server.name: look(access, server, cluster)})
+    answers = yield Each(title="list etcd members", scripts={server.name: query_members(access, server, cluster)})
     members: list[Member] = answers[server.name]
-    leaving = at(members, [access.peer(stopping.mesh_address)]) if stopping else None
-    verdict = pause(members, [leaving] if leaving else [])
+    leaving = find_member(members, [access.peer(stopping.mesh_address)]) if stopping else None
+    verdict = check_pause(members, [leaving] if leaving else [])
     count = tally(members)
     spare = count.voting >= _SPARE
     others = [each for each in members if not each.learner and each is not leaving]
@@ -103,14 +103,14 @@ def clear_way(distribution: object, server: Node, node: Node, cluster: Cluster) 
     if not isinstance(distribution, HasEtcd):
         return
     access = distribution.etcd_access()
-    found = yield Each(title="find abandoned members", scripts={server.name: look(access, server, cluster)})
+    found = yield Each(title="find abandoned members", scripts={server.name: query_members(access, server, cluster)})
     members: list[Member] = found[server.name]
     bare = cluster.fact(node.name).get("kube.state", "none") == "none"
-    own = at(members, [access.peer(node.mesh_address)])
+    own = find_member(members, [access.peer(node.mesh_address)])
     if own and not own.learner and not bare:
-        yield from _judge(take_out(members, [own]), [node.name], members, accept=True)
+        yield from _judge(check_removal(members, [own]), [node.name], members, accept=True)
     for member in _left_behind(members, access.peer(node.mesh_address), bare=bare):
-        yield from _judge(take_out(members, [member]), [member.label], members)
+        yield from _judge(check_removal(members, [member]), [member.label], members)
         if not member.learner:
             yield _snapshot(access, server)
         others = [address for address in addresses(cluster) if access.peer(address) not in member.peers]
@@ -128,11 +128,11 @@ def _count(
     access: EtcdAccess, server: Node, names: Sequence[str], cluster: Cluster
 ) -> Generator[Order, Any, tuple[list[Member], list[Member]]]:
     """All members, and those of the named nodes."""
-    answers = yield Each(title="count etcd members", scripts={server.name: look(access, server, cluster)})
+    answers = yield Each(title="count etcd members", scripts={server.name: query_members(access, server, cluster)})
     members: list[Member] = answers[server.name]
     leases = (*cluster.plan.leases, *cluster.plan.remove, *cluster.record.leases)
     known = {name: [access.peer(lease.mesh_address) for lease in leases if lease.name == name] for name in names}
-    return members, [member for name in names if (member := at(members, known[name]))]
+    return members, [member for name in names if (member := find_member(members, known[name]))]
 
 
 def _judge(
@@ -143,7 +143,7 @@ def _judge(
         raise refusal(verdict, names, members, hint=hint)
 
 
-def save(access: EtcdAccess, server: Node, why: str) -> Generator[Order, Any, None]:
+def save_snapshot(access: EtcdAccess, server: Node, why: str) -> Generator[Order, Any, None]:
     """Save a snapshot on that control-plane node and return its path. `why` becomes part of its name."""
     answers = yield Each(
         title=f"save an etcd snapshot on {server.name}",

@@ -11,11 +11,11 @@ from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Login, Node
-from sloth.model.phase import DeleteMachines, Each, Keep, PhaseRun
+from sloth.model.phase import DeleteMachines, Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.phases.clean import clean_left
-from sloth.phases.drain import emptied
+from sloth.phases.drain import drain_if_alive
 from sloth.phases.plan import plan
 from sloth.phases.quorum import guard
 from sloth.phases.server import working_server
@@ -23,7 +23,7 @@ from sloth.phases.volume_guard import guard_volumes
 
 
 @dataclass(frozen=True)
-class Depart:
+class RemoveNodes:
     """Drain, remove from Kubernetes and etcd, delete or clean the machine, release the addresses: one node after the other."""
 
     distribution: Distribution
@@ -39,7 +39,7 @@ class Depart:
                 if lease.role == "control-plane":
                     yield from guard(self.distribution, server, [lease.name], cluster)
                 cluster = yield from self._guard_volumes(server, names[done:], cluster)
-                yield from emptied(self.distribution, server, lease.name, cluster)
+                yield from drain_if_alive(self.distribution, server, lease.name, cluster)
                 yield Each(
                     title=f"remove {lease.name}",
                     scripts={server.name: self.distribution.evict(server, lease.name, cluster)},
@@ -53,7 +53,7 @@ class Depart:
             yield DeleteMachines(provider=lease.provider, names=(lease.name,))
             if not lease.ordinal:  # an existing host
                 yield from clean_left(self.distribution, self.login_for, lease, cluster)
-            record = yield Keep(change=methodcaller("without_node", lease.name))
+            record = yield UpdateRecord(change=methodcaller("without_node", lease.name))
             cluster = replace(cluster, record=record, changed=cluster.changed | {lease.name})
         return cluster
 
@@ -63,7 +63,7 @@ class Depart:
             return (yield from guard_volumes(self.distribution, server, names, cluster))
         except KubernetesError as error:
             if error.code == "volumes/would-be-lost":
-                yield Keep(change=partial(_unmark, cluster.spec, names))
+                yield UpdateRecord(change=partial(_unmark, cluster.spec, names))
             raise
 
 

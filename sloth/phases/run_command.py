@@ -18,7 +18,7 @@ _END = re.compile(r"\n?sloth-exit (\d+)\Z")
 
 
 @dataclass(frozen=True, kw_only=True)
-class Said:
+class CommandResult:
     """The command's result on one node."""
 
     node: str
@@ -36,7 +36,7 @@ class RunCommand:
     command: str  # shell text
     seconds: float = 300.0
     width: int = 64  # nodes at once
-    said: list[Said] = field(default_factory=list)
+    said: list[CommandResult] = field(default_factory=list)
     title: str = "Run a command"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -52,7 +52,7 @@ class RunCommand:
         return cast(Result, (yield Do(title="run a command", run=run, timeout=self.seconds, exact=True)))
 
 
-def _said(name: str, answer: Result | Exception) -> Said:
+def _said(name: str, answer: Result | Exception) -> CommandResult:
     """Convert an answer to a result. Raises errors that are not the command's."""
     if isinstance(answer, Result):
         end = _END.search(answer.out)
@@ -60,7 +60,7 @@ def _said(name: str, answer: Result | Exception) -> Said:
             raise InternalError(
                 "engine/results-missing", f"{name} did not report how the command ended", hint=f"sloth ssh {name}"
             )
-        return Said(node=name, exit=int(end[1]), out=answer.out[: end.start()].rstrip("\n"), err=answer.err)
+        return CommandResult(node=name, exit=int(end[1]), out=answer.out[: end.start()].rstrip("\n"), err=answer.err)
     if isinstance(answer, SlothError):
-        return Said(node=name, exit=answer.exit, error=answer)
+        return CommandResult(node=name, exit=answer.exit, error=answer)
     raise answer

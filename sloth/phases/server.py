@@ -59,7 +59,7 @@ def server_of(cluster: Cluster, avoid: Collection[str] = ()) -> Node:
     return server
 
 
-def doors_to(cluster: Cluster) -> tuple[Node, ...]:
+def api_servers(cluster: Cluster) -> tuple[Node, ...]:
     """Control-plane members for the connection to the API. Raises KubernetesError if none is running."""
     servers = tuple(node for node in cluster.control_plane if cluster.record.node(node.name).joined)
     if not servers:
@@ -80,7 +80,7 @@ def kubectl_of(distribution: Distribution) -> str:
     return distribution.kubectl()
 
 
-def members(cluster: Cluster, names: Collection[str]) -> list[str]:
+def require_members(cluster: Cluster, names: Collection[str]) -> list[str]:
     """These names in the given order, without duplicates. Raises UsageError for an unknown one."""
     have = [lease.name for lease in cluster.record.leases]
     strange = [name for name in names if name not in have]
@@ -94,10 +94,10 @@ def members(cluster: Cluster, names: Collection[str]) -> list[str]:
     return list(dict.fromkeys(names))
 
 
-def running(cluster: Cluster, names: Collection[str]) -> list[Node]:
+def require_running(cluster: Cluster, names: Collection[str]) -> list[Node]:
     """Their nodes. Raises UsageError for one that is unknown or not running."""
     nodes = {node.name: node for node in cluster.nodes}
-    off = [name for name in members(cluster, names) if name not in nodes]
+    off = [name for name in require_members(cluster, names) if name not in nodes]
     if off:
         raise UsageError(
             "usage/not-running",

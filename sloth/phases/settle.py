@@ -12,13 +12,13 @@ from sloth.model.phase import Each, Phase, PhaseRun
 from sloth.model.step import Do, Script
 from sloth.node_setup.network import pod_cidr_steps
 from sloth.phases.server import kubectl_of, working_server
-from sloth.phases.stamp import digest, stamped
+from sloth.phases.stamp import digest, with_stamp
 
 STAMP = "settle"
 
 
 @dataclass(frozen=True)
-class Settle:
+class ClusterServices:
     """Skipped if nothing changed in this run and the inspection found every node Ready and settled."""
 
     distribution: Distribution
@@ -40,7 +40,7 @@ class Settle:
 
     def _settle(self, server: Node, cluster: Cluster) -> Script[None]:
         yield from self.distribution.settle(server, cluster)
-        yield stamped(STAMP, [wanted(cluster)], [])
+        yield with_stamp(STAMP, [wanted(cluster)], [])
 
 
 def wanted(cluster: Cluster) -> Do:

@@ -64,7 +64,7 @@ def _plain(value: Any) -> Any:
     raise TypeError(f"a step cannot hold {type(value).__name__}")
 
 
-def stamped(name: str, steps: Sequence[Step], paths: Sequence[str]) -> list[Step]:
+def with_stamp(name: str, steps: Sequence[Step], paths: Sequence[str]) -> list[Step]:
     """The steps between the removal of the old stamp and a new one. Raises ValueError for unsupported paths."""
     odd = [path for path in paths if not path.startswith("/") or len(path.split()) != 1]
     if odd:

@@ -39,7 +39,7 @@ class StartAddons:
 def _until_proxies(kubectl: str) -> Ask:
     """A pod that starts before its node's kube-proxy cannot reach the API, and crashes.
 
-    May fail: K3s and RKE2 have no such DaemonSet, and `Settle` reports a proxy that does not start.
+    May fail: K3s and RKE2 have no such DaemonSet, and `ClusterServices` reports a proxy that does not start.
     """
     rollout = f"{kubectl} rollout status daemonset/kube-proxy -n kube-system --timeout=8s"
     return Ask(title="wait for kube-proxy", run=rollout, check=False)

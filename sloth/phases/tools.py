@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from sloth.kube.applying.redact_secrets import Seal
 
 
-def _nothing(_wish: object, _client: object) -> list[dict[str, Any]]:
+def _nothing(_addon_spec: object, _client: object) -> list[dict[str, Any]]:
     return []
 
 

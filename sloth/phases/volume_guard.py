@@ -17,10 +17,10 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Api, Order, PhaseRun, Say, SurveyMachines
 from sloth.model.volume import Volume
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 from sloth.phases.drain import with_kubeconfig
 from sloth.phases.local_volumes import list_volumes
-from sloth.phases.server import doors_to, working_server
+from sloth.phases.server import api_servers, working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -41,7 +41,7 @@ class FindVolumes:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises SlothError if the API does not answer."""
         staying = replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name not in self.names))
-        server = working_server(staying) or min(doors_to(cluster), key=lambda node: node.name in self.names)
+        server = working_server(staying) or min(api_servers(cluster), key=lambda node: node.name in self.names)
         self.report((yield from find_volumes(self.distribution, server, self.names, cluster, patient=self.patient)))
         return cluster
 
@@ -109,7 +109,7 @@ def refuse_loss(volumes: Sequence[Volume]) -> None:
         nodes = sorted({node for volume in intact for node in volume.nodes})
         raise KubernetesError(
             "volumes/would-be-lost",
-            f"the data of {counted(len(intact), 'volume')} would be lost with {', '.join(nodes)}",
+            f"the data of {pluralize(len(intact), 'volume')} would be lost with {', '.join(nodes)}",
             detail="\n".join(map(str, intact)),
             hint="copy the data that you need, then add --lose-volumes",
         )

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
-from sloth.clouds.choose import choose, left_out, pool_of, wanted
+from sloth.clouds.choose import catalogue_request, choose, pool_of, skipped_size_notes
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.provider import Machines
 from sloth.engine.stop import Stop
@@ -59,13 +59,13 @@ class CloudMachines(Machines):
 
     def preflight(self, new: Sequence[str], known: Mapping[str, Mapping[str, object]]) -> Mapping[str, Mapping[str, object]]:
         """Choose size, location and image of each new node. Raises ConfigError."""
-        wish = wanted(self.cloud, self.spec)
-        account, catalogue = ask(self.engine, lambda: (self.cloud.account(self.spec), self.cloud.catalogue(self.spec, wish)))
+        request = catalogue_request(self.cloud, self.spec)
+        account, catalogue = ask(self.engine, lambda: (self.cloud.account(self.spec), self.cloud.catalogue(self.spec, request)))
         self._same(account)
         if catalogue.untold:
             text = f"{self.cloud.name}: the account's limits are unknown, so they were not checked"
             self.engine.emit(Event(kind="note", title=text, detail=catalogue.untold))
-        for text in left_out(self.cloud, self.spec, catalogue, new):
+        for text in skipped_size_notes(self.cloud, self.spec, catalogue, new):
             self.engine.emit(Event(kind="note", title=text))
         placements, problems = choose(self.cloud, self.spec, catalogue, new, known, pinned=self.pinned)
         if problems:

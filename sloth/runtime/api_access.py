@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from sloth.kube.route import Route
 
 
-def administrator(options: Options) -> tuple[Record, str]:
+def load_admin_kubeconfig(options: Options) -> tuple[Record, str]:
     """Record and administrator's kubeconfig of the selected cluster. Raises UsageError, StateError."""
     name = cluster_name(options)
     record = state_of(options, name).load()
@@ -44,7 +44,7 @@ def connection(options: Options, *, via_ssh: bool = False, namespace: str = "", 
 
     Raises UsageError, StateError, KubernetesError.
     """
-    record, text = administrator(options)
+    record, text = load_admin_kubeconfig(options)
     found = connection_in(text, namespace)
     route = _route(options, record, found.server, tell, via_ssh=via_ssh)
     return replace(found, route=route, renewal=f"sloth certs rotate --cluster {record.cluster}")
@@ -57,7 +57,7 @@ def connection_in(kubeconfig: str, namespace: str = "") -> Connection:
     return merge([(read(kubeconfig.encode(), "of sloth"), Path())]).connection(namespace=namespace)
 
 
-def closed(record: Record) -> bool:
+def is_api_closed(record: Record) -> bool:
     """Whether the recorded spec closes the API to the outside."""
     spec = record.document.get("spec") or {}
     return (spec.get("access") or {}).get("api") == []
@@ -75,7 +75,7 @@ def _route(options: Options, record: Record, server: str, tell: Callable[[str], 
     if not members or not at.hostname:
         return None
     through = SshRoute(lambda: ways_in(options), tell)
-    if via_ssh or closed(record):
+    if via_ssh or is_api_closed(record):
         return through
     return None if named(server) else DirectFirst(at.hostname, at.port or 443, through, tell)
 

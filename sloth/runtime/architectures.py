@@ -11,7 +11,7 @@ from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 
 
-def expected(spec: ClusterSpec, record: Record | None = None) -> tuple[str, ...]:
+def expected_architectures(spec: ClusterSpec, record: Record | None = None) -> tuple[str, ...]:
     """Those of the cluster's members, then what providers expect of new pools. Empty if only the hosts can tell."""
     record = record or Record(cluster=spec.name)
     members = [lease for lease in record.leases if record.node(lease.name).joined]

@@ -19,7 +19,7 @@ from sloth.model.event import Event
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.versions import allows, minor
-from sloth.runtime.architectures import expected, refuse_other_tags
+from sloth.runtime.architectures import expected_architectures, refuse_other_tags
 from sloth.runtime.local_engine import refuse_unsupported_engines
 
 if TYPE_CHECKING:
@@ -35,10 +35,10 @@ def version_of(spec: ClusterSpec, record: Record | None = None) -> str:
     kept = record.kubernetes_version if record else ""
     if record and kept and (record.founded or allows(spec.kubernetes.version, kept)):
         return kept
-    return exact(spec, spec.kubernetes.version)
+    return resolve_version(spec, spec.kubernetes.version)
 
 
-def exact(spec: ClusterSpec, asked: str) -> str:
+def resolve_version(spec: ClusterSpec, asked: str) -> str:
     """The newest known version for a minor (`1.36`) or an exact version. Raises ConfigError."""
     distribution = registry.distribution(spec.kubernetes.distribution)
     known = distribution.versions()
@@ -55,10 +55,10 @@ def exact(spec: ClusterSpec, asked: str) -> str:
 
 def supply(loaded: Loaded, verb: str, emit: Emit) -> Delivery:
     """Artifacts for a cluster that does not exist yet; empty for commands that install nothing."""
-    return next(iter(supplies(loaded, verb, emit).values()), Delivery())
+    return next(iter(deliver_versions(loaded, verb, emit).values()), Delivery())
 
 
-def supplies(loaded: Loaded, verb: str, emit: Emit, record: Record | None = None) -> Mapping[str, Delivery]:
+def deliver_versions(loaded: Loaded, verb: str, emit: Emit, record: Record | None = None) -> Mapping[str, Delivery]:
     """Artifacts by version: the cluster's, and the target of an unfinished upgrade.
 
     Complete in the local mirror after `up`; for other commands as far as known.
@@ -70,7 +70,7 @@ def supplies(loaded: Loaded, verb: str, emit: Emit, record: Record | None = None
     wanted = [version_of(loaded.spec, record), *([str(record.upgrade["to"])] if record and record.upgrade else [])]
     if verb == "up" and not (record and record.founded):
         require_helm(chosen(loaded.spec, wanted[0]))
-    kinds = expected(loaded.spec, record)
+    kinds = expected_architectures(loaded.spec, record)
     if not kinds and record and verb in ("up", "plan", "restore"):  # these ask the hosts first
         return dict.fromkeys(wanted, Delivery(by_architecture={}))
     return {each: deliver(loaded, each, emit, fetching=verb in NEEDING, beside=wanted, architectures=kinds) for each in wanted}
@@ -209,7 +209,7 @@ def _pin_addons(loaded: Loaded, version: str, artifacts: Sequence[Artifact]) -> 
     pins = {
         each.name: {"version": each.release.version, "artifacts": [files[need.name, need.kind] for need in each.needs()]}
         for each in chosen(loaded.spec, version)
-        if not each.wish.external
+        if not each.spec.external
     }
     read_lock(lock_path(loaded)).pin_addons(pins)
 
@@ -227,7 +227,7 @@ def _unreleased(distribution: Distribution, version: str, error: MachinesError) 
 
 def known(loaded: Loaded, version: str = "", arch: str = AMD64) -> tuple[Artifact, ...]:
     """Artifacts in the local mirror; if something is missing, the needs themselves, without digests."""
-    from sloth.artifacts.ensure import present, wanted
+    from sloth.artifacts.ensure import find_complete, required_needs
     from sloth.artifacts.layout import Variant
     from sloth.artifacts.lock import read_lock
     from sloth.files.paths import cache_dir
@@ -235,11 +235,13 @@ def known(loaded: Loaded, version: str = "", arch: str = AMD64) -> tuple[Artifac
     spec = loaded.spec
     distribution = registry.distribution(spec.kubernetes.distribution)
     needs = _needs(loaded, version or version_of(spec))
-    found = present(needs, cache=cache_dir(), lock_path=lock_path(loaded), source_dirs=source_dirs(distribution), arch=arch)
+    found = find_complete(needs, cache=cache_dir(), lock_path=lock_path(loaded), source_dirs=source_dirs(distribution), arch=arch)
     if found is not None:
         return found
     needs = [
-        need for need in wanted(needs, read_lock(lock_path(loaded))) if not need.optional or spec.artifacts.source != "build"
+        need
+        for need in required_needs(needs, read_lock(lock_path(loaded)))
+        if not need.optional or spec.artifacts.source != "build"
     ]
     blank = [Artifact(name=n.name, version=n.version, kind=n.kind, sha256="", size=0, file="", roles=n.roles) for n in needs]
     variants = [Variant(need=need, origin="upstream", arch=arch) for need in needs]

@@ -147,21 +147,21 @@ def _user_data(cloud: Cloud, spec: ClusterSpec, request: MachineRequest) -> Secr
     return user_data(request, packages, volumes, cloud.user, files=cloud.files, way_out=cloud.way_out(spec))
 
 
-def offer(cloud: Cloud, spec: ClusterSpec) -> Catalogue:
+def query_offer(cloud: Cloud, spec: ClusterSpec) -> Catalogue:
     """Query the cloud's offer for this account through the engine; of a long catalogue only what the spec (or the example) names.
 
     Leaves nothing behind. Raises MachinesError or CredentialsError.
     """
     from tempfile import TemporaryDirectory
 
-    from sloth.clouds.choose import wanted
+    from sloth.clouds.choose import catalogue_request
     from sloth.pulumi.questions import ask
 
-    wish = wanted(cloud, spec)
-    wish = Wanted(
-        sizes=wish.sizes or (cloud.example["size"],),
-        locations=wish.locations or (cloud.example["location"],),
-        images=wish.images or (cloud.default_image,),
+    request = catalogue_request(cloud, spec)
+    request = Wanted(
+        sizes=request.sizes or (cloud.example["size"],),
+        locations=request.locations or (cloud.example["location"],),
+        images=request.images or (cloud.default_image,),
     )
     with TemporaryDirectory(prefix="sloth-") as folder:
-        return ask(engine_of(cloud, spec, Path(folder), lambda _event: None), lambda: cloud.catalogue(spec, wish))
+        return ask(engine_of(cloud, spec, Path(folder), lambda _event: None), lambda: cloud.catalogue(spec, request))

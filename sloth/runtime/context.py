@@ -16,7 +16,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sloth import registry
-from sloth.backup.record import remains
+from sloth.backup.record import record_after_delete
 from sloth.catalogue.choice import defaults
 from sloth.clouds.access import explain_firewall
 from sloth.contracts.cloud import Cloud
@@ -24,11 +24,11 @@ from sloth.contracts.event_listener import EventListener
 from sloth.contracts.provider import Ends, Machines, MakesMachines, Provider
 from sloth.contracts.transport import Session, Transport
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import Rehearsal, rehearsing
+from sloth.engine.rehearse import Rehearsal, wrap_for_rehearsal
 from sloth.engine.runner import run_phases
 from sloth.engine.stop import Stop
 from sloth.errors import InternalError, ManyErrors, SlothError, flat
-from sloth.hints import at_cluster
+from sloth.hints import with_cluster
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.manifests.seal import KeySeal
 from sloth.manifests.source_pins import SourcePins
@@ -40,9 +40,9 @@ from sloth.model.options import Options
 from sloth.model.phase import Phase
 from sloth.model.plan import Plan
 from sloth.model.record import Record
-from sloth.phases.connect import accepted
-from sloth.phases.dns import published
-from sloth.phases.immutable_fields import refuse_changes, told
+from sloth.phases.connect import accepted_host_keys
+from sloth.phases.dns import published_names
+from sloth.phases.immutable_fields import change_warnings, refuse_changes
 from sloth.phases.plan import plan
 from sloth.phases.tools import Tools
 from sloth.runtime.artifacts import NEEDING, deliver, lock_path, pin_images, pinned_images, spec_folder, version_of
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from sloth.config.load import Loaded
-    from sloth.contracts.state import Kept
+    from sloth.contracts.state import StoredState
 
 LOGS_KEPT = 50  # of each cluster
 _PREPARING = ("up", "upgrade", "restore", "recover", "autoscaler")  # verbs that write the spec's settings to nodes
@@ -63,7 +63,7 @@ _PREPARING = ("up", "upgrade", "restore", "recover", "autoscaler")  # verbs that
 _log = logging.getLogger(__name__)
 
 
-class Counted:
+class CountingTransport:
     """A transport that counts the batches per node."""
 
     def __init__(self, real: Transport) -> None:
@@ -94,7 +94,7 @@ class RunContext:
     adapters: Adapters
     record: Record
     delivery: Delivery
-    transport: Counted
+    transport: CountingTransport
     deliveries: Mapping[str, Delivery] = field(default_factory=dict)  # by version, where there are several
     rehearsal: Rehearsal | None = None
     started: float = field(default_factory=time.monotonic)
@@ -172,11 +172,11 @@ class RunContext:
         """The cluster before any phase has run. `as_recorded` = ignore changes in the spec."""
         spec = self.loaded.spec
         _read_references(self.loaded, self.adapters.verb)
-        wish = Plan(leases=self.record.leases) if as_recorded else plan(spec, self.record)
+        node_plan = Plan(leases=self.record.leases) if as_recorded else plan(spec, self.record)
         return Cluster(
             spec=spec,
             record=self.record,
-            plan=wish,
+            plan=node_plan,
             delivery=self.delivery,
             deliveries=self.deliveries,
             version=version_of(spec, self.record),
@@ -190,7 +190,7 @@ class RunContext:
 
     def attempt(self, phases: Sequence[Phase], cluster: Cluster) -> Cluster:
         """Like `run`, for optional work: views show no failure, and the caller reports it."""
-        cluster = run_phases(phases, cluster, replace(self.adapters, emit=lambda event: self.adapters.emit(_calm(event))))
+        cluster = run_phases(phases, cluster, replace(self.adapters, emit=lambda event: self.adapters.emit(_hide_failure(event))))
         self.record = cluster.record
         return cluster
 
@@ -217,13 +217,13 @@ class RunContext:
     def resources(self) -> list[str]:
         """Descriptions of all resources with the cluster's tag at the providers in use."""
         names = dict.fromkeys([p.provider for p in self.loaded.spec.pools] + [x.provider for x in self.record.leases])
-        dns = [f"DNS record {known.host} ({name})" for name, known in published(self.cluster(as_recorded=True)).items()]
+        dns = [f"DNS record {known.host} ({name})" for name, known in published_names(self.cluster(as_recorded=True)).items()]
         return [*dns, *(text for name in names for text in self.machines(name).leftovers())]
 
     def login(self, node: Node) -> Login:
         """Login settings for a node, including host keys."""
         login = login_for(node, self.record, self.loaded.spec)
-        return replace(login, host_keys=accepted(self.record.node(node.name)) or login.host_keys)
+        return replace(login, host_keys=accepted_host_keys(self.record.node(node.name)) or login.host_keys)
 
     def end(self) -> None:
         """Stop all background work, and forget what providers have listed."""
@@ -236,7 +236,7 @@ class RunContext:
         """Delete all stored data of the cluster; the keys of its `backups` only if requested."""
         if self.options.state:
             forget_engine(self.loaded.spec.name, data_root(self.options), self.options.state)
-        self.adapters.state.delete(None if backups else remains(self.record))
+        self.adapters.state.delete(None if backups else record_after_delete(self.record))
 
 
 @contextmanager
@@ -248,7 +248,7 @@ def run_context(
     from sloth.engine.bus import Bus
     from sloth.engine.journal import Journal
     from sloth.runtime.api_transport import KubeTransport
-    from sloth.runtime.artifacts import supplies, with_addons
+    from sloth.runtime.artifacts import deliver_versions, with_addons
     from sloth.ssh.session import SshTransport
     from sloth.terminal.streams import LogFile
 
@@ -267,7 +267,7 @@ def run_context(
         bus = stack.enter_context(Bus([log, *views(options, quiet=quiet)]))
         if log.trouble:
             bus.emit(Event(kind="warning", title=log.trouble))
-        transport = Counted(SshTransport())
+        transport = CountingTransport(SshTransport())
         adapters = Adapters(
             transport=transport,
             api=KubeTransport(),
@@ -284,14 +284,14 @@ def run_context(
                 bus.emit(Event(kind="note", title=text))
             journal = stack.enter_context(closing(Journal(folder / "journal.jsonl")))
             adapters = replace(adapters, journal=journal)
-        for text in told(record, loaded.raw, distribution) if verb in ("up", "plan") else ():
+        for text in change_warnings(record, loaded.raw, distribution) if verb in ("up", "plan") else ():
             bus.emit(Event(kind="warning", title=text))
         context = RunContext(options, with_addons(loaded, record), adapters, record, Delivery(), transport)
         stack.callback(context.end)
         try:
-            context.supplied(supplies(context.loaded, verb, bus.emit, record))
+            context.supplied(deliver_versions(context.loaded, verb, bus.emit, record))
             if rehearse:
-                context.adapters, context.rehearsal = rehearsing(adapters)
+                context.adapters, context.rehearsal = wrap_for_rehearsal(adapters)
             yield context
         except (Exception, KeyboardInterrupt) as error:
             if not isinstance(error, (SlothError, ManyErrors)):
@@ -305,7 +305,7 @@ def run_context(
 def _complete(error: SlothError, record: Record) -> None:
     """Add what only the run knows to an error."""
     explain_firewall(error, record)
-    error.hint = at_cluster(error.hint, record.cluster)
+    error.hint = with_cluster(error.hint, record.cluster)
 
 
 def _read_references(loaded: Loaded, verb: str) -> None:
@@ -314,18 +314,18 @@ def _read_references(loaded: Loaded, verb: str) -> None:
         _ = reference.value
 
 
-def _calm(event: Event) -> Event:
+def _hide_failure(event: Event) -> Event:
     """Hide failures from views; the log contains them."""
     if event.ok or event.kind not in ("phase-finished", "script-finished"):
         return event
     return replace(event, kind="phase-skipped" if event.kind == "phase-finished" else event.kind, ok=True)
 
 
-def _news(state: Kept, journal: Path) -> list[str]:
+def _news(state: StoredState, journal: Path) -> list[str]:
     """Notes about earlier runs: a lock that was taken over, an interrupted run."""
-    from sloth.engine.journal import unfinished
+    from sloth.engine.journal import find_interrupted_run
 
-    cut = unfinished(journal)
+    cut = find_interrupted_run(journal)
     return [text for text in (state.note, f"{cut.text()}; resuming" if cut else "") if text]
 
 

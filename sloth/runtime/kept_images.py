@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.errors import StateError
-from sloth.files.durable import explained
+from sloth.files.durable import explain_write_errors
 from sloth.files.folders import private
 from sloth.files.paths import cluster_dir
 from sloth.model.kept_image import KeptImage
@@ -43,7 +43,7 @@ class KeptImages:
     def add(self, images: Sequence[KeptImage]) -> None:
         """Copy their archives. They replace earlier images of the same name, on the nodes that they are for."""
         for image in images:
-            with explained(self._folder):
+            with explain_write_errors(self._folder):
                 if not (target := self._archive(image)).is_file():
                     shutil.copyfile(image.path, private(self._folder) / "incoming").replace(target)
             self._write([*_without(self.read(), image.name, image.nodes), image])
@@ -57,7 +57,7 @@ class KeptImages:
         return self._folder / f"{image.sha256}.tar"
 
     def _write(self, images: Sequence[KeptImage]) -> None:
-        with explained(self._folder):
+        with explain_write_errors(self._folder):
             fresh = self._folder / "index.new"
             fresh.write_text(json.dumps([asdict(replace(image, path="")) for image in images]), encoding="utf-8")
             fresh.replace(self._folder / "index.json")

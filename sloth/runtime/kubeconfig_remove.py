@@ -19,13 +19,13 @@ _MEMORY = "kubeconfigs"  # file in the cluster's folder: where it was merged int
 
 def remember(folder: Path, path: Path) -> None:
     """Remember that the cluster was merged into this file, because $KUBECONFIG may differ at its deletion."""
-    known = remembered(folder)
+    known = remembered_files(folder)
     if path.absolute() not in known:
         with suppress(OSError):  # the files of $KUBECONFIG and ~/.kube/config are looked through all the same
             (private(folder) / _MEMORY).write_text("".join(f"{each}\n" for each in [*known, path.absolute()]), "utf-8")
 
 
-def remembered(folder: Path) -> list[Path]:
+def remembered_files(folder: Path) -> list[Path]:
     """Files passed to `remember`."""
     try:
         return [Path(line) for line in (folder / _MEMORY).read_text("utf-8").splitlines()]
@@ -37,7 +37,7 @@ def forget(folder: Path) -> None:
     (folder / _MEMORY).unlink(missing_ok=True)
 
 
-def take_out(kubeconfig: str, others: Iterable[Path] = ()) -> list[str]:
+def remove_cluster(kubeconfig: str, others: Iterable[Path] = ()) -> list[str]:
     """Remove the cluster from kubectl's files and from `others`. Returns notes, also about leftovers."""
     new = load(kubeconfig)
     if not new.get("clusters") or not new.get("users"):

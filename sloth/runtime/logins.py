@@ -12,7 +12,7 @@ from sloth.model.node import Login, Machine, Node
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
-from sloth.phases.connect import accepted
+from sloth.phases.connect import accepted_host_keys
 
 if TYPE_CHECKING:
     pass
@@ -34,7 +34,9 @@ def login_for(node: Node, record: Record, spec: ClusterSpec) -> Login:
     """The cluster's own key and user, or the provider's settings for existing hosts. The caller adds host keys."""
     machine = node.machine
     jump = machine.jump
-    bastion = replace(_plain_login(jump.name, jump, record), host_keys=accepted(record.node(jump.name))) if jump else None
+    bastion = (
+        replace(_plain_login(jump.name, jump, record), host_keys=accepted_host_keys(record.node(jump.name))) if jump else None
+    )
     login = replace(_plain_login(node.name, machine, record), bastion=bastion)
     plugin = registry.provider(node.lease.provider)
     return replace(login, **plugin.login(spec, machine)) if isinstance(plugin, LoginOptions) else login

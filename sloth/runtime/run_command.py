@@ -12,7 +12,7 @@ from sloth.model.options import Options, Outcome
 UNREAD = 141  # as of a program that SIGPIPE ended
 
 
-def ready_streams() -> None:
+def configure_streams() -> None:
     """Replace characters that the terminal cannot show. Files and pipes get UTF-8 in any locale."""
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
@@ -27,11 +27,11 @@ def execute(options: Options, work: Callable[[], Outcome]) -> int:
         if isinstance(error, BrokenPipeError) and _nobody_reads():
             return UNREAD
         from sloth.errors import flat
-        from sloth.hints import led
+        from sloth.hints import with_options
         from sloth.runtime.report import report
 
         for each in flat([error]):
-            each.hint = led(each.hint, options)
+            each.hint = with_options(each.hint, options)
         code = report(error, options)
         if isinstance(error, OSError):
             _drop_output()  # perhaps it was stdout that took nothing, and what is left for it would fail again at the end

@@ -15,7 +15,7 @@ from sloth.model.options import Options
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
-    from sloth.contracts.state import Kept
+    from sloth.contracts.state import StoredState
 
 DEFAULT_SPEC = Path("sloth.yaml")
 
@@ -97,7 +97,7 @@ def known_clusters(options: Options, *, deleted: bool = False) -> list[str]:
     return names if deleted else [name for name in names if not state_of(options, name).deleted]
 
 
-def state_of(options: Options, name: str) -> Kept:
+def state_of(options: Options, name: str) -> StoredState:
     """State of that cluster. Raises UsageError, StateError."""
     from sloth.state.places import state_at
 

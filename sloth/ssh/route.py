@@ -57,7 +57,7 @@ class SshRoute:
         self._connector = Connector(patience)
         self._lock = threading.Lock()  # for the one connection
         self._count = threading.Lock()  # for the number of its channels
-        self._doors: tuple[ApiEndpoint, ...] = ()
+        self._endpoints: tuple[ApiEndpoint, ...] = ()
         self._before: ApiEndpoint | None = None  # the last one that was connected to
         self._lost = ""  # what happened to the connection before this one
         self._wire: Wire | None = None
@@ -66,22 +66,22 @@ class SshRoute:
     @property
     def node(self) -> str:
         """The connected node; empty if there is none."""
-        return self._doors[0].login.node if self._wire is not None else ""
+        return self._endpoints[0].login.node if self._wire is not None else ""
 
     def dial(self, seconds: float) -> socket.socket:
-        """Open a connection to an API server. Raises ConnectError, ConnectionRefusedError, and the errors of `doors`."""
+        """Open a connection to an API server. Raises ConnectError, ConnectionRefusedError, and the errors of `find`."""
         import paramiko
 
         lost: BaseException | None = None
         for _ in range(2):  # a connection that was lost unnoticed shows now
-            wire, door = self._connected()
+            wire, endpoint = self._connected()
             try:
-                return self._through(wire, door, seconds)
+                return self._through(wire, endpoint, seconds)
             except ConnectionRefusedError:
                 raise
             except (paramiko.SSHException, EOFError, OSError) as cause:
                 lost = cause
-                self._forget(wire, door)
+                self._forget(wire, endpoint)
         raise ConnectError(
             "kube/route-lost",
             "the SSH connection to the control plane keeps breaking",
@@ -98,52 +98,52 @@ class SshRoute:
         with self._lock:
             self._drop()
 
-    def _through(self, wire: Wire, door: ApiEndpoint, seconds: float) -> socket.socket:
+    def _through(self, wire: Wire, endpoint: ApiEndpoint, seconds: float) -> socket.socket:
         import paramiko
 
         refused: list[str] = []
-        for target in door.targets:
+        for target in endpoint.targets:
             try:
                 channel = wire.open_channel("direct-tcpip", target, ("127.0.0.1", 0), timeout=seconds)
             except paramiko.ChannelException as cause:
                 if cause.code == _FORBIDDEN:
-                    raise _forbids(door.login, cause) from cause
+                    raise _forbids(endpoint.login, cause) from cause
                 refused.append(f"{target[0]} port {target[1]}: {cause.text}")
             else:
                 with self._count:
                     self._users[wire] = self._users.get(wire, 0) + 1
                 return Bridge(wire, channel, lambda: self._over(wire)).near
-        if len(self._doors) > 1:
-            self._forget(wire, door)  # the mesh may be broken there
+        if len(self._endpoints) > 1:
+            self._forget(wire, endpoint)  # the mesh may be broken there
         # Not final: it may just be starting.
-        raise ConnectionRefusedError(f"no API server answers on {door.login.node} ({', '.join(refused)})")
+        raise ConnectionRefusedError(f"no API server answers on {endpoint.login.node} ({', '.join(refused)})")
 
     def _connected(self) -> tuple[Wire, ApiEndpoint]:
         """The SSH connection; opens one if necessary. Raises ConnectError."""
         with self._lock:
             if self._wire is not None and (not self._wire.is_active() or self._wire.silence > DEAF):
-                self._pass_over(f"{self._doors[0].login.node}: the SSH connection was lost")
-            if not self._doors:
-                self._doors = tuple(self._find())
+                self._pass_over(f"{self._endpoints[0].login.node}: the SSH connection was lost")
+            if not self._endpoints:
+                self._endpoints = tuple(self._find())
             if self._wire is None:
                 self._wire = self._first()
-            return self._wire, self._doors[0]
+            return self._wire, self._endpoints[0]
 
     def _first(self) -> Wire:
         """Log in to the first node that accepts; skipped nodes move to the end of the list. Raises ConnectError."""
         failures: list[ConnectError] = []
-        for door in self._doors:
+        for endpoint in self._endpoints:
             try:
-                wire = self._connector.connect(door.login)
+                wire = self._connector.connect(endpoint.login)
             except ConnectError as error:
                 failures.append(error)
                 continue
             reasons = [f"{error.summary} ({error.code})" for error in failures] or [self._lost]
-            if door is not self._before:
+            if endpoint is not self._before:
                 for why in filter(None, reasons):
-                    self._tell(f"{why}: connecting through {door.login.node}")
-            self._before, self._lost = door, ""
-            self._doors = (*self._doors[len(failures) :], *self._doors[: len(failures)])
+                    self._tell(f"{why}: connecting through {endpoint.login.node}")
+            self._before, self._lost = endpoint, ""
+            self._endpoints = (*self._endpoints[len(failures) :], *self._endpoints[: len(failures)])
             return wire
         if len(failures) == 1:
             raise failures[0]
@@ -154,22 +154,22 @@ class SshRoute:
             hint="sloth status",
         )
 
-    def _forget(self, wire: Wire, door: ApiEndpoint) -> None:
+    def _forget(self, wire: Wire, endpoint: ApiEndpoint) -> None:
         with self._lock:
             if self._wire is wire:
-                self._pass_over(f"{door.login.node}: the SSH connection was lost")
+                self._pass_over(f"{endpoint.login.node}: the SSH connection was lost")
 
     def _pass_over(self, why: str) -> None:
         """Move this node to the end of the list. Needs the lock."""
         self._lost = why
         self._drop()
-        self._doors = (*self._doors[1:], *self._doors[:1])
+        self._endpoints = (*self._endpoints[1:], *self._endpoints[:1])
 
     def _drop(self) -> None:
         wire, self._wire = self._wire, None
         if wire is not None:
             wire.end()
-            self._connector.release(self._doors[0].login)
+            self._connector.release(self._endpoints[0].login)
 
     def _over(self, wire: Wire) -> None:
         """A channel was closed. Some time after the last one, the SSH connection is closed too."""

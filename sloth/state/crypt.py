@@ -79,7 +79,7 @@ def seal(plain: bytes, keys: Keys, about: dict[str, Any], *, like: Sealed | None
     """Encrypt. `about` is readable and authenticated. With the salt of `like`, its derived key can be reused."""
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-    how = _as_before(keys, like) or _anew(keys)
+    how = _as_before(keys, like) or _new_key_settings(keys)
     key, check = next(_keys_and_checks(keys, how))
     nonce = os.urandom(12)  # random: fewer than 2^32 records under one key (NIST SP 800-38D)
     header = {"magic": MAGIC, **about, **how, "nonce": _text(nonce), "check": _text(check)}
@@ -93,7 +93,7 @@ def _kind(keys: Keys) -> dict[str, Any]:
     return {"kdf": "hkdf"} if keys.reveal().startswith(KEY_PREFIX) else {"kdf": "scrypt", "cost": _COST}
 
 
-def _anew(keys: Keys) -> dict[str, Any]:
+def _new_key_settings(keys: Keys) -> dict[str, Any]:
     how = {**_kind(keys), "salt": _text(os.urandom(16))}
     if not isinstance(keys, Secret):
         how["wrapped"] = _text(keys.fresh()[1])

@@ -12,11 +12,11 @@ from sloth.object_store.store import Conflict, Found, ObjectStore
 from sloth.state.crypt import Keys
 from sloth.state.encryption import Vault
 from sloth.state.object_lock import ObjectLock
-from sloth.state.store import KEPT, Keeper
+from sloth.state.store import KEPT, RecordStore
 
 
-class StateObject(Keeper):
-    """Implements `sloth.contracts.state.Kept` in a bucket. `data` = sloth's data directory on this machine.
+class StateObject(RecordStore):
+    """Implements `sloth.contracts.state.StoredState` in a bucket. `data` = sloth's data directory on this machine.
 
     Raises UsageError for an invalid cluster name.
     """

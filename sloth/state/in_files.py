@@ -9,20 +9,20 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from sloth.files.durable import explained, guarded, keep_copy, readable, sync_folder, write_aside
-from sloth.files.folders import private, there
+from sloth.files.durable import explain_read_errors, explain_write_errors, hold_flock, keep_copy, sync_folder, write_aside
+from sloth.files.folders import folder_exists, private
 from sloth.files.paths import cluster_dir
 from sloth.state.crypt import Keys
 from sloth.state.encryption import Vault
 from sloth.state.lock_file import LockFile
-from sloth.state.store import KEPT, Keeper
+from sloth.state.store import KEPT, RecordStore
 
 _OLDER = re.compile(r"record\.([0-9]+)\.sloth")
 _GUARDS = ("lock", "guard", "record.guard")
 
 
-class StateFile(Keeper):
-    """Implements `sloth.contracts.state.Kept` in a directory. Raises UsageError for an invalid cluster name.
+class StateFile(RecordStore):
+    """Implements `sloth.contracts.state.StoredState` in a directory. Raises UsageError for an invalid cluster name.
 
     `data` = sloth's data directory with the generated key, if it is another one.
     """
@@ -36,15 +36,15 @@ class StateFile(Keeper):
 
     @contextmanager
     def _changing(self) -> Iterator[None]:
-        with explained(self.folder), guarded(self.folder / "record.guard"):
+        with explain_write_errors(self.folder), hold_flock(self.folder / "record.guard"):
             yield
 
     def _read(self) -> bytes | None:
         try:
             return self._path.read_bytes()
         except FileNotFoundError:
-            with readable(self.folder):
-                there(self.folder)  # where a disk is missing, no cluster is new
+            with explain_read_errors(self.folder):
+                folder_exists(self.folder)  # where a disk is missing, no cluster is new
                 if self._path.is_symlink():
                     raise
             return None
@@ -52,8 +52,8 @@ class StateFile(Keeper):
             raise self._error("state/unreadable", f"cannot be read: {error.strerror}", f"ls -l {self._path}") from error
 
     def _older(self) -> list[int]:
-        with readable(self.folder):
-            names = os.listdir(self.folder) if there(self.folder) else []
+        with explain_read_errors(self.folder):
+            names = os.listdir(self.folder) if folder_exists(self.folder) else []
         return [int(found[1]) for name in names if (found := _OLDER.fullmatch(name))]
 
     def _read_older(self, revision: int) -> bytes | None:
@@ -106,8 +106,8 @@ def list_clusters(root: Path) -> list[str]:
     Raises StateError if the folder cannot be read.
     """
     folder = root / "clusters"
-    with readable(folder):
-        return sorted(each.name for each in folder.iterdir() if _remembered(each)) if there(folder) else []
+    with explain_read_errors(folder):
+        return sorted(each.name for each in folder.iterdir() if _remembered(each)) if folder_exists(folder) else []
 
 
 def _remembered(folder: Path) -> bool:

@@ -19,8 +19,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth.errors import StateError
-from sloth.files.durable import create_file, explained, guarded, readable, replace_file
-from sloth.files.folders import age, there
+from sloth.files.durable import create_file, explain_read_errors, explain_write_errors, hold_flock, replace_file
+from sloth.files.folders import age, folder_exists
 from sloth.state.owner import EXPIRY, Owner, parse_owner, this_process
 
 HEARTBEAT = 5.0  # seconds
@@ -43,7 +43,7 @@ class LockFile:
 
     def take(self, verb: str) -> None:
         """Take the lock, or raise StateError (`state/locked`) that names its owner."""
-        with explained(self._folder), self._claimed(self._locked) as dead:
+        with explain_write_errors(self._folder), self._claimed(self._locked) as dead:
             self._path.unlink(missing_ok=True)
             mine = this_process(verb)
             create_file(self._path, mine.as_json())
@@ -60,7 +60,7 @@ class LockFile:
         """Release the lock if this process holds it. A forked child does not."""
         mine = self._forget()
         if mine and self._path.exists():
-            with explained(self._folder), self._guarded():
+            with explain_write_errors(self._folder), self._guarded():
                 if mine.same_run(self.holder()):
                     self._path.unlink(missing_ok=True)
 
@@ -71,7 +71,7 @@ class LockFile:
         self.check()
         mine = self._forget()  # a heartbeat would make the folder again
         ours = mine is not None and mine.same_run(self.holder())
-        with explained(self._folder), self._guarded() if ours else self._claimed(self._locked):
+        with explain_write_errors(self._folder), self._guarded() if ours else self._claimed(self._locked):
             for path in first:
                 path.unlink(missing_ok=True)
             shutil.rmtree(self._folder.resolve())
@@ -90,10 +90,10 @@ class LockFile:
 
     def break_open(self) -> None:
         """Release the lock of a dead owner. Raises StateError while the owner is alive."""
-        with readable(self._folder):
-            if not there(self._folder) or not self._path.exists():
+        with explain_read_errors(self._folder):
+            if not folder_exists(self._folder) or not self._path.exists():
                 return
-        with explained(self._folder), self._claimed(self._at_work):
+        with explain_write_errors(self._folder), self._claimed(self._at_work):
             self._path.unlink(missing_ok=True)
 
     @property
@@ -103,7 +103,7 @@ class LockFile:
 
     def holder(self) -> Owner | None:
         """Owner of the lock, alive or not."""
-        with readable(self._folder):
+        with explain_read_errors(self._folder):
             return parse_owner(self._read())
 
     def check(self) -> None:
@@ -185,5 +185,5 @@ class LockFile:
 
     @contextmanager
     def _guarded(self) -> Iterator[None]:
-        with guarded(self._folder / "guard"):
+        with hold_flock(self._folder / "guard"):
             yield

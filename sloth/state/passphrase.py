@@ -12,7 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from sloth.errors import CredentialsError
-from sloth.files.durable import create_file, explained
+from sloth.files.durable import create_file, explain_write_errors
 from sloth.files.folders import private
 from sloth.install_hints import extra_hint
 from sloth.model.secret import Secret
@@ -114,7 +114,7 @@ def _from_keyring(entry: str) -> Secret:
 
 def _key_file(path: Path) -> Secret:
     if not path.exists():
-        with explained(path.parent):
+        with explain_write_errors(path.parent):
             private(path.parent)
             with suppress(FileExistsError):  # another process was quicker; its key is ours too
                 create_file(path, f"{KEY_PREFIX}{secrets.token_urlsafe(32)}\n".encode())

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from sloth.contracts.state import Kept
+from sloth.contracts.state import StoredState
 from sloth.errors import UsageError
 from sloth.object_store.url import parse_url
 from sloth.state.secrets_provider import keys_for
@@ -27,7 +27,7 @@ def _here(url: str) -> bool:
     return not url
 
 
-def state_at(url: str, data: Path, cluster: str) -> Kept:
+def state_at(url: str, data: Path, cluster: str) -> StoredState:
     """State of one cluster at an address, or in `data` without one. Raises UsageError, StateError."""
     from sloth.state.in_files import StateFile
 

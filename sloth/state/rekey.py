@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from sloth.contracts.state import Kept
+from sloth.contracts.state import StoredState
 from sloth.errors import UsageError
 from sloth.model.record import Record
 
@@ -16,7 +16,7 @@ NEW_FILE = "SLOTH_NEW_PASSPHRASE_FILE"
 _IN_FORCE = ("SLOTH_PASSPHRASE", "SLOTH_PASSPHRASE_FILE", "SLOTH_KEYRING", "SLOTH_SECRETS_PROVIDER")
 
 
-def reseal(make: Callable[[], Kept], cluster: str) -> Record:
+def reseal(make: Callable[[], StoredState], cluster: str) -> Record:
     """Save the record with $SLOTH_NEW_PASSPHRASE or the content of $SLOTH_NEW_PASSPHRASE_FILE. Raises SlothError.
 
     Older revisions keep their passphrase.

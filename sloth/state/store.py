@@ -51,8 +51,8 @@ class Lock(Protocol):
         """Owner of the lock, alive or not."""
 
 
-class Keeper(ABC):
-    """Implements `sloth.contracts.state.Kept` except for storage. `local` = files on this machine that belong to the record."""
+class RecordStore(ABC):
+    """Implements `StoredState` except for storage. `local` = files on this machine that belong to the record."""
 
     def __init__(self, vault: Vault, lock: Lock, where: str, local: Path | None = None) -> None:
         self._vault = vault

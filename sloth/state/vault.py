@@ -14,7 +14,7 @@ from typing import Any
 import msgspec
 
 from sloth.errors import StateError, UsageError
-from sloth.files.folders import private, there
+from sloth.files.folders import folder_exists, private
 from sloth.kube.connection import Connection
 from sloth.model.secret import Secret
 
@@ -94,7 +94,7 @@ class Vault:
     def names(self) -> list[str]:
         """What is kept. Raises StateError where nobody can tell."""
         try:
-            found = self._folder.iterdir() if there(self._folder) else ()
+            found = self._folder.iterdir() if folder_exists(self._folder) else ()
             return sorted(path.stem for path in found if path.suffix == ".sealed" and not path.name.startswith("."))
         except OSError as error:
             raise StateError(

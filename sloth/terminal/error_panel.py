@@ -10,7 +10,7 @@ from rich.panel import Panel
 from rich.text import Text
 
 from sloth.errors import ConfigError, ManyErrors, SlothError
-from sloth.hints import typed
+from sloth.hints import for_shell
 from sloth.model.options import Options
 from sloth.model.secret import mask
 from sloth.model.words import printable
@@ -67,8 +67,8 @@ def _one(group: Sequence[SlothError], console: Console, *, debug: bool) -> None:
         _print(console, Text(f"error {code}"))
         _print(console, body)
     for hint in dict.fromkeys(error.hint for error in shown):
-        _print(console, Text.assemble(("next: ", "bold green"), typed(hint)))
-    _print(console, Text.assemble(("more: ", "dim"), (typed(f"sloth explain {code}"), "dim")))
+        _print(console, Text.assemble(("next: ", "bold green"), for_shell(hint)))
+    _print(console, Text.assemble(("more: ", "dim"), (for_shell(f"sloth explain {code}"), "dim")))
 
 
 def _body(error: SlothError, limit: int | None) -> Text:
@@ -98,7 +98,7 @@ def _problems(error: ConfigError, console: Console) -> None:
         _print(console, Text.assemble(where, problem.summary, (f"  [{problem.code}]", "dim")))
         for line in problem.detail.strip().splitlines():
             _print(console, Text(f"    {line}", style="dim"))
-        _print(console, Text(f"    next: {typed(problem.hint)}", style="dim"))
+        _print(console, Text(f"    next: {for_shell(problem.hint)}", style="dim"))
 
 
 def _print(console: Console, text: Text) -> None:

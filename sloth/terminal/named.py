@@ -9,7 +9,7 @@ _RUNS = 3  # of consecutive names that are shown
 _NUMBERED = re.compile(r"(.*-)(\d+)")
 
 
-def named(nodes: Sequence[str]) -> str:
+def summarize_names(nodes: Sequence[str]) -> str:
     """`cp-1, work-1 … work-497 (498 nodes)`: consecutive numbers are combined; at most three such groups are shown."""
     names = list(dict.fromkeys(nodes))
     runs = _runs(names)

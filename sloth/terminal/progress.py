@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from sloth.model.event import Event
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 
 
 @dataclass
@@ -101,14 +101,14 @@ class Phase:
     def _item(self, event: Event) -> None:
         name = f"{event.node}: {event.title}" if event.node and event.title else event.node or event.title
         item = self.items.setdefault((event.node, event.title), Item(name=name, began=event.at))
-        if event.done < item.done:  # begun anew
+        if event.done < item.done:  # restarted
             item.began = event.at
         item.detail, item.done, item.total, item.at = event.detail, event.done, event.total, event.at
 
     def in_words(self, *, changed: bool) -> str:
         """Number of nodes, and of changed ones."""
         count = len(self.nodes) or len({node for node, _ in self.items if node})
-        words = [counted(count, "node")] if count else []
+        words = [pluralize(count, "node")] if count else []
         if self.changed:
             words.append(f"{len(self.changed)} {'would change' if self.predicted else 'changed'}")
         elif changed:

@@ -8,7 +8,7 @@ from typing import Any
 from rich.console import Console
 from rich.text import Text
 
-from sloth.hints import typed
+from sloth.hints import for_shell
 
 COLOURS = {"healthy": "green", "warning": "yellow", "unknown": "yellow", "critical": "bold red"}
 
@@ -30,4 +30,4 @@ def overall(data: dict[str, Any], console: Console) -> None:
 def hints(bad: Sequence[dict[str, Any]], console: Console) -> None:
     """Print what to do next: the first three different hints."""
     for hint in list(dict.fromkeys(row["hint"] for row in bad if row["hint"]))[:3]:
-        console.print(Text(f"next: {typed(hint)}", style="yellow"), soft_wrap=True)
+        console.print(Text(f"next: {for_shell(hint)}", style="yellow"), soft_wrap=True)

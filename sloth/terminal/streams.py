@@ -98,7 +98,7 @@ class PlainView:
             share = f" {100 * event.done / event.total:.0f}%" if event.total else ""
             self._line(f"  {name}{share}{' ' + event.detail if event.detail else ''}")
         if complete:
-            del self._told[name]  # it may begin anew
+            del self._told[name]  # it may restart
 
     def _mark(self, ok: bool) -> str:
         return self._good if ok else self._bad

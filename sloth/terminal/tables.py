@@ -9,7 +9,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from sloth.hints import typed
+from sloth.hints import for_shell
 from sloth.model.options import Options
 from sloth.terminal.console import natural_width, print_table, stdout
 
@@ -73,7 +73,7 @@ def show_doctor(data: dict[str, Any], console: Console) -> None:
         mark = ("✓ ", "green") if check["ok"] else ("✗ ", "red")
         console.print(Text.assemble(mark, check["title"], (f"  {check['detail']}", "dim")), soft_wrap=True)
         if not check["ok"]:
-            console.print(Text(f"    next: {typed(check['hint'])}", style="yellow"), soft_wrap=True)
+            console.print(Text(f"    next: {for_shell(check['hint'])}", style="yellow"), soft_wrap=True)
 
 
 def providers(rows: Sequence[dict[str, Any]], options: Options) -> None:

@@ -15,6 +15,6 @@ def age(seconds: int) -> str:
     return f"{seconds} s"
 
 
-def moment(seconds: int) -> str:
+def format_time(seconds: int) -> str:
     """A time of day in UTC, or `never`."""
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds)) if seconds else "never"

@@ -15,7 +15,7 @@ from sloth.cli.kube.arguments import VERBS, Parser
 from sloth.cli.kube.command import find
 from sloth.cli.kube.help import overview
 from sloth.cli.main import app
-from sloth.hints import at_cluster, led, on_node
+from sloth.hints import on_node, with_cluster, with_options
 from sloth.model.options import Options
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -125,7 +125,7 @@ PROD = Options(files=(Path("my spec.yaml"),), env="prod")
     ],
 )
 def test_the_same_cluster_is_meant(hint, options, typed):
-    assert led(hint, options) == typed
+    assert with_options(hint, options) == typed
 
 
 def test_a_nodes_own_commands_are_typed_here():
@@ -134,11 +134,11 @@ def test_a_nodes_own_commands_are_typed_here():
 
 
 def test_kubectls_current_context_may_be_another_cluster():
-    assert at_cluster("kubectl get pods -A", "shop") == "sloth kube --cluster shop get pods -A"
-    assert at_cluster("sloth kube --context x get pods", "shop") == "sloth kube --context x get pods"
-    assert at_cluster("sloth up", "shop") == "sloth up"
+    assert with_cluster("kubectl get pods -A", "shop") == "sloth kube --cluster shop get pods -A"
+    assert with_cluster("sloth kube --context x get pods", "shop") == "sloth kube --context x get pods"
+    assert with_cluster("sloth up", "shop") == "sloth up"
 
 
 def test_what_the_environment_says_is_not_repeated(monkeypatch):
     monkeypatch.setitem(os.environ, "SLOTH_STATE", "s3://b/p")
-    assert led("sloth up", Options(state="s3://b/p")) == "sloth up"
+    assert with_options("sloth up", Options(state="s3://b/p")) == "sloth up"

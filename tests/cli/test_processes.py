@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.hints import _program, typed
+from sloth.hints import _program, for_shell
 
 SLOTH = Path(sys.executable).with_name("sloth")
 
@@ -161,6 +161,6 @@ def test_how_a_hint_names_the_program(tmp_path, monkeypatch, called, found, firs
     monkeypatch.setenv("PATH", str(tmp_path / "bin") if found else "/nowhere")
     monkeypatch.setattr(sys, "argv", [called.replace("HERE", str(tmp_path))])
     _program.cache_clear()
-    assert typed("sloth up --yes") == f"{first.replace('HERE', str(tmp_path))} up --yes"
-    assert typed("kubectl get nodes") == "kubectl get nodes"
+    assert for_shell("sloth up --yes") == f"{first.replace('HERE', str(tmp_path))} up --yes"
+    assert for_shell("kubectl get nodes") == "kubectl get nodes"
     _program.cache_clear()

@@ -5,7 +5,7 @@ import os
 import pytest
 
 from sloth.errors import TooSlow
-from sloth.hints import led
+from sloth.hints import with_options
 from sloth.model.limits import VARIABLE, factor, with_larger_factor
 from sloth.model.options import Options
 
@@ -46,9 +46,9 @@ def test_factor_changes_no_plan_and_no_stamp(sloth, tmp_path):
     ],
 )
 def test_hint_continues_the_command_with_a_larger_factor(command, hint):
-    assert led("sloth up --timeout-factor 6", Options(command=command, timeout_factor="2")) == hint
+    assert with_options("sloth up --timeout-factor 6", Options(command=command, timeout_factor="2")) == hint
 
 
 def test_other_hints_keep_the_option(monkeypatch):
     monkeypatch.delenv(VARIABLE, raising=False)
-    assert led("sloth up", Options(timeout_factor="2")) == "sloth up --timeout-factor 2"
+    assert with_options("sloth up", Options(timeout_factor="2")) == "sloth up --timeout-factor 2"

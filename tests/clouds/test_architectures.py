@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.clouds.choose import choose, wanted
+from sloth.clouds.choose import catalogue_request, choose
 from sloth.model.spec import ClusterSpec, PoolSpec
 from tests.clouds import specs
 from tests.clouds.graph import asked, graph
@@ -27,7 +27,7 @@ def spec_of(cloud, *sizes, **options):
 
 def placed(cloud, **options):
     spec = spec_of(cloud, cloud.example["size"], ARM[cloud.name][0], **options)
-    offer = asked(cloud, lambda: cloud.catalogue(spec, wanted(cloud, spec)))
+    offer = asked(cloud, lambda: cloud.catalogue(spec, catalogue_request(cloud, spec)))
     return choose(cloud, spec, offer, ["p0-1", "p1-1"], {}, pinned={cloud.default_image: "pinned-for-amd64"})
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.clouds.choose import choose, wanted
+from sloth.clouds.choose import catalogue_request, choose
 from sloth.errors import CredentialsError
 from sloth.model.cloud import Wanted
 from sloth.model.secret import Secret
@@ -203,8 +203,8 @@ def test_a_zone_that_nobody_asked_for_does_not_end_a_run_at_aws():
 
 
 def test_an_unknown_image_of_aws_is_left_out_of_the_catalogue():
-    wish = Wanted(sizes=("m7i.large",), locations=("eu-central-1a",), images=("debian-12", "beos-5", "ami-0mine"))
-    offer = asked(AWS, lambda: AWS.catalogue(ClusterSpec(name="shop"), wish))
+    request = Wanted(sizes=("m7i.large",), locations=("eu-central-1a",), images=("debian-12", "beos-5", "ami-0mine"))
+    offer = asked(AWS, lambda: AWS.catalogue(ClusterSpec(name="shop"), request))
     assert offer.images == {"debian-12": fakes.find("aws").image, "ami-0mine": "ami-0mine"}
     assert (offer.sizes["m7i.large"].cpus, offer.sizes["m7i.large"].memory) == (2, 8192)
 
@@ -255,7 +255,7 @@ def test_aws_counts_spot_instances_and_others_apart_and_only_families_of_the_quo
     made = ClusterSpec(name="shop", pools=pools, providers={"aws": {"location": "eu-central-1a"}})
     fake = aws.Fake()
     fake.limit, fake.spot_limit = on_demand, spot
-    offer = asked(AWS, lambda: AWS.catalogue(made, wanted(AWS, made)), fake)
+    offer = asked(AWS, lambda: AWS.catalogue(made, catalogue_request(AWS, made)), fake)
     nodes = [f"{pool.name}-{number}" for pool in pools for number in range(1, pool.count + 1)]
     _, problems = choose(AWS, made, offer, nodes, {})
     assert codes(problems) == ["cloud/quota"] * len(refused)
@@ -266,8 +266,8 @@ def test_a_refused_question_for_quotas_is_no_refusal_of_the_plan():
     """Limits are worth knowing, but a policy may leave them out."""
     fake = aws.Fake()
     fake.granted = lambda right: right != "servicequotas:GetAWSDefaultServiceQuota"
-    wish = Wanted(sizes=("m7i.large",), locations=("eu-central-1a",), images=("debian-12",))
-    offer = asked(AWS, lambda: AWS.catalogue(ClusterSpec(name="shop"), wish), fake)
+    request = Wanted(sizes=("m7i.large",), locations=("eu-central-1a",), images=("debian-12",))
+    offer = asked(AWS, lambda: AWS.catalogue(ClusterSpec(name="shop"), request), fake)
     assert offer.images and offer.sizes
     assert offer.quotas == ()
     assert "GetAWSDefaultServiceQuota" in offer.untold

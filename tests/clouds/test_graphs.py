@@ -164,7 +164,7 @@ def _leaves(value, path=""):
     [("gcp", {"diskSize": 80, "diskType": "pd-ssd"}), ("azure", {"diskSize": 128, "diskType": "Premium_LRS"})],
 )
 def test_what_is_said_of_new_disks_changes_no_other(name, options):
-    """Google would make the machine anew (ForceNew in resource_compute_instance.go); Azure would switch it off, as all others
+    """Google would recreate the machine (ForceNew in resource_compute_instance.go); Azure would switch it off, as all others
     (linux_virtual_machine_resource.go and managed_disk_resource.go, update).
     """
     cloud, plan = CLOUDS[name], specs.plan(CLOUDS[name], "pools")

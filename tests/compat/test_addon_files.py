@@ -95,7 +95,7 @@ def test_old_chart_and_manifest_are_rendered(old):
     (made,) = chosen(ClusterSpec(name="demo", addons=(AddonSpec(name="external-secrets", version="v1.3.2"),)), "1.36")
     found = old.ensure(files("external-secrets", "v1.3.2"), mirror=str(old.mirror))
     delivery = Delivery(files=found, store=str(old.folder / "cache" / "mirror"))
-    objects = made.objects(delivery, chart=lambda wish: [{"kind": "Chart", "metadata": {"name": min(wish.files)}}])
+    objects = made.objects(delivery, chart=lambda addon_spec: [{"kind": "Chart", "metadata": {"name": min(addon_spec.files)}}])
     assert [each["metadata"]["name"] for each in objects] == ["from-file", "Chart.yaml"]
 
 

@@ -1,4 +1,4 @@
-"""Plugins use the one door, only the views print, and `sloth --help` loads nothing heavy."""
+"""Plugins import only `sloth.api`, only the views print, and `sloth --help` loads nothing heavy."""
 
 import ast
 import json
@@ -36,7 +36,7 @@ def within(name, modules):
     return any(name == module.rstrip(".") or name.startswith(f"{module.rstrip('.')}.") for module in modules)
 
 
-def wrong_door(path, text):
+def forbidden_imports(path, text):
     """Imports of sloth in a plugin that are not `sloth.api`."""
     return [
         f"{path}:{line} imports {name}"
@@ -50,13 +50,13 @@ def sources(folder):
 
 
 @pytest.mark.parametrize("folder", ["providers", "distributions", "addons"])
-def test_plugins_use_the_one_door(folder):
-    assert [wrong for path, text in sources(folder) for wrong in wrong_door(path, text)] == []
+def test_plugins_import_only_the_api(folder):
+    assert [wrong for path, text in sources(folder) for wrong in forbidden_imports(path, text)] == []
 
 
 def test_a_planted_violation_is_seen():
-    assert wrong_door("x", "from sloth.model.step import Do")
-    assert not wrong_door("x", "from sloth.api import Do\nfrom .docker import Docker\nimport json")
+    assert forbidden_imports("x", "from sloth.model.step import Do")
+    assert not forbidden_imports("x", "from sloth.api import Do\nfrom .docker import Docker\nimport json")
 
 
 def test_only_views_print():

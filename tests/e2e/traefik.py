@@ -11,7 +11,7 @@ from pathlib import Path
 from sloth.artifacts.entries import dump, load_more
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.mirror import INDEX, Mirror
-from sloth.artifacts.oci import replacing, write_image
+from sloth.artifacts.oci import open_replacement, write_image
 from sloth.artifacts.store import Store
 from sloth.catalogue.folder import addon
 from sloth.files.paths import cache_dir
@@ -44,7 +44,7 @@ def forget() -> None:
         index = local.root / INDEX
         more = load_more(index.read_text(encoding="utf-8"))
         entries = [each for each in local.entries() if each.name != "traefik"]
-        with replacing(index) as stream:
+        with open_replacement(index) as stream:
             stream.write(dump(entries, more=more).encode())
 
 

@@ -149,7 +149,7 @@ def test_the_cluster_of_the_spec_in_this_folder_comes_before_the_users_kubeconfi
         "users": [{"name": "s", "user": {"token": "fake-token-0123456789"}}],
     }
     text = yaml_text({**entry, "current-context": "s", "contexts": [{"name": "s", "context": {"cluster": "s", "user": "s"}}]})
-    monkeypatch.setattr(reach, "administrator", lambda options: (Record(cluster="s"), text))
+    monkeypatch.setattr(reach, "load_admin_kubeconfig", lambda options: (Record(cluster="s"), text))
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "none"))
     monkeypatch.setenv("SLOTH_CACHE_DIR", str(tmp_path / "cache"))
     monkeypatch.chdir(tmp_path)

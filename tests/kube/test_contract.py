@@ -181,7 +181,7 @@ def widgets(client):
 
 
 def remove_widgets(client):
-    """Delete the kind, and wait until it is gone: the next test makes it anew."""
+    """Delete the kind, and wait until it is gone: the next test recreates it."""
     client.delete("crds", "widgets.sloth.test")
     wait_for(lambda: not client.list("crds", fields="metadata.name=widgets.sloth.test"))
 
@@ -203,7 +203,7 @@ def test_custom_kinds_by_any_name(server, client, space, widgets):
     refused("kube/not-possible", 415, client.patch, "widgets", "w", {"spec": {"size": 2}}, space, how="strategic")
 
 
-def test_discovery_is_kept_in_a_file_and_asked_for_anew(server, tmp_path):
+def test_discovery_is_kept_in_a_file_and_asked_for_again(server, tmp_path):
     with Client(server.connection, cache=tmp_path) as first:
         known = {each.full_name for each in first.resources()}
     assert {"pods", "deployments.apps"} <= known

@@ -60,7 +60,7 @@ def test_a_plugins_token_is_kept_until_shortly_before_it_expires(tmp_path, clock
     assert credentials.headers() == {"Authorization": "Bearer token-number-2"}
 
 
-def test_a_refused_token_is_asked_for_anew_once_for_all_who_were_refused(tmp_path, clock):
+def test_a_refused_token_is_asked_for_again_once_for_all_who_were_refused(tmp_path, clock):
     credentials = Credentials(Connection("https://h", plugin=plugin(tmp_path, credential(token="token-number-RUN"))), clock)
     old = credentials.headers()
     new = credentials.headers(refused=old)

@@ -108,7 +108,7 @@ def test_a_forgotten_version_makes_a_new_list_whose_difference_is_told(before, b
     assert {key_of(item) for item in both.now.values()} == set(known)
 
 
-def test_an_object_made_anew_in_the_gap_went_first():
+def test_an_object_recreated_in_the_gap_went_first():
     machine = started()
     machine.listed([pod("a", 1, uid="1")], "1")
     events = machine.listed([pod("a", 5, uid="2")], "5")

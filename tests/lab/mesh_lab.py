@@ -21,7 +21,7 @@ from sloth.model.artifact import Delivery
 from sloth.model.cluster import Cluster
 from sloth.model.event import Event
 from sloth.model.node import Login, Machine, Node
-from sloth.model.phase import Connect, Phase, PhaseRun
+from sloth.model.phase import Phase, PhaseRun, UseLogins
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.secret import Secret
@@ -78,7 +78,7 @@ class LogIn:
     title = "Log in"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        yield Connect(logins=tuple(Login(node=node.name, address="") for node in cluster.nodes))
+        yield UseLogins(logins=tuple(Login(node=node.name, address="") for node in cluster.nodes))
         return cluster
 
 

@@ -162,7 +162,7 @@ def test_k3s_stops_only_its_own_pods_and_unmounts_their_volumes(lab):
     ):
         lab.inside("n-1", command)
     eventually(lambda: lab.inside("n-1", "ip netns pids cni-pod"), timeout=30)
-    lab.inside("n-1", f"cp -a /var/lib/cni /srv/ && sh -c {quote(stop_all(K3S.flavour))} && mv /srv/cni /var/lib/")
+    lab.inside("n-1", f"cp -a /var/lib/cni /srv/ && sh -c {quote(stop_all(K3S.variant))} && mv /srv/cni /var/lib/")
     assert lab.inside("n-1", "ls /run/netns") == "cni-podman"
     lab.inside("n-1", "rmdir /var/lib/kubelet/pods && rm /var/lib/kubelet && mv '/srv/a b' /var/lib/kubelet")
     lab.inside("n-1", "ip netns delete cni-podman && umount /run/netns && rm -r /var/lib/rancher")

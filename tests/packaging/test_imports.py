@@ -9,10 +9,10 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 CODE = ("sloth/", "providers/", "distributions/", "addons/", "templates/", "pyproject.toml")
-DOWN, DOOR, APART = "imports go down only", "plugins use the one door", "operations do not use each other"
+DOWN, PLUGINS, APART = "imports go down only", "plugins use the one door", "operations do not use each other"
 PLANTED = [  # file, line, contract that it breaks
-    ("providers/local/docker.py", "from sloth.engine import drive", DOOR),
-    ("distributions/kubeadm/text.py", "from sloth.ssh import session", DOOR),
+    ("providers/local/docker.py", "from sloth.engine import drive", PLUGINS),
+    ("distributions/kubeadm/text.py", "from sloth.ssh import session", PLUGINS),
     ("sloth/phases/mesh.py", "from sloth.ssh import session", DOWN),
     ("sloth/cluster/up.py", "from sloth.operations.backup import flow", DOWN),
     ("sloth/files/paths.py", "from sloth.terminal import streams", DOWN),
@@ -45,7 +45,7 @@ def lint(tree):
 def test_the_contracts_hold(tree):
     code, output = lint(tree)
     assert code == 0, output
-    for contract in (DOWN, APART, DOOR, "providers do not know each other"):
+    for contract in (DOWN, APART, PLUGINS, "providers do not know each other"):
         assert f"{contract} KEPT" in output
 
 

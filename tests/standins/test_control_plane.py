@@ -106,7 +106,7 @@ def test_snapshots_are_saved_listed_pruned_and_deleted(lab):
     assert [row["name"] for row in json.loads(first.run("etcd-snapshot", "ls", "-o", "json").stdout)] == [listed[0]["name"]]
 
 
-def test_a_deleted_node_loses_its_etcd_member_and_can_join_anew(lab):
+def test_a_deleted_node_loses_its_etcd_member_and_can_rejoin(lab):
     first, _, third = lab.machines
     name = (third.data / "server/db/etcd/name").read_text().strip()
     node = {
@@ -125,7 +125,7 @@ def test_a_deleted_node_loses_its_etcd_member_and_can_join_anew(lab):
     eventually(lambda: _equals(members(first), {"s1": True, "s2": True, "s3": True}))
 
 
-def test_a_removed_member_joins_anew_with_k3s_and_waits_for_good_with_rke2(lab):
+def test_a_removed_member_rejoins_with_k3s_and_waits_for_good_with_rke2(lab):
     """K3s' etcd leaves a note for the next start. RKE2's is a pod: only the other servers know that its member is gone."""
     first, _, third = lab.machines
     found = json.loads(first.etcdctl("member", "list", "--write-out", "json", "--hex"))["members"]
@@ -225,7 +225,7 @@ def test_k3s_cannot_read_its_secrets_once_encryption_is_switched_off(lab):
     assert third.kubectl(*WORD) == SESAME
 
 
-def test_certificates_are_made_anew_after_rotate(lab):
+def test_certificates_are_recreated_after_rotate(lab):
     second = lab.machines[1]
     rows = json.loads(second.run("certificate", "check", "--output", "json").stdout)["Certificates"]
     assert {"client-admin.crt", "serving-kube-apiserver.crt", "peer-server-client.crt"} <= {row["Filename"] for row in rows}

@@ -78,7 +78,7 @@ def test_ordinary_texts_are_plain_and_several_lines_stay_lines():
     assert yaml_text(meant) == "version: v1.36.3\naddress: 10.0.0.1\nsize: 512Mi\nat: nyc1\nfile: |\n  a b\n  c\n"
 
 
-def test_there_is_one_door():
+def test_there_is_one_yaml_writer():
     code = [path for folder in ("sloth", "providers", "distributions", "addons") for path in (ROOT / folder).rglob("*.py")]
     dumps = re.compile(r"yaml\.(?:safe_)?(?:dump|serialize|emit)")
     assert [path.name for path in code if dumps.search(path.read_text("utf-8"))] == ["yaml_text.py"]

@@ -1,4 +1,4 @@
-"""Make `sloth/config/schema/kubelet-MINOR.json` anew, for the minor versions that sloth installs: `make kubelet`.
+"""Regenerate `sloth/config/schema/kubelet-MINOR.json`, for the minor versions that sloth installs: `make kubelet`.
 
 It takes k8s.io/kubelet from the Go proxy, which checks it against the checksum database.
 """

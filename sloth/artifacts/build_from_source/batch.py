@@ -8,7 +8,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 
 from sloth.artifacts.bar import Bar, cores, words
-from sloth.artifacts.build_from_source.go_build import Build, Work, look, look_offline, run_build
+from sloth.artifacts.build_from_source.go_build import Build, Work, find_work, find_work_offline, run_build
 from sloth.artifacts.build_from_source.toolchain import Toolchain
 from sloth.artifacts.store import Store, Stored
 from sloth.contracts.provider import Emit
@@ -34,7 +34,7 @@ class Batch:
         """Yield each package with its program as soon as it is built. `why` is shown with the estimate. Raises MachinesError."""
         folders: set[str] = set()
         beside: list[Future[object]] = []
-        works = [look_offline(build, self.toolchain, folders) for build in builds]
+        works = [find_work_offline(build, self.toolchain, folders) for build in builds]
         total, pace = sum(map(self._cost, builds, works)), float(self.store.note(_PACE) or 1)
         bar = Bar(self.emit, total, pace, lambda: _ended_well(beside))
         text = f"{why}building from source with {self.toolchain.version} takes {words(bar.left())} on {cores()} cores, once"
@@ -43,7 +43,7 @@ class Batch:
             beside += [pool.submit(job) for job in self.meanwhile]
             for build, known in zip(builds, works, strict=True):
                 bar.tell(build.title)
-                work = known or look(build, self.toolchain, folders)
+                work = known or find_work(build, self.toolchain, folders)
                 bar.correct(self._cost(build, work) - self._cost(build, known))
                 yield from self._build(build, work, bar)
             bar.tell("waiting for Debian packages")

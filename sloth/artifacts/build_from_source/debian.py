@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path, PurePosixPath
 
-from sloth.artifacts.full import disk_full, says_full
+from sloth.artifacts.full import disk_full, reports_full_disk
 from sloth.errors import MachinesError
 
 log = logging.getLogger(__name__)
@@ -85,7 +85,7 @@ def _run(command: Sequence[str], stdout: int = subprocess.DEVNULL) -> None:
         ) from None
     except subprocess.CalledProcessError as error:
         said = error.stderr.decode(errors="replace")[-2000:]
-        if says_full(said):
+        if reports_full_disk(said):
             raise disk_full(said) from None
         raise MachinesError(
             "artifacts/packages-failed",

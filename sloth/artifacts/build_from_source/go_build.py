@@ -14,7 +14,7 @@ from pathlib import Path
 
 from sloth.artifacts.bar import Bar
 from sloth.artifacts.build_from_source.toolchain import Toolchain
-from sloth.artifacts.full import disk_full, says_full
+from sloth.artifacts.full import disk_full, reports_full_disk
 from sloth.errors import MachinesError
 
 log = logging.getLogger(__name__)
@@ -55,7 +55,7 @@ class Work:
         return sum(self.packages.values()) + self.linking
 
 
-def look(build: Build, toolchain: Toolchain, folders: set[str]) -> Work:
+def find_work(build: Build, toolchain: Toolchain, folders: set[str]) -> Work:
     """Return the remaining work; downloads missing modules. Raises MachinesError.
 
     `folders`: packages that an earlier build of this run compiles; this one's are added.
@@ -66,7 +66,7 @@ def look(build: Build, toolchain: Toolchain, folders: set[str]) -> Work:
     return _work(build, out, folders)
 
 
-def look_offline(build: Build, toolchain: Toolchain, folders: set[str]) -> Work | None:
+def find_work_offline(build: Build, toolchain: Toolchain, folders: set[str]) -> Work | None:
     """Return the remaining work without network access; None if modules are missing."""
     out, problem = _list(build, toolchain, {"GOPROXY": "off"})
     return None if problem else _work(build, out, folders)
@@ -150,7 +150,7 @@ _CAUSES = {  # what is in Go's words: what that means, and what to do
 
 
 def _failure(build: Build, code: int, text: str) -> MachinesError:
-    if says_full(text):
+    if reports_full_disk(text):
         return disk_full(text[-4000:])
     known = (cause for words, cause in _CAUSES.items() if words in text)
     why, hint = next(known, (f"Go failed with exit code {code}", "run it again with --debug for the full output"))

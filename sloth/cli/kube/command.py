@@ -98,12 +98,12 @@ def _run_verb(parser: Parser, values: dict[str, Any], target: KubeTarget) -> Out
 
 def _with_metrics(target: KubeTarget, path: Path, work: Callable[[], Outcome]) -> Outcome:
     """Run it and write its request metrics, also if it fails. Raises what it raises, and StateError."""
-    from sloth.files.durable import explained, replace_file
+    from sloth.files.durable import explain_write_errors, replace_file
     from sloth.kube.telemetry.metrics import Metrics
 
     target.once.metrics = Metrics()
     try:
         return work()
     finally:
-        with explained(path.absolute().parent):
+        with explain_write_errors(path.absolute().parent):
             replace_file(path.absolute(), target.once.metrics.text().encode())

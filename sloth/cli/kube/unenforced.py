@@ -18,9 +18,9 @@ def tell_unenforced(target: KubeTarget, plan: Plan) -> None:
         return
     from sloth.catalogue.folder import CNI, catalogue
     from sloth.config.load import from_document
-    from sloth.runtime.api_access import administrator
+    from sloth.runtime.api_access import load_admin_kubeconfig
 
-    record, _ = administrator(target.options)
+    record, _ = load_admin_kubeconfig(target.options)
     spec = from_document(record.document).spec
     able = [each for each in catalogue() if _CAPABILITY in each.provides and CNI not in each.provides]
     if spec.network.cni == "mesh" and not any(each.name in record.addons or each.included_in(spec) for each in able):

@@ -16,21 +16,21 @@ _PATH: Path = ("spec", "addons")
 def versions(context: RuleContext) -> Iterator[Finding]:
     """There must be a release for the cluster's Kubernetes version."""
     kubernetes = context.spec.kubernetes.version
-    for index, wish in enumerate(context.spec.addons):
-        each = addon_of(wish)
+    for index, addon_spec in enumerate(context.spec.addons):
+        each = addon_of(addon_spec)
         included = each.included_in(context.spec)
-        exact = each.exactly(wish.version)
-        if wish.version and (exact is None or not exact.supports(kubernetes)):
+        exact = each.exactly(addon_spec.version)
+        if addon_spec.version and (exact is None or not exact.supports(kubernetes)):
             known = [release.version for release in each.releases if release.supports(kubernetes)]
             yield context.find(
                 "config/addon-version",
                 (*_PATH, index, "version"),
-                f"{each.name} {wish.version} is not in the catalogue, or does not support Kubernetes {kubernetes}",
+                f"{each.name} {addon_spec.version} is not in the catalogue, or does not support Kubernetes {kubernetes}",
                 f"use {one_of(known)}" if known else f"remove `{each.name}`",
                 rule=f"versions for Kubernetes {kubernetes}: {', '.join(known) or 'none'}",
                 depends=(("spec", "kubernetes", "version"),),
             )
-        elif wish.enabled and not included and each.release(kubernetes) is None:
+        elif addon_spec.enabled and not included and each.release(kubernetes) is None:
             spans = [f"{release.version}: {' to '.join(release.kubernetes)}" for release in each.releases]
             yield context.find(
                 "config/addon-version",
@@ -44,9 +44,9 @@ def versions(context: RuleContext) -> Iterator[Finding]:
 
 def capabilities(context: RuleContext) -> Iterator[Finding]:
     """No addon twice, one addon for each capability, and none without those that it requires."""
-    wishes = [(index, addon_of(wish)) for index, wish in enumerate(context.spec.addons) if wish.enabled]
-    for number, (index, each) in enumerate(wishes):
-        before = [other for _, other in wishes[:number]]
+    enabled = [(index, addon_of(addon_spec)) for index, addon_spec in enumerate(context.spec.addons) if addon_spec.enabled]
+    for number, (index, each) in enumerate(enabled):
+        before = [other for _, other in enabled[:number]]
         rival = next((other for other in before if each.name == other.name or set(each.provides) & set(other.provides)), None)
         if rival:
             yield context.find(
@@ -56,7 +56,7 @@ def capabilities(context: RuleContext) -> Iterator[Finding]:
                 f"remove `{each.name}`",
                 rule=f"one addon for each of {one_of(each.provides or (each.name,))}",
             )
-        for capability in missing(each, [other for _, other in wishes]):
+        for capability in missing(each, [other for _, other in enabled]):
             yield context.find(
                 "config/addon-requires",
                 (*_PATH, index),
@@ -68,21 +68,21 @@ def capabilities(context: RuleContext) -> Iterator[Finding]:
 
 def sources(context: RuleContext) -> Iterator[Finding]:
     """Software that is not in the catalogue has one source, a version that does not move by itself, and its own name."""
-    for index, wish in enumerate(context.spec.addons):
-        if not wish.external:
+    for index, addon_spec in enumerate(context.spec.addons):
+        if not addon_spec.external:
             continue
-        given = [name for name in ("chart", "git", "oci") if getattr(wish, name)]
-        if wish.path and not wish.git:
+        given = [name for name in ("chart", "git", "oci") if getattr(addon_spec, name)]
+        if addon_spec.path and not addon_spec.git:
             given.append("path")
-        remote = wish.chart.startswith(("oci://", "https://")) and not wish.chart.endswith(".tgz")
+        remote = addon_spec.chart.startswith(("oci://", "https://")) and not addon_spec.chart.endswith(".tgz")
         if len(given) > 1:
-            why, advice = f"{wish.name} has several sources: {', '.join(given)}", f"delete `{given[-1]}`"
-        elif in_catalogue(wish.name):
-            why, advice = f"{wish.name} is an addon of the catalogue", "choose another `name` for other software"
-        elif wish.git and not wish.ref:
-            why, advice = f"{wish.name} has no `ref`", "name a tag or commit of the repository in `ref`"
-        elif remote and not wish.version:
-            why, advice = f"{wish.name} has no `version`", "name the chart's version in `version`"
+            why, advice = f"{addon_spec.name} has several sources: {', '.join(given)}", f"delete `{given[-1]}`"
+        elif in_catalogue(addon_spec.name):
+            why, advice = f"{addon_spec.name} is an addon of the catalogue", "choose another `name` for other software"
+        elif addon_spec.git and not addon_spec.ref:
+            why, advice = f"{addon_spec.name} has no `ref`", "name a tag or commit of the repository in `ref`"
+        elif remote and not addon_spec.version:
+            why, advice = f"{addon_spec.name} has no `version`", "name the chart's version in `version`"
         else:
             continue
         yield context.find("config/addon-source", (*_PATH, index), why, advice, rule="one source, and its version")
@@ -92,15 +92,18 @@ def pod_network(context: RuleContext) -> Iterator[Finding]:
     """`spec.network.cni` alone selects the pod network; an entry in `spec.addons` only has its settings."""
     cni = context.spec.network.cni
     served = set(addon(cni).provides if in_catalogue(cni) else ())
-    for index, wish in enumerate(context.spec.addons):
-        provides = addon_of(wish).provides if wish.enabled else ()
-        needed = "none" if wish.external else wish.name
+    for index, addon_spec in enumerate(context.spec.addons):
+        provides = addon_of(addon_spec).provides if addon_spec.enabled else ()
+        needed = "none" if addon_spec.external else addon_spec.name
         if CNI in provides and cni != needed:
-            why, advice = f"{wish.name} is a pod network, but spec.network.cni is {cni}", f"set spec.network.cni to {needed}"
-        elif wish.name == cni and not wish.enabled:
+            why, advice = (
+                f"{addon_spec.name} is a pod network, but spec.network.cni is {cni}",
+                f"set spec.network.cni to {needed}",
+            )
+        elif addon_spec.name == cni and not addon_spec.enabled:
             why, advice = f"{cni} is the pod network and cannot be switched off", "delete `enabled`"
-        elif wish.name != cni and served.intersection(provides):
-            why, advice = f"the pod network {cni} does what {wish.name} does", f"remove `{wish.name}`"
+        elif addon_spec.name != cni and served.intersection(provides):
+            why, advice = f"the pod network {cni} does what {addon_spec.name} does", f"remove `{addon_spec.name}`"
         else:
             continue
         field = ("spec", "network", "cni")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from sloth import registry
-from sloth.catalogue.autoscaler import wish_of
+from sloth.catalogue.autoscaler import find_autoscaler_spec
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.tree import Path
@@ -47,19 +47,19 @@ def _of_pool(pool: PoolSpec, limits: AutoscaleSpec) -> Iterator[Problem]:
 
 
 def _of_cluster(spec: ClusterSpec) -> Iterator[Problem]:
-    wish = wish_of(spec)
+    addon_spec = find_autoscaler_spec(spec)
     scaled = [index for index, pool in enumerate(spec.pools) if pool.autoscale]
-    if scaled and wish is None:
+    if scaled and addon_spec is None:
         yield ("spec", "pools", scaled[0], "autoscale"), "`autoscale` needs its addon", "add `autoscaler` to spec.addons"
     if scaled and any(_cloud(pool.provider) for pool in spec.pools) and "auto" in (*spec.access.ssh, *spec.access.api):
         summary = "with `auto` in spec.access, the autoscaler would replace your address in the firewalls with its own"
         yield ("spec", "access"), summary, "list networks in spec.access.ssh and spec.access.api"
-    if wish is None or not wish.enabled:
+    if addon_spec is None or not addon_spec.enabled:
         return
-    here = (*_ADDONS, spec.addons.index(wish))
+    here = (*_ADDONS, spec.addons.index(addon_spec))
     if not scaled:
         yield here, "autoscaler has no pool to scale", "add `autoscale: {min: 1, max: 5}` to a pool of workers"
-    given = {name for name in ("address", "image", "environment") if wish.values.get(name)}
+    given = {name for name in ("address", "image", "environment") if addon_spec.values.get(name)}
     if given not in ({"address"}, {"image", "environment"}):
         yield here, "autoscaler needs to know where sloth runs", "set the values `image` and `environment`, or only `address`"
     elif "image" in given:

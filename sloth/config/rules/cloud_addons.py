@@ -16,37 +16,45 @@ _BUNDLED = {"k3s": ("servicelb", "local-storage")}  # what serves load balancers
 def cloud_addons(context: RuleContext) -> Iterator[Finding]:
     rule = "a cloud's addon needs nodes there and credentials of its own, and nothing else may do its task"
     depends = (("spec", "pools"), ("spec", "addons"), ("spec", "kubernetes"))
-    for index, wish in enumerate(context.spec.addons):
-        for summary, hint in _problems(wish, context.spec) if wish.enabled and provider_of(wish) else ():
+    for index, addon_spec in enumerate(context.spec.addons):
+        for summary, hint in _problems(addon_spec, context.spec) if addon_spec.enabled and provider_of(addon_spec) else ():
             yield context.find("config/cloud-addon", ("spec", "addons", index), summary, hint, rule=rule, depends=depends)
 
 
-def _problems(wish: AddonSpec, spec: ClusterSpec) -> Iterator[tuple[str, str]]:
-    cloud, declared, balances = provider_of(wish), addon_of(wish), provider_of(wish, BALANCERS)
+def _problems(addon_spec: AddonSpec, spec: ClusterSpec) -> Iterator[tuple[str, str]]:
+    cloud, declared, balances = provider_of(addon_spec), addon_of(addon_spec), provider_of(addon_spec, BALANCERS)
     pools = [pool for pool in spec.pools if pool.provider == cloud and pool.count]
     if not any(pool.role == "worker" or not balances for pool in pools):
-        yield f"{wish.name} needs a {'worker' if balances else 'node'} that stays at {cloud}", f"add one, or remove `{wish.name}`"
+        yield (
+            f"{addon_spec.name} needs a {'worker' if balances else 'node'} that stays at {cloud}",
+            f"add one, or remove `{addon_spec.name}`",
+        )
     elif balances and finds_by_name(cloud):
-        yield from _names(wish, spec, pools)
+        yield from _names(addon_spec, spec, pools)
     needed = [name for name in declared.values["properties"] if declared.defaults().get(name, "") == ""]
-    if missing := [name for name in needed if not wish.values.get(name)]:
+    if missing := [name for name in needed if not addon_spec.values.get(name)]:
         given = ", ".join(f"{name}: {'{env: NAME}' if name in declared.secrets() else 'ID'}" for name in missing)
-        yield f"{wish.name} has no {', '.join(missing)}", f"add `values: {{{given}}}`"
+        yield f"{addon_spec.name} has no {', '.join(missing)}", f"add `values: {{{given}}}`"
     defaults = default_classes(spec)
-    if wish in defaults and defaults[1:]:
+    if addon_spec in defaults and defaults[1:]:
         yield f"{' and '.join(each.name for each in defaults)} would each have the default StorageClass", "remove `default: true`"
-    if (bundled := _BUNDLED.get(spec.kubernetes.distribution)) and (balances or wish in defaults):
+    if (bundled := _BUNDLED.get(spec.kubernetes.distribution)) and (balances or addon_spec in defaults):
         rival = bundled[0 if balances else 1]
         if rival not in spec.kubernetes.options.get("disable", ()):
             other = "" if balances else ", or set the value `default: false`"
-            yield f"{wish.name} competes with the distribution's {rival}", f"add {rival} to spec.kubernetes.disable{other}"
+            yield f"{addon_spec.name} competes with the distribution's {rival}", f"add {rival} to spec.kubernetes.disable{other}"
 
 
-def _names(wish: AddonSpec, spec: ClusterSpec, pools: list[PoolSpec]) -> Iterator[tuple[str, str]]:
+def _names(addon_spec: AddonSpec, spec: ClusterSpec, pools: list[PoolSpec]) -> Iterator[tuple[str, str]]:
     targets, prefix = named_targets(spec), f"{spec.name}-"
     if not any(pool.role == "worker" and pool in targets for pool in pools):
-        yield f"{wish.name} finds only workers whose pool's name begins with `{prefix}`", f"add a worker pool `{prefix}web` there"
-    others = {prefix + pool.name: pool.name for pool in spec.pools if pool.provider == provider_of(wish) and pool not in targets}
+        yield (
+            f"{addon_spec.name} finds only workers whose pool's name begins with `{prefix}`",
+            f"add a worker pool `{prefix}web` there",
+        )
+    others = {
+        prefix + pool.name: pool.name for pool in spec.pools if pool.provider == provider_of(addon_spec) and pool not in targets
+    }
     for name in (pool.name for pool in targets if pool.name in others):
         yield f"the machines of the pools `{name}` and `{others[name]}` would have the same names", f"rename `{name}`"
 

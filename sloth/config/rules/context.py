@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
-from sloth.config.problem import Finding, shown
+from sloth.config.problem import Finding, format_value
 from sloth.config.tree import Path, Places
 from sloth.errors import ConfigError
 from sloth.model.spec import ClusterSpec
@@ -33,7 +33,7 @@ class RuleContext:
     ) -> Finding:
         """Report a problem at `path` (at its key, with `key`). It is dropped if a path in `depends` is itself invalid."""
         mark = self.places.of_key(path) if key else self.places.of(path)
-        detail = f"value: {shown(value)}\nrule: {rule}" if value != "" else f"rule: {rule}"
+        detail = f"value: {format_value(value)}\nrule: {rule}" if value != "" else f"rule: {rule}"
         problem = ConfigError(code, summary, where=str(mark), detail=detail, hint=hint)
         return Finding(path=path, problem=problem, mark=mark, depends=depends)
 

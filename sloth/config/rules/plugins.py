@@ -39,7 +39,7 @@ def _numbered(context: RuleContext, path: Path) -> Path:
     return path
 
 
-def news(found: list[Finding], said: list[Finding]) -> list[Finding]:
+def new_findings(found: list[Finding], said: list[Finding]) -> list[Finding]:
     """Findings of plugins, except for keys that were refused already."""
     refused = {(finding.path[:3], finding.path[-1:]) for finding in said}
     return [finding for finding in found if (finding.path[:3], finding.path[-1:]) not in refused]

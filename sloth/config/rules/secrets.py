@@ -26,7 +26,7 @@ _RANDOM = re.compile(r"(?=\S*[0-9])(?=\S*[A-Za-z])[-A-Za-z0-9_+=]{20,}\Z")
 _REFERENCE = {"env", "file", "command", "vault", "sops"}
 
 
-def secretish(path: Path) -> bool:
+def is_secret_field(path: Path) -> bool:
     """Whether a field with that name usually contains a secret, unlike `credentialId`."""
     words = (part for part in path if isinstance(part, str) and part != "secret" and not part.endswith("Id"))
     return any(_NAMES.search(word) for word in words)
@@ -43,7 +43,7 @@ def literals(tree: Tree) -> Iterator[Finding]:
             yield _finding(path, node, "password in a URL")
             continue
         known = _PRIVATE_KEY.search(node.value) or _TOKEN.search(node.value)
-        if known or (secretish(path) and _RANDOM.match(node.value)):
+        if known or (is_secret_field(path) and _RANDOM.match(node.value)):
             learn(node.value)
             yield _finding(path, node, "private key" if _PRIVATE_KEY.search(node.value) else "token")
 

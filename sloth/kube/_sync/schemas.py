@@ -8,22 +8,22 @@ from typing import TYPE_CHECKING
 
 from sloth.kube.applying.checking import Checked, checked, coming
 from sloth.kube.applying.manifests import Manifest
-from sloth.kube.applying.schemas import Keeper, Schemas, document_requests, kinds_of, trimmed
+from sloth.kube.applying.schemas import SchemaCache, Schemas, document_requests, kinds_of, trimmed
 from sloth.kube.wire import Request, document
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
 
 
-def check_all(client: Core, manifests: Sequence[Manifest], keeper: Keeper | None = None) -> Checked:
+def check_all(client: Core, manifests: Sequence[Manifest], cache: SchemaCache | None = None) -> Checked:
     """Check every object. Only schemas and kinds are asked for. Raises ApiError."""
-    served = fetch(client, [str(each.object["apiVersion"]) for each in manifests], keeper)
+    served = fetch(client, [str(each.object["apiVersion"]) for each in manifests], cache)
     schemas = {**(served or {}), **coming(manifests)}  # what comes with this very apply is what counts
     listed = () if all(each.kind in schemas for each in manifests) else client.resources(fresh=False)
     return checked(manifests, schemas, listed)
 
 
-def fetch(client: Core, api_versions: Iterable[str], keeper: Keeper | None = None) -> Schemas | None:
+def fetch(client: Core, api_versions: Iterable[str], cache: SchemaCache | None = None) -> Schemas | None:
     """The schemas of all kinds of these group versions; None if the server has no OpenAPI v3. Raises ApiError."""
     request = Request("GET", "/openapi/v3", what="read which schemas there are")
     answer = client.send(request)
@@ -32,14 +32,14 @@ def fetch(client: Core, api_versions: Iterable[str], keeper: Keeper | None = Non
     found: Schemas = {}
     missing: list[tuple[str, Request]] = []
     for digest, wanted in document_requests(document(answer, request), api_versions):
-        kept = keeper.load(digest) if keeper and digest else None
+        kept = cache.load(digest) if cache and digest else None
         if kept is None:
             missing.append((digest, wanted))
         else:
             found |= kinds_of(kept)
     for (digest, asked), got in zip(missing, client.send_all([asked for _, asked in missing]), strict=True):
         small = trimmed((document(got, asked).get("components") or {}).get("schemas") or {})
-        if keeper and digest:
-            keeper.save(digest, small)
+        if cache and digest:
+            cache.save(digest, small)
         found |= kinds_of(small)
     return found

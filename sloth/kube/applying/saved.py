@@ -21,7 +21,7 @@ from sloth.kube.applying.plan import ApplySet, Change, Plan
 from sloth.kube.applying.redact_secrets import Seal, bare, closed, opened, values, whole
 
 KIND, FORMATS = "sloth kube plan", (1, 2)
-_FOUND_ANEW = ("handover", "stays", "holders", "result")  # by the comparison before it is applied
+_RECOMPUTED = ("handover", "stays", "holders", "result")  # by the comparison before it is applied
 _NEW = "make a new plan with `sloth kube diff --out`"
 
 
@@ -53,7 +53,7 @@ def save(saved: Saved, seal: Seal) -> tuple[bytes, str]:
     }
     changes = []
     for at, each in enumerate(saved.changes):
-        said = {key: value for key, value in asdict(each).items() if key not in _FOUND_ANEW}
+        said = {key: value for key, value in asdict(each).items() if key not in _RECOMPUTED}
         said["object"] = bare(each.object) if each.object is not None else None
         said["mark"] = "" if str(at) in hidden["marks"] else each.mark
         changes.append(said)

@@ -18,7 +18,7 @@ _HASH = re.compile(r"[0-9A-Fa-f]{16,128}")
 _REF = "#/components/schemas/"
 
 
-class Keeper(Protocol):
+class SchemaCache(Protocol):
     """Where documents are kept between runs, by their hash."""
 
     def load(self, digest: str) -> dict[str, Any] | None:

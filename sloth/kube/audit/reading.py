@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from sloth.errors import StateError
-from sloth.files.folders import there
+from sloth.files.folders import folder_exists
 from sloth.kube.audit import files
 from sloth.kube.audit.chain import Finding, Mark, Verifier, mark_of
 
@@ -72,7 +72,7 @@ def entries(folder: Path) -> Iterator[dict[str, Any]]:
 def _snapshot(folder: Path) -> tuple[list[Path], int]:
     """The files in order, and how much of the current one there is."""
     try:
-        if not there(folder):
+        if not folder_exists(folder):
             return [], 0
         with files.locked(folder, shared=True):
             current = folder / files.CURRENT

@@ -13,7 +13,7 @@ from sloth.errors import KubernetesError, UsageError
 from sloth.kube.kstatus import conditions
 from sloth.kube.resource import Resource
 from sloth.kube.wire import Object
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 
 Until: TypeAlias = str | Callable[[Object], bool]
 """`""`: ready (kstatus); `Ready`, `Ready=False`: that condition; `delete`: gone; what kubectl's `--for` takes; or a function."""
@@ -117,7 +117,7 @@ def not_met(left: Sequence[tuple[tuple[Resource, str, str], Object | None]], unt
     what = f"`{until}`" if isinstance(until, str) else "the condition"
     return KubernetesError(
         "kube/not-so",
-        f"timed out after {seconds:g} s: {what} is not true for {counted(len(left), 'object')}",
+        f"timed out after {seconds:g} s: {what} is not true for {pluralize(len(left), 'object')}",
         detail="\n".join(lines),
         hint=f"sloth kube describe {first.plural} {name}{f' --namespace {place}' if place else ''}",
     )
@@ -140,7 +140,7 @@ def not_ready(lines: Sequence[str], first: tuple[Resource, str, str], count: int
     place = f" --namespace {namespace}" if namespace else ""
     return KubernetesError(
         "kube/not-healthy",
-        f"{f'not ready after {seconds:g} s' if seconds else 'failed or not ready'}: {counted(count, 'object')}",
+        f"{f'not ready after {seconds:g} s' if seconds else 'failed or not ready'}: {pluralize(count, 'object')}",
         detail="\n".join(lines),
         hint=f"sloth kube describe {resource.singular or resource.plural}/{name}{place}",
     )

@@ -68,7 +68,7 @@ def alive(results: Sequence[Result], *, ready: bool = True) -> bool | None:
     return (node.out.endswith(" True") or not ready) and all(answer.ok for answer in kubelet)
 
 
-def see(name: str, cluster: Cluster, kubectl: str, *, ready: bool) -> Script[bool | None]:
+def check_node_alive(name: str, cluster: Cluster, kubectl: str, *, ready: bool) -> Script[bool | None]:
     """On a control-plane node: check whether node `name` is alive. None if the node is not found.
 
     Without `ready`, a NotReady node whose kubelet answers counts as alive: its pods may still run.

@@ -36,10 +36,10 @@ def release_all(names: Sequence[str], kubectl: str) -> Script[None]:
         listed = " ".join(mine)
         forget = f"{kubectl} annotate nodes {listed} {HELD}- >/dev/null"
         run = f"{kubectl} uncordon {listed} >/dev/null && {forget}"
-        yield Do(title=f"uncordon {few(mine)}", run=run, hint="sloth status", retry=_PATIENT)
+        yield Do(title=f"uncordon {abbreviate_names(mine)}", run=run, hint="sloth status", retry=_PATIENT)
 
 
-def few(names: Sequence[str]) -> str:
+def abbreviate_names(names: Sequence[str]) -> str:
     """Names for a title: up to three, else the first and the number of others."""
     return ", ".join(names) if len(names) < 4 else f"{names[0]} and {len(names) - 1} more"
 
@@ -48,7 +48,9 @@ def _look(names: Sequence[str], kubectl: str) -> Script[dict[str, str]]:
     """Node -> reason of the cordon, `somebody` if it is not by sloth, "" if not cordoned."""
     columns = f"NAME:.metadata.name,CORDONED:.spec.unschedulable,BY:.metadata.annotations.{HELD_PATH}"
     what = f"get nodes {' '.join(names)} --no-headers -o custom-columns='{columns}'"
-    answer = cast(Result, (yield Ask(title=f"check who cordoned {few(names)}", run=f"{kubectl} {what}", retry=_PATIENT)))
+    answer = cast(
+        Result, (yield Ask(title=f"check who cordoned {abbreviate_names(names)}", run=f"{kubectl} {what}", retry=_PATIENT))
+    )
     found = dict.fromkeys(names, "")
     for line in answer.out.splitlines():
         name, cordoned, why, *_ = [*line.split(), "<none>", "<none>"]

@@ -9,8 +9,8 @@ from typing import cast
 
 from sloth.errors import KubernetesError
 from sloth.etcd.access import EtcdAccess, addresses
-from sloth.etcd.members import Member, at
-from sloth.etcd.quorum import refusal, take_out
+from sloth.etcd.members import Member, find_member
+from sloth.etcd.quorum import check_removal, refusal
 from sloth.etcd.steps import ask_members, members_of, remove_member
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -33,9 +33,9 @@ def leave(server: Node, name: str, cluster: Cluster, *, kubectl: str, etcd: Etcd
         )
     own = addresses_of(name, cluster)
     there, members = yield from _look(server, name, cluster, kubectl, etcd)
-    leaving = at(members, [etcd.peer(address) for address in own]) if etcd else None
+    leaving = find_member(members, [etcd.peer(address) for address in own]) if etcd else None
     if leaving:
-        verdict = take_out(members, [leaving])
+        verdict = check_removal(members, [leaving])
         if not verdict.allowed:
             raise refusal(verdict, [name], members)
     last: list[Step] = []

@@ -11,7 +11,7 @@ import typer
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.operations.addons import command_upgrade
-from sloth.operations.addons.target import founded, known
+from sloth.operations.addons.target import known, load_with_addons
 from sloth.runtime.command import verb
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ def list_addons(options: Options) -> Outcome:
     from sloth.operations.addons.table import addons
 
     loaded, record = known(options)
-    external = [addon_of(wish) for wish in (loaded.spec.addons if loaded else ()) if wish.external]
+    external = [addon_of(addon_spec) for addon_spec in (loaded.spec.addons if loaded else ()) if addon_spec.external]
     rows = [_row(each, loaded, record) for each in (*catalogue(), *external)]
     data = {"cluster": loaded.spec.name if loaded else "", "addons": rows}
     return Outcome("Addons", data=data, show=lambda chosen: addons(data, chosen))
@@ -78,7 +78,7 @@ def list_addons(options: Options) -> Outcome:
 
 def _row(each: Addon, loaded: Loaded | None, record: Record | None) -> dict[str, Any]:
     installed = record.addons.get(each.name, "") if record else ""
-    wanted = loaded is not None and any(wish.name == each.name and wish.enabled for wish in loaded.spec.addons)
+    wanted = loaded is not None and any(addon_spec.name == each.name and addon_spec.enabled for addon_spec in loaded.spec.addons)
     distribution = loaded.spec.kubernetes.distribution if loaded else ""
     if loaded and each.included_in(loaded.spec):
         state = f"included in {distribution}"
@@ -112,19 +112,19 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
 
     loaded, record = known(options)
     spec = loaded.spec if loaded else ClusterSpec(name="demo")
-    wish = next((wish for wish in spec.addons if wish.name == name), AddonSpec(name=name))
-    each = addon_of(wish)
-    release = each.release(spec.kubernetes.version, wish.version) or each.releases[0]
+    addon_spec = next((addon_spec for addon_spec in spec.addons if addon_spec.name == name), AddonSpec(name=name))
+    each = addon_of(addon_spec)
+    release = each.release(spec.kubernetes.version, addon_spec.version) or each.releases[0]
     needs = [need for need in each.needs(release) if need.kind == "image"]
     images = tuple(Variant(need=need, origin="upstream").artifact(sha256="", size=0) for need in needs)
     files = [origin(need) for need in each.needs(release) if need.kind == "file"]
     if manifests:
-        hidden = replace(wish, values=hide_secrets(wish.values), patches=tuple(hide_secrets(wish.patches)))
-        chosen = Chosen(addon=each, release=release, wish=hidden, cluster=facts(spec))
+        hidden = replace(addon_spec, values=hide_secrets(addon_spec.values), patches=tuple(hide_secrets(addon_spec.patches)))
+        chosen = Chosen(addon=each, release=release, spec=hidden, cluster=facts(spec))
         chosen = chosen.at(Cluster(spec=spec, record=record or Record(cluster=spec.name), plan=Plan(leases=())))
-        objects = [] if wish.external else chosen.objects(Delivery(artifacts=images))
+        objects = [] if addon_spec.external else chosen.objects(Delivery(artifacts=images))
         lines = [f"# and the objects of {file}" for file in files]
-        lines += [f"# {name} is rendered for its cluster: sloth addons plan {name}"] if wish.external else []
+        lines += [f"# {name} is rendered for its cluster: sloth addons plan {name}"] if addon_spec.external else []
         text = "\n".join([*lines, *([yaml_text(*objects).rstrip()] if objects else [])])
         return Outcome("AddonManifests", data={"name": name, "objects": objects, "files": files}, text=text)
     data = {
@@ -134,18 +134,18 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
         "versions": [f"{x.version} (Kubernetes {' to '.join(x.kubernetes)})" for x in each.releases],
         "images": [image.ref for image in images],
         "files": files,
-        "patches": _patches([wish]),
+        "patches": _patches([addon_spec]),
         "values": [_value(key, value) for key, value in each.values.get("properties", {}).items()],
     }
     return Outcome("Addon", data=data, show=lambda chosen: table.addon(data, chosen))
 
 
-def _patches(wishes: Sequence[AddonSpec]) -> list[dict[str, Any]]:
+def _patches(addon_specs: Sequence[AddonSpec]) -> list[dict[str, Any]]:
     """The user's patches, without their secrets."""
     from sloth.model.secret import MASK
     from sloth.model.secret_fields import hide_secrets
 
-    found = [{"addon": wish.name, **hide_secrets(patch)} for wish in wishes for patch in wish.patches]
+    found = [{"addon": addon_spec.name, **hide_secrets(patch)} for addon_spec in addon_specs for patch in addon_spec.patches]
     return [{**each, "patch": MASK} if each["kind"] == "Secret" else each for each in found]
 
 
@@ -163,11 +163,13 @@ def plan_addons(options: Options, names: Sequence[str]) -> Outcome:
     from sloth.runtime.context import run_context
 
     rows: list[dict[str, Any]] = []
-    loaded = founded(options, names)
+    loaded = load_with_addons(options, names)
     with run_context(options, loaded, "plan", lock=False) as context:
         context.run(compare(context.tools, names, lambda name, plan: rows.extend(_changes(name, plan))), context.cluster())
-    wishes = [wish for wish in loaded.spec.addons if wish.enabled and (not names or wish.name in names)]
-    data = {"cluster": loaded.spec.name, "changes": rows, "patches": _patches(wishes)}
+    addon_specs = [
+        addon_spec for addon_spec in loaded.spec.addons if addon_spec.enabled and (not names or addon_spec.name in names)
+    ]
+    data = {"cluster": loaded.spec.name, "changes": rows, "patches": _patches(addon_specs)}
     return Outcome("AddonsPlan", data=data, show=lambda chosen: table.changes(data, chosen))
 
 
@@ -190,7 +192,7 @@ def apply_addons(options: Options, names: Sequence[str]) -> Outcome:
     from sloth.operations.addons.flow import apply
     from sloth.runtime.context import run_context
 
-    loaded = founded(options, names)
+    loaded = load_with_addons(options, names)
     with run_context(options, loaded, "addons") as context:
         cluster = context.run(apply(context.tools, names), context.cluster())
         context.remember_document()
@@ -209,7 +211,7 @@ def remove_addon(options: Options, name: str, *, kinds: Sequence[str] = (), yes:
 
     loaded = known_spec(options)
     with run_context(options, loaded, "addons-remove") as context:
-        if any(wish.name == name and wish.enabled for wish in context.loaded.spec.addons):
+        if any(addon_spec.name == name and addon_spec.enabled for addon_spec in context.loaded.spec.addons):
             raise UsageError(
                 "addons/in-spec",
                 f"the spec asks for {name}, so `sloth up` would install it again",

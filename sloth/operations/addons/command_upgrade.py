@@ -11,7 +11,7 @@ import typer
 from sloth.errors import ManyErrors, SlothError, UsageError, flat
 from sloth.model.options import Options, Outcome
 from sloth.model.spec import AddonSpec
-from sloth.operations.addons.target import cluster_of, founded
+from sloth.operations.addons.target import cluster_of, load_with_addons
 from sloth.runtime.command import verb
 
 if TYPE_CHECKING:
@@ -64,8 +64,8 @@ def upgrade_addon(options: Options, name: str, *, to: str, back: bool) -> Outcom
     from sloth.operations.addons.flow import apply
     from sloth.runtime.context import run_context
 
-    loaded = founded(options, [name])
-    if _wish(loaded, name).external:
+    loaded = load_with_addons(options, [name])
+    if _find_addon_spec(loaded, name).external:
         raise UsageError(
             "addons/version-in-spec",
             f"the spec says which version of {name} is installed",
@@ -126,9 +126,9 @@ def _at(loaded: Loaded, name: str, version: str) -> Loaded:
     """The spec with that version of the addon. Raises UsageError if the file says another one."""
     from sloth.catalogue.folder import addon_of
 
-    wish = _wish(loaded, name)
-    asked = addon_of(wish).releases[0].version if wish.external else wish.version
-    field = "ref" if wish.git else "version"
+    addon_spec = _find_addon_spec(loaded, name)
+    asked = addon_of(addon_spec).releases[0].version if addon_spec.external else addon_spec.version
+    field = "ref" if addon_spec.git else "version"
     if asked and asked.lstrip("v") != version.lstrip("v"):
         raise UsageError(
             "addons/version-in-spec",
@@ -136,12 +136,12 @@ def _at(loaded: Loaded, name: str, version: str) -> Loaded:
             hint=f"set `{field}: {version}` for {name} in spec.addons, then run `sloth addons apply {name}`",
         )
     others = [each for each in loaded.spec.addons if each.name != name]
-    return replace(loaded, spec=replace(loaded.spec, addons=(*others, replace(wish, version=version))))
+    return replace(loaded, spec=replace(loaded.spec, addons=(*others, replace(addon_spec, version=version))))
 
 
-def _wish(loaded: Loaded, name: str) -> AddonSpec:
+def _find_addon_spec(loaded: Loaded, name: str) -> AddonSpec:
     """The addon as the file has it, which does not name those that are on by default."""
-    return next((wish for wish in loaded.spec.addons if wish.name == name), AddonSpec(name=name))
+    return next((addon_spec for addon_spec in loaded.spec.addons if addon_spec.name == name), AddonSpec(name=name))
 
 
 def roll_back(options: Options, name: str, *, yes: bool) -> Outcome:
@@ -150,7 +150,7 @@ def roll_back(options: Options, name: str, *, yes: bool) -> Outcome:
     from sloth.runtime.context import run_context
     from sloth.runtime.prompts import confirm
 
-    loaded = founded(options, [name])
+    loaded = load_with_addons(options, [name])
     found: dict[str, Any] = {}
     with run_context(options, loaded, "plan", lock=False) as context:
         context.run(find_previous(context.tools, name, found.update), context.cluster())

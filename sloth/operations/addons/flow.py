@@ -12,7 +12,7 @@ from sloth.operations.addons.phase_versions import FindPrevious, RollBack
 from sloth.phases.addons import Addons
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
-from sloth.phases.looks import look, reach
+from sloth.phases.looks import connect_phases, find_server_phases
 from sloth.phases.prepare import Prepare
 from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 def compare(tools: Tools, names: Collection[str], tell: Callable[[str, Proposal], None]) -> list[Phase]:
     """Compare addons with the cluster; each plan goes to `tell`. Changes nothing."""
     # The pod network's MTU depends on the links of all nodes.
-    return [*reach(tools), Inspect(tools.distribution, lenient=True), CompareAddons(names, tell, tools.render_external)]
+    return [*connect_phases(tools), Inspect(tools.distribution, lenient=True), CompareAddons(names, tell, tools.render_external)]
 
 
 def apply(tools: Tools, names: Collection[str]) -> list[Phase]:
@@ -39,7 +39,7 @@ def _prepared(tools: Tools) -> list[Phase]:
 
 def find_previous(tools: Tools, name: str, tell: Callable[[Mapping[str, Any]], None]) -> list[Phase]:
     """Find the state that a rollback leads to. Changes nothing."""
-    return [*look(tools), FindPrevious(name, tell)]
+    return [*find_server_phases(tools), FindPrevious(name, tell)]
 
 
 def rollback(tools: Tools, name: str, version: str, number: int) -> list[Phase]:
@@ -50,4 +50,4 @@ def rollback(tools: Tools, name: str, version: str, number: int) -> list[Phase]:
 
 def remove(tools: Tools, name: str, kinds: Collection[str]) -> list[Phase]:
     """Delete an addon's objects, and these custom kinds with all of theirs."""
-    return [*look(tools), RemoveAddon(name, kinds)]
+    return [*find_server_phases(tools), RemoveAddon(name, kinds)]

@@ -12,7 +12,7 @@ from sloth.catalogue.live import compare
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Api, PhaseRun
 from sloth.phases.addons import digest_key
-from sloth.phases.server import doors_to
+from sloth.phases.server import api_servers
 
 if TYPE_CHECKING:
     from sloth.kube.applying.proposal import Proposal
@@ -31,7 +31,7 @@ class CompareAddons:
         wanted = [each for each in chosen(cluster.spec, cluster.version) if not self.names or each.name in self.names]
         key = digest_key(cluster.record)
         if wanted:
-            servers = doors_to(cluster)
+            servers = api_servers(cluster)
             work = partial(
                 compare, [each.at(cluster).installation(cluster.delivery, key, self.render_external) for each in wanted]
             )

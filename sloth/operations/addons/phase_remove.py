@@ -8,9 +8,9 @@ from functools import partial
 
 from sloth.catalogue.removal import remove
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Api, Keep, PhaseRun
+from sloth.model.phase import Api, PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.phases.server import doors_to
+from sloth.phases.server import api_servers
 
 
 @dataclass(frozen=True)
@@ -22,10 +22,10 @@ class RemoveAddon:
     title: str = "Remove the addon"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        servers = doors_to(cluster)
+        servers = api_servers(cluster)
         work = partial(remove, self.name, self.kinds)
         yield Api(title=f"remove {self.name}", node=servers[0].name, servers=servers, work=work, awaits=True)
-        return replace(cluster, record=(yield Keep(change=self._forgotten)))
+        return replace(cluster, record=(yield UpdateRecord(change=self._forgotten)))
 
     def _forgotten(self, record: Record) -> Record:
         return replace(record, addons={name: version for name, version in record.addons.items() if name != self.name})

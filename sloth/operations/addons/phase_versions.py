@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.catalogue.history import go_back, previous
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Api, Keep, PhaseRun
+from sloth.model.phase import Api, PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.phases.server import doors_to
+from sloth.phases.server import api_servers
 
 if TYPE_CHECKING:
     from sloth.kube.applying.redact_secrets import Seal
@@ -26,7 +26,7 @@ class FindPrevious:
     title: str = "Find the previous version"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        servers = doors_to(cluster)
+        servers = api_servers(cluster)
         work = partial(previous, self.name, cluster.record.addons.get(self.name, ""))
         self.tell((yield Api(title="read the history", node=servers[0].name, servers=servers, work=work, changes=False)))
         return cluster
@@ -43,10 +43,10 @@ class RollBack:
     title: str = "Roll back"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        servers = doors_to(cluster)
+        servers = api_servers(cluster)
         work = partial(go_back, self.name, self.version, self.number, self.seal)
         yield Api(title=f"install {self.name} {self.version}", node=servers[0].name, servers=servers, work=work, awaits=True)
-        return replace(cluster, record=(yield Keep(change=partial(_noted, self.name, self.version))))
+        return replace(cluster, record=(yield UpdateRecord(change=partial(_noted, self.name, self.version))))
 
 
 def _noted(name: str, version: str, record: Record) -> Record:

@@ -9,7 +9,7 @@ from rich.table import Table
 from rich.text import Text
 
 from sloth.model.options import Options
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 from sloth.terminal.console import print_table, stdout
 
 _ACTIONS = {"create": "green", "change": "yellow", "recreate": "red", "delete": "red"}
@@ -69,4 +69,4 @@ def changes(data: dict[str, Any], options: Options) -> None:
         for field in row["fields"]:
             console.print(Text(f"    {field['path']}: {field['before'] or '-'} -> {field['after'] or '-'}"), soft_wrap=True)
     _patches(data, options)
-    console.print(f"{counted(len(rows), 'object')} to change" if rows else "nothing to change")
+    console.print(f"{pluralize(len(rows), 'object')} to change" if rows else "nothing to change")

@@ -31,7 +31,7 @@ def cluster_of(options: Options) -> tuple[Loaded, Record | None]:
     return with_addons(loaded, record), record
 
 
-def founded(options: Options, names: Sequence[str]) -> Loaded:
+def load_with_addons(options: Options, names: Sequence[str]) -> Loaded:
     """The cluster's recorded spec with the addons of the spec file. Raises UsageError, ConfigError.
 
     So nothing else that changed in the file is applied with them.
@@ -41,12 +41,12 @@ def founded(options: Options, names: Sequence[str]) -> Loaded:
     loaded, record = cluster_of(options)
     if record is None or not record.founded:
         raise UsageError("addons/no-cluster", f"{loaded.spec.name} does not exist yet", hint="sloth up")
-    unknown = [name for name in names if all(name != wish.name for wish in loaded.spec.addons)]
+    unknown = [name for name in names if all(name != addon_spec.name for addon_spec in loaded.spec.addons)]
     if unknown:
         raise UsageError(
             "addons/not-in-spec",
             f"{', '.join(unknown)} is not in spec.addons",
-            detail=f"in the spec: {', '.join(wish.name for wish in loaded.spec.addons) or 'none'}",
+            detail=f"in the spec: {', '.join(addon_spec.name for addon_spec in loaded.spec.addons) or 'none'}",
             hint=f"add `{unknown[0]}` to spec.addons, then run the same command again",
         )
     document = {**record.document, "spec": {**record.document["spec"], "addons": loaded.raw["spec"]["addons"]}}

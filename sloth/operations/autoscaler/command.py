@@ -76,11 +76,11 @@ def show_status(options: Options) -> Outcome:
     """Run the command. Raises SlothError."""
     from sloth.config.load import from_document
     from sloth.operations.autoscaler.ledger import Ledger
-    from sloth.operations.autoscaler.recorded import founded
+    from sloth.operations.autoscaler.recorded import require_record
     from sloth.runtime.spec import cluster_name, state_of
 
     name = cluster_name(options)
-    record = founded(state_of(options, name), name)
+    record = require_record(state_of(options, name), name)
     ledger = Ledger(from_document(record.document).spec, record)
     rows, lines = [], []
     for pool in ledger.pools.values():

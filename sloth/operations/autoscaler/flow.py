@@ -20,25 +20,25 @@ from sloth.phases.tools import Tools
 from sloth.phases.workers import Workers
 
 
-def look(tools: Tools) -> list[Phase]:
+def inspect_phases(tools: Tools) -> list[Phase]:
     return [FindAll(), Connect(tools.login_for, rotate=False), InspectMembers(tools.distribution)]
 
 
 def keep(tools: Tools, going: Collection[str], report: Callable[[Sequence[str]], None]) -> list[Phase]:
     """Find those of these nodes that must stay for their volumes."""
-    return [*look(tools), KeepNodesWithVolumes(tools.distribution, going, report)]
+    return [*inspect_phases(tools), KeepNodesWithVolumes(tools.distribution, going, report)]
 
 
 def shrink(tools: Tools) -> list[Phase]:
     """Remove the nodes that the record has as leaving, and those that lost their machines."""
-    return [*look(tools), MarkVanished(tools.distribution), Remove(tools.distribution)]
+    return [*inspect_phases(tools), MarkVanished(tools.distribution), Remove(tools.distribution)]
 
 
 def grow(tools: Tools, new: Collection[str], members: Collection[str]) -> list[Phase]:
     """Create and join nodes whose leases are in the record."""
     own: list[Phase] = [Preflight(), Machines(tools.make_key), Connect(tools.login_for), Inspect(tools.distribution)]
     return [
-        *look(tools),
+        *inspect_phases(tools),
         *(Only(phase, new) for phase in own),
         Peers(new),
         LeaveOthers(new),
@@ -53,4 +53,4 @@ def grow(tools: Tools, new: Collection[str], members: Collection[str]) -> list[P
 
 def catch_up(tools: Tools) -> list[Phase]:
     """Peers and labels after a removal, an interruption, or the return of a node that missed a change."""
-    return [*look(tools), Peers(), Labels(tools.distribution)]
+    return [*inspect_phases(tools), Peers(), Labels(tools.distribution)]

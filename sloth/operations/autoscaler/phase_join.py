@@ -13,9 +13,9 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Script, Wait
-from sloth.phases.mesh import Mesh, give_peers, in_force, view_of, with_mtu
+from sloth.phases.mesh import Mesh, is_mesh_current, update_peers, view_of, with_mtu
 from sloth.phases.mesh_check import check
-from sloth.phases.settle import Settle
+from sloth.phases.settle import ClusterServices
 
 
 @dataclass(frozen=True)
@@ -31,8 +31,8 @@ class Peers:
         done, _ = yield from Mesh().set_up(_among(cluster, self.new))
         cluster = replace(cluster, record=done.record)
         view, there = view_of(cluster), _among(cluster, cluster.facts)
-        stale = [node for node in there.nodes if not in_force(node, view, cluster.fact(node.name))]
-        grown = yield Each(title="update peers", scripts={x.name: give_peers(x, view, cluster.fact(x.name)) for x in stale})
+        stale = [node for node in there.nodes if not is_mesh_current(node, view, cluster.fact(node.name))]
+        grown = yield Each(title="update peers", scripts={x.name: update_peers(x, view, cluster.fact(x.name)) for x in stale})
 
         def matters(pair: tuple[str, str]) -> bool:
             return any(name in self.new for name in pair) and all(name in cluster.facts for name in pair)
@@ -66,7 +66,7 @@ class LeaveOthers:
         yield  # makes this a generator, as phases are
 
 
-class Labels(Settle):
+class Labels(ClusterServices):
     """Without the wait for all nodes: a broken one would hold the lock, and cluster-autoscaler watches the new ones."""
 
     def run(self, cluster: Cluster) -> PhaseRun:

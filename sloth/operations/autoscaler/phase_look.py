@@ -11,7 +11,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Machine
 from sloth.model.phase import Each, Phase, PhaseRun, Say, SurveyMachines, Together
 from sloth.model.plan import Plan
-from sloth.node_setup.kubectl.api import see
+from sloth.node_setup.kubectl.api import check_node_alive
 from sloth.phases.inspect import Inspect
 from sloth.phases.leave_check import MarkLeaving
 from sloth.phases.machines import node_of
@@ -73,22 +73,24 @@ class MarkVanished:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         server = server_of(cluster)
-        for name in vanished(cluster):
-            script = see(name, cluster, kubectl_of(self.distribution), ready=False)
+        for name in vanished_nodes(cluster):
+            script = check_node_alive(name, cluster, kubectl_of(self.distribution), ready=False)
             if not (yield Each(title=f"check whether {name} is alive", scripts={server.name: script}))[server.name]:
                 yield Say(text=f"{name}: its machine is gone", warning=True)
                 cluster = yield from MarkLeaving((name,)).run(cluster)
         return cluster
 
 
-def scaled(cluster: Cluster) -> set[str]:
+def autoscaled_nodes(cluster: Cluster) -> set[str]:
     """Names of the nodes that the autoscaler may touch."""
     pools = {pool.name for pool in cluster.spec.pools if pool.autoscale}
     return {node.name for node in cluster.workers if node.lease.pool in pools}
 
 
-def vanished(cluster: Cluster) -> list[str]:
-    return sorted(scaled(cluster) & {x.name for x in cluster.nodes if not x.machine.id and cluster.record.node(x.name).joined})
+def vanished_nodes(cluster: Cluster) -> list[str]:
+    return sorted(
+        autoscaled_nodes(cluster) & {x.name for x in cluster.nodes if not x.machine.id and cluster.record.node(x.name).joined}
+    )
 
 
 def refuse_gaps(cluster: Cluster, provider: str, names: Collection[str]) -> None:

@@ -10,10 +10,10 @@ from itertools import chain
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError, MachinesError, SlothError, raise_all
 from sloth.model.cluster import Cluster
-from sloth.model.phase import DeleteMachines, Each, Keep, PhaseRun
+from sloth.model.phase import DeleteMachines, Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.operations.autoscaler.phase_look import refuse_gaps, scaled
-from sloth.phases.drain import emptied
+from sloth.operations.autoscaler.phase_look import autoscaled_nodes, refuse_gaps
+from sloth.phases.drain import drain_if_alive
 from sloth.phases.server import server_of
 from sloth.phases.volume_guard import guard_volumes
 
@@ -30,10 +30,10 @@ class Remove:
         server = server_of(cluster)
         errors: list[SlothError] = []
         empty: dict[str, list[str]] = {}
-        for name in sorted(name for name in scaled(cluster) if cluster.record.node(name).leaving):
+        for name in sorted(name for name in autoscaled_nodes(cluster) if cluster.record.node(name).leaving):
             try:
                 cluster = yield from guard_volumes(self.distribution, server, [*chain(*empty.values()), name], cluster)
-                yield from emptied(self.distribution, server, name, cluster)
+                yield from drain_if_alive(self.distribution, server, name, cluster)
             except KubernetesError as error:
                 if error.code == "volumes/would-be-lost":
                     error.hint = "sloth up --lose-volumes"  # the autoscaler has no such option
@@ -54,5 +54,5 @@ class Remove:
         for name in names:
             yield Each(title=f"remove {name}", scripts={server.name: self.distribution.evict(server, name, cluster)})
         yield DeleteMachines(provider=provider, names=tuple(names))
-        record = yield Keep(change=partial(reduce, Record.without_node, names))
+        record = yield UpdateRecord(change=partial(reduce, Record.without_node, names))
         return replace(cluster, record=record, nodes=tuple(node for node in cluster.nodes if node.name not in names))

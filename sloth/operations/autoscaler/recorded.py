@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth import registry
-from sloth.backup.record import restoring
+from sloth.backup.record import unfinished_restore
 from sloth.config.load import Loaded, from_document
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.state import State
@@ -17,7 +17,7 @@ from sloth.model.spec import ClusterSpec
 from sloth.runtime.artifacts import LOCK, lock_path
 
 
-def founded(state: State, name: str) -> Record:
+def require_record(state: State, name: str) -> Record:
     """The record. Raises UsageError, StateError."""
     record = state.load()
     if record is None or not (record.founded and record.document and record.mesh_seed):
@@ -38,7 +38,7 @@ def refuse_unfinished(record: Record) -> None:
     """A node that joins in the middle of these would be left behind by them. Raises StateError."""
     under_way = {
         "an upgrade": record.upgrade,
-        "a restore": restoring(record),
+        "a restore": unfinished_restore(record),
         "a rotation": record.authorities or record.join_tokens or record.ssh_next,
     }
     for what, begun in under_way.items():

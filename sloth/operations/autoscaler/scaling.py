@@ -13,8 +13,8 @@ from sloth.model.phase import Phase
 from sloth.model.record import Record
 from sloth.operations.autoscaler import flow
 from sloth.operations.autoscaler.ledger import Instance, Ledger, State
-from sloth.operations.autoscaler.phase_look import FindAll, refuse_gaps, scaled, vanished
-from sloth.phases.leave_check import marked
+from sloth.operations.autoscaler.phase_look import FindAll, autoscaled_nodes, refuse_gaps, vanished_nodes
+from sloth.phases.leave_check import mark_leaving
 from sloth.phases.plan import plan, with_counts
 from sloth.runtime.context import RunContext
 
@@ -38,11 +38,11 @@ class Scaling:
 
     def _shrink(self) -> None:
         going = self._without_volumes()
-        self._save(marked(self.context.record, going))
+        self._save(mark_leaving(self.context.record, going))
         cluster = self._run([FindAll()])
-        if going or vanished(cluster):
+        if going or vanished_nodes(cluster):
             # Machines that an interrupted run did not get to create are in the engine's way; they will be requested again.
-            self._save(marked(self.context.record, _unmade(cluster)))
+            self._save(mark_leaving(self.context.record, _unmade(cluster)))
             with self._part():
                 self._run(flow.shrink(self.context.tools))
 
@@ -103,7 +103,7 @@ class Scaling:
             self.ledger.fail(requests, error)
         record = self.context.record
         begun = [name for name in names if name in record.nodes]  # a machine's key is saved before it is ordered
-        self._save(marked(reduce(Record.without_node, set(names) - set(begun), record), begun))
+        self._save(mark_leaving(reduce(Record.without_node, set(names) - set(begun), record), begun))
         self.context.end()  # what the clouds listed before the failure is out of date
         self._shrink()
 
@@ -127,4 +127,6 @@ class Scaling:
 
 
 def _unmade(cluster: Cluster) -> set[str]:
-    return scaled(cluster) & {x.name for x in cluster.nodes if not x.machine.id and not cluster.record.node(x.name).joined}
+    return autoscaled_nodes(cluster) & {
+        x.name for x in cluster.nodes if not x.machine.id and not cluster.record.node(x.name).joined
+    }

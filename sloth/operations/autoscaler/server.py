@@ -10,7 +10,7 @@ from typing import Any
 
 import grpc
 
-from sloth.catalogue.autoscaler import address, purpose, wish_of
+from sloth.catalogue.autoscaler import address, find_autoscaler_spec, purpose
 from sloth.certificates.derived import identity
 from sloth.errors import SlothError, UsageError
 from sloth.operations.autoscaler.calls import Answer, answers
@@ -26,8 +26,8 @@ def serving(worker: Worker, listen: str) -> Iterator[int]:
 
     def certificates() -> Any:
         """For each connection, so that a rotation needs no restart."""
-        wish = wish_of(ledger.spec)
-        return _certificates(digest_key(ledger.record), purpose(wish), address(wish).rpartition(":")[0])
+        addon_spec = find_autoscaler_spec(ledger.spec)
+        return _certificates(digest_key(ledger.record), purpose(addon_spec), address(addon_spec).rpartition(":")[0])
 
     handlers = {name: _handler(worker, name, answer) for name, answer in answers(ledger, worker.catalogues).items()}
     credentials = grpc.dynamic_ssl_server_credentials(certificates(), certificates, require_client_authentication=True)

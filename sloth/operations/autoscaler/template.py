@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth import registry
-from sloth.clouds.places import offered, size_of
+from sloth.clouds.places import is_offered, size_of
 from sloth.contracts.cloud import Cloud
 from sloth.kube.workloads.quantity import quantity
 from sloth.model.cloud import Catalogue, Size
@@ -45,7 +45,7 @@ def _at_cloud(cloud: Cloud, spec: ClusterSpec, pool: PoolSpec, catalogue: Catalo
     zones = cloud.kubernetes.get("locationLabels", "").split()
     labels = {"sloth.dev/provider": cloud.name, **(dict.fromkeys(zones, places[0]) if len(places) == 1 else {})}
     for name in cloud.choices(spec, pool, "size"):
-        if catalogue and name in (catalogue.sizes or ()) and any(offered(catalogue, name, place) for place in places):
+        if catalogue and name in (catalogue.sizes or ()) and any(is_offered(catalogue, name, place) for place in places):
             return size_of(catalogue, name), labels
     return Size(name=""), labels
 

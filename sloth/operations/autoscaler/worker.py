@@ -20,11 +20,11 @@ from sloth.model.event import Event
 from sloth.model.options import Options
 from sloth.model.spec import ClusterSpec
 from sloth.operations.autoscaler.ledger import Ledger
-from sloth.operations.autoscaler.phase_look import FindAll, vanished
-from sloth.operations.autoscaler.recorded import clouds, founded, install_engine, laid_out, refuse_unfinished
+from sloth.operations.autoscaler.phase_look import FindAll, vanished_nodes
+from sloth.operations.autoscaler.recorded import clouds, install_engine, laid_out, refuse_unfinished, require_record
 from sloth.operations.autoscaler.scaling import Scaling
-from sloth.runtime.artifacts import supplies
-from sloth.runtime.cloud_engine import offer
+from sloth.runtime.artifacts import deliver_versions
+from sloth.runtime.cloud_engine import query_offer
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.spec import state_of
 
@@ -40,7 +40,7 @@ class Worker:
         """Raises UsageError, StateError."""
         self._options, self._name, self._emit = options, name, emit
         self._state, self._reading = state_of(options, name), threading.Lock()
-        record = founded(self._state, name)
+        record = require_record(self._state, name)
         self.ledger = Ledger(from_document(record.document).spec, record)
         self.catalogues: dict[str, Catalogue] = {}
         self.stop = Stop(VERB)
@@ -54,7 +54,7 @@ class Worker:
     def refresh(self) -> None:
         """Read the record. Raises SlothError."""
         with self._reading:  # an older record must not overtake a newer one
-            record, spec = founded(self._state, self._name), self.ledger.spec
+            record, spec = require_record(self._state, self._name), self.ledger.spec
             if record.document != self.ledger.record.document:
                 spec, self._survey_at = from_document(record.document).spec, 0.0
             with self.ledger.lock:
@@ -83,7 +83,7 @@ class Worker:
                 with self.ledger.lock:
                     pools = list(dict.fromkeys(one.pool for one in self.ledger.wanted()))
                 if pools:
-                    context.supplied(supplies(context.loaded, "up", context.adapters.emit, context.record))
+                    context.supplied(deliver_versions(context.loaded, "up", context.adapters.emit, context.record))
                 self._missed = not Scaling(context, self.ledger, self.refresh, errors).run(pools)
         except (SlothError, ManyErrors) as error:
             errors += flat([error])
@@ -97,14 +97,14 @@ class Worker:
                 for cloud in clouds(spec):
                     if any(pool.autoscale for pool in cloud.pools(spec)):
                         self._ask_sizes(cloud, spec)
-                lost = vanished(context.run([FindAll()], context.cluster(as_recorded=True)))
+                lost = vanished_nodes(context.run([FindAll()], context.cluster(as_recorded=True)))
                 self._unfinished = self._unfinished or self._missed or bool(lost)
         except (SlothError, ManyErrors) as error:
             self._report(flat([error]))
 
     def _ask_sizes(self, cloud: Cloud, spec: ClusterSpec) -> None:
         try:
-            self.catalogues[cloud.name] = offer(cloud, spec)
+            self.catalogues[cloud.name] = query_offer(cloud, spec)
         except SlothError as error:
             self._report([error])
 

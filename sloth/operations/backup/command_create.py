@@ -22,11 +22,11 @@ def register(group: typer.Typer) -> None:
 
 def create_backup(options: Options) -> Outcome:
     """Create a backup and store it. Raises SlothError."""
-    from sloth.backup.catalogue import place_of, prove
+    from sloth.backup.catalogue import place_of, require_mounted
     from sloth.backup.keys import make_keys
-    from sloth.operations.backup.fetch import bring
+    from sloth.operations.backup.fetch import download_backup
     from sloth.operations.backup.flow import create
-    from sloth.operations.backup.phase_create import Made
+    from sloth.operations.backup.phase_create import CreatedBackup
     from sloth.runtime.context import run_context
     from sloth.runtime.spec import known_spec
 
@@ -34,10 +34,10 @@ def create_backup(options: Options) -> Outcome:
     place = place_of(options, loaded.spec)
     place.names()  # one that does not answer is told before a node works for it
     with run_context(options, loaded, "backup") as context:
-        prove(place, loaded.spec.name, context.record)
-        made = Made()
+        require_mounted(place, loaded.spec.name, context.record)
+        made = CreatedBackup()
         cluster = context.run(create(context.tools, make_keys, made), context.cluster(as_recorded=True))
-        manifest = bring(context, cluster, made, place)
+        manifest = download_backup(context, cluster, made, place)
         seconds = round(context.elapsed, 1)
     data = {
         "cluster": loaded.spec.name,

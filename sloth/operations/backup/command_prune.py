@@ -26,7 +26,7 @@ def register(group: typer.Typer) -> None:
 def prune_backups(options: Options, *, yes: bool, dry_run: bool) -> Outcome:
     """Delete the backups that retention does not keep. Raises SlothError."""
     from sloth.backup.catalogue import catalogue, nearest, place_of, remove
-    from sloth.backup.record import ahead
+    from sloth.backup.record import dated_in_future
     from sloth.backup.retention import keep, later_than_dated
     from sloth.model.record import Record
     from sloth.runtime.prompts import confirm
@@ -44,7 +44,7 @@ def prune_backups(options: Options, *, yes: bool, dry_run: bool) -> Outcome:
     }
     # What cannot be used counts for nothing: it is neither kept in place of a good one nor deleted unseen.
     good = {row.name: row.taken for row in rows if not row.problem}
-    wrong = ahead(good, time.time())
+    wrong = dated_in_future(good, time.time())
     dated = {name: at for name, at in good.items() if name not in wrong}
     wrong |= later_than_dated(dated, {row.name: row.manifest.revision if row.manifest else 0 for row in rows})
     kept = keep(dated, [row.name for row in rows if row.verified and row.name in dated], wanted) | wrong

@@ -49,8 +49,8 @@ def register(group: typer.Typer) -> None:
 def restore_backup(options: Options, name: str, *, survivor: str, yes: bool) -> Outcome:
     """Restore a backup, or continue with one surviving control-plane node. Raises SlothError."""
     from sloth.backup.catalogue import place_of
-    from sloth.backup.record import Proof, restoring, with_restored
-    from sloth.operations.backup.fetch import opened, secret_keys
+    from sloth.backup.record import Proof, unfinished_restore, with_restored
+    from sloth.operations.backup.fetch import open_backup, secret_keys
     from sloth.operations.backup.flow import restore
     from sloth.runtime.context import run_context
     from sloth.runtime.spec import load
@@ -68,39 +68,39 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool) -> 
     if not survivor:
         place.names()  # one that does not answer is told before artifacts are fetched or built
     with run_context(options, loaded, "restore") as context:
-        under_way = restoring(context.record)
-        manifest, wish = _wish(context, place, name, survivor, under_way)
-        going_on = under_way is not None and under_way.id == wish.id
-        if wish.survivor and not going_on:
-            _count(context, wish)
+        under_way = unfinished_restore(context.record)
+        manifest, request = _choose_restore(context, place, name, survivor, under_way)
+        going_on = under_way is not None and under_way.id == request.id
+        if request.survivor and not going_on:
+            _count(context, request)
         if not yes and not going_on:
-            _ask(context, wish, manifest)
+            _ask(context, request, manifest)
         if not going_on and not survivor:
             _save_present(context, place)
         younger = _younger(place, manifest) if manifest else None
         _use(context, _version(context.cluster(), manifest))
-        with opened(context, place, manifest) if manifest else nullcontext() as found, _resumed(wish):
+        with open_backup(context, place, manifest) if manifest else nullcontext() as found, _resumed(request):
             backup = replace(found, encryption=secret_keys(found, context.tools.distribution)) if found else None
-            cluster = context.run(restore(context.tools, wish, backup), context.cluster())
+            cluster = context.run(restore(context.tools, request, backup), context.cluster())
         context.remember_document()
         proof = Proof(
-            name=wish.name,
+            name=request.name,
             at=int(time.time()),
-            seconds=round(context.elapsed, 1) if not going_on else round(time.time() - wish.begun, 1),
-            behind=max(0, wish.begun - manifest.taken) if manifest else 0,
+            seconds=round(context.elapsed, 1) if not going_on else round(time.time() - request.begun, 1),
+            behind=max(0, request.begun - manifest.taken) if manifest else 0,
         )
         context.record = context.adapters.state.save(with_restored(context.record, proof, younger))
     data = {
         "cluster": spec.name,
-        "from": wish.name,
-        "node": wish.node,
+        "from": request.name,
+        "node": request.node,
         "nodes": [node.name for node in cluster.nodes],
         "revision": manifest.revision if manifest else 0,
         "seconds": proof.seconds,
         "behind": proof.behind,
         "api": f"https://{cluster.endpoint}",
     }
-    text = f"{spec.name}: restored {wish.name} ({proof.seconds} s)"
+    text = f"{spec.name}: restored {request.name} ({proof.seconds} s)"
     return Outcome("BackupRestore", data=data, text=f"{text}\nnext: sloth kubeconfig --merge")
 
 
@@ -115,14 +115,14 @@ def _refuse_protected(spec: ClusterSpec) -> None:
 
 
 @contextmanager
-def _resumed(wish: Restoring) -> Iterator[None]:
+def _resumed(request: Restoring) -> Iterator[None]:
     """Replace the hint `sloth up`, which is refused until the restore is finished, with this command."""
     try:
         yield
     except (SlothError, ManyErrors) as error:
         for each in flat([error]):
             if each.hint == "sloth up":
-                each.hint = f"sloth backup restore {'--survivor ' if wish.survivor else ''}{wish.name}"
+                each.hint = f"sloth backup restore {'--survivor ' if request.survivor else ''}{request.name}"
         raise
 
 
@@ -133,11 +133,11 @@ def _younger(place: Place, manifest: Manifest) -> list[str]:
     return [name for name in backups_in(place.names(), manifest.cluster) if taken_at(name) > manifest.taken]
 
 
-def _wish(
+def _choose_restore(
     context: RunContext, place: Place, name: str, survivor: str, under_way: Restoring | None
 ) -> tuple[Manifest | None, Restoring]:
     """Choose the backup and target node; resume an unfinished restore."""
-    from sloth.backup.catalogue import choose, fits
+    from sloth.backup.catalogue import check_compatible, choose
     from sloth.backup.record import Restoring
 
     cluster = context.cluster()
@@ -156,45 +156,45 @@ def _wish(
     if under_way and not under_way.survivor and name in ("", under_way.name):
         return choose(place, cluster.spec.name, context.record, under_way.name), under_way
     manifest = choose(place, cluster.spec.name, context.record, name, certain=True)
-    fits(manifest, cluster.spec.kubernetes.distribution, _version(cluster, manifest))
+    check_compatible(manifest, cluster.spec.kubernetes.distribution, _version(cluster, manifest))
     return manifest, Restoring(name=manifest.name, begun=int(time.time()), node=servers[0])
 
 
 def _version(cluster: Cluster, manifest: Manifest | None) -> str:
     """The cluster's version, or the spec's if the backup is newer, because the record was exported before an upgrade."""
     from sloth.model.versions import minor
-    from sloth.runtime.artifacts import exact
+    from sloth.runtime.artifacts import resolve_version
 
     newer = manifest and minor(manifest.kubernetes) > minor(cluster.version)
-    return exact(cluster.spec, cluster.spec.kubernetes.version) if newer else cluster.version
+    return resolve_version(cluster.spec, cluster.spec.kubernetes.version) if newer else cluster.version
 
 
 def _use(context: RunContext, version: str) -> None:
     """Use this version for nodes. The record gets it when the restore starts."""
-    from sloth.runtime.artifacts import supplies
+    from sloth.runtime.artifacts import deliver_versions
 
     if version != context.cluster().version:
         context.record = replace(context.record, kubernetes_version=version)
-        context.supplied(supplies(context.loaded, "restore", context.adapters.emit, context.record))
+        context.supplied(deliver_versions(context.loaded, "restore", context.adapters.emit, context.record))
 
 
-def _count(context: RunContext, wish: Restoring) -> None:
+def _count(context: RunContext, request: Restoring) -> None:
     """Show the quorum. Raises KubernetesError if etcd has quorum, because then nothing has to be forced."""
     from sloth.operations.backup.flow import survivor
     from sloth.runtime.prompts import say
 
-    context.run(survivor(context.tools, wish.node, lambda text: say(f"etcd: {text}")), context.cluster(as_recorded=True))
+    context.run(survivor(context.tools, request.node, lambda text: say(f"etcd: {text}")), context.cluster(as_recorded=True))
 
 
-def _ask(context: RunContext, wish: Restoring, manifest: Manifest | None) -> None:
+def _ask(context: RunContext, request: Restoring, manifest: Manifest | None) -> None:
     """Show what will be lost, and continue only after the cluster's name was typed. Raises UsageError."""
     from sloth.runtime.prompts import type_cluster
 
     cluster = context.loaded.spec.name
-    others = [x.name for x in context.record.leases if x.role == "control-plane" and x.name != wish.node]
+    others = [x.name for x in context.record.leases if x.role == "control-plane" and x.name != request.node]
     if manifest is None:
         text = (
-            f"etcd of {cluster} will continue with {wish.node} alone. Data that only {', '.join(others) or 'others'} "
+            f"etcd of {cluster} will continue with {request.node} alone. Data that only {', '.join(others) or 'others'} "
             "had is lost; their copies are moved aside and they rejoin.\nDo this only if most members are lost for "
             "good: none may return later with its old data."
         )
@@ -211,17 +211,17 @@ def _ask(context: RunContext, wish: Restoring, manifest: Manifest | None) -> Non
 def _save_present(context: RunContext, place: Place) -> None:
     """Back up the current data if it is readable."""
     from sloth.backup.keys import make_keys
-    from sloth.operations.backup.fetch import bring
+    from sloth.operations.backup.fetch import download_backup
     from sloth.operations.backup.flow import create
-    from sloth.operations.backup.phase_create import Made
+    from sloth.operations.backup.phase_create import CreatedBackup
     from sloth.runtime.prompts import say
 
     if not any(known.joined for known in context.record.nodes.values()):
         return
-    made = Made()
+    made = CreatedBackup()
     try:
         cluster = context.attempt(create(context.tools, make_keys, made), context.cluster(as_recorded=True))
-        say(f"the current data is in {bring(context, cluster, made, place).name}")
+        say(f"the current data is in {download_backup(context, cluster, made, place).name}")
     except Interrupted:
         raise
     except (SlothError, ManyErrors) as error:

@@ -19,7 +19,7 @@ def register(group: typer.Typer) -> None:
 
 def schedule_backups(options: Options) -> Outcome:
     """Install the backup timers and report their status. Raises SlothError."""
-    from sloth.backup.catalogue import mark_mounted, place_of, sending
+    from sloth.backup.catalogue import mark_mounted, place_of, upload_settings
     from sloth.backup.keys import make_keys
     from sloth.backup.record import with_place, with_scheduled
     from sloth.model.calendar import calendar
@@ -35,8 +35,8 @@ def schedule_backups(options: Options) -> Outcome:
         place = place_of(options, spec)
         if wanted:
             mark_mounted(place, spec.name, context.record)
-        wish = Schedule(context.tools.distribution, wanted, sending(spec) if wanted else None)
-        context.run(schedule(context.tools, make_keys, wish), context.cluster(as_recorded=True))
+        phase = Schedule(context.tools.distribution, wanted, upload_settings(spec) if wanted else None)
+        context.run(schedule(context.tools, make_keys, phase), context.cluster(as_recorded=True))
         told = with_scheduled(context.record, spec.backup.schedule, spec.backup.to)
         if wanted:
             told = with_place(told, place.address)
@@ -45,7 +45,7 @@ def schedule_backups(options: Options) -> Outcome:
     data = {
         "cluster": spec.name,
         "schedule": spec.backup.schedule,
-        "nodes": [{"node": name, **seen} for name, seen in wish.seen.items()],
+        "nodes": [{"node": name, **seen} for name, seen in phase.seen.items()],
     }
 
     def show(chosen: Options) -> None:

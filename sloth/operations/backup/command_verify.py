@@ -28,7 +28,7 @@ def verify_backup(options: Options, name: str) -> Outcome:
     """Verify one backup. Raises SlothError."""
     from sloth.backup.catalogue import choose, mark_verified, place_of
     from sloth.backup.record import Proof, with_proof
-    from sloth.operations.backup.fetch import opened
+    from sloth.operations.backup.fetch import open_backup
     from sloth.operations.backup.flow import verify
     from sloth.runtime.context import run_context
     from sloth.runtime.spec import known_spec
@@ -37,7 +37,7 @@ def verify_backup(options: Options, name: str) -> Outcome:
     place = place_of(options, loaded.spec)
     with run_context(options, loaded, "backup") as context:
         manifest = choose(place, loaded.spec.name, context.record, name)
-        with opened(context, place, manifest) as backup:
+        with open_backup(context, place, manifest) as backup:
             context.run(verify(context.tools, backup), context.cluster(as_recorded=True))
         at, seconds = int(time.time()), round(context.elapsed, 1)
         mark_verified(place, manifest, at, seconds)

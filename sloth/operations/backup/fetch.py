@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sloth.backup.catalogue import mark, trusted
+from sloth.backup.catalogue import mark, read_trusted_manifest
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE, MANIFEST
 from sloth.backup.place import Place
@@ -23,19 +23,19 @@ from sloth.errors import KubernetesError
 from sloth.files.folders import private
 from sloth.model.cluster import Cluster
 from sloth.model.encryption import Encryption
-from sloth.operations.backup.phase_create import Made
-from sloth.operations.backup.phase_verify import Opened
+from sloth.operations.backup.phase_create import CreatedBackup
+from sloth.operations.backup.phase_verify import DecryptedBackup
 from sloth.runtime.spec import data_root
 
 if TYPE_CHECKING:
     from sloth.runtime.context import RunContext
 
 
-def bring(context: RunContext, cluster: Cluster, made: Made, place: Place) -> Manifest:
+def download_backup(context: RunContext, cluster: Cluster, made: CreatedBackup, place: Place) -> Manifest:
     """Copy a backup from a node to the storage: the archive first, its manifest last. Raises SlothError."""
     from sloth.ssh.download import fetch
 
-    manifest = trusted(_Held(made.name, made.manifest, place.address), made.name, keyring(context.record))
+    manifest = read_trusted_manifest(_Held(made.name, made.manifest, place.address), made.name, keyring(context.record))
     with scratch(context) as folder:
         mark(place)
         archive = folder / made.name
@@ -49,10 +49,10 @@ def bring(context: RunContext, cluster: Cluster, made: Made, place: Place) -> Ma
 
 
 @contextmanager
-def opened(context: RunContext, place: Place, manifest: Manifest) -> Iterator[Opened]:
+def open_backup(context: RunContext, place: Place, manifest: Manifest) -> Iterator[DecryptedBackup]:
     """Download, verify and decrypt a backup; yields a file that is deleted afterwards. Raises SlothError."""
     from sloth.backup.cms import NotSealed
-    from sloth.backup.cms import opened as pieces
+    from sloth.backup.cms import decrypt as pieces
     from sloth.backup.keys import fingerprint
 
     keys = next(keys for keys in keyring(context.record) if fingerprint(keys.certificate) == manifest.sealed_for)
@@ -78,10 +78,10 @@ def opened(context: RunContext, place: Place, manifest: Manifest) -> Iterator[Op
                 hint="sloth backup list",
             ) from error
         sealed.unlink()
-        yield Opened(manifest, str(plain), digest)
+        yield DecryptedBackup(manifest, str(plain), digest)
 
 
-def secret_keys(backup: Opened, distribution: Distribution) -> Encryption | None:
+def secret_keys(backup: DecryptedBackup, distribution: Distribution) -> Encryption | None:
     """Keys of the Secrets in a decrypted backup, if it contains a file with them. Raises KubernetesError."""
     if not isinstance(distribution, KeepsSecretKeys):
         return None
@@ -103,10 +103,10 @@ def secret_keys(backup: Opened, distribution: Distribution) -> Encryption | None
 
 def _write(path: Path, pieces: Iterator[bytes]) -> str:
     """Write a file with mode 0600; return its SHA-256."""
-    from sloth.files.durable import explained
+    from sloth.files.durable import explain_write_errors
 
     digest = hashlib.sha256()
-    with explained(path.parent), open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as stream:
+    with explain_write_errors(path.parent), open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as stream:
         for piece in pieces:
             digest.update(piece)
             stream.write(piece)

@@ -6,11 +6,11 @@ from collections.abc import Callable
 
 from sloth.backup.record import Restoring
 from sloth.model.phase import Phase
-from sloth.operations.backup.phase_create import BackupKeys, Made, MakeBackup, MakeKeys
-from sloth.operations.backup.phase_restore import Begin, Finished, PutBack, Revive
+from sloth.operations.backup.phase_create import BackupKeys, CreatedBackup, MakeBackup, MakeKeys
+from sloth.operations.backup.phase_restore import BeginRestore, FinishRestore, RejoinWorkers, RestoreData
 from sloth.operations.backup.phase_schedule import Schedule
 from sloth.operations.backup.phase_single_member import CountSurvivor
-from sloth.operations.backup.phase_verify import Opened, Verify
+from sloth.operations.backup.phase_verify import DecryptedBackup, Verify
 from sloth.phases.connect import Connect
 from sloth.phases.control_plane import ControlPlane
 from sloth.phases.encryption import EncryptSecrets
@@ -23,25 +23,25 @@ from sloth.phases.mesh import Mesh
 from sloth.phases.preflight import Preflight
 from sloth.phases.prepare import Prepare
 from sloth.phases.server import FindServer
-from sloth.phases.settle import Settle
+from sloth.phases.settle import ClusterServices
 from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 from sloth.phases.workers import Workers
 
 
-def create(tools: Tools, make_keys: MakeKeys, made: Made) -> list[Phase]:
+def create(tools: Tools, make_keys: MakeKeys, made: CreatedBackup) -> list[Phase]:
     """The phases of `backup create`. Only control-plane nodes are used."""
     return [*_found(tools), BackupKeys(make_keys), MakeBackup(tools.distribution, made)]
 
 
-def verify(tools: Tools, backup: Opened) -> list[Phase]:
+def verify(tools: Tools, backup: DecryptedBackup) -> list[Phase]:
     """The phases of `backup verify`."""
     return [*_found(tools), Verify(tools.distribution, backup)]
 
 
-def schedule(tools: Tools, make_keys: MakeKeys, wish: Schedule) -> list[Phase]:
+def schedule(tools: Tools, make_keys: MakeKeys, request: Schedule) -> list[Phase]:
     """The phases of `backup schedule`."""
-    return [*_found(tools), BackupKeys(make_keys), wish]
+    return [*_found(tools), BackupKeys(make_keys), request]
 
 
 def survivor(tools: Tools, name: str, tell: Callable[[str], None]) -> list[Phase]:
@@ -49,7 +49,7 @@ def survivor(tools: Tools, name: str, tell: Callable[[str], None]) -> list[Phase
     return [Survey(), Connect(tools.login_for, rotate=False), CountSurvivor(tools.distribution, name, tell)]
 
 
-def restore(tools: Tools, wish: Restoring, backup: Opened | None) -> list[Phase]:
+def restore(tools: Tools, request: Restoring, backup: DecryptedBackup | None) -> list[Phase]:
     """The phases of `backup restore`: those of `up`, with a restore where `up` would create an empty cluster."""
     return [
         Leases(tools.make_key, tools.make_seed),
@@ -60,17 +60,17 @@ def restore(tools: Tools, wish: Restoring, backup: Opened | None) -> list[Phase]
         Mesh(),
         Prepare(tools.distribution),
         LoadedImages(tools.distribution, tools.kept_images),
-        Begin(wish),
-        PutBack(tools.distribution, backup),
-        Revive(tools.distribution),
+        BeginRestore(request),
+        RestoreData(tools.distribution, backup),
+        RejoinWorkers(tools.distribution),
         Inspect(tools.distribution, title="Inspect nodes again"),
         ControlPlane(tools.distribution),
         Workers(tools.distribution),
         LoadedImages(tools.distribution, tools.kept_images, joined=True),
         EncryptSecrets(tools.distribution),
-        Settle(tools.distribution),
+        ClusterServices(tools.distribution),
         Kubeconfig(tools.distribution),
-        Finished(),
+        FinishRestore(),
     ]
 
 

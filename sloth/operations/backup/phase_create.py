@@ -12,11 +12,11 @@ from sloth.backup.scripts import CERTIFICATE, PROGRAM, SIGNING_KEY, SPOOL, Origi
 from sloth.backup.timer import OWN
 from sloth.certificates.renew import refuse_half_tokens
 from sloth.contracts.distribution import Distribution
-from sloth.contracts.saves import able
+from sloth.contracts.saves import require_backups
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, Keep, PhaseRun
+from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.step import Ask, Do, Put, Result, Script, Step
 from sloth.phases.server import server_of
 
@@ -25,7 +25,7 @@ _SECONDS = 900.0
 
 
 @dataclass
-class Made:
+class CreatedBackup:
     """Result of the phase for its caller."""
 
     node: str = ""
@@ -39,7 +39,7 @@ class MakeBackup:
     """Create a backup on a working control-plane node. The caller must store it."""
 
     distribution: Distribution
-    made: Made = field(default_factory=Made)
+    made: CreatedBackup = field(default_factory=CreatedBackup)
     title: str = "Back up the control plane"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -82,12 +82,12 @@ class BackupKeys:
         if keys_of(cluster.record) is not None:
             return cluster
         keys = self.make_keys(cluster.spec.name)
-        return replace(cluster, record=(yield Keep(change=lambda record: with_keys(record, keys))))
+        return replace(cluster, record=(yield UpdateRecord(change=lambda record: with_keys(record, keys))))
 
 
 def files(node: Node, cluster: Cluster, distribution: Distribution) -> list[Step]:
     """Files that a control-plane node needs to create backups. Unchanged ones are not touched."""
-    saves = able(distribution)
+    saves = require_backups(distribution)
     keys = keys_of(cluster.record)
     assert keys is not None  # noqa: S101  BackupKeys comes first
     origin = Origin(

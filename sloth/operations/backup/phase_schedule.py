@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, cast
 
 from sloth.backup.scripts import RUN, Sending, service, timer
-from sloth.backup.timer import CURL, SEND, UNIT, UNITS, withdrawn
+from sloth.backup.timer import CURL, SEND, UNIT, UNITS, remove_timer
 from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -39,7 +39,7 @@ class Schedule:
         return cluster
 
     def _script(self, node: Node, cluster: Cluster) -> Script[dict[str, Any]]:
-        steps = self._on(node, cluster, self.sending) if self.on_calendar and self.sending else [withdrawn()]
+        steps = self._on(node, cluster, self.sending) if self.on_calendar and self.sending else [remove_timer()]
         results = cast(list[Result], (yield [*steps, *_questions()]))
         return read_timer(results[-1].out)
 

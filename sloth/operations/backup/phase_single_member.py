@@ -9,9 +9,9 @@ from typing import Any
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd
 from sloth.errors import KubernetesError, SlothError
-from sloth.etcd.members import Member, at
-from sloth.etcd.quorum import alone, tally
-from sloth.etcd.steps import look
+from sloth.etcd.members import Member, find_member
+from sloth.etcd.quorum import describe_single_member, tally
+from sloth.etcd.steps import query_members
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, Order, PhaseRun
 
@@ -36,17 +36,17 @@ class CountSurvivor:
         if node is None:
             return f"the members are unknown: the machine of {self.name} is not running yet"
         access = distribution.etcd_access()
-        answers = yield Each(title="count etcd members", scripts={node.name: look(access, node, cluster)}, gather=True)
+        answers = yield Each(title="count etcd members", scripts={node.name: query_members(access, node, cluster)}, gather=True)
         members: list[Member] | Exception = answers[node.name]
         if isinstance(members, Exception):
             why = members.summary if isinstance(members, SlothError) else str(members)
             return f"the members are unknown: {why}"
         self._refuse_majority(members)
-        own = at(members, [access.peer(node.mesh_address)])
+        own = find_member(members, [access.peer(node.mesh_address)])
         if own is None:
             known = ", ".join(each.label for each in members) or "nobody"
             return f"{self.name} is no longer a member, so its data is old; members: {known}"
-        return alone(members, own)
+        return describe_single_member(members, own)
 
     def _refuse_majority(self, members: list[Member]) -> None:
         now = tally(members)

@@ -9,7 +9,7 @@ from typing import cast
 from sloth.backup.manifest import Manifest
 from sloth.backup.scripts import RESTORE, verification
 from sloth.contracts.distribution import Distribution
-from sloth.contracts.saves import able
+from sloth.contracts.saves import require_backups
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.encryption import Encryption
@@ -20,7 +20,7 @@ from sloth.phases.server import server_of
 
 
 @dataclass(frozen=True)
-class Opened:
+class DecryptedBackup:
     """A downloaded and decrypted backup, as a local file."""
 
     manifest: Manifest
@@ -34,7 +34,7 @@ class Verify:
     """Revision, hash and number of keys of the restored etcd must match the manifest."""
 
     distribution: Distribution
-    backup: Opened
+    backup: DecryptedBackup
     title: str = "Verify the backup"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -45,7 +45,7 @@ class Verify:
 
     def _script(self, node: Node, cluster: Cluster) -> Script[None]:
         manifest = self.backup.manifest
-        begin, end = able(self.distribution).scratch_etcd(cluster)
+        begin, end = require_backups(self.distribution).scratch_etcd(cluster)
         folder = f"{RESTORE}/verify"
         expected = " ".join(f"{key}={value}" for key, value in manifest.content.items())
         check = Do(
@@ -72,7 +72,7 @@ class Verify:
             )
 
 
-def unpack(backup: Opened, folder: str) -> list[Step]:
+def unpack(backup: DecryptedBackup, folder: str) -> list[Step]:
     """Unpack the backup's `etcd.db` and `files.tar` to `folder` on the node, and compare them with the manifest."""
     manifest = backup.manifest
     archive = f"{RESTORE}/{manifest.name}.tar.gz"

@@ -9,7 +9,7 @@ from rich.text import Text
 
 from sloth.model.options import Options
 from sloth.terminal.console import print_table, stdout
-from sloth.terminal.times import moment
+from sloth.terminal.times import format_time
 
 _RIGHT = ("size", "revision", "keys")
 
@@ -36,7 +36,7 @@ def timers(data: dict[str, Any], options: Options) -> None:
         stdout(options).print(f"{data['cluster']}: no backup schedule")
         return
     rows = [
-        {**row, "timer": "active" if row["active"] else "off", "last": moment(row["last"]), "next": moment(row["next"])}
+        {**row, "timer": "active" if row["active"] else "off", "last": format_time(row["last"]), "next": format_time(row["next"])}
         for row in data["nodes"]
     ]
     _show(("node", "timer", "last", "next", "result", "sent"), rows, options)

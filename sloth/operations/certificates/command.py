@@ -60,7 +60,7 @@ def check_certificates(options: Options) -> Outcome:
     """Run the command. The exit code is that of the severity. Raises SlothError."""
     import time
 
-    from sloth.certificates.renew import able
+    from sloth.certificates.renew import require_renewal
     from sloth.health.certificates import certificates, listing
     from sloth.health.outcome import outcome_of
     from sloth.health.report import Report
@@ -72,7 +72,7 @@ def check_certificates(options: Options) -> Outcome:
 
     with run_context(options, known_spec(options), "certs", lock=False) as context:
         tools = context.tools
-        able(tools.distribution)
+        require_renewal(tools.distribution)
         cluster = context.run(phases(tools), context.cluster(as_recorded=True))
     view = view_of(cluster, tools.distribution, time.time())
     report = Report(findings=tuple(certificates(view)))
@@ -108,7 +108,7 @@ def _rotate(options: Options, name: str) -> dict[str, Any]:
     from sloth.runtime.context import run_context
     from sloth.runtime.spec import known_spec
 
-    stories: dict[str, Callable[[Tools], list[Phase]]] = {
+    flows: dict[str, Callable[[Tools], list[Phase]]] = {
         "ca": lambda tools: certs.authorities(tools, make_authority, cross_sign),
         "certificates": certs.leaves,
         "encryption-key": certs.encryption_key,
@@ -117,8 +117,8 @@ def _rotate(options: Options, name: str) -> dict[str, Any]:
     }
     with run_context(options, known_spec(options), "certs") as context:
         names = [lease.name for lease in context.record.leases]
-        story = certs.mesh_keys(context.tools, names) if name == "mesh-keys" else stories[name](context.tools)
-        cluster = context.run(story, context.cluster(as_recorded=True))
+        phases = certs.mesh_keys(context.tools, names) if name == "mesh-keys" else flows[name](context.tools)
+        cluster = context.run(phases, context.cluster(as_recorded=True))
         changed = sorted(cluster.changed)
         return {"cluster": cluster.spec.name, "rotated": name, "changed": changed, "seconds": round(context.elapsed, 1)}
 

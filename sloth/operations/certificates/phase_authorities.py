@@ -19,7 +19,7 @@ from sloth.contracts.distribution import Distribution
 from sloth.errors import UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, Keep, Order, PhaseRun, Say
+from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Result, Script
 from sloth.phases.quorum import guard_restart, other_server
@@ -140,6 +140,6 @@ def _read_pairs(paths: Mapping[str, str], keys: Mapping[str, str]) -> Script[dic
     return {name: (f"{text.out.strip()}\n", Secret(key.out)) for name, text, key in zip(paths, texts, secrets, strict=True)}
 
 
-def _keep(rotation: Rotation | None) -> Keep:
+def _keep(rotation: Rotation | None) -> UpdateRecord:
     kept = rotation.dump() if rotation else None
-    return Keep(change=lambda record: replace(record, authorities=kept))
+    return UpdateRecord(change=lambda record: replace(record, authorities=kept))

@@ -13,10 +13,10 @@ from sloth.mesh.layout import Layout, layout_of
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
-from sloth.model.phase import Connect, Each, Keep, PhaseRun
+from sloth.model.phase import Each, PhaseRun, UpdateRecord, UseLogins
 from sloth.model.record import Record
 from sloth.model.step import Ask, Do, Script, once
-from sloth.phases.connect import LoginFor, accepted
+from sloth.phases.connect import LoginFor, accepted_host_keys
 from sloth.phases.leases import MakeKey
 from sloth.phases.mesh import Mesh
 from sloth.phases.server import working_server
@@ -101,19 +101,19 @@ class RotateSshKey:
             cluster = yield from self._prepare(cluster)
             line = cluster.record.ssh_next_public
             yield Each(title="add the new key", scripts={node.name: once(_allow(line)) for node in nodes})
-            cluster = replace(cluster, record=(yield Keep(change=_promoted)))
-        yield Connect(logins=tuple(replace(self.login_for(n, cluster.record), host_keys=_known(n, cluster)) for n in nodes))
+            cluster = replace(cluster, record=(yield UpdateRecord(change=_promoted)))
+        yield UseLogins(logins=tuple(replace(self.login_for(n, cluster.record), host_keys=_known(n, cluster)) for n in nodes))
         yield Each(title="log in with the new key", scripts={node.name: once(_look()) for node in nodes})
         old = cluster.record.ssh_old_public
         yield Each(title="remove the old key", scripts={node.name: once(_forbid(old)) for node in nodes})
-        record = yield Keep(change=lambda record: replace(record, ssh_old_public=""))
+        record = yield UpdateRecord(change=lambda record: replace(record, ssh_old_public=""))
         return replace(cluster, record=record, changed=cluster.changed | {node.name for node in nodes})
 
     def _prepare(self, cluster: Cluster) -> PhaseRun:
         if cluster.record.ssh_next is None:
             private, public = self.make_key(f"sloth-{cluster.spec.name}")
             change = lambda record: replace(record, ssh_next=private, ssh_next_public=public)  # noqa: E731
-            cluster = replace(cluster, record=(yield Keep(change=change)))
+            cluster = replace(cluster, record=(yield UpdateRecord(change=change)))
         return cluster
 
 
@@ -150,7 +150,7 @@ def _promoted(record: Record) -> Record:
 
 
 def _known(node: Node, cluster: Cluster) -> tuple[str, ...]:
-    return accepted(cluster.record.node(node.name))
+    return accepted_host_keys(cluster.record.node(node.name))
 
 
 _FILE = "$HOME/.ssh/authorized_keys"  # of the user that sloth logs in as; with sudo its home is told by $SUDO_USER

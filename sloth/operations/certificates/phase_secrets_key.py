@@ -10,7 +10,7 @@ from sloth.contracts.lifecycle import EncryptsSecrets, HasEtcd, RotatesSecretKey
 from sloth.errors import UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, Say
-from sloth.phases.quorum import guard_restart, other_server, save
+from sloth.phases.quorum import guard_restart, other_server, save_snapshot
 
 _AGAIN = "sloth certs rotate --encryption-key"
 
@@ -41,7 +41,7 @@ class RotateOwnKeys:
         refuse_absent(cluster, "cannot change the key of Secrets")
         first = cluster.control_plane[0]
         if isinstance(able, HasEtcd):
-            yield from save(able.etcd_access(), first, "before-new-key")
+            yield from save_snapshot(able.etcd_access(), first, "before-new-key")
         more: bool | None = True
         while more:
             stage = able.rotate_secret_key(first, cluster)

@@ -15,7 +15,7 @@ from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import RotatesTokens
 from sloth.model.cluster import Cluster
 from sloth.model.join_tokens import JoinTokens, parse
-from sloth.model.phase import Each, Keep, PhaseRun
+from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.phases.quorum import guard_restart, other_server
 
@@ -61,6 +61,6 @@ class RotateTokens:
         return replace(cluster, record=(yield _keep(None)), changed=changed)
 
 
-def _keep(tokens: JoinTokens | None) -> Keep:
+def _keep(tokens: JoinTokens | None) -> UpdateRecord:
     kept = tokens.dump() if tokens else None
-    return Keep(change=lambda record: replace(record, join_tokens=kept))
+    return UpdateRecord(change=lambda record: replace(record, join_tokens=kept))

@@ -7,7 +7,7 @@ import stat
 import sys
 from pathlib import Path
 
-from sloth.files.folders import there
+from sloth.files.folders import folder_exists
 from sloth.operations.doctor.finding import Context, Finding
 
 _DISK = 12  # GiB: packages and node image 2, artifacts and their build 6, nodes and room to breathe
@@ -31,7 +31,7 @@ def data_dir(context: Context) -> Finding:
     """Check that the data directory is private and writable."""
     path, title = context.data_dir, "data directory is private"
     try:
-        if not there(path):
+        if not folder_exists(path):
             return Finding(id="data-dir", title=title, ok=True, detail=f"{path} will be created when needed")
     except OSError as error:
         return Finding(id="data-dir", title=title, ok=False, detail=str(error), hint=f"ls -ld {error.filename or path}")

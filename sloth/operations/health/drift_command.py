@@ -19,7 +19,7 @@ def show_drift(options: Options) -> Outcome:
     from sloth.runtime.spec import known_spec
 
     with run_context(options, known_spec(options), "plan", rehearse=True) as context:
-        found = look(context)
+        found = find_drift(context)
         name, version = context.loaded.spec.name, context.cluster().version
     severity = worst([Severity.HEALTHY, *(Severity.UNKNOWN if each.unread else Severity.WARNING for each in found)])
     data = {
@@ -31,7 +31,7 @@ def show_drift(options: Options) -> Outcome:
     return Outcome("Drift", data=data, show=lambda chosen: _show(data, chosen), exit=severity.exit, failure=_failure(found))
 
 
-def look(context: RunContext) -> list[Drifted]:
+def find_drift(context: RunContext) -> list[Drifted]:
     """Compare by a rehearsal, in the order of the layers."""
     from sloth.model.drift import Drifted
     from sloth.operations.health.drift_flow import phases

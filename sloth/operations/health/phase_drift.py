@@ -21,7 +21,7 @@ from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, SurveyMachines, Together
 from sloth.model.step import Do, Put, Result, Script, Step, Upload
 from sloth.node_setup.outbound import apt_settings
-from sloth.phases.mesh import in_force, view_of, with_mtu
+from sloth.phases.mesh import is_mesh_current, view_of, with_mtu
 from sloth.phases.server import working_server
 from sloth.phases.survey import providers
 
@@ -64,7 +64,7 @@ class MeshDrift:
             key = cluster.record.node(node.name).mesh_public_key
             if fact.get("mesh.public_key") != key:
                 self.tell(Drifted(layer="mesh", node=node.name, what="its mesh key differs from the record"))
-            elif not in_force(node, view, fact):
+            elif not is_mesh_current(node, view, fact):
                 self.tell(Drifted(layer="mesh", node=node.name, what="its peers differ from the record"))
         yield from _compare(self.title, "mesh", scripts, self.tell)
         return cluster

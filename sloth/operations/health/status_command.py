@@ -9,7 +9,7 @@ import typer
 from sloth.errors import UsageError
 from sloth.health.outcome import outcome_of
 from sloth.model.options import Options, Outcome
-from sloth.operations.health.status_common import Every, Watch, look, watched
+from sloth.operations.health.status_common import Every, Watch, check_cluster, watch_checks
 from sloth.runtime.command import verb
 
 Drift = Annotated[bool, typer.Option("--drift", help="Compare the cluster with the spec; changes nothing.")]
@@ -28,13 +28,13 @@ def register(app: typer.Typer) -> None:
 
             return show_drift(options)
         if watch:
-            return watched(options, lambda: show_status(options, quiet=True), every)
+            return watch_checks(options, lambda: show_status(options, quiet=True), every)
         return show_status(options)
 
 
 def show_status(options: Options, *, quiet: bool = False) -> Outcome:
     """Run the command. The exit code is that of the severity. Raises SlothError."""
-    data, report = look(options, "status", quiet=quiet)
+    data, report = check_cluster(options, "status", quiet=quiet)
     return outcome_of("Status", data, report, lambda chosen: _show(data, chosen))
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from sloth.hints import at_cluster, led
+from sloth.hints import with_cluster, with_options
 from sloth.model.options import Options, Outcome
 from sloth.runtime.run_command import show_outcome
 
@@ -27,7 +27,7 @@ Every = Annotated[float, typer.Option("--every", min=1.0, help="Seconds between 
 Look = Callable[[], Outcome]
 
 
-def look(options: Options, verb: str, *, quiet: bool = False) -> tuple[dict[str, Any], Report]:
+def check_cluster(options: Options, verb: str, *, quiet: bool = False) -> tuple[dict[str, Any], Report]:
     """Check the cluster; return the data and the report. Raises SlothError."""
     from sloth.runtime.context import run_context
     from sloth.runtime.spec import known_spec
@@ -38,7 +38,7 @@ def look(options: Options, verb: str, *, quiet: bool = False) -> tuple[dict[str,
 
 
 def look_from(context: RunContext, more: Sequence[Finding] = ()) -> tuple[dict[str, Any], Report]:
-    """Like `look`, within a running command. `more` = additional findings."""
+    """Like `check_cluster`, within a running command. `more` = additional findings."""
     from sloth.backup.record import summary
     from sloth.health.etcd import leader, members
     from sloth.health.mesh import pairs
@@ -52,7 +52,10 @@ def look_from(context: RunContext, more: Sequence[Finding] = ()) -> tuple[dict[s
     view = replace(view, switched_off=_is_switched_off(context, view))
     report = assess(view, more)
     report = Report(
-        findings=[replace(each, hint=led(at_cluster(each.hint, cluster.spec.name), context.options)) for each in report.findings]
+        findings=[
+            replace(each, hint=with_options(with_cluster(each.hint, cluster.spec.name), context.options))
+            for each in report.findings
+        ]
     )
     machines = {node.name: node.machine.address for node in cluster.nodes}
     data: dict[str, Any] = {
@@ -109,7 +112,7 @@ def _row(lease: Lease, view: View, machines: dict[str, str]) -> dict[str, Any]:
     }
 
 
-def watched(options: Options, once: Look, every: float, pause: Callable[[float], None] = time.sleep) -> Outcome:
+def watch_checks(options: Options, once: Look, every: float, pause: Callable[[float], None] = time.sleep) -> Outcome:
     """Repeat the check until Ctrl-C; return the last exit code."""
     from sloth.errors import Interrupted
 

@@ -8,11 +8,11 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from sloth.hints import led, typed
+from sloth.hints import for_shell, with_options
 from sloth.model.options import Options
 from sloth.terminal.console import print_table, stdout
 from sloth.terminal.severity import COLOURS, hints, overall, unhealthy
-from sloth.terminal.times import AHEAD, age, moment
+from sloth.terminal.times import AHEAD, age, format_time
 
 
 def findings(data: dict[str, Any], options: Options) -> None:
@@ -57,7 +57,7 @@ def show_problems(data: dict[str, Any], console: Console) -> None:
 
 def drift(data: dict[str, Any], options: Options) -> None:
     """What `status --drift` found, by layer."""
-    show_drift(data, stdout(options), led("sloth plan", options))
+    show_drift(data, stdout(options), with_options("sloth plan", options))
 
 
 def show_drift(data: dict[str, Any], console: Console, then: str = "sloth plan") -> None:
@@ -73,7 +73,7 @@ def show_drift(data: dict[str, Any], console: Console, then: str = "sloth plan")
         style = "yellow" if row["unread"] else ""
         table.add_row(*(Text(row[key], style=style) for key in ("layer", "node", "what", "detail")))
     print_table(console, table, shrink="DETAIL")
-    console.print(Text(f"next: {typed(then)}", style="yellow"))
+    console.print(Text(f"next: {for_shell(then)}", style="yellow"))
 
 
 def installed(data: dict[str, Any], options: Options) -> None:
@@ -85,10 +85,10 @@ def installed(data: dict[str, Any], options: Options) -> None:
 
 def ingress(data: dict[str, Any], options: Options) -> None:
     """One line for `sloth status`: where this machine reaches the cluster's ingress."""
-    doors = data.get("ingress")
-    if doors:
-        there = ", ".join(f"{scheme}://{place}" for scheme, place in doors.items() if place)
-        text = there or f"this machine has no ports for it yet: {led('sloth up', options)}"
+    addresses = data.get("ingress")
+    if addresses:
+        there = ", ".join(f"{scheme}://{place}" for scheme, place in addresses.items() if place)
+        text = there or f"this machine has no ports for it yet: {with_options('sloth up', options)}"
         stdout(options).print(f"\ningress: {text}", soft_wrap=True)
 
 
@@ -99,8 +99,8 @@ def proven(data: dict[str, Any], options: Options) -> None:
         return
     words = [f"last {age(known['age'])} ago" if known["age"] is not None else AHEAD] if known["name"] else []
     if known["verified"]:
-        words.append(f"verified {moment(known['verified']['at'])}")
+        words.append(f"verified {format_time(known['verified']['at'])}")
     if known["restored"]:
         restored = known["restored"]
-        words.append(f"last restore {moment(restored['at'])}: RTO {restored['rto']:g} s, RPO {age(restored['rpo'])}")
+        words.append(f"last restore {format_time(restored['at'])}: RTO {restored['rto']:g} s, RPO {age(restored['rpo'])}")
     stdout(options).print(f"\nbackup: {'; '.join(words)}", soft_wrap=True)

@@ -16,7 +16,7 @@ from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, Do, Result, Script, once
 from sloth.operations.images.archive import Archive
 from sloth.phases.loaded_images import LABEL, import_steps, mark, read_marks
-from sloth.phases.server import running
+from sloth.phases.server import require_running
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -100,7 +100,7 @@ def _chosen(cluster: Cluster, names: Collection[str]) -> Sequence[Node]:
     """Running nodes, or those with these names. Raises UsageError."""
     if not cluster.nodes:
         raise UsageError("usage/not-running", f"no node of {cluster.spec.name} is running", hint="sloth up")
-    return running(cluster, names) if names else cluster.nodes
+    return require_running(cluster, names) if names else cluster.nodes
 
 
 def ctr_of(distribution: Distribution) -> str:

@@ -75,13 +75,13 @@ def make_mirror(
 ) -> Outcome:
     """Create the mirror. Without a spec, it is for the output of `sloth init` and nothing is pinned. Raises SlothError."""
     from sloth.engine.bus import Bus
-    from sloth.runtime.artifacts import exact, fetch, mirror_dir, version_of, with_addons
+    from sloth.runtime.artifacts import fetch, mirror_dir, resolve_version, version_of, with_addons
     from sloth.runtime.context import views
     from sloth.runtime.spec import DEFAULT_SPEC, load, mirror_spec
 
     loaded = load(options) if options.files or DEFAULT_SPEC.is_file() else mirror_spec()
     loaded = with_addons(loaded, None)
-    wanted = exact(loaded.spec, version) if version else ""
+    wanted = resolve_version(loaded.spec, version) if version else ""
     kinds = _architectures(loaded, architectures)
     with Bus(views(options, quiet=False)) as bus:
         artifacts = fetch(
@@ -110,7 +110,7 @@ def make_mirror(
 
 def _architectures(loaded: Loaded, asked: Sequence[str]) -> list[str]:
     from sloth.artifacts.lock import read_lock
-    from sloth.runtime.architectures import expected
+    from sloth.runtime.architectures import expected_architectures
     from sloth.runtime.artifacts import lock_path
 
     if unknown := [each for each in asked if each not in ARCHITECTURES]:
@@ -120,7 +120,9 @@ def _architectures(loaded: Loaded, asked: Sequence[str]) -> list[str]:
             detail=f"known: {', '.join(ARCHITECTURES)}",
             hint="sloth mirror create --arch amd64 --arch arm64",
         )
-    return list(dict.fromkeys(asked or [*read_lock(lock_path(loaded)).architectures(), *expected(loaded.spec)] or [AMD64]))
+    return list(
+        dict.fromkeys(asked or [*read_lock(lock_path(loaded)).architectures(), *expected_architectures(loaded.spec)] or [AMD64])
+    )
 
 
 def serve_mirror(options: Options, *, bind: str, port: int, directory: Path | None) -> Outcome:

@@ -90,7 +90,7 @@ def replace_nodes(options: Options, names: Sequence[str], *, yes: bool, lose_vol
     """Run the command. Raises SlothError."""
     from sloth.cluster.up_command import bring_up
 
-    return bring_up(options, yes=yes, lose_volumes=lose_volumes, anew=list(dict.fromkeys(names)))
+    return bring_up(options, yes=yes, lose_volumes=lose_volumes, to_replace=list(dict.fromkeys(names)))
 
 
 def without(loaded: Loaded, record: Record, names: Sequence[str]) -> Edit:
@@ -140,14 +140,14 @@ def _grow(context: RunContext, change: Edit, *, lose_volumes: bool) -> Sequence[
 
 def _leave(context: RunContext, change: Edit, names: Sequence[str], *, yes: bool, lose_volumes: bool) -> Sequence[str]:
     """Plan, check quorum and volumes, ask, mark, write: in this order, so that a refusal changes nothing."""
-    from sloth.cluster.replace import may_leave
+    from sloth.cluster.replace import check_quorum_without
     from sloth.cluster.volume_loss import check_loss
-    from sloth.phases.leave_check import MarkLeaving, marked
+    from sloth.phases.leave_check import MarkLeaving, mark_leaving
     from sloth.phases.plan import plan
     from sloth.runtime.prompts import confirm
 
-    going = plan(change.loaded.spec, marked(context.record, names)).remove
-    context.run(may_leave(context.tools, names), context.cluster(as_recorded=True))
+    going = plan(change.loaded.spec, mark_leaving(context.record, names)).remove
+    context.run(check_quorum_without(context.tools, names), context.cluster(as_recorded=True))
     loss = check_loss(context, [lease.name for lease in going], allowed=lose_volumes)
     if not yes:
         confirm(f"{loss.text}These nodes will be drained and deleted: {', '.join(names)} ({'; '.join(change.notes)}). Continue?")

@@ -17,7 +17,7 @@ from sloth.runtime.command import verb
 if TYPE_CHECKING:
     from sloth.model.cluster import Cluster
     from sloth.model.node import Node
-    from sloth.phases.run_command import Said
+    from sloth.phases.run_command import CommandResult
 
 Role = Annotated[
     Literal["control-plane", "worker"] | None, typer.Option("--role", help="Only nodes with this role.", show_default=False)
@@ -58,7 +58,7 @@ def run_everywhere(
     options: Options, text: str, chosen: tuple[str, Sequence[str], Sequence[str]], *, width: int = 64, seconds: float = 300.0
 ) -> Outcome:
     """Run the command. `chosen` = role, pools and nodes; empty ones select all. Raises SlothError."""
-    from sloth.phases.looks import reach
+    from sloth.phases.looks import connect_phases
     from sloth.phases.run_command import RunCommand
     from sloth.runtime.context import run_context
     from sloth.runtime.prompts import say
@@ -69,7 +69,7 @@ def run_everywhere(
     with run_context(options, known_spec(options), "nodes-exec") as context:
         context.adapters.stop.verb = "nodes exec"
         phase = RunCommand(lambda cluster: choose(cluster, *chosen), text, seconds=seconds, width=width)
-        cluster = context.run([*reach(context.tools), phase], context.cluster(as_recorded=True))
+        cluster = context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))
     rows = [_row(said) for said in phase.said]
     worst = max((said.exit for said in phase.said), default=0)
     data = {"cluster": cluster.spec.name, "nodes": rows, "worst": worst}
@@ -93,7 +93,7 @@ def _given_input() -> bool:
 
 def choose(cluster: Cluster, role: str, pools: Sequence[str], names: Sequence[str]) -> list[Node]:
     """Running nodes that match all filters. Raises UsageError if one of `names` is not running, or none matches."""
-    from sloth.phases.server import running
+    from sloth.phases.server import require_running
 
     known = {lease.pool for lease in cluster.record.leases}
     strange = [pool for pool in pools if pool not in known]
@@ -104,14 +104,14 @@ def choose(cluster: Cluster, role: str, pools: Sequence[str], names: Sequence[st
             detail=f"pools with nodes: {', '.join(sorted(known)) or 'none'}",
             hint="sloth nodes list",
         )
-    among = running(cluster, names) if names else list(cluster.nodes)
+    among = require_running(cluster, names) if names else list(cluster.nodes)
     fit = [node for node in among if (not role or node.role == role) and (not pools or node.lease.pool in pools)]
     if not fit:
         raise UsageError("usage/no-node", f"no running node of {cluster.spec.name} matches", hint="sloth nodes list")
     return fit
 
 
-def _row(said: Said) -> dict[str, Any]:
+def _row(said: CommandResult) -> dict[str, Any]:
     error = said.error.summary if said.error else ""
     return {"node": said.node, "exit": said.exit, "stdout": said.out, "stderr": said.err, "error": error}
 

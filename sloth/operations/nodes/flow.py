@@ -7,27 +7,27 @@ from collections.abc import Collection, Sequence
 from sloth.model.phase import Phase
 from sloth.operations.nodes.phase_cordon import Cordon, Drain, Uncordon
 from sloth.operations.nodes.phase_reboot import Reboot
-from sloth.phases.looks import look, reach
+from sloth.phases.looks import connect_phases, find_server_phases
 from sloth.phases.tools import Tools
 
 
 def cordon(tools: Tools, names: Sequence[str]) -> list[Phase]:
     """Mark nodes as unschedulable."""
-    return [*reach(tools), Cordon(tuple(names))]
+    return [*connect_phases(tools), Cordon(tuple(names))]
 
 
 def uncordon(tools: Tools, names: Sequence[str]) -> list[Phase]:
     """Mark nodes as schedulable."""
-    return [*reach(tools), Uncordon(tuple(names))]
+    return [*connect_phases(tools), Uncordon(tuple(names))]
 
 
 def drain(tools: Tools, names: Sequence[str], *, seconds: float = 0.0, force: Collection[str] = ()) -> list[Phase]:
     """Evict all pods from these nodes."""
-    return [*look(tools), Drain(tools.distribution, tuple(names), seconds, tuple(force))]
+    return [*find_server_phases(tools), Drain(tools.distribution, tuple(names), seconds, tuple(force))]
 
 
 def reboot(
     tools: Tools, names: Sequence[str], *, seconds: float = 0.0, force: Collection[str] = (), accept_outage: bool = False
 ) -> list[Phase]:
     work = Reboot(tools.distribution, tools.login_for, tuple(names), seconds, tuple(force), accept_outage)
-    return [*look(tools), work]
+    return [*find_server_phases(tools), work]

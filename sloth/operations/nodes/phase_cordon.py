@@ -12,8 +12,8 @@ from sloth.errors import SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Api, PhaseRun
 from sloth.node_setup.kubectl.api import unknown
-from sloth.phases.drain import emptied
-from sloth.phases.server import doors_to, members, server_of
+from sloth.phases.drain import drain_if_alive
+from sloth.phases.server import api_servers, require_members, server_of
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -55,9 +55,9 @@ class Drain:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Cordon and drain. Raises KubernetesError that names blocking budgets."""
-        for name in members(cluster, self.names):
+        for name in require_members(cluster, self.names):
             server = server_of(cluster, avoid=(name,))
-            lives = yield from emptied(
+            lives = yield from drain_if_alive(
                 self.distribution, server, name, cluster, ready=False, seconds=self.seconds, budgets=self.force
             )
             if lives is None:
@@ -67,8 +67,8 @@ class Drain:
 
 
 def _marked(cluster: Cluster, names: Collection[str], *, on: bool) -> PhaseRun:
-    servers = doors_to(cluster)
-    for name in members(cluster, names):
+    servers = api_servers(cluster)
+    for name in require_members(cluster, names):
         title = f"{'cordon' if on else 'uncordon'} {name}"
         yield Api(title=title, node=name, servers=servers, work=partial(_mark, name, on))
     return replace(cluster, changed=cluster.changed | frozenset(names))

@@ -12,17 +12,17 @@ from sloth.errors import ConnectError, InternalError
 from sloth.etcd.steps import wait_healthy
 from sloth.model.cluster import Cluster
 from sloth.model.node import Login, Machine, Node
-from sloth.model.phase import Connect, Each, MakeMachines, Order, PhaseRun, Say, SurveyMachines, Together
+from sloth.model.phase import Each, MakeMachines, Order, PhaseRun, Say, SurveyMachines, Together, UseLogins
 from sloth.model.record import Record
 from sloth.model.step import Ask, Do, Result, Script, Step, Wait
 from sloth.node_setup.kubectl.api import KUBELET_PORT, unknown, wait_api, wait_ready
 from sloth.node_setup.kubectl.cordon import release
 from sloth.node_setup.restarted import until_reported
-from sloth.phases.connect import accepted
-from sloth.phases.drain import emptied
+from sloth.phases.connect import accepted_host_keys
+from sloth.phases.drain import drain_if_alive
 from sloth.phases.machines import node_of, request
 from sloth.phases.quorum import guard_pause
-from sloth.phases.server import kubectl_of, running, server_of
+from sloth.phases.server import kubectl_of, require_running, server_of
 
 WHY = "reboot"  # in the note on the cordoned node
 # Seconds to go on trying to log in, attempt after attempt. Between two, the provider is asked whether the machine is off: some
@@ -49,7 +49,7 @@ class Reboot:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """One after the other; stops at the first failure. Raises SlothError."""
-        running(cluster, self.names)
+        require_running(cluster, self.names)
         for name in dict.fromkeys(self.names):
             cluster = yield from self._one(cluster.node(name), cluster)
         return cluster
@@ -71,7 +71,7 @@ class Reboot:
         return cluster
 
     def _empty(self, name: str, server: Node, cluster: Cluster) -> Generator[Order, Any, None]:
-        lives = yield from emptied(
+        lives = yield from drain_if_alive(
             self.distribution, server, name, cluster, ready=False, seconds=self.seconds, budgets=self.force, why=WHY
         )
         if lives is None:
@@ -81,7 +81,7 @@ class Reboot:
         """Log in until the machine has rebooted; its provider starts it if it stays off. Returns its new state."""
         error: Exception = InternalError("engine/no-login", f"{node.name} was not attempted", hint="sloth up --debug")
         for patience in _PATIENCE:
-            yield Connect(logins=(replace(self._login(node, cluster), patience=patience),))
+            yield UseLogins(logins=(replace(self._login(node, cluster), patience=patience),))
             answers = yield Each(title=f"wait for {node.name}", scripts={node.name: self._booted(node, before)}, gather=True)
             if isinstance(answers[node.name], str):
                 return node, answers[node.name]
@@ -102,7 +102,7 @@ class Reboot:
 
     def _login(self, node: Node, cluster: Cluster) -> Login:
         login = self.login_for(node, cluster.record)
-        return replace(login, host_keys=accepted(cluster.record.node(node.name)) or login.host_keys)
+        return replace(login, host_keys=accepted_host_keys(cluster.record.node(node.name)) or login.host_keys)
 
     def _back(self, node: Node, boot: str, time: str, kubectl: str) -> Script[None]:
         steps: list[Step] = [wait_api(kubectl, 180.0)]

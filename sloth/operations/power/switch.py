@@ -12,12 +12,12 @@ from sloth.errors import UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options, Outcome
 from sloth.model.phase import Phase, PhaseRun
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
-from sloth.phases.nothing_under_way import NothingUnderWay
-from sloth.phases.server import running, server_of
-from sloth.phases.settle import Settle
+from sloth.phases.nothing_under_way import RequireNoRestore
+from sloth.phases.server import require_running, server_of
+from sloth.phases.settle import ClusterServices
 from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 from sloth.runtime.artifacts import with_addons
@@ -30,7 +30,7 @@ def stop_cluster(options: Options) -> Outcome:
     with run_context(options, known_spec(options), "stop") as context:
         stopped = [name for machines in _stoppable(context, "stop") for name in machines.stop_all()]
         name = context.record.cluster
-    state = f"{counted(len(stopped), 'node')} stopped" if stopped else "already stopped"
+    state = f"{pluralize(len(stopped), 'node')} stopped" if stopped else "already stopped"
     return Outcome("Stopped", data={"cluster": name, "stopped": stopped}, text=f"{name}: {state}\nnext: sloth start")
 
 
@@ -46,18 +46,18 @@ def start_cluster(options: Options) -> Outcome:
     name, nodes = cluster.spec.name, [node.name for node in cluster.nodes]
     news = f"started: {', '.join(started)}" if started else "already running"
     data = {"cluster": name, "started": started, "nodes": nodes, "seconds": seconds}
-    return Outcome("Started", data=data, text=f"{name}: {counted(len(nodes), 'node')} Ready; {news} ({seconds} s)")
+    return Outcome("Started", data=data, text=f"{name}: {pluralize(len(nodes), 'node')} Ready; {news} ({seconds} s)")
 
 
 def _phases(tools: Tools) -> list[Phase]:
     return [
-        NothingUnderWay(),
+        RequireNoRestore(),
         Survey(),
         _RequireMembers(),
         Connect(tools.login_for, rotate=False),
         Inspect(tools.distribution),
         _RequireServer(),
-        Settle(tools.distribution),
+        ClusterServices(tools.distribution),
     ]
 
 
@@ -69,7 +69,7 @@ class _RequireMembers:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         names = [lease.name for lease in cluster.record.leases]
-        running(cluster, names)
+        require_running(cluster, names)
         if unfinished := [name for name in names if not cluster.record.node(name).joined]:
             raise UsageError("usage/not-running", f"{', '.join(unfinished)} never joined the cluster", hint="sloth up")
         return cluster
@@ -78,7 +78,7 @@ class _RequireMembers:
 
 @dataclass(frozen=True)
 class _RequireServer:
-    """`Settle` would wait for nothing without one."""
+    """`ClusterServices` would wait for nothing without one."""
 
     title: str = "Find a control-plane node"
 

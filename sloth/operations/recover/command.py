@@ -10,7 +10,7 @@ import typer
 
 from sloth.errors import KubernetesError
 from sloth.model.options import Options, Outcome
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 from sloth.runtime.command import LoseVolumes, verb
 
 if TYPE_CHECKING:
@@ -38,11 +38,11 @@ def register(app: typer.Typer) -> None:
         options: Options, *, dry_run: DryRun = False, yes: Yes = False, replace: Replace = None, lose_volumes: LoseVolumes = False
     ) -> Outcome:
         """Find problems of a cluster, show the repairs, and run them after a confirmation."""
-        return recover_cluster(options, dry_run=dry_run, yes=yes, anew=replace or (), lose_volumes=lose_volumes)
+        return recover_cluster(options, dry_run=dry_run, yes=yes, to_replace=replace or (), lose_volumes=lose_volumes)
 
 
 def recover_cluster(
-    options: Options, *, dry_run: bool = False, yes: bool = False, anew: Sequence[str] = (), lose_volumes: bool = False
+    options: Options, *, dry_run: bool = False, yes: bool = False, to_replace: Sequence[str] = (), lose_volumes: bool = False
 ) -> Outcome:
     """Run the command. Raises SlothError. Never makes decisions that could destroy data."""
     from sloth.cluster.volume_loss import find_loss, lost_earlier, with_advice
@@ -54,7 +54,7 @@ def recover_cluster(
     loaded = known_spec(options)
     with run_context(options, loaded, "recover", lock=not dry_run) as context:
         found = _diagnosis(context)
-        plan = [problem for problem in found if _doable(problem, anew)]
+        plan = [problem for problem in found if _doable(problem, to_replace)]
         if not found or dry_run:
             return _outcome(context, found, left=found, loss=find_loss(context, _losing_disks(context, found)))
         if not plan:
@@ -84,9 +84,11 @@ def _losing_disks(context: RunContext, problems: Sequence[Problem]) -> list[str]
     return list(dict.fromkeys(names))
 
 
-def _doable(problem: Problem, anew: Sequence[str]) -> bool:
+def _doable(problem: Problem, to_replace: Sequence[str]) -> bool:
     """Whether it can be repaired now. A node that does not answer may have the only copy of data, so it must be named."""
-    return problem.cure in ("services", "certificates", "member", "up") or (problem.cure == "replace" and problem.node in anew)
+    return problem.cure in ("services", "certificates", "member", "up") or (
+        problem.cure == "replace" and problem.node in to_replace
+    )
 
 
 def _diagnosis(context: RunContext) -> list[Problem]:
@@ -99,7 +101,7 @@ def _diagnosis(context: RunContext) -> list[Problem]:
 
 def _cure(context: RunContext, plan: Sequence[Problem], *, lose_volumes: bool) -> list[Volume]:
     """Run the repairs; return the volumes that were lost with removed nodes."""
-    from sloth.cluster.replace import leaving
+    from sloth.cluster.replace import plan_removal
     from sloth.cluster.volume_loss import check_loss
     from sloth.operations.recover import flow as recover
 
@@ -117,7 +119,7 @@ def _cure(context: RunContext, plan: Sequence[Problem], *, lose_volumes: bool) -
         context.run(recover.members(context.tools, of("member")), context.cluster(as_recorded=True))
     if of("replace"):
         check_loss(context, _losing_disks(context, plan), allowed=lose_volumes)
-        return up(leaving(context.cluster(), of("replace"))) + up(context.cluster())
+        return up(plan_removal(context.cluster(), of("replace"))) + up(context.cluster())
     return up(_as_it_was(context)) if of("up") or of("member") else []
 
 
@@ -149,7 +151,7 @@ _WORDS = {
 def _by_hand(found: Sequence[Problem]) -> KubernetesError:
     return KubernetesError(
         "recover/needs-decision",
-        f"{counted(len(found), 'problem')} cannot be repaired without a decision",
+        f"{pluralize(len(found), 'problem')} cannot be repaired without a decision",
         detail=_listed(found),
         where=found[0].node,
         hint=found[0].command,

@@ -12,7 +12,7 @@ from typing import Literal
 
 from sloth.health import certificates
 from sloth.health.damage import damage
-from sloth.health.etcd import at, members, standing
+from sloth.health.etcd import find_member, members, responding_nodes
 from sloth.health.view import SILENT, WORDS, View
 
 Kind = Literal[
@@ -20,7 +20,7 @@ Kind = Literal[
     "node-silent", "authority-expired", "member-damaged", "member-missing", "mesh-cut",
 ]  # fmt: skip
 # services: start them; certificates: renew them; member: take the node out, and have it join without its data; up: the phases of
-# `up`, for the nodes of the record; replace: make the node anew
+# `up`, for the nodes of the record; replace: recreate the node
 Repair = Literal["services", "certificates", "member", "up", "replace", "by-hand"]
 ORDER: Mapping[Repair, int] = {"by-hand": 0, "services": 1, "certificates": 2, "member": 3, "up": 4, "replace": 5}
 
@@ -60,7 +60,7 @@ def _quorum(case: Snapshot) -> list[Problem]:
     well = sum(each.answered for each in voters)
     needed = len(voters) // 2 + 1
     servers = [lease.name for lease in case.view.servers if lease.name in case.members]
-    up = standing(case.view)
+    up = responding_nodes(case.view)
     if voters and well < needed <= len(up):
         why = "they cannot reach each other over the mesh, or have just started"
         cause = f"etcd has no quorum, but {len(up)} of {len(voters)} members are running: {why}"
@@ -100,14 +100,14 @@ def _services(case: Snapshot) -> list[Problem]:
 def _members(case: Snapshot) -> list[Problem]:
     """Members that no restart can fix, on otherwise healthy nodes: the others have all confirmed data."""
     known = members(case.view)
-    listed, up = any(each.peers for each in known), standing(case.view)
+    listed, up = any(each.peers for each in known), responding_nodes(case.view)
     found = []
     for lease in case.view.servers if listed else ():
         name, fact = lease.name, case.view.fact(lease.name)
         works = case.view.answered(name) and fact.get("kube.state") == "joined" and not _stands_still(case, name)
         if not works or name not in case.members:
             continue
-        own = at(known, lease.mesh_address)
+        own = find_member(known, lease.mesh_address)
         silent = own is not None and not own.answered
         sign = damage(fact.get(WORDS)) if silent else ""
         if own is None:

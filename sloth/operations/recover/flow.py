@@ -8,7 +8,7 @@ from sloth.certificates.renew import RenewCertificates
 from sloth.cluster.up import phases as up
 from sloth.model.phase import Phase
 from sloth.operations.recover.diagnosis import Problem
-from sloth.operations.recover.phase import Diagnose, StartServices, TakeOutMembers
+from sloth.operations.recover.phase import Diagnose, RemoveDamagedMembers, StartServices
 from sloth.phases.connect import Connect
 from sloth.phases.health_probe import HealthProbe
 from sloth.phases.inspect import Inspect
@@ -42,7 +42,7 @@ def certificates(tools: Tools, names: Sequence[str]) -> list[Phase]:
 def members(tools: Tools, names: Sequence[str]) -> list[Phase]:
     """Remove these control-plane nodes from etcd and Kubernetes and move their data aside; `again` rejoins them."""
     look: list[Phase] = [Survey(), Connect(tools.login_for, rotate=False), Inspect(tools.distribution, lenient=True)]
-    return [*look, TakeOutMembers(tools.distribution, names)]
+    return [*look, RemoveDamagedMembers(tools.distribution, names)]
 
 
 def again(tools: Tools) -> list[Phase]:

@@ -7,19 +7,19 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
 from sloth.contracts.distribution import Distribution
-from sloth.contracts.saves import able
+from sloth.contracts.saves import require_backups
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, SurveyMachines, Together
 from sloth.model.step import Script, Step
 from sloth.operations.recover.diagnosis import Problem, Snapshot, diagnose
-from sloth.phases.drain import emptied
+from sloth.phases.drain import drain_if_alive
 from sloth.phases.health_probe import view_of
-from sloth.phases.mesh import in_force, with_mtu
+from sloth.phases.mesh import is_mesh_current, with_mtu
 from sloth.phases.mesh import view_of as mesh_view
 from sloth.phases.prepare import STAMP, managed_paths
 from sloth.phases.quorum import guard
 from sloth.phases.server import server_of
-from sloth.phases.stamp import stamped
+from sloth.phases.stamp import with_stamp
 from sloth.phases.survey import providers
 
 
@@ -55,7 +55,7 @@ def _moved(cluster: Cluster) -> set[str]:
     return {
         node.name
         for node in cluster.nodes
-        if cluster.fact(node.name).get("mesh.public_key") and not in_force(node, view, cluster.fact(node.name))
+        if cluster.fact(node.name).get("mesh.public_key") and not is_mesh_current(node, view, cluster.fact(node.name))
     }
 
 
@@ -72,13 +72,13 @@ class StartServices:
         for node in cluster.nodes:
             if node.name in self.names:
                 steps = list(self.distribution.prepare(node, with_mtu(cluster).at(node.name)))
-                scripts[node.name] = _list(stamped(STAMP, steps, managed_paths(steps)))
+                scripts[node.name] = _list(with_stamp(STAMP, steps, managed_paths(steps)))
         yield Each(title=self.title, scripts=scripts)
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
 
 
 @dataclass(frozen=True)
-class TakeOutMembers:
+class RemoveDamagedMembers:
     """Remove control-plane nodes whose etcd is damaged, but keep their machines, so that `up` joins them again.
 
     Checks the quorum and saves a snapshot, as for any removal; moves the remaining data aside on the node. Skips parts that an
@@ -91,11 +91,11 @@ class TakeOutMembers:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """One after the other. Raises KubernetesError `etcd/quorum`, UsageError."""
-        saves = able(self.distribution)
+        saves = require_backups(self.distribution)
         for node in [node for node in cluster.control_plane if node.name in self.names]:
             server = server_of(cluster, avoid=self.names)
             yield from guard(self.distribution, server, [node.name], cluster)
-            yield from emptied(self.distribution, server, node.name, cluster)
+            yield from drain_if_alive(self.distribution, server, node.name, cluster)
             out = self.distribution.evict(server, node.name, cluster)
             yield Each(title=f"remove the member of {node.name}", scripts={server.name: out})
             yield Each(title=f"move the data of {node.name} aside", scripts={node.name: saves.halt(node, cluster)})

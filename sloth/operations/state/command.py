@@ -14,7 +14,7 @@ from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
 
 if TYPE_CHECKING:
-    from sloth.contracts.state import Kept, Version
+    from sloth.contracts.state import StoredState, Version
     from sloth.model.record import Record
 
 Revision = Annotated[
@@ -187,7 +187,7 @@ def export_record(options: Options, file: Path, revision: int, *, reveal: bool, 
     )
 
 
-def _have_backup_key(state: Kept, name: str) -> None:
+def _have_backup_key(state: StoredState, name: str) -> None:
     """Create the backup key if there is none, so that this export can decrypt later backups."""
     from sloth.backup.keys import make_keys
     from sloth.backup.record import keyring, with_keys
@@ -267,7 +267,7 @@ def roll_back(options: Options, revision: int, *, yes: bool) -> Outcome:
     return Outcome("StateRollback", data=data, text=text, warnings=warnings)
 
 
-def _forgotten(state: Kept, record: Record) -> tuple[str, ...]:
+def _forgotten(state: StoredState, record: Record) -> tuple[str, ...]:
     """Warning about nodes whose host keys are in the current record but not in this one."""
     from sloth.errors import StateError
     from sloth.runtime.prompts import say
@@ -286,7 +286,7 @@ def _forgotten(state: Kept, record: Record) -> tuple[str, ...]:
 
 
 @contextmanager
-def _locked(state: Kept, verb: str) -> Iterator[None]:
+def _locked(state: StoredState, verb: str) -> Iterator[None]:
     state.lock(verb)
     try:
         yield

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from sloth.contracts.state import History
 from sloth.errors import StateError, UsageError
-from sloth.files.durable import create_file, explained
+from sloth.files.durable import create_file, explain_write_errors
 from sloth.install_hints import upgrade_hint
 from sloth.model.record import SCHEMA, Record
 from sloth.state.encryption import is_sealed
@@ -16,7 +16,7 @@ from sloth.state.record_json import NewerRecord, dump, parse
 
 def write_export(path: Path, data: bytes) -> None:
     """Create a file with mode 0600. Raises UsageError if it exists, StateError if it cannot be written."""
-    with explained(path.parent):
+    with explain_write_errors(path.parent):
         try:
             create_file(path, data)
         except FileExistsError as error:

@@ -13,7 +13,7 @@ from pathlib import Path
 from shlex import quote
 
 from sloth import __version__
-from sloth.phases.run_command import Said
+from sloth.phases.run_command import CommandResult
 
 _SECTION = re.compile(r"^=== (\S+)\n(.*?)(?=^=== \S+\n|\Z)", re.MULTILINE | re.DOTALL)
 _LOGS = 5  # the newest ones of this machine
@@ -25,7 +25,7 @@ def script(kubectl: str, lines: int) -> str:
     return f"LINES={lines}\nKUBECTL={quote(kubectl)}\n{text}"
 
 
-def of_nodes(answers: Sequence[Said]) -> Iterator[tuple[str, str]]:
+def of_nodes(answers: Sequence[CommandResult]) -> Iterator[tuple[str, str]]:
     """Name and text of each node's files; the error of a node that did not answer."""
     for said in answers:
         if said.error or said.exit:

@@ -20,7 +20,7 @@ from sloth.runtime.command import verb
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
     from sloth.model.secret import Secret
-    from sloth.phases.run_command import Said
+    from sloth.phases.run_command import CommandResult
 
 VARIABLE = "SLOTH_SUPPORT_PASSPHRASE"
 
@@ -78,13 +78,13 @@ def create_file_for(options: Options, file: Path | None, lines: int) -> Outcome:
     return Outcome("SupportFile", data=data, text="\n".join(lines_of_text), warnings=warnings)
 
 
-def _ask_nodes(options: Options, loaded: Loaded, lines: int) -> tuple[list[Said], str, tuple[str, ...]]:
+def _ask_nodes(options: Options, loaded: Loaded, lines: int) -> tuple[list[CommandResult], str, tuple[str, ...]]:
     """What the nodes printed, the findings of `sloth health`, and warnings: a broken cluster is what these files are for."""
     from sloth.contracts.lifecycle import HasKubectl
     from sloth.health.report import assess
     from sloth.operations.support.collect import script
     from sloth.phases.health_probe import HealthProbe, view_of
-    from sloth.phases.looks import reach
+    from sloth.phases.looks import connect_phases
     from sloth.phases.run_command import RunCommand
     from sloth.runtime.context import run_context
     from sloth.runtime.prompts import say
@@ -96,7 +96,9 @@ def _ask_nodes(options: Options, loaded: Loaded, lines: int) -> tuple[list[Said]
             distribution = context.tools.distribution
             kubectl = distribution.kubectl() if isinstance(distribution, HasKubectl) else ""
             phase.command = script(kubectl, lines)
-            cluster = context.run([*reach(context.tools), phase, HealthProbe(distribution)], context.cluster(as_recorded=True))
+            cluster = context.run(
+                [*connect_phases(context.tools), phase, HealthProbe(distribution)], context.cluster(as_recorded=True)
+            )
             findings = assess(view_of(cluster, distribution, time.time()), ()).findings
             health = json.dumps([finding.as_dict() for finding in findings], indent=2)
     except (SlothError, ManyErrors) as error:

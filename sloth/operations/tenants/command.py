@@ -101,7 +101,7 @@ def _client(options: Options) -> Iterator[Client]:
 def create_tenant(options: Options, name: str, file: Path | None, flags: Mapping[str, Any], *, yes: bool) -> Outcome:
     """Run the command. Raises SlothError."""
     from sloth.operations.tenants import live, table
-    from sloth.operations.tenants.wish import tenant
+    from sloth.operations.tenants.spec import tenant
     from sloth.runtime.prompts import confirm
 
     wanted = tenant(name, file, flags)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from sloth.errors import KubernetesError, UsageError
 from sloth.model.limits import stretched
 from sloth.operations.tenants.objects import LABEL, QUOTA, ROLES, Object, objects
-from sloth.operations.tenants.wish import Tenant
+from sloth.operations.tenants.spec import Tenant
 
 if TYPE_CHECKING:
     from sloth.kube import Client

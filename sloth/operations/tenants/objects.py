@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from importlib.resources import files
 from typing import Any
 
-from sloth.operations.tenants.wish import Tenant
+from sloth.operations.tenants.spec import Tenant
 
 LABEL = "sloth.dev/tenant"
 QUOTA = "tenant"
@@ -35,21 +35,21 @@ def _object(tenant: Tenant, api: str, kind: str, name: str, **body: Any) -> Obje
 
 def _namespace(tenant: Tenant) -> Object:
     made = _object(tenant, "v1", "Namespace", tenant.name)
-    level = tenant.wish["podSecurity"]
+    level = tenant.spec["podSecurity"]
     made["metadata"]["labels"] |= {f"pod-security.kubernetes.io/{mode}": level for mode in ("enforce", "warn")}
     return made
 
 
 def _limits(tenant: Tenant) -> Iterator[Object]:
-    wish = tenant.wish
+    spec = tenant.spec
     hard = {
-        "requests.cpu": wish["cpu"], "requests.memory": wish["memory"], "requests.storage": wish["storage"],
-        "pods": str(wish["pods"]), "services.loadbalancers": str(wish["loadBalancers"]),
+        "requests.cpu": spec["cpu"], "requests.memory": spec["memory"], "requests.storage": spec["storage"],
+        "pods": str(spec["pods"]), "services.loadbalancers": str(spec["loadBalancers"]),
     }  # fmt: skip
     yield _object(tenant, "v1", "ResourceQuota", QUOTA, spec={"hard": hard})
     # With a quota the API refuses containers that name no requests, so they get these.
-    most = {"memory": wish["memory"]}
-    each = {"type": "Container", "defaultRequest": dict(wish["container"]), "default": most, "max": most}
+    most = {"memory": spec["memory"]}
+    each = {"type": "Container", "defaultRequest": dict(spec["container"]), "default": most, "max": most}
     yield _object(tenant, "v1", "LimitRange", QUOTA, spec={"limits": [each]})
 
 
@@ -63,9 +63,9 @@ def _roles(tenant: Tenant) -> Iterator[Object]:
     for role, members in ROLES.items():
         allowed = [*allowed, *rules[role]]
         yield _object(tenant, f"{_RBAC}/v1", "Role", role, rules=allowed)
-        if tenant.wish[members]:
+        if tenant.spec[members]:
             reference = {"apiGroup": _RBAC, "kind": "Role", "name": role}
-            subjects = [subject(each) for each in tenant.wish[members]]
+            subjects = [subject(each) for each in tenant.spec[members]]
             yield _object(tenant, f"{_RBAC}/v1", "RoleBinding", members, roleRef=reference, subjects=subjects)
 
 
@@ -75,10 +75,10 @@ def _networks(tenant: Tenant) -> Iterator[Object]:
     yield _policy(tenant, "allow-inside", ingress=[{"from": here}], egress=[{"to": here}], policyTypes=["Ingress", "Egress"])
     dns = {"to": [_space("kube-system")], "ports": [{"protocol": protocol, "port": 53} for protocol in ("UDP", "TCP")]}
     yield _policy(tenant, "allow-dns", egress=[dns], policyTypes=["Egress"])
-    if tenant.wish["allowFrom"]:
-        others = [_space(name) for name in tenant.wish["allowFrom"]]
+    if tenant.spec["allowFrom"]:
+        others = [_space(name) for name in tenant.spec["allowFrom"]]
         yield _policy(tenant, "allow-from", ingress=[{"from": others}], policyTypes=["Ingress"])
-    if tenant.wish["internet"]:
+    if tenant.spec["internet"]:
         outside = [{"ipBlock": {"cidr": "0.0.0.0/0", "except": _INSIDE}}]
         yield _policy(tenant, "allow-internet", egress=[{"to": outside}], policyTypes=["Egress"])
 

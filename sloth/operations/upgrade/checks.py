@@ -8,14 +8,14 @@ from types import MappingProxyType
 from sloth.model.versions import minor, minor_text, parse, skew_problems
 from sloth.operations.upgrade import addons, extensions
 from sloth.operations.upgrade.finding import Finding, blocks, unknown, warns
-from sloth.operations.upgrade.look import Budget, Seen
+from sloth.operations.upgrade.look import Budget, Inspection
 from sloth.operations.upgrade.removed_apis import Removed
 
 _OLD = 24 * 3600.0  # seconds after which a snapshot is worth a word
 
 
 def findings(
-    seen: Seen,
+    seen: Inspection,
     *,
     names: Mapping[str, str],
     silent: Sequence[str],
@@ -44,7 +44,7 @@ def findings(
     return sorted(found, key=lambda each: ("blocks", "unknown", "warns").index(each.level))
 
 
-def _nodes(seen: Seen, names: Mapping[str, str], silent: Sequence[str], unit: str) -> list[Finding]:
+def _nodes(seen: Inspection, names: Mapping[str, str], silent: Sequence[str], unit: str) -> list[Finding]:
     found = []
     for name, address in names.items():
         node = seen.nodes.get(name)
@@ -66,7 +66,7 @@ def _nodes(seen: Seen, names: Mapping[str, str], silent: Sequence[str], unit: st
     ]
 
 
-def _skew(seen: Seen, target: str) -> list[Finding]:
+def _skew(seen: Inspection, target: str) -> list[Finding]:
     servers = [version for version in seen.servers.values() if version]
     kubelets = [node.version for node in seen.nodes.values()]
     return [blocks("skew", text, "sloth status shows every node's version") for text in skew_problems(servers, kubelets, target)]
@@ -122,7 +122,7 @@ def age(seconds: float) -> str:
     return f"{minutes} min" if minutes < 120 else f"{minutes // 60} h" if minutes < 2880 else f"{minutes // 1440} days"
 
 
-def unfinished(seen: Seen, names: Mapping[str, str], target: str) -> list[str]:
+def unfinished(seen: Inspection, names: Mapping[str, str], target: str) -> list[str]:
     """What is missing until every node runs the target and is schedulable; empty when the upgrade is complete."""
     found = []
     for name, address in names.items():

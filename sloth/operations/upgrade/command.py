@@ -58,26 +58,26 @@ def register(group: typer.Typer) -> None:
         yes: Yes = False,
     ) -> Outcome:
         """Upgrade the control planes one by one, then the workers. Stops at the first problem."""
-        return bring(options, to=to, resume=resume, canary=canary, batch=batch, yes=yes)
+        return apply_upgrade(options, to=to, resume=resume, canary=canary, batch=batch, yes=yes)
 
 
 def show_plan(options: Options, *, to: str = "", exit_code: bool = False) -> Outcome:
     """Run the command. Raises SlothError."""
-    from sloth.operations.upgrade.flow import look
+    from sloth.operations.upgrade.flow import plan_phases
     from sloth.runtime.context import run_context
     from sloth.runtime.spec import known_spec
 
     loaded = known_spec(options)
     with run_context(options, loaded, "upgrade-plan", lock=False) as context:
         data = _plan(
-            context.run(look(context.tools), _towards(context, _target(context, to) or _proposed(context))), pace(loaded)
+            context.run(plan_phases(context.tools), _towards(context, _target(context, to) or _proposed(context))), pace(loaded)
         )
     blocked = any(each["level"] == "blocks" for each in data["findings"])
     code = BLOCKED if blocked else CHANGES if exit_code and data["to"] != data["from"] else 0
     return Outcome("UpgradePlan", data=data, show=lambda chosen: _show(data, chosen), exit=code)
 
 
-def bring(options: Options, *, to: str, resume: bool, canary: bool | None, batch: str, yes: bool) -> Outcome:
+def apply_upgrade(options: Options, *, to: str, resume: bool, canary: bool | None, batch: str, yes: bool) -> Outcome:
     """Run the command. Raises SlothError, also if the upgrade stops."""
     from sloth.operations.upgrade.batches import size
     from sloth.operations.upgrade.flow import apply
@@ -127,11 +127,11 @@ def _known(context: RunContext, *asked: str) -> list[str]:
 def _target(context: RunContext, to: str, *, resume: bool = False) -> str:
     """The target version. Raises UsageError, also if the cluster does not exist or the distribution has no upgrades."""
     from sloth.errors import UsageError
-    from sloth.operations.upgrade.phase_look import kubectl, upgrades
+    from sloth.operations.upgrade.phase_look import kubectl, require_upgrades
     from sloth.operations.upgrade.target import target
 
     record, spec = context.record, context.loaded.spec
-    upgrades(context.tools.distribution)
+    require_upgrades(context.tools.distribution)
     kubectl(context.tools.distribution)
     if not record.founded:
         raise UsageError("upgrade/no-cluster", f"cluster {spec.name} does not exist yet: nothing to upgrade", hint="sloth up")
@@ -163,11 +163,11 @@ def _towards(context: RunContext, wanted: str) -> Cluster:
 
 
 def _supply(context: RunContext, wanted: str) -> None:
-    from sloth.runtime.architectures import expected
+    from sloth.runtime.architectures import expected_architectures
     from sloth.runtime.artifacts import deliver
 
     both = (context.record.kubernetes_version, wanted)
-    kinds = expected(context.loaded.spec, context.record)
+    kinds = expected_architectures(context.loaded.spec, context.record)
     context.supplied(
         {wanted: deliver(context.loaded, wanted, context.adapters.emit, fetching=True, beside=both, architectures=kinds)}
     )
@@ -175,13 +175,13 @@ def _supply(context: RunContext, wanted: str) -> None:
 
 def _agree(context: RunContext, wanted: str, how: Pace) -> None:
     """Check, show the plan, and ask. Raises UsageError after a no, and KubernetesError if something blocks."""
-    from sloth.operations.upgrade.flow import look
+    from sloth.operations.upgrade.flow import plan_phases
     from sloth.operations.upgrade.phase_begin import check, refuse
     from sloth.runtime.prompts import confirm, need_terminal, say
 
     question = f"Upgrade {context.loaded.spec.name} from {context.record.kubernetes_version} to {wanted}?"
     need_terminal(question)
-    cluster = context.run(look(context.tools), _towards(context, wanted))
+    cluster = context.run(plan_phases(context.tools), _towards(context, wanted))
     refuse([each for each in check(context.tools.distribution, cluster, time.time()) if each.level == "blocks"], wanted)
     order = _plan(cluster, how)["order"]
     say(
@@ -196,10 +196,10 @@ def _plan(cluster: Cluster, how: Pace) -> dict[str, Any]:
     from sloth.model.versions import reachable
     from sloth.operations.upgrade.batches import batches
     from sloth.operations.upgrade.phase_begin import check
-    from sloth.operations.upgrade.phase_look import pools, seen
+    from sloth.operations.upgrade.phase_look import pools, read_inspection
     from sloth.operations.upgrade.removed_apis import between
 
-    view, record = seen(cluster), cluster.record
+    view, record = read_inspection(cluster), cluster.record
     running = record.kubernetes_version
     distribution = registry.distribution(cluster.spec.kubernetes.distribution)
     known = distribution.versions()
@@ -235,9 +235,9 @@ def _backup(record: Record) -> dict[str, Any] | None:
 
 
 def _row(cluster: Cluster, name: str) -> dict[str, Any]:
-    from sloth.operations.upgrade.phase_look import names, seen
+    from sloth.operations.upgrade.phase_look import names, read_inspection
 
-    view, address = seen(cluster), names(cluster)[name]
+    view, address = read_inspection(cluster), names(cluster)[name]
     node = view.nodes.get(name)
     return {
         "name": name,

@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from sloth.model.phase import Phase
-from sloth.operations.upgrade.phase_begin import Begin
-from sloth.operations.upgrade.phase_finish import Finish
-from sloth.operations.upgrade.phase_look import Look
+from sloth.operations.upgrade.phase_begin import BeginUpgrade
+from sloth.operations.upgrade.phase_finish import FinishUpgrade
+from sloth.operations.upgrade.phase_look import InspectCluster
 from sloth.operations.upgrade.phase_nodes import Preload, UpgradeControlPlane, UpgradeWorkers
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
 from sloth.phases.kubeconfig import ReadKubeconfig
-from sloth.phases.settle import Settle
+from sloth.phases.settle import ClusterServices
 from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 
@@ -26,25 +26,25 @@ class Pace:
     pause: int = 0  # seconds
 
 
-def look(tools: Tools) -> list[Phase]:
+def plan_phases(tools: Tools) -> list[Phase]:
     """The phases of `upgrade plan`: one question per node, one about the whole cluster. Changes nothing."""
     return [
         Survey(),
         Connect(tools.login_for, rotate=False),
         Inspect(tools.distribution, lenient=True),
-        Look(tools.distribution),
+        InspectCluster(tools.distribution),
     ]
 
 
 def apply(tools: Tools, pace: Pace) -> list[Phase]:
     """The phases of `upgrade apply`, in order."""
     return [
-        *look(tools),
-        Begin(tools.distribution),
+        *plan_phases(tools),
+        BeginUpgrade(tools.distribution),
         Preload(tools.distribution),
         UpgradeControlPlane(tools.distribution),
         UpgradeWorkers(tools.distribution, batch=pace.batch, canary=pace.canary, pause=pace.pause),
-        Settle(tools.distribution),
+        ClusterServices(tools.distribution),
         ReadKubeconfig(tools.distribution),  # its certificate was renewed with the control planes' own
-        Finish(tools.distribution),
+        FinishUpgrade(tools.distribution),
     ]

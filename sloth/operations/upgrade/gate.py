@@ -12,7 +12,7 @@ from sloth.model.step import Wait
 from sloth.operations.upgrade.look import SYSTEM, WORKLOADS
 
 PATIENCE = 300.0  # seconds for nodes and system pods
-CALM = 300.0  # seconds for workloads to come back
+WORKLOAD_TIMEOUT = 300.0  # seconds for workloads to come back
 _NODE = 'NAME:.metadata.name,VERSION:.status.nodeInfo.kubeletVersion,READY:.status.conditions[?(@.type=="Ready")].status'
 _POD = "NODE:.spec.nodeName,NAME:.metadata.name,PHASE:.status.phase,READY:.status.containerStatuses[*].ready"
 _LOAD = (
@@ -59,7 +59,7 @@ def workloads_are_well(kubectl: str, failing: int, total: int) -> Wait:
     return Wait(
         title="wait until no more workloads fail than before",
         until=until,
-        timeout=CALM,
+        timeout=WORKLOAD_TIMEOUT,
         every=0.5,
         diagnose=f"{listing} | awk '{show}'; echo 'before the upgrade: {failing} of {total} workloads'",
         hint="kubectl get pods -A -o wide",

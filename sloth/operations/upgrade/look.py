@@ -94,7 +94,7 @@ class Workload:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Seen:
+class Inspection:
     """The parsed answer. `servers`: mesh address -> version of the API server there, "" if it did not answer."""
 
     nodes: Mapping[str, NodeSeen] = field(default_factory=lambda: MappingProxyType({}))
@@ -139,7 +139,7 @@ true"""
 
 
 @lru_cache(maxsize=4)
-def parse(text: str) -> Seen:
+def parse(text: str) -> Inspection:
     """Parse the answer. Raises ValueError if it is invalid."""
     parts: dict[str, list[str]] = {}
     for line in text.splitlines():
@@ -150,7 +150,7 @@ def parse(text: str) -> Seen:
     if "apis" not in parts:
         raise ValueError("the answer has no end")
     apis = parts["apis"]
-    return Seen(
+    return Inspection(
         nodes={node.name: node for node in map(_node, parts["nodes"])},
         servers={address: version for address, _, version in (line.partition(" ") for line in parts["servers"])},
         budgets=tuple(map(_budget, parts["budgets"])),

@@ -11,18 +11,18 @@ from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import Advises, BringsComponents, HasEtcd
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Keep, PhaseRun, Say
+from sloth.model.phase import PhaseRun, Say, UpdateRecord
 from sloth.operations.upgrade.addons import outdated, unsupported
 from sloth.operations.upgrade.checks import findings
 from sloth.operations.upgrade.finding import Finding, warns
-from sloth.operations.upgrade.phase_look import crowded, names, seen, server_of, silent
-from sloth.phases.quorum import guard_restart, save
+from sloth.operations.upgrade.phase_look import crowded, names, read_inspection, server_of, silent
+from sloth.phases.quorum import guard_restart, save_snapshot
 
 RESUME = "sloth upgrade apply --resume"
 
 
 @dataclass(frozen=True)
-class Begin:
+class BeginUpgrade:
     """`cluster.version` is the target. The snapshot is saved only before the first change."""
 
     distribution: Distribution
@@ -42,22 +42,22 @@ class Begin:
         server = server_of(cluster)
         if isinstance(self.distribution, HasEtcd):
             yield from guard_restart(self.distribution, cluster, server, None, then=RESUME)
-            yield from save(self.distribution.etcd_access(), server, "before-upgrade")
-        view = seen(cluster)
-        wish = {
+            yield from save_snapshot(self.distribution.etcd_access(), server, "before-upgrade")
+        view = read_inspection(cluster)
+        upgrade = {
             "to": cluster.version,
             "from": cluster.record.kubernetes_version,
             "failing": len(view.failing),
             "workloads": len(view.workloads),
         }
-        return replace(cluster, record=(yield Keep(change=lambda record: replace(record, upgrade=wish))))
+        return replace(cluster, record=(yield UpdateRecord(change=lambda record: replace(record, upgrade=upgrade))))
 
 
 def check(distribution: Distribution, cluster: Cluster, now: float) -> list[Finding]:
     """Findings for this cluster, whose `version` is the target."""
     brings = distribution.components if isinstance(distribution, BringsComponents) else lambda _: {}
     found = findings(
-        seen(cluster),
+        read_inspection(cluster),
         names=names(cluster),
         silent=silent(cluster),
         running=cluster.record.kubernetes_version,

@@ -7,17 +7,17 @@ from dataclasses import dataclass, replace
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, Keep, PhaseRun
+from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import Script
 from sloth.operations.upgrade.checks import unfinished
 from sloth.operations.upgrade.phase_begin import RESUME
 from sloth.operations.upgrade.phase_look import ask, names, read, server_of
-from sloth.operations.upgrade.phase_nodes import calm, each, halting
+from sloth.operations.upgrade.phase_nodes import each, halt_on_failure, wait_for_workloads
 
 
 @dataclass(frozen=True)
-class Finish:
+class FinishUpgrade:
     """The only place that changes the recorded version."""
 
     distribution: Distribution
@@ -26,7 +26,7 @@ class Finish:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises KubernetesError `upgrade/unfinished` with the missing parts, `upgrade/halted` if workloads do not recover."""
         server = server_of(cluster)
-        stopping = halting("the cluster has problems", cluster)
+        stopping = halt_on_failure("the cluster has problems", cluster)
         answers = yield from stopping(each(Each(title=self.title, scripts={server.name: self._look(cluster)})))
         missing = unfinished(read(answers[server.name], server.name), names(cluster), cluster.version)
         if missing:
@@ -40,8 +40,8 @@ class Finish:
         def change(record: Record) -> Record:
             return replace(record, kubernetes_version=cluster.version, upgrade={})
 
-        return replace(cluster, record=(yield Keep(change=change)))
+        return replace(cluster, record=(yield UpdateRecord(change=change)))
 
     def _look(self, cluster: Cluster) -> Script[str]:
-        yield calm(self.distribution, cluster)
+        yield wait_for_workloads(self.distribution, cluster)
         return (yield from ask(self.distribution, cluster))

@@ -17,7 +17,7 @@ from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, Result, Script, Wait
 from sloth.operations.upgrade.batches import Pool, most
 from sloth.operations.upgrade.finding import Finding, warns
-from sloth.operations.upgrade.look import Seen, parse, question
+from sloth.operations.upgrade.look import Inspection, parse, question
 from sloth.phases.prepare import STAMP
 from sloth.phases.server import working_server
 from sloth.phases.stamp import digest
@@ -26,14 +26,14 @@ ANSWER = "upgrade.look"  # fact of the control-plane node that was asked
 
 
 @dataclass(frozen=True)
-class Look:
+class InspectCluster:
     """One question, whatever the size of the cluster."""
 
     distribution: Distribution
     title: str = "Check versions and workloads"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Save the answer as a fact of the node that gave it, for `seen`."""
+        """Save the answer as a fact of the node that gave it, for `read_inspection`."""
         server = server_of(cluster)
         answers = yield Each(title=self.title, scripts={server.name: ask(self.distribution, cluster)})
         fact = cluster.fact(server.name)
@@ -65,8 +65,8 @@ def ask(distribution: Distribution, cluster: Cluster) -> Script[str]:
     return cast(list[Result], results)[1].out
 
 
-def seen(cluster: Cluster) -> Seen:
-    """The result of the phase `Look`. Raises KubernetesError if the answer is incomplete."""
+def read_inspection(cluster: Cluster) -> Inspection:
+    """The result of the phase `InspectCluster`. Raises KubernetesError if the answer is incomplete."""
     for node in cluster.control_plane:
         text = cluster.fact(node.name).get(ANSWER)
         if text:
@@ -74,7 +74,7 @@ def seen(cluster: Cluster) -> Seen:
     raise KubernetesError("upgrade/no-answer", "no answer from Kubernetes", hint="sloth status")
 
 
-def read(text: str, name: str) -> Seen:
+def read(text: str, name: str) -> Inspection:
     """Parse the answer of node `name`. Raises KubernetesError."""
     try:
         return parse(text)
@@ -95,7 +95,7 @@ def names(cluster: Cluster) -> Mapping[str, str]:
 
 def pools(cluster: Cluster) -> Mapping[str, Pool]:
     """Worker -> its pool, with its limit of unavailable nodes, and those unavailable for other reasons."""
-    view = seen(cluster)
+    view = read_inspection(cluster)
     found: dict[str, Pool] = {}
     for pool in cluster.spec.pools:
         mine = [lease.name for lease in cluster.record.leases if lease.pool == pool.name and lease.role == "worker"]
@@ -128,7 +128,7 @@ def silent(cluster: Cluster) -> list[str]:
 
 def done(node: Node, cluster: Cluster, distribution: Distribution) -> bool:
     """Whether the node is completely upgraded: prepared for `cluster.version`, running it, and schedulable."""
-    view = seen(cluster)
+    view = read_inspection(cluster)
     known = view.nodes.get(node.name)
     steps = list(distribution.prepare(node, cluster.at(node.name)))
     return (
@@ -148,7 +148,7 @@ def kubectl(distribution: Distribution) -> str:
     raise unable(distribution)
 
 
-def upgrades(distribution: Distribution) -> Upgrades:
+def require_upgrades(distribution: Distribution) -> Upgrades:
     """The distribution's upgrade support. Raises UsageError if it has none."""
     if isinstance(distribution, Upgrades):
         return distribution

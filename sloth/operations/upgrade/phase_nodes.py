@@ -17,16 +17,16 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, Say
 from sloth.model.step import Script, Wait, once
-from sloth.node_setup.kubectl.cordon import few, release_all
+from sloth.node_setup.kubectl.cordon import abbreviate_names, release_all
 from sloth.operations.upgrade.batches import batches
 from sloth.operations.upgrade.gate import nodes_are_well, pause, workloads_are_well
 from sloth.operations.upgrade.look import HOLDS
 from sloth.operations.upgrade.phase_begin import RESUME
-from sloth.operations.upgrade.phase_look import done, kubectl, pools, server_of, upgrades
-from sloth.phases.drain import drains, limit, rules
+from sloth.operations.upgrade.phase_look import done, kubectl, pools, require_upgrades, server_of
+from sloth.phases.drain import drain_order, limit, rules
 from sloth.phases.prepare import STAMP, managed_paths
 from sloth.phases.quorum import guard_restart, other_server
-from sloth.phases.stamp import stamped
+from sloth.phases.stamp import with_stamp
 
 # They say themselves how to go on.
 _OWN_WORDS = ("node/drain-blocked", "kube/drain-slow", "kube/would-be-lost", "kube/two-budgets", "etcd/quorum")
@@ -44,7 +44,7 @@ class Preload:
         if isinstance(self.distribution, Preloads):
             todo = [node for node in cluster.nodes if not done(node, cluster, self.distribution)]
             scripts = {node.name: once(list(self.distribution.preload(node, cluster.at(node.name)))) for node in todo}
-            stopping = halting("copying images failed", cluster)
+            stopping = halt_on_failure("copying images failed", cluster)
             yield from stopping(each(Each(title=self.title, scripts=scripts)))
         return cluster
 
@@ -62,7 +62,7 @@ class UpgradeControlPlane:
         first = len(todo) == len(cluster.control_plane)
         for node in todo:
             server = other_server(node, cluster)
-            stopping = halting(f"{node.name} could not be upgraded", cluster)
+            stopping = halt_on_failure(f"{node.name} could not be upgraded", cluster)
             yield from stopping(guard_restart(self.distribution, cluster, server, node, then=RESUME))
             cluster = yield from _group(self.distribution, cluster, server, [node], first=first)
             first = False
@@ -96,11 +96,11 @@ class UpgradeWorkers:
 def _group(distribution: Distribution, cluster: Cluster, server: Node, nodes: Sequence[Node], *, first: bool = False) -> PhaseRun:
     """Drain these nodes, upgrade them in parallel, check them, uncordon them, and check workloads."""
     names = [node.name for node in nodes]
-    listed = few(names)
-    stopping = halting(f"{listed} could not be upgraded", cluster)
+    listed = abbreviate_names(names)
+    stopping = halt_on_failure(f"{listed} could not be upgraded", cluster)
     # A node that somebody else cordoned is emptied as well, and stays cordoned afterwards.
     how = {name: rules(limit(name, cluster)) for name in names}
-    yield from stopping(each(drains(how, server, cluster, why=HOLDS, then=RESUME)))
+    yield from stopping(each(drain_order(how, server, cluster, why=HOLDS, then=RESUME)))
     scripts = {node.name: _upgrade(distribution, node, cluster.at(node.name), first=first) for node in nodes}
     answers = yield from stopping(each(Each(title=f"upgrade {listed}", scripts=scripts, gather=True)))
     failed = [answer for answer in answers.values() if isinstance(answer, Exception)]
@@ -118,13 +118,13 @@ def _gate(distribution: Distribution, cluster: Cluster, server: Node, names: Seq
     command = kubectl(distribution)
     yield nodes_are_well(command, names, cluster.version, _etcd(distribution, cluster))
     yield from release_all(names, command)
-    yield calm(distribution, cluster)
+    yield wait_for_workloads(distribution, cluster)
 
 
-def calm(distribution: Distribution, cluster: Cluster) -> Wait:
+def wait_for_workloads(distribution: Distribution, cluster: Cluster) -> Wait:
     """Wait until no larger share of workloads fails than before the upgrade, in whichever run it started."""
-    wish = cluster.record.upgrade
-    return workloads_are_well(kubectl(distribution), int(wish.get("failing", 0)), int(wish.get("workloads", 0)))
+    upgrade = cluster.record.upgrade
+    return workloads_are_well(kubectl(distribution), int(upgrade.get("failing", 0)), int(upgrade.get("workloads", 0)))
 
 
 def _etcd(distribution: Distribution, cluster: Cluster) -> str:
@@ -135,9 +135,9 @@ def _etcd(distribution: Distribution, cluster: Cluster) -> str:
 
 
 def _upgrade(distribution: Distribution, node: Node, cluster: Cluster, *, first: bool) -> Script[None]:
-    yield from upgrades(distribution).upgrade(node, cluster, first=first)
+    yield from require_upgrades(distribution).upgrade(node, cluster, first=first)
     steps = list(distribution.prepare(node, cluster))
-    yield stamped(STAMP, steps, managed_paths(steps))
+    yield with_stamp(STAMP, steps, managed_paths(steps))
 
 
 def _waiting(seconds: int) -> Script[None]:
@@ -147,16 +147,16 @@ def _waiting(seconds: int) -> Script[None]:
 
 
 def each(order: Order) -> Generator[Any, Any, Any]:
-    """One order as a part of a phase, for `halting`."""
+    """One order as a part of a phase, for `halt_on_failure`."""
     return (yield order)
 
 
 def _raise(failed: Sequence[Exception]) -> Generator[Any, Any, None]:
     raise ManyErrors("nodes could not be upgraded", flat(failed)) if len(flat(failed)) > 1 else failed[0]
-    yield  # a generator, as all that `halting` wraps
+    yield  # a generator, as all that `halt_on_failure` wraps
 
 
-class halting:
+class halt_on_failure:
     """Wraps a part of a phase: any failure stops the upgrade, with its cause and the next command."""
 
     def __init__(self, what: str, cluster: Cluster) -> None:

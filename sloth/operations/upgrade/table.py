@@ -8,7 +8,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from sloth.hints import led, typed, with_next
+from sloth.hints import for_shell, with_next, with_options
 from sloth.model.options import Options
 from sloth.operations.upgrade.checks import age
 from sloth.terminal.console import print_table, stdout
@@ -30,7 +30,7 @@ def show_upgrade_plan(data: dict[str, Any], console: Console, options: Options =
     print_table(console, _nodes(data))
     for each in data["findings"]:
         console.print(Text.assemble(_MARKS[each["level"]], f"{each['check']}: {each['text']}"), soft_wrap=True)
-        console.print(Text(f"    next: {typed(led(each['hint'], options))}", style="yellow"), soft_wrap=True)
+        console.print(Text(f"    next: {for_shell(with_options(each['hint'], options))}", style="yellow"), soft_wrap=True)
     console.print(with_next("\n".join(_tail(data)), options), soft_wrap=True)
 
 

@@ -18,7 +18,9 @@ def show_volumes(options: Options) -> Outcome:
     """Run `volumes list`. Raises SlothError."""
     volumes: list[Volume] = []
     with run_context(options, known_spec(options), "volumes", lock=False) as context:
-        cluster = context.run([*looks.reach(context.tools), ListVolumes(volumes.extend)], context.cluster(as_recorded=True))
+        cluster = context.run(
+            [*looks.connect_phases(context.tools), ListVolumes(volumes.extend)], context.cluster(as_recorded=True)
+        )
     data = {"cluster": cluster.spec.name, "volumes": [volume.as_dict() for volume in volumes]}
     return Outcome("Volumes", data=data, text="\n".join(map(str, volumes)) or f"{cluster.spec.name}: no local volumes")
 

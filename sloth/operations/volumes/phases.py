@@ -9,14 +9,14 @@ from functools import partial
 
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
-from sloth.health.volumes import lost
+from sloth.health.volumes import find_lost_volumes
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Api, PhaseRun
 from sloth.model.volume import Volume
 from sloth.operations.volumes.reset import find_targets, reset
 from sloth.phases.health_probe import view_of
 from sloth.phases.local_volumes import list_volumes
-from sloth.phases.server import doors_to
+from sloth.phases.server import api_servers
 
 
 @dataclass(frozen=True)
@@ -27,7 +27,7 @@ class ListVolumes:
     title: str = "Find volumes on nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        servers, names = doors_to(cluster), [lease.name for lease in cluster.record.leases]
+        servers, names = api_servers(cluster), [lease.name for lease in cluster.record.leases]
         order = Api(
             title="list volumes",
             node=servers[0].name,
@@ -51,10 +51,10 @@ class ResetVolumes:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Checks all before it changes one. Raises UsageError, KubernetesError."""
-        servers = doors_to(cluster)
+        servers = api_servers(cluster)
         order = partial(Api, node=servers[0].name, servers=servers)
         targets = yield order(title="read the claims", work=partial(find_targets, self.names), changes=False)
-        gone = {volume.name for volume, _ in lost(view_of(cluster, self.distribution, time.time()))}
+        gone = {volume.name for volume, _ in find_lost_volumes(view_of(cluster, self.distribution, time.time()))}
         intact = [target.volume.title for target in targets if target.volume.name not in gone]
         if intact and not self.lose_volumes:
             raise KubernetesError(

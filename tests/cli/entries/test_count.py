@@ -54,7 +54,7 @@ NOT_HERE = {
     ),
     "certs/rotation-unfinished": (
         TOY,
-        "unit/certificates/test_authorities.py::test_what_would_write_kubeconfigs_anew_waits_until_it_is_done",
+        "unit/certificates/test_authorities.py::test_what_would_write_kubeconfigs_again_waits_until_it_is_done",
     ),
     "certs/servers-absent": (
         TOY,

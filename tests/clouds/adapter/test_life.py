@@ -93,7 +93,7 @@ def test_a_token_of_another_project_neither_makes_machines_again_nor_forgets_the
     assert world.calls() == []
 
 
-def test_only_what_was_asked_for_is_made_anew(world):
+def test_only_what_was_asked_for_is_recreated(world):
     """A node that leaves, and whose server somebody deleted, gets none for the time until it has left."""
     world.begin()
     lose(world, "work-2")
@@ -105,7 +105,7 @@ def test_only_what_was_asked_for_is_made_anew(world):
 
 
 def test_what_replaces_a_server_is_shown_refused_and_no_hindrance_to_its_leaving(world):
-    """A cloud that makes a server of another size anew."""
+    """A cloud that recreates a server of another size."""
     rules = world.fake.rules
     world.fake.rules = {**rules, SERVER: replace(rules[SERVER], replaces=frozenset({"serverType"}))}
     world.begin()

@@ -115,7 +115,7 @@ def test_a_damaged_state_is_told_as_such_and_nothing_is_changed(world):
     assert "work-3" in world.servers()
 
 
-def test_damaged_leftovers_of_questions_are_made_anew(world):
+def test_damaged_leftovers_of_questions_are_recreated(world):
     world.begin()
     state = next((world.folder / "work" / "scratch").rglob("scratch.json"))
     state.write_text("{")

@@ -151,7 +151,7 @@ class Fake:
             return found or next((item for item in self.all(token) if alias and alias(item) == ident), None)
 
     def replaces(self, token: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> tuple[list[str], list[str]]:
-        """Properties that differ, and those of them for which the resource has to be made anew."""
+        """Properties that differ, and those of them for which the resource has to be recreated."""
         names = {name for name in {*old, *new} if not name.startswith("__")}
         differ = sorted(name for name in names if old.get(name) != new.get(name))
         return differ, [name for name in differ if name in self.rules[token].replaces]

@@ -176,7 +176,7 @@ class Fake(base.Fake):
         "not-found": "404 {what} could not be found",
         "conflict": "409 duplicate name: {what} already exists",
     }
-    # source: what is made anew is `ForceNew` in the schemas of terraform-provider-digitalocean, digitalocean/*/resource_*.go
+    # source: what is recreated is `ForceNew` in the schemas of terraform-provider-digitalocean, digitalocean/*/resource_*.go
     rules = {
         # guess: there may be two of the same
         RECORD: zones.record("domain", "type"),

@@ -196,7 +196,7 @@ class Fake(base.Fake):
         "not-found": "[404] {what} not found",
         "conflict": "[400] [label] Label must be unique: {what}",
     }
-    # source: what is made anew is `ForceNew` or `RequiresReplace` in terraform-provider-linode, linode/*/*schema*.go
+    # source: what is recreated is `ForceNew` or `RequiresReplace` in terraform-provider-linode, linode/*/*schema*.go
     rules = {
         # guess: there may be two of the same
         RECORD: zones.record("domainId", "recordType"),

@@ -178,7 +178,7 @@ class Fake(base.Fake):
         "not-found": "404 {what} could not be found",
         "conflict": "409 {what} already exists",
     }
-    # source: what is made anew is `ForceNew` in the schemas of terraform-provider-openstack, openstack/resource_openstack_*.go
+    # source: what is recreated is `ForceNew` in the schemas of terraform-provider-openstack, openstack/resource_openstack_*.go
     rules = {
         # guess: there is one of a kind
         RECORD: zones.record_set("zoneId", "name", "type", ident="{zoneId}/{name}{type}"),

@@ -70,9 +70,9 @@ class Servicer(ResourceProviderServicer):
         return pb.CheckResponse(inputs=request.news, failures=[pb.CheckFailure(property="", reason=text) for text in wrong])
 
     def Diff(self, request: Any, context: Any) -> Any:
-        differ, anew = self._fake.replaces(_token(request), plain(request.old_inputs), plain(request.news))
+        differ, replaced = self._fake.replaces(_token(request), plain(request.old_inputs), plain(request.news))
         changes = pb.DiffResponse.DIFF_SOME if differ else pb.DiffResponse.DIFF_NONE
-        return pb.DiffResponse(changes=changes, diffs=differ, replaces=anew)
+        return pb.DiffResponse(changes=changes, diffs=differ, replaces=replaced)
 
     def Create(self, request: Any, context: Any) -> Any:
         if request.preview:

@@ -135,7 +135,7 @@ class Fake(base.Fake):
         "in-use": '{{"error":"{what} is currently attached to {by}","status":400}}',
         "not-found": '{{"error":"Invalid {what}","status":404}}',
     }
-    # source: what is made anew is `ForceNew` in the resources' schemas (terraform-provider-vultr, vultr/resource_vultr_*.go)
+    # source: what is recreated is `ForceNew` in the resources' schemas (terraform-provider-vultr, vultr/resource_vultr_*.go)
     rules = {
         # guess: there may be two of the same
         RECORD: zones.record("domain", "type"),

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 # The others speak to nodes, or to Kubernetes on them.
-PHASES = ("Leases", "Preflight", "Machines", "Depart")
+PHASES = ("Leases", "Preflight", "Machines", "RemoveNodes")
 LOADED = (
     "pulumi.automation",
     "pulumi_hcloud",

@@ -51,7 +51,7 @@ def test_what_entries_tell_to_type_on_a_node_can_be_typed(cluster):
         assert "not found" not in typed(cluster, line.replace("NODE", "control-1").replace("PID", "1"), code=None)
 
 
-def test_a_lost_worker_is_made_anew_by_recover(cluster):
+def test_a_lost_worker_is_recreated_by_recover(cluster):
     lose(cluster, "work-1")
     look, work, _ = commands("guide/recover.md", "Recovery")
     assert "its machine was deleted" in typed(cluster, look, code=3)

@@ -70,12 +70,12 @@ def ingress(evening, tmp_path_factory):
 
 
 def test_curl_gets_the_page_from_this_machine_where_status_says(evening, ingress):
-    doors = evening.json("status", code=None)["data"]["ingress"]
-    assert f"ingress: http://{doors['http']}, https://{doors['https']}\n" in evening.sloth("status", code=None).stdout
-    port = doors["http"].rpartition(":")[2]
+    addresses = evening.json("status", code=None)["data"]["ingress"]
+    assert f"ingress: http://{addresses['http']}, https://{addresses['https']}\n" in evening.sloth("status", code=None).stdout
+    port = addresses["http"].rpartition(":")[2]
     eventually(lambda: curl(f"http://shop.localhost:{port}/"), timeout=120)
     assert curl(f"http://shop.localhost:{port}/") == "welcome"
-    port = doors["https"].rpartition(":")[2]
+    port = addresses["https"].rpartition(":")[2]
     assert curl(f"https://shop.localhost:{port}/", "--insecure") == "welcome"
 
 

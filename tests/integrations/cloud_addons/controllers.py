@@ -11,7 +11,7 @@ from sloth.kube import Client
 from tests.e2e.cluster import eventually
 from tests.e2e.long.addons.programs import Program
 from tests.kube.addons.programs import Programs
-from tests.kube.addons.test_clouds import cluster_of, of, rendered, text, wish
+from tests.kube.addons.test_clouds import addon_spec, cluster_of, of, rendered, text
 from tests.kube.real import RealKube
 
 _program = partial(Program, source="clouds")
@@ -39,7 +39,7 @@ class Controllers:
 
     def start(self, env, network="", *, in_cluster=False):
         """`env` leads it to the fake cloud. `in_cluster`: it has no flag for a kubeconfig."""
-        self.objects = rendered(cluster_of(text(wish(self.addon)), network), secrets=True)[self.addon]
+        self.objects = rendered(cluster_of(text(addon_spec(self.addon)), network), secrets=True)[self.addon]
         for each in self.objects:
             self.client.apply(each)
         box = of(self.objects, "Deployment")[0]["spec"]["template"]["spec"]["containers"][0]

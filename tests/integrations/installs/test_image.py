@@ -25,14 +25,14 @@ CLOUDS = """
 import inspect, obstore, pulumi.automation
 inspect.getsourcefile = lambda thing: f"/source/{thing.__module__.replace('.', '/')}.py"  # the fakes read the SDKs' source
 from sloth import registry
-from sloth.clouds.choose import wanted
+from sloth.clouds.choose import catalogue_request
 from sloth.pulumi import plugins, stack
 from tests.clouds import graph, specs
 for cloud in map(registry.provider, ("aws", "hcloud")):
     plan = specs.whole(cloud)
     spec = specs.spec(cloud, plan)
     assert plugins.version(cloud.sdk) and graph.graph(cloud, plan).resources
-    offer = graph.asked(cloud, lambda: cloud.catalogue(spec, wanted(cloud, spec)))
+    offer = graph.asked(cloud, lambda: cloud.catalogue(spec, catalogue_request(cloud, spec)))
     assert offer.images and not offer.untold
     assert not graph.asked(cloud, lambda: cloud.survey(spec))
 import pulumi_aws

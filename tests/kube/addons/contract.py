@@ -37,7 +37,7 @@ def installation(name, minor, folder, values, spec=None):
     made, cluster = addon(name), facts(spec or ClusterSpec(name="demo"))
     releases = [each for each in made.releases if each.supports(minor)] or made.releases
     release = next((each for each in releases if release_files.available(made.needs(each))), releases[0])
-    chosen = Chosen(addon=made, release=release, wish=AddonSpec(name=name, values=values), cluster=cluster)
+    chosen = Chosen(addon=made, release=release, spec=AddonSpec(name=name, values=values), cluster=cluster)
     given = delivery(chosen, folder)
     return chosen.installation(given, "key", ExternalAddons(None)), {each.ref for each in given.artifacts}
 

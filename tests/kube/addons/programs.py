@@ -29,8 +29,8 @@ class Programs:
     def __init__(self, name, folder, **values):
         made = addon(name)
         self.folder, self.running = folder, []
-        wish = AddonSpec(name=name, values=values)
-        self.chosen = Chosen(addon=made, release=made.releases[0], wish=wish, cluster=facts(ClusterSpec(name="demo")))
+        addon_spec = AddonSpec(name=name, values=values)
+        self.chosen = Chosen(addon=made, release=made.releases[0], spec=addon_spec, cluster=facts(ClusterSpec(name="demo")))
         self.needs = {need.name: need for need in self.chosen.needs()}
         missing = [name for name, need in self.needs.items() if not (mirror() / self._variant(need).file).is_file()]
         if missing:
@@ -44,8 +44,8 @@ class Programs:
         """What the cluster gets, with upstream's files. `values`: more than the addon has so far."""
         found = [self._variant(need).artifact(sha256="", size=0) for need in self.needs.values()]
         images, files = (tuple(each for each in found if (each.kind == "file") is wanted) for wanted in (False, True))
-        wish = self.chosen.wish
-        chosen = replace(self.chosen, wish=replace(wish, values={**wish.values, **values}))
+        addon_spec = self.chosen.spec
+        chosen = replace(self.chosen, spec=replace(addon_spec, values={**addon_spec.values, **values}))
         return chosen.objects(Delivery(artifacts=images, files=files, store=str(mirror())), secrets=True)
 
     def kubeconfig(self, client, account):

@@ -33,7 +33,7 @@ def newest(name, **values):
     """The addon with its newest release, and its images under their upstream names."""
     made = addon(name)
     chosen = Chosen(
-        addon=made, release=made.releases[0], wish=AddonSpec(name=name, values=values), cluster=facts(ClusterSpec(name="demo"))
+        addon=made, release=made.releases[0], spec=AddonSpec(name=name, values=values), cluster=facts(ClusterSpec(name="demo"))
     )
     images = [need for need in chosen.needs() if need.kind == "image"]
     artifacts = tuple(Variant(need=need, origin="upstream").artifact(sha256="", size=0) for need in images)

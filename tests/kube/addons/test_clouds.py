@@ -33,7 +33,7 @@ VALUES = {
 }
 
 
-def wish(name, **values):
+def addon_spec(name, **values):
     project = {"project": "shop-1234"} if name == "gcp-ccm" else {}
     return {"name": name, "values": {**VALUES.get(name.rpartition("-")[0], {}), **project, **values}}
 
@@ -72,7 +72,7 @@ def of(objects, *kinds):
 @pytest.mark.parametrize("ccm", VALUES)
 def test_each_stays_at_its_cloud_and_none_can_touch_a_node(ccm):
     names = [f"{ccm}-ccm", *(f"{cloud}-csi" for cloud in VALUES)]
-    cluster = cluster_of(text(*map(wish, names)))
+    cluster = cluster_of(text(*map(addon_spec, names)))
     addons = rendered(cluster)
     keys = [(x["kind"], x["metadata"].get("namespace"), x["metadata"]["name"]) for own in addons.values() for x in own]
     assert len(keys) == len(set(keys))
@@ -98,7 +98,7 @@ def test_each_stays_at_its_cloud_and_none_can_touch_a_node(ccm):
 
 @pytest.mark.parametrize("cloud", ["gcp", "azure"])
 def test_a_machine_without_its_nodes_name_is_no_target(cloud):
-    cluster = cluster_of(text(wish(f"{cloud}-ccm"), clouds=[cloud], prefixes=("shop-", "old-")))
+    cluster = cluster_of(text(addon_spec(f"{cloud}-ccm"), clouds=[cloud], prefixes=("shop-", "old-")))
     excluded = [x.name for x in cluster.workers if "node.kubernetes.io/exclude-from-external-load-balancers" in x.labels]
     assert excluded == [f"old-{cloud}-1"]
 
@@ -106,11 +106,11 @@ def test_a_machine_without_its_nodes_name_is_no_target(cloud):
 @pytest.mark.parametrize(
     ("addons", "default"),
     [
-        ([wish("aws-ccm")], "local-path"),
-        ([wish("hcloud-csi"), wish("aws-csi")], "hcloud-volumes"),
-        ([wish("hcloud-csi"), wish("aws-csi", default=True)], "aws-gp3"),
-        ([wish("hcloud-csi", default=False)], "local-path"),
-        ([wish("hcloud-csi"), wish("local-path", default=True)], "local-path"),
+        ([addon_spec("aws-ccm")], "local-path"),
+        ([addon_spec("hcloud-csi"), addon_spec("aws-csi")], "hcloud-volumes"),
+        ([addon_spec("hcloud-csi"), addon_spec("aws-csi", default=True)], "aws-gp3"),
+        ([addon_spec("hcloud-csi", default=False)], "local-path"),
+        ([addon_spec("hcloud-csi"), addon_spec("local-path", default=True)], "local-path"),
     ],
 )
 def test_one_class_is_the_default(addons, default):
@@ -121,15 +121,15 @@ def test_one_class_is_the_default(addons, default):
 @pytest.mark.parametrize(
     ("addons", "more", "why"),
     [
-        ([wish("aws-ccm"), wish("hcloud-ccm")], {}, "do the same"),
-        ([wish("aws-csi", default=True), wish("gcp-csi", default=True)], {}, "would each have the default"),
-        ([wish("gcp-ccm")], {"prefixes": [""]}, "name begins with `shop-`"),
-        ([wish("azure-ccm")], {"prefixes": ["", "shop-"]}, "would have the same names"),
+        ([addon_spec("aws-ccm"), addon_spec("hcloud-ccm")], {}, "do the same"),
+        ([addon_spec("aws-csi", default=True), addon_spec("gcp-csi", default=True)], {}, "would each have the default"),
+        ([addon_spec("gcp-ccm")], {"prefixes": [""]}, "name begins with `shop-`"),
+        ([addon_spec("azure-ccm")], {"prefixes": ["", "shop-"]}, "would have the same names"),
         (["azure-csi"], {}, "has no clientSecret, clientId, tenantId, subscriptionId"),
-        ([wish("hcloud-csi", token="plain")], {}, "token"),
-        ([wish("hcloud-ccm")], {"clouds": ["aws"]}, "needs a worker that stays at hcloud"),
-        ([wish("hcloud-ccm")], {"kubernetes": {"distribution": "k3s"}}, "servicelb"),
-        ([wish("hcloud-csi")], {"kubernetes": {"distribution": "k3s"}}, "local-storage"),
+        ([addon_spec("hcloud-csi", token="plain")], {}, "token"),
+        ([addon_spec("hcloud-ccm")], {"clouds": ["aws"]}, "needs a worker that stays at hcloud"),
+        ([addon_spec("hcloud-ccm")], {"kubernetes": {"distribution": "k3s"}}, "servicelb"),
+        ([addon_spec("hcloud-csi")], {"kubernetes": {"distribution": "k3s"}}, "local-storage"),
     ],
 )
 def test_it_is_refused(addons, more, why):
@@ -137,7 +137,7 @@ def test_it_is_refused(addons, more, why):
 
 
 def test_a_plan_names_references_but_no_arguments_of_commands():
-    (each,) = chosen(spec_of(text(wish("aws-csi", secretAccessKey={"command": ["pass", "aws"]}))), "1.36")
+    (each,) = chosen(spec_of(text(addon_spec("aws-csi", secretAccessKey={"command": ["pass", "aws"]}))), "1.36")
     assert [x["source"] for x in stored_secrets([each])] == ["env CLUSTER_TOKEN", "command pass"]
 
 

@@ -10,7 +10,7 @@ from sloth import registry
 from sloth.catalogue.choice import chosen, with_defaults
 from sloth.catalogue.render import filled
 from sloth.errors import ConfigError, KubernetesError
-from sloth.k3s_family.state import works
+from sloth.k3s_family.state import ready_condition
 from sloth.model.facts import Facts
 from sloth.model.spec import NetworkSpec
 from sloth.node_setup.network import cni_path
@@ -87,7 +87,7 @@ def test_nodes_get_no_second_cni_configuration(name):
 def test_k3s_and_rke2_join_before_there_is_a_pod_network(plugin):
     made = cluster(plugin, 1, 1, spec={"network": NetworkSpec(cni="calico")})
     waits = [getattr(step, "until", "") for step in rehearse(plugin.join(made.nodes[1], made, INFO))]
-    assert works(made.nodes[1], plugin.flavour, "calico") in waits
+    assert ready_condition(made.nodes[1], plugin.variant, "calico") in waits
 
 
 @pytest.mark.parametrize(
@@ -100,7 +100,7 @@ def test_k3s_and_rke2_join_before_there_is_a_pod_network(plugin):
     ],
 )
 def test_only_the_missing_network_is_excused(condition, member):
-    check = works(cluster(K3S, 1, 1).nodes[1], K3S.flavour, "none")
+    check = ready_condition(cluster(K3S, 1, 1).nodes[1], K3S.variant, "none")
     script = f"systemctl() {{ :; }}; kubectl() {{ echo {condition}; }}; {check}"
     assert (subprocess.run(["sh", "-c", script], check=False).returncode == 0) is member
 

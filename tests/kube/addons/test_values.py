@@ -120,7 +120,7 @@ def test_chart_values_can_switch_on_an_unlisted_image(world, hello, tmp_path):
     pod = {"kind": "Pod", "metadata": {"name": "a"}, "spec": {"containers": containers}}
     with pytest.raises(ConfigError, match="does not list"):
         made.objects(delivery, chart=lambda _: [pod])
-    made = replace(made, wish=replace(made.wish, values={"chart": {"db": {"enabled": True}}}))
+    made = replace(made, spec=replace(made.spec, values={"chart": {"db": {"enabled": True}}}))
     first, *_ = made.objects(delivery, chart=lambda _: [pod])
     assert [each["image"] for each in first["spec"]["containers"]] == ["example.com/web:2", "example.com/db:1"]
 

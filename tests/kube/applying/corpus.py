@@ -142,7 +142,7 @@ spec: {hard: {pods: "10"}}
 
 
 def items() -> list[dict[str, Any]]:
-    """The objects, anew each time."""
+    """Return new copies of the objects."""
     return [item for item in yaml.safe_load_all(TEXT) if item]
 
 

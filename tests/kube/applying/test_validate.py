@@ -172,7 +172,7 @@ def play(monkeypatch, answers, *wanted):
 
 
 def test_a_document_is_fetched_once_for_each_hash(tmp_path, monkeypatch):
-    keeper = SchemasFile(tmp_path)
+    cache = SchemasFile(tmp_path)
 
     def index(digest):
         url = f"/openapi/v3/apis/x/v1?hash={digest}"
@@ -181,18 +181,18 @@ def test_a_document_is_fetched_once_for_each_hash(tmp_path, monkeypatch):
     body = b"""{"components": {"schemas": {"X": {"description": "long", "properties": {"description": {"type": "string"}},
         "x-kubernetes-group-version-kind": [{"group": "x", "version": "v1", "kind": "X"}]}}}}"""
     answers = {"/openapi/v3": index("A" * 32), "/openapi/v3/apis/x/v1": Answer(200, body)}
-    schemas, asked = play(monkeypatch, answers, ["x/v1", "y/v1"], keeper)
+    schemas, asked = play(monkeypatch, answers, ["x/v1", "y/v1"], cache)
     assert asked == ["/openapi/v3", "/openapi/v3/apis/x/v1"]
     assert set(schemas) == {"x/v1/X"}
     assert "description" not in schemas["x/v1/X"].root
     assert schemas["x/v1/X"].root["properties"] == {"description": {"type": "string"}}
-    again, asked = play(monkeypatch, answers, ["x/v1"], keeper)
+    again, asked = play(monkeypatch, answers, ["x/v1"], cache)
     assert asked == ["/openapi/v3"]
     assert again == {key: value for key, value in schemas.items() if key == "x/v1/X"}
-    _, asked = play(monkeypatch, {**answers, "/openapi/v3": index("B" * 32)}, ["x/v1"], keeper)
+    _, asked = play(monkeypatch, {**answers, "/openapi/v3": index("B" * 32)}, ["x/v1"], cache)
     assert len(asked) == 2
     (tmp_path / f"{'A' * 32}.msgpack").write_bytes(b"broken")
-    assert len(play(monkeypatch, answers, ["x/v1"], keeper)[1]) == 2
+    assert len(play(monkeypatch, answers, ["x/v1"], cache)[1]) == 2
 
 
 @pytest.mark.parametrize("url", ["https://elsewhere.test/openapi/v3/x?hash=1", "//elsewhere/openapi/v3/", "/api/v1/secrets", ""])

@@ -8,12 +8,12 @@ import yaml
 from sloth.contracts import api
 from sloth.engine.adapters import Adapters
 from sloth.engine.journal import Journal, read
-from sloth.engine.rehearse import rehearsing
+from sloth.engine.rehearse import wrap_for_rehearsal
 from sloth.engine.runner import run_phases
 from sloth.errors import ConnectError, InternalError, KubernetesError, UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.node import HELD, Lease, Machine, Node
-from sloth.model.phase import Api, Connect
+from sloth.model.phase import Api, UseLogins
 from sloth.model.plan import Plan
 from sloth.model.record import NodeRecord, Record
 from sloth.model.secret import Secret
@@ -32,7 +32,7 @@ class Login:
         self.logins = logins
 
     def run(self, cluster):
-        yield Connect(logins=self.logins)
+        yield UseLogins(logins=self.logins)
         return cluster
 
 
@@ -105,7 +105,7 @@ def test_a_node_is_cordoned_once_and_released_with_its_note(stage):
 
 
 def test_a_rehearsal_asks_the_server_what_would_be_and_changes_nothing(stage):
-    adapters, rehearsal = rehearsing(stage.adapters)
+    adapters, rehearsal = wrap_for_rehearsal(stage.adapters)
     stage.run(Cordon(("cp-1",)), adapters=adapters)
     assert [(line.node, line.title) for line in rehearsal.changes] == [("cp-1", "cordon cp-1")]
     assert "unschedulable" not in stage.kube_node().get("spec", {})

@@ -193,7 +193,7 @@ def test_going_on_after_lines_were_taken_away_does_not_hide_it(copy):
     assert "taken away" in finding.why
 
 
-def test_a_log_made_anew_is_told_by_a_hash_that_was_noted(log, tmp_path):
+def test_a_log_recreated_is_told_by_a_hash_that_was_noted(log, tmp_path):
     noted = verify(log).last.hash
     assert verify(log, noted).finding is None
     journal = Journal(tmp_path / "new")

@@ -206,7 +206,7 @@ def watched(server, count, monkeypatch=None):
 
 
 @pytest.mark.parametrize("how", [socket.SHUT_WR, socket.SHUT_RDWR])
-def test_a_stream_that_is_half_closed_is_opened_anew(how):
+def test_a_stream_that_is_half_closed_is_opened_again(how):
     first = HEAD + chunk(frame("ADDED", "a", 2)) + b"50\r\n{half a frame"
     with Raw(closing(answer(listing("1"))), closing(first, how), holding(HEAD + chunk(frame("ADDED", "b", 3)))) as server:
         assert watched(server, 2) == [("ADDED", "a"), ("ADDED", "b")]
@@ -275,7 +275,7 @@ def test_a_list_of_twenty_megabytes(fake):
 
 
 def test_a_frame_of_twenty_megabytes_is_put_together_once():
-    """Not copied anew with every piece that comes."""
+    """Not copied again with every piece that comes."""
     item = {"metadata": {"name": "big", "resourceVersion": "2"}, "text": "x" * 20_000_000}
     big = json.dumps({"type": "ADDED", "object": item}).encode() + b"\n"
 

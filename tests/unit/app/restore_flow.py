@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.backup.record import proof, restoring, with_keys
+from sloth.backup.record import proof, unfinished_restore, with_keys
 from sloth.backup.scripts import RESTORE
 from sloth.cluster.up_command import bring_up
 from sloth.etcd.access import EtcdAccess
@@ -125,7 +125,7 @@ class RestoreFlow:
     def run(self) -> None:
         record = self.world.state.load()
         with contextlib.redirect_stderr(io.StringIO()):
-            if record and proof(record, "restored") and not restoring(record):
+            if record and proof(record, "restored") and not unfinished_restore(record):
                 self.changed = bring_up(self.world.options, yes=False).data["changed"]
             else:
                 restore_backup(self.world.options, "", survivor="", yes=True)
@@ -138,7 +138,9 @@ class RestoreFlow:
 
     def problems(self, then: dict[str, object]) -> list[str]:
         record, hosts = self.world.state.load(), self.world.living()
-        found = [] if proof(record, "restored") and not restoring(record) else ["the record says that it is not finished"]
+        found = (
+            [] if proof(record, "restored") and not unfinished_restore(record) else ["the record says that it is not finished"]
+        )
         found += [f"{name} is no member" for name, host in hosts.items() if not host.has(MEMBER)]
         found += [f"{name}: what was there is not put aside" for name in SERVERS if not hosts[name].has(ASIDE)]
         found += [

@@ -14,7 +14,7 @@ from sloth.errors import MachinesError, UsageError
 from sloth.model.artifact import Need
 from sloth.model.step import Put
 from sloth.operations.mirror.command import make_mirror
-from sloth.operations.upgrade.command import bring
+from sloth.operations.upgrade.command import apply_upgrade
 from sloth.state import record_json
 from tests.unit.app import toy
 from tests.unit.app.test_placements import Choosing
@@ -84,7 +84,7 @@ def test_a_mixed_cluster_is_created_left_alone_and_upgraded(world):
     assert not up(world)["changed"]
     assert world.state.load().revision == revision
     world.write(workers=1, version="1.36")
-    bring(world.options, to="", resume=False, canary=False, batch="", yes=True)
+    apply_upgrade(world.options, to="", resume=False, canary=False, batch="", yes=True)
     assert given(world) == given(world, "preload") == both(NEW)
     assert not up(world)["changed"]
     assert world.fetched == [(OLD, "amd64"), (OLD, "arm64"), (NEW, "amd64"), (NEW, "arm64")]

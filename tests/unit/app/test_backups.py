@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.catalogue import Row, catalogue, choose, fits, mark, mark_mounted, mark_verified, place_of, remove
+from sloth.backup.catalogue import Row, catalogue, check_compatible, choose, mark, mark_mounted, mark_verified, place_of, remove
 from sloth.backup.keys import make_keys
 from sloth.backup.names import ARCHIVE, MANIFEST, VERIFIED, taken_at
 from sloth.backup.places import FolderPlace
@@ -29,9 +29,9 @@ from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.spec import BackupSpec, ClusterSpec, KeepSpec
 from sloth.operations.backup import command_prune
-from sloth.operations.backup.command_restore import _ask, _save_present, _wish, restore_backup
-from sloth.operations.backup.fetch import bring, opened, secret_keys
-from sloth.operations.backup.phase_create import Made
+from sloth.operations.backup.command_restore import _ask, _choose_restore, _save_present, restore_backup
+from sloth.operations.backup.fetch import download_backup, open_backup, secret_keys
+from sloth.operations.backup.phase_create import CreatedBackup
 from tests.unit.backup.material import Site, keys
 
 RECORD = with_keys(Record(cluster="shop"), keys())
@@ -70,8 +70,8 @@ def carried(site, place, name=""):
 def test_a_backup_goes_to_its_place_and_nothing_stays_here(here, site, place, monkeypatch, tmp_path):
     name = site.make().stdout.split()[-1]
     monkeypatch.setattr("sloth.ssh.download.fetch", lambda login, path, target, sha256: shutil.copy(path, target))
-    made = Made("control-1", name, (site.spool / f"{name}{MANIFEST}").read_bytes(), str(site.spool / f"{name}{ARCHIVE}"))
-    manifest = bring(here, SimpleNamespace(node=lambda name: name), made, place)
+    made = CreatedBackup("control-1", name, (site.spool / f"{name}{MANIFEST}").read_bytes(), str(site.spool / f"{name}{ARCHIVE}"))
+    manifest = download_backup(here, SimpleNamespace(node=lambda name: name), made, place)
     assert place.names() == [name + MANIFEST, name + ARCHIVE]
     assert here.record.backup["last"] == {"name": name, "taken": manifest.taken}
     assert here.record.backup["place"] == place.address
@@ -80,14 +80,14 @@ def test_a_backup_goes_to_its_place_and_nothing_stays_here(here, site, place, mo
 
 def test_cut_off_before_the_manifest_it_is_no_backup(here, site, place, monkeypatch):
     name = site.make().stdout.split()[-1]
-    made = Made("control-1", name, (site.spool / f"{name}{MANIFEST}").read_bytes(), str(site.spool / f"{name}{ARCHIVE}"))
+    made = CreatedBackup("control-1", name, (site.spool / f"{name}{MANIFEST}").read_bytes(), str(site.spool / f"{name}{ARCHIVE}"))
 
     def broken(*_):
         raise StepError("backup/fetch", "cut", hint="again")
 
     monkeypatch.setattr("sloth.ssh.download.fetch", broken)
     with pytest.raises(StepError):
-        bring(here, SimpleNamespace(node=lambda name: name), made, place)
+        download_backup(here, SimpleNamespace(node=lambda name: name), made, place)
     assert catalogue(place, "shop", RECORD) == []
 
 
@@ -186,9 +186,9 @@ def test_the_clock_of_this_machine_does_not_say_which_backups_a_restore_gave_up(
 def test_data_of_a_newer_kubernetes_or_of_another_one_is_refused(site, place, distribution, version, field):
     manifest = choose(place, "shop", RECORD, carried(site, place))
     if not field:
-        return fits(manifest, distribution, version)
+        return check_compatible(manifest, distribution, version)
     with pytest.raises(UsageError) as caught:
-        fits(manifest, distribution, version)
+        check_compatible(manifest, distribution, version)
     assert caught.value.where == f"spec.kubernetes.{field}"
 
 
@@ -251,7 +251,7 @@ def test_it_opens_to_what_was_sealed_and_is_swept(here, site, place, tmp_path):
     folder = tmp_path / "data" / "clusters" / "shop"
     (folder / "opened-of-a-killed-run").mkdir(parents=True)
     manifest = choose(place, "shop", RECORD, name)
-    with opened(here, place, manifest) as backup:
+    with open_backup(here, place, manifest) as backup:
         [left] = folder.iterdir()
         assert left.stat().st_mode & 0o777 == 0o700
         with open(backup.path, "rb") as stream:
@@ -272,7 +272,7 @@ def test_the_keys_of_its_secrets_are_read_from_an_opened_backup(here, site, plac
         def read_encryption(self, text):
             return {"the very secret key of the authority": "read"}[text]
 
-    with opened(here, place, manifest) as backup:
+    with open_backup(here, place, manifest) as backup:
         assert secret_keys(backup, Keeps(f"{site.root}/pki/ca.key")) == "read"
         assert secret_keys(backup, Keeps("/etc/absent")) is None
         assert secret_keys(backup, object()) is None
@@ -285,7 +285,7 @@ def test_a_damaged_archive_is_named(here, site, place):
     name = carried(site, place)
     manifest = choose(place, "shop", RECORD, name)
     place.write(name + ARCHIVE, b"".join(place.pieces(name + ARCHIVE))[:-1] + b"x")
-    with pytest.raises(KubernetesError) as caught, opened(here, place, manifest):
+    with pytest.raises(KubernetesError) as caught, open_backup(here, place, manifest):
         pass
     assert caught.value.code == "backup/damaged"
 
@@ -319,13 +319,13 @@ def test_without_an_address_it_is_sloths_own_directory(tmp_path):
 def pruned(place, monkeypatch):
     """`prune` over a place with manifests that are taken as they are."""
 
-    def run(names, verified=(), problems=(), **wish):
+    def run(names, verified=(), problems=(), **request):
         rows = []
         for name in names:
             rows.append(Row(name, taken_at(name), verified=int(name in verified), problem="bad" if name in problems else ""))
             place.write(name + MANIFEST, b"m")
             place.write(name + ARCHIVE, b"a")
-        spec = ClusterSpec(name="shop", backup=BackupSpec(keep=KeepSpec(**wish)))
+        spec = ClusterSpec(name="shop", backup=BackupSpec(keep=KeepSpec(**request)))
         monkeypatch.setattr("sloth.runtime.spec.known_spec", lambda options: SimpleNamespace(spec=spec))
         monkeypatch.setattr("sloth.runtime.spec.state_of", lambda options, name: SimpleNamespace(load=lambda: RECORD))
         monkeypatch.setattr("sloth.backup.catalogue.place_of", lambda options, spec: place)
@@ -377,31 +377,31 @@ def desk_with(record, *servers):
 
 def test_the_first_control_plane_node_gets_the_newest_backup(site, place):
     name = carried(site, place)
-    manifest, wish = _wish(desk_with(RECORD, "control-1", "control-2"), place, "", "", None)
-    assert (manifest.name, wish.name, wish.node, wish.survivor) == (name, name, "control-1", False)
+    manifest, request = _choose_restore(desk_with(RECORD, "control-1", "control-2"), place, "", "", None)
+    assert (manifest.name, request.name, request.node, request.survivor) == (name, name, "control-1", False)
 
 
 def test_one_under_way_goes_on_by_name_or_without(site, place):
     name = carried(site, place)
     half = Restoring(name=name, begun=5, node="control-1")
     for asked in ("", name):
-        manifest, wish = _wish(desk_with(RECORD, "control-1"), place, asked, "", half)
-        assert wish is half and manifest.name == name
+        manifest, request = _choose_restore(desk_with(RECORD, "control-1"), place, asked, "", half)
+        assert request is half and manifest.name == name
 
 
 def test_another_one_may_be_begun_instead(site, place):
     name = carried(site, place)
     half = Restoring(name="shop-20200101T000000Z", begun=5, node="control-1")
-    assert _wish(desk_with(RECORD, "control-1"), place, name, "", half)[1].id != half.id
+    assert _choose_restore(desk_with(RECORD, "control-1"), place, name, "", half)[1].id != half.id
     here = desk_with(RECORD, "control-1", "control-2")
-    manifest, wish = _wish(here, place, "", "control-2", half)
-    assert manifest is None and (wish.node, wish.survivor) == ("control-2", True)
-    assert _wish(here, place, "", "control-2", wish)[1] is wish
+    manifest, request = _choose_restore(here, place, "", "control-2", half)
+    assert manifest is None and (request.node, request.survivor) == ("control-2", True)
+    assert _choose_restore(here, place, "", "control-2", request)[1] is request
 
 
 def test_a_survivor_is_a_control_plane_node(place):
     with pytest.raises(UsageError) as caught:
-        _wish(desk_with(RECORD, "control-1"), place, "", "work-1", None)
+        _choose_restore(desk_with(RECORD, "control-1"), place, "", "work-1", None)
     assert caught.value.code == "usage/unknown-node"
 
 

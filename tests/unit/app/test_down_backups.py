@@ -39,7 +39,7 @@ def test_after_down_and_up_the_backups_can_be_listed_and_restored(world):
     assert world.living()["cp-1"].text(DATA) == "of the backup"
 
 
-def test_after_down_alone_a_restore_makes_the_cluster_anew(world):
+def test_after_down_alone_a_restore_recreates_the_cluster(world):
     take_down(world.options, yes=True)
     take_down(world.options, yes=True)  # scripts clean up twice
     restore_backup(world.options, "", survivor="", yes=True)
@@ -95,7 +95,7 @@ def test_a_lost_control_plane_points_to_its_backup(world):
 
 
 def test_an_exported_record_still_opens_them_when_all_else_was_forgotten(world):
-    """The cluster that was made anew meanwhile stays the one that sloth can log in to."""
+    """The cluster that was recreated meanwhile stays the one that sloth can log in to."""
     [name] = usable(world)
     file = world.directory / "exported"
     export_record(world.options, file, 0, reveal=False, yes=True)

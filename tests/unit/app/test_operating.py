@@ -12,7 +12,7 @@ from sloth.operations.certificates.command import check_certificates, rotate_wha
 from sloth.operations.health.drift_command import show_drift
 from sloth.operations.health.health_command import show_health
 from sloth.operations.health.status_command import show_status
-from sloth.operations.health.status_common import watched
+from sloth.operations.health.status_common import watch_checks
 from sloth.operations.recover.command import recover_cluster
 from sloth.runtime.spec import state_of
 from tests.unit.app.world import World
@@ -68,7 +68,7 @@ def test_watching_looks_until_it_is_stopped(world, capsys):
             raise KeyboardInterrupt
 
     options = Options(**{**vars(world.options), "output": "json"})
-    last = watched(options, once, 7.0, pause)
+    last = watch_checks(options, once, 7.0, pause)
     assert (len(looks), pauses) == (3, [7.0, 7.0, 7.0])
     assert (last.kind, last.exit) == ("", 15)
     decoder, text, found = json.JSONDecoder(), capsys.readouterr().out, []
@@ -83,7 +83,7 @@ def test_watching_that_is_stopped_during_a_look_ends_with_the_look_before():
     def once():
         raise KeyboardInterrupt
 
-    assert watched(Options(), once, 1.0).kind == ""
+    assert watch_checks(Options(), once, 1.0).kind == ""
 
 
 def drift(world):
@@ -112,7 +112,7 @@ def test_every_layer_is_compared(world):
     assert ("kubernetes", "work-1", "it is not a working member of Kubernetes") in found
 
 
-def test_what_the_spec_asks_for_anew_and_not_any_more_is_drift(world):
+def test_what_the_spec_asks_for_now_and_not_any_more_is_drift(world):
     world.write(workers=3)
     assert ("machines", "work-3", "create machine") in drift(world)[1]
     world.write(workers=1)
@@ -172,7 +172,7 @@ def test_a_silent_node_is_left_to_a_person(world):
     assert {machine.name: machine.id for machine in world.machines.survey()} == before
 
 
-def test_a_silent_node_that_was_named_is_made_anew(world):
+def test_a_silent_node_that_was_named_is_recreated(world):
     world.refused.add("work-1")
     before = {machine.name: machine.id for machine in world.machines.survey()}
     delete = world.machines.delete
@@ -182,7 +182,7 @@ def test_a_silent_node_that_was_named_is_made_anew(world):
         delete(names)
 
     world.machines.delete = deleted
-    recover_cluster(world.options, yes=True, anew=["work-1"])
+    recover_cluster(world.options, yes=True, to_replace=["work-1"])
     after = {machine.name: machine.id for machine in world.machines.survey()}
     assert after["work-1"] != before["work-1"]
     assert (after["cp-1"], after["work-2"]) == (before["cp-1"], before["work-2"])

@@ -91,7 +91,7 @@ def test_images_are_pinned_beside_the_spec(world):
     assert json.loads((world.directory / "sloth.lock").read_text())["images"] == {"local": {"debian-12": "img-7"}}
 
 
-def test_a_cluster_that_is_made_anew_is_placed_anew(world):
+def test_a_cluster_that_is_recreated_is_placed_again(world):
     up(world)
     take_down(world.options, yes=True)
     up(world)

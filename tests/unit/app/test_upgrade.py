@@ -25,7 +25,7 @@ from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, PoolSpec
 from sloth.operations.mirror.command import make_mirror
 from sloth.operations.nodes.command import list_nodes
-from sloth.operations.upgrade.command import bring, pace, show_plan
+from sloth.operations.upgrade.command import apply_upgrade, pace, show_plan
 from sloth.operations.upgrade.flow import Pace, apply
 from sloth.phases.tools import Tools
 from sloth.testing import MemoryState
@@ -43,7 +43,7 @@ def world(tmp_path):
 
 def upgrade(world, **given):
     facts = {"to": "", "resume": False, "canary": None, "batch": "", "yes": True, **given}
-    return bring(world.options, **facts)
+    return apply_upgrade(world.options, **facts)
 
 
 def versions(world):
@@ -74,7 +74,7 @@ def test_up_does_not_upgrade_and_says_what_does(world):
             refused()
         assert caught.value.code == "upgrade/spec-version" and caught.value.hint == "sloth upgrade plan"
     with pytest.raises(ConfigError):
-        bring_up(world.options, yes=True, anew=["work-1"])
+        bring_up(world.options, yes=True, to_replace=["work-1"])
     assert set(versions(world).values()) == {OLD}
     assert list_nodes(world.options).data["nodes"], "verbs that change nothing go on working"
 
@@ -91,7 +91,7 @@ def test_there_is_no_way_back(world):
     assert down.value.code == "upgrade/downgrade"
 
 
-def test_the_spec_is_the_wish_and_afterwards_nothing_is_left_to_do(world):
+def test_the_spec_is_the_target_and_afterwards_nothing_is_left_to_do(world):
     ask_for(world, "1.36")
     done = upgrade(world)
     assert done.data["changed"] == ["cp-1", "cp-2", "cp-3", "work-1", "work-2"]
@@ -309,7 +309,7 @@ class Fleet:
     @property
     def api(self):
         """Its Kubernetes API: no node has any pods."""
-        return SimpleNamespace(open=lambda _kubeconfig, _doors, **_how: self)
+        return SimpleNamespace(open=lambda _kubeconfig, _endpoints, **_how: self)
 
     @property
     def client(self):

@@ -158,7 +158,7 @@ def test_a_stopped_and_a_lost_machine_are_made_good(world):
     assert up(world)["nodes"] == ["cp-1", "work-1", "work-2"]
 
 
-def test_a_lost_control_plane_is_not_silently_begun_anew(world):
+def test_a_lost_control_plane_is_not_silently_restarted(world):
     up(world)
     world.machines.delete(["cp-1"])
     with pytest.raises(KubernetesError) as caught:
@@ -372,22 +372,22 @@ def test_the_version_stays_until_the_spec_asks_for_another(world):
     assert caught.value.hint == "set spec.kubernetes.version to 1.37"
 
 
-def test_a_node_is_made_anew_when_asked_for_by_name(world):
+def test_a_node_is_recreated_when_asked_for_by_name(world):
     up(world)
     before = {machine.name: machine.id for machine in world.machines.survey()}
-    data = up(world, anew=["work-1"])
+    data = up(world, to_replace=["work-1"])
     after = {machine.name: machine.id for machine in world.machines.survey()}
     assert data["nodes"] == ["cp-1", "work-1", "work-2"]
     assert {name for name in before if before[name] != after[name]} == {"work-1"}
     assert up(world)["changed"] == []
 
 
-def test_what_cannot_be_made_anew_is_refused_before_anything_is_touched(world):
+def test_what_cannot_be_recreated_is_refused_before_anything_is_touched(world):
     up(world)
     before = world.state.load()
     for names, code in ((["cp-1"], "plan/control-plane-replaced"), (["work-9"], "usage/unknown-node")):
         with pytest.raises((ConfigError, UsageError)) as error:
-            up(world, anew=names)
+            up(world, to_replace=names)
         assert error.value.code == code
     assert world.state.load().leases == before.leases
     assert not any(record.leaving for record in world.state.load().nodes.values())

@@ -1,4 +1,4 @@
-"""The API of toy clusters, as `Api` orders reach it: nodes, pods, budgets, evictions. The first door that opens counts.
+"""The API of toy clusters, as `Api` orders reach it: nodes, pods, budgets, evictions. The first endpoint that opens counts.
 
 What there is, is in the facts of the toy host that is asked: `nodes` (who is cordoned, and for what), `pods`
 (`[namespace, name, node, app, owner]`), `budgets` (`[namespace, name, app]`, which let no pod go). Pauses take no time.
@@ -27,7 +27,7 @@ class ToyApi:
     def open(self, kubeconfig, endpoints, *, dry_run=False, check=lambda: None):
         """A session with whom answers first."""
         assert kubeconfig.reveal()
-        return ToySession(self._world, [door.login.node for door in endpoints], dry_run, check)
+        return ToySession(self._world, [endpoint.login.node for endpoint in endpoints], dry_run, check)
 
 
 class ToySession:

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from sloth.cluster.up_command import bring_up
-from sloth.operations.upgrade.command import bring
+from sloth.operations.upgrade.command import apply_upgrade
 from tests.unit.app.toy_upgrade import CONTROL, NEW, NODE, UpgradeWorld
 from tests.unit.app.world import lost
 
@@ -24,7 +24,7 @@ class UpgradeFlow:
 
     def run(self) -> None:
         with contextlib.redirect_stderr(io.StringIO()):
-            done = bring(self.world.options, to="1.36", resume=False, canary=None, batch="", yes=True)
+            done = apply_upgrade(self.world.options, to="1.36", resume=False, canary=None, batch="", yes=True)
         self.changed = done.data.get("changed", [])
 
     def changes(self) -> int:

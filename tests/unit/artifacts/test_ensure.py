@@ -76,10 +76,10 @@ def test_pins_of_both_origins_are_present(run, go, sources, tmp_path):
     index.write_text('"upstream"'.join(index.read_text().rsplit('"source"', 1)))
     found = run("mirror", mirror=str(index.parent))
     assert [each.origin for each in found] == ["upstream", "source"]
-    assert module.present(NEEDS, cache=tmp_path / "cache", source_dirs=sources, lock_path=tmp_path / "sloth.lock") == found
+    assert module.find_complete(NEEDS, cache=tmp_path / "cache", source_dirs=sources, lock_path=tmp_path / "sloth.lock") == found
 
 
-def test_without_a_lock_changed_sources_are_built_anew(run, go, sources):
+def test_without_a_lock_changed_sources_are_built_again(run, go, sources):
     run("build", lock_path=None)
     (sources / "one/go.sum").write_text("changed")
     run("auto", lock_path=None)
@@ -310,12 +310,12 @@ def test_other_versions_stay_listed(run, go, tmp_path):
 
 def test_present_answers_without_doing_anything(run, go, tmp_path, sources):
     where = {"cache": tmp_path / "cache", "source_dirs": sources}
-    assert module.present(NEEDS, **where) is None
+    assert module.find_complete(NEEDS, **where) is None
     first = run("build")
     calls = (go.home / "calls").read_text()
-    assert module.present(NEEDS, **where) == first
-    assert module.present(NEEDS, **where, lock_path=tmp_path / "sloth.lock") == first
+    assert module.find_complete(NEEDS, **where) == first
+    assert module.find_complete(NEEDS, **where, lock_path=tmp_path / "sloth.lock") == first
     (tmp_path / "cache/mirror/index.json").unlink()
-    assert module.present(NEEDS, **where) is None
-    assert module.present(NEEDS, **where, lock_path=tmp_path / "sloth.lock") == first
+    assert module.find_complete(NEEDS, **where) is None
+    assert module.find_complete(NEEDS, **where, lock_path=tmp_path / "sloth.lock") == first
     assert (go.home / "calls").read_text() == calls

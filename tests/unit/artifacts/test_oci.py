@@ -90,7 +90,7 @@ def test_nothing_is_left_of_an_archive_that_could_not_be_written(tmp_path, progr
     before = sorted(tmp_path.iterdir())
     with pytest.raises(FileNotFoundError):
         oci.write_image(tmp_path / "image.tar", "a.b/c:1", {"x": tmp_path / "absent"}, entrypoint=["/x"])
-    with pytest.raises(ZeroDivisionError), oci.replacing(tmp_path / "x") as stream:
+    with pytest.raises(ZeroDivisionError), oci.open_replacement(tmp_path / "x") as stream:
         stream.write(b"half")
         _ = 1 / 0
     assert sorted(tmp_path.iterdir()) == before

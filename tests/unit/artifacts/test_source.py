@@ -16,7 +16,7 @@ from sloth.artifacts import oci
 from sloth.artifacts.bar import Bar
 from sloth.artifacts.build_from_source import debian, source
 from sloth.artifacts.build_from_source.source import GoBuilder
-from sloth.artifacts.full import telling_full
+from sloth.artifacts.full import explain_full_disk
 from sloth.artifacts.store import Store
 from sloth.errors import MachinesError
 from sloth.model.artifact import Need
@@ -197,7 +197,7 @@ def test_a_full_disk_is_called_so_whoever_meets_it(builder, go, monkeypatch, tmp
     with pytest.raises(MachinesError) as caught:
         debian.write_layer(tmp_path / "layer", ["nftables"])
     assert caught.value.code == "artifacts/disk-full"
-    with pytest.raises(MachinesError) as caught, telling_full(), open("/dev/full", "w") as stream:
+    with pytest.raises(MachinesError) as caught, explain_full_disk(), open("/dev/full", "w") as stream:
         stream.write("x")
     assert caught.value.code == "artifacts/disk-full"
 
@@ -217,7 +217,7 @@ def test_no_recipe(builder, go, need):
     assert caught.value.code == "artifacts/no-recipe"
 
 
-def test_a_killed_build_is_begun_anew_and_leaves_no_half_file(sources, go, tmp_path):
+def test_a_killed_build_is_restarted_and_leaves_no_half_file(sources, go, tmp_path):
     go.set(sleep=60)
     code = (
         "import sys; from pathlib import Path; sys.path.insert(0, sys.argv[1])\n"

@@ -10,7 +10,7 @@ import grpc
 import yaml
 
 from sloth.artifacts.layout import Variant
-from sloth.catalogue.autoscaler import wish_of
+from sloth.catalogue.autoscaler import find_autoscaler_spec
 from sloth.catalogue.choice import Chosen, facts
 from sloth.catalogue.folder import addon
 from sloth.config.load import from_document
@@ -26,7 +26,7 @@ ADDON = '{name: autoscaler, enabled: false, values: {address: "127.0.0.1:8086"}}
 def secret_of(record):
     """The files that the pod of cluster-autoscaler gets."""
     spec, made = from_document(record.document).spec, addon("autoscaler")
-    chosen = Chosen(addon=made, release=made.releases[0], wish=wish_of(spec), cluster=facts(spec))
+    chosen = Chosen(addon=made, release=made.releases[0], spec=find_autoscaler_spec(spec), cluster=facts(spec))
     images = tuple(Variant(need=need, origin="upstream").artifact(sha256="", size=0) for need in chosen.needs())
     objects = chosen.objects(Delivery(artifacts=images), key=digest_key(record), secrets=True)
     return next(each["stringData"] for each in objects if each["kind"] == "Secret")

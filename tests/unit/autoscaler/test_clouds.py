@@ -34,7 +34,7 @@ def clouds(world, monkeypatch):
     world.machines.preflight = lambda new, known: {name: {"size": "any", "location": "fsn1"} for name in new}
     monkeypatch.setattr(registry, "provider", provider)
     monkeypatch.setattr(context, "cloud_machines", lambda *_, **__: world.machines)
-    for name, value in {"offer": lambda *_: offer, "install_engine": lambda _: None, "SURVEY": 0.0, "RETRY": 0.0}.items():
+    for name, value in {"query_offer": lambda *_: offer, "install_engine": lambda _: None, "SURVEY": 0.0, "RETRY": 0.0}.items():
         monkeypatch.setattr(worker, name, value)
     return world
 

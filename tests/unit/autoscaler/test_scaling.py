@@ -119,7 +119,7 @@ class Killed(Exception):
 
 
 def test_after_a_kill_at_each_save_and_machine_the_next_process_finishes(scaled):
-    def killed(moment, **wish):
+    def killed(moment, **request):
         count = itertools.count()
 
         def tick(what):
@@ -128,7 +128,7 @@ def test_after_a_kill_at_each_save_and_machine_the_next_process_finishes(scaled)
 
         scaled.world._tick = tick
         try:
-            scaled.scale(**wish)
+            scaled.scale(**request)
         except Killed:
             scaled.restart()
             scaled.worker.step()
@@ -163,6 +163,6 @@ def test_it_works_with_the_pins_of_the_last_up(scaled, tmp_path_factory):
 def test_a_machine_that_the_cloud_forgets_to_list_stays_while_its_node_lives(scaled, monkeypatch):
     from sloth.operations.autoscaler import phase_look
 
-    monkeypatch.setattr(phase_look, "vanished", lambda cluster: ["work-1"])
+    monkeypatch.setattr(phase_look, "vanished_nodes", lambda cluster: ["work-1"])
     scaled.scale({"batch": 1})
     assert scaled.scale(remove=["batch-1"]) == ["work-1"]

@@ -7,7 +7,7 @@ from sloth.kube import Client
 from sloth.model.volume import Volume
 from sloth.operations.autoscaler.phase_keep import readmit
 from sloth.phases import volume_guard
-from sloth.phases.leave_check import marked
+from sloth.phases.leave_check import mark_leaving
 from sloth.testing.kube import FakeKube
 
 
@@ -28,7 +28,7 @@ def test_node_with_a_volume_stays_while_others_go(stored, capsys):
 
 
 def test_removal_that_somebody_began_is_not_finished_either(stored):
-    stored.world.state.save(marked(stored.world.state.load(), ["batch-1"]))
+    stored.world.state.save(mark_leaving(stored.world.state.load(), ["batch-1"]))
     stored.restart()
     assert "batch-1" in stored.scale()
     assert "volumes/would-be-lost" in stored.said[-1] and "sloth up --lose-volumes" in stored.said[-1]

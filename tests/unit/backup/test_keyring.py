@@ -5,7 +5,16 @@ from dataclasses import replace
 import pytest
 
 from sloth.backup.keys import make_keys
-from sloth.backup.record import Restoring, keyring, keys_of, remains, with_keyring, with_keys, with_last, with_restoring
+from sloth.backup.record import (
+    Restoring,
+    keyring,
+    keys_of,
+    record_after_delete,
+    with_keyring,
+    with_keys,
+    with_last,
+    with_restoring,
+)
 from sloth.model.record import Record
 from sloth.state.places import state_at
 from sloth.state.record_json import dump, parse
@@ -24,10 +33,10 @@ def test_others_keys_come_behind_those_in_use_and_only_once():
 
 
 def test_what_remains_of_a_cluster_is_its_keys_and_no_work_under_way():
-    assert remains(BARE) is None
+    assert record_after_delete(BARE) is None
     known = with_last(with_keys(BARE, ONE), "shop-20261201T000000Z", 1)
     record = with_restoring(with_last(with_keys(BARE, ONE), "shop-20261201T000000Z", 1), Restoring(name="x", begun=1, node="a"))
-    left = remains(replace(record, revision=7, kubernetes_version="v1.36.0"))
+    left = record_after_delete(replace(record, revision=7, kubernetes_version="v1.36.0"))
     assert left == replace(known, revision=7)
 
 

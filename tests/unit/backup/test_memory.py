@@ -5,8 +5,8 @@ from sloth.backup.record import (
     Restoring,
     keys_of,
     proof,
-    restoring,
     summary,
+    unfinished_restore,
     with_keys,
     with_last,
     with_proof,
@@ -32,13 +32,13 @@ def test_it_comes_back_from_the_record_file():
     record = with_restoring(full(), Restoring(name="a", begun=1, node="control-1"))
     again = parse(dump(record))
     assert keys_of(again) == keys()
-    assert restoring(again) == restoring(record)
+    assert unfinished_restore(again) == unfinished_restore(record)
     assert proof(again, "restored") == proof(record, "restored")
     assert "PRIVATE" not in str(readable(record))
 
 
 def test_nothing_is_remembered_of_nothing():
-    assert (keys_of(EMPTY), restoring(EMPTY), proof(EMPTY, "verified"), summary(EMPTY, 5)) == (None, None, None, None)
+    assert (keys_of(EMPTY), unfinished_restore(EMPTY), proof(EMPTY, "verified"), summary(EMPTY, 5)) == (None, None, None, None)
     assert with_restoring(full(), None) == full()
 
 

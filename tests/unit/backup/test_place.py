@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.backup.catalogue import sending
+from sloth.backup.catalogue import upload_settings
 from sloth.backup.names import ARCHIVE, MANIFEST, backups_in
 from sloth.backup.places import BucketPlace, FolderPlace, place_at
 from sloth.errors import ConfigError, StateError, UsageError
@@ -111,13 +111,13 @@ def sent(sending, folder: Path, name: str):
 def test_a_node_brings_it_to_a_bucket_by_itself_signed_by_curl(aws: AwsServer, tmp_path, monkeypatch):
     monkeypatch.setenv("BACKUP_KEY", "node-key-id")
     monkeypatch.setenv("BACKUP_SECRET", 'odd"secret\\half')
-    wish = spec(
+    request = spec(
         to=f"s3://{BUCKET}/shop?endpoint={aws.url}", access_key={"env": "BACKUP_KEY"}, secret_key={"env": "BACKUP_SECRET"}
     )
     name = "shop-20261125T172030Z"
     (tmp_path / (name + ARCHIVE)).write_bytes(os.urandom(200_000))
     (tmp_path / (name + MANIFEST)).write_bytes(b"manifest\n")
-    way = sending(wish)
+    way = upload_settings(request)
     assert "odd" not in way.program
     done = sent(way, tmp_path, name)
     assert done.returncode == 0, done.stderr
@@ -128,7 +128,7 @@ def test_a_node_brings_it_to_a_bucket_by_itself_signed_by_curl(aws: AwsServer, t
         f"/{BUCKET}/shop/{name}{ARCHIVE}", f"/{BUCKET}/shop/{name}{MANIFEST}",
     ]  # fmt: skip
     assert all("AWS4-HMAC-SHA256 Credential=node-key-id/" in text for text in aws.authorizations)
-    place = place_at(parse_url(wish.backup.to), {"access_key_id": "a", "secret_access_key": "b"})
+    place = place_at(parse_url(request.backup.to), {"access_key_id": "a", "secret_access_key": "b"})
     assert backups_in(place.names(), "shop") == [name]
 
 
@@ -139,7 +139,9 @@ def test_a_bucket_that_refuses_gets_no_manifest(aws, tmp_path, monkeypatch):
         (tmp_path / (name + suffix)).write_bytes(b"x")
     aws.faults.append(lambda method, path: "refused" if path.endswith(ARCHIVE) else None)
     done = sent(
-        sending(spec(to=f"s3://{BUCKET}?endpoint={aws.url}", access_key={"env": "K"}, secret_key={"env": "K"})), tmp_path, name
+        upload_settings(spec(to=f"s3://{BUCKET}?endpoint={aws.url}", access_key={"env": "K"}, secret_key={"env": "K"})),
+        tmp_path,
+        name,
     )
     assert done.returncode != 0
     assert aws.objects() == {}
@@ -165,13 +167,13 @@ def test_node_uploads_through_its_proxy(tmp_path, monkeypatch, prefix):
     with serving(Proxy) as address:
         (tmp_path / "proxy.env").write_text(f"{prefix}HTTP_PROXY={address}\n{prefix}NO_PROXY=.svc\n")
         network = NetworkSpec(proxy=ProxySpec(url=Reference(address, Secret)))
-        done = sent(sending(replace(plain, network=network)), tmp_path, "shop")
+        done = sent(upload_settings(replace(plain, network=network)), tmp_path, "shop")
     assert asked == [f"http://127.0.0.1:1/bucket/shop{suffix}" for suffix in (ARCHIVE, MANIFEST)], done.stderr
 
 
 def test_addresses_of_buckets_at_aws(monkeypatch):
     monkeypatch.setenv("K", "key-of-a-node")
-    way = sending(spec(to="s3://bucket/deep/shop?region=eu-central-1", access_key={"env": "K"}, secret_key={"env": "K"}))
+    way = upload_settings(spec(to="s3://bucket/deep/shop?region=eu-central-1", access_key={"env": "K"}, secret_key={"env": "K"}))
     assert "https://bucket.s3.eu-central-1.amazonaws.com/deep/shop" in way.program
     assert way.curl.reveal().splitlines()[0] == 'aws-sigv4 = "aws:amz:eu-central-1:s3"'
 
@@ -186,11 +188,11 @@ def test_addresses_of_buckets_at_aws(monkeypatch):
 )
 def test_places_that_nodes_cannot_reach_are_named(fields, code):
     with pytest.raises(UsageError) as caught:
-        sending(spec(**fields))
+        upload_settings(spec(**fields))
     assert caught.value.code == code
 
 
 def test_an_address_that_is_none_is_named():
     with pytest.raises(ConfigError) as caught:
-        sending(spec(to="s3:///nothing"))
+        upload_settings(spec(to="s3:///nothing"))
     assert caught.value.code == "backup/place"

@@ -7,7 +7,7 @@ import tarfile
 
 import pytest
 
-from sloth.backup.cms import NotSealed, opened
+from sloth.backup.cms import NotSealed, decrypt
 from sloth.backup.keys import check_signature, fingerprint
 from sloth.backup.manifest import split
 from sloth.backup.names import MARK
@@ -28,7 +28,7 @@ def made(site):
 
 def archive(site, name, key=None):
     with (site.spool / f"{name}.tar.gz.cms").open("rb") as stream:
-        return b"".join(opened(stream, key or keys().key))
+        return b"".join(decrypt(stream, key or keys().key))
 
 
 def sealed(folder, cipher, data):
@@ -94,14 +94,14 @@ def test_a_changed_archive_does_not_open(site, at):
     data = bytearray(path.read_bytes())
     data[at] ^= 1
     with pytest.raises(NotSealed):
-        b"".join(opened(io.BytesIO(bytes(data)), keys().key))
+        b"".join(decrypt(io.BytesIO(bytes(data)), keys().key))
 
 
 @pytest.mark.parametrize("share", [0.0, 0.01, 0.5, 0.99])
 def test_a_cut_archive_does_not_open(site, share):
     data = (site.spool / f"{made(site)}.tar.gz.cms").read_bytes()
     with pytest.raises(NotSealed):
-        b"".join(opened(io.BytesIO(data[: int(len(data) * share)]), keys().key))
+        b"".join(decrypt(io.BytesIO(data[: int(len(data) * share)]), keys().key))
 
 
 def test_openssl_itself_opens_it(site, tmp_path):
@@ -120,19 +120,19 @@ def test_openssl_itself_opens_it(site, tmp_path):
 
 def test_what_openssl_seals_in_one_piece_opens_too(tmp_path):
     data = b"x" * 700000
-    assert b"".join(opened(io.BytesIO(sealed(tmp_path, "-aes-256-gcm", data)), keys().key)) == data
+    assert b"".join(decrypt(io.BytesIO(sealed(tmp_path, "-aes-256-gcm", data)), keys().key)) == data
 
 
 @pytest.mark.parametrize("how", ["-aes-256-cbc", "-aes-128-gcm"])
 def test_a_weaker_seal_is_refused(tmp_path, how):
     with pytest.raises(NotSealed):
-        b"".join(opened(io.BytesIO(sealed(tmp_path, how, b"x")), keys().key))
+        b"".join(decrypt(io.BytesIO(sealed(tmp_path, how, b"x")), keys().key))
 
 
 def test_noise_is_not_sealed():
     for data in (b"", b"\x30", b"\x30\x80", b"{}" * 500, b"\x30\x89" + b"\xff" * 20):
         with pytest.raises(NotSealed):
-            b"".join(opened(io.BytesIO(data), Secret("unused-key")))
+            b"".join(decrypt(io.BytesIO(data), Secret("unused-key")))
 
 
 def test_only_the_newest_stays_on_the_node(site):

@@ -1,19 +1,19 @@
-"""Retention: what stays, for every set of backups and every wish."""
+"""Retention: what stays, for every set of backups and every policy."""
 
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.backup.record import ahead
+from sloth.backup.record import dated_in_future
 from sloth.backup.retention import DAY, HOUR, WEEK, keep, later_than_dated
 
 TIMES = st.lists(st.integers(0, 60 * WEEK), unique=True, max_size=40)
-WISH = st.fixed_dictionaries({name: st.integers(0, 6) for name in ("last", "hourly", "daily", "weekly")})
+POLICY = st.fixed_dictionaries({name: st.integers(0, 6) for name in ("last", "hourly", "daily", "weekly")})
 
 
 @st.composite
 def situations(draw):
     taken = {f"shop-{number:03d}": at for number, at in enumerate(draw(TIMES))}
-    return taken, draw(st.sets(st.sampled_from(sorted(taken)))) if taken else set(), draw(WISH)
+    return taken, draw(st.sets(st.sampled_from(sorted(taken)))) if taken else set(), draw(POLICY)
 
 
 def newest(names, taken):
@@ -22,8 +22,8 @@ def newest(names, taken):
 
 @given(situations())
 def test_the_newest_and_the_newest_verified_one_always_stay(situation):
-    taken, verified, wish = situation
-    kept = keep(taken, verified, wish)
+    taken, verified, policy = situation
+    kept = keep(taken, verified, policy)
     assert kept <= set(taken)
     if taken:
         assert newest(taken, taken) in kept
@@ -33,28 +33,31 @@ def test_the_newest_and_the_newest_verified_one_always_stay(situation):
 
 @given(situations())
 def test_pruning_twice_is_pruning_once(situation):
-    taken, verified, wish = situation
-    kept = keep(taken, verified, wish)
+    taken, verified, policy = situation
+    kept = keep(taken, verified, policy)
     again = {name: taken[name] for name in kept}
-    assert keep(again, verified & kept, wish) == kept
+    assert keep(again, verified & kept, policy) == kept
 
 
 @given(situations())
 def test_never_more_than_asked_for(situation):
-    taken, verified, wish = situation
-    if any(wish.values()):
-        assert len(keep(taken, verified, wish)) <= max(1, wish["last"]) + 1 + wish["hourly"] + wish["daily"] + wish["weekly"]
+    taken, verified, policy = situation
+    if any(policy.values()):
+        assert (
+            len(keep(taken, verified, policy))
+            <= max(1, policy["last"]) + 1 + policy["hourly"] + policy["daily"] + policy["weekly"]
+        )
 
 
 @given(situations(), st.integers(1, 6))
-def test_a_larger_wish_keeps_no_less(situation, more):
-    taken, verified, wish = situation
-    if any(wish.values()):
-        larger = {**wish, "daily": wish["daily"] + more, "last": wish["last"] + more}
-        assert keep(taken, verified, wish) <= keep(taken, verified, larger)
+def test_a_larger_policy_keeps_no_less(situation, more):
+    taken, verified, policy = situation
+    if any(policy.values()):
+        larger = {**policy, "daily": policy["daily"] + more, "last": policy["last"] + more}
+        assert keep(taken, verified, policy) <= keep(taken, verified, larger)
 
 
-def test_no_wish_keeps_everything():
+def test_no_policy_keeps_everything():
     taken = {"a": 1, "b": 2, "c": 3}
     assert keep(taken, (), {"last": 0, "hourly": 0, "daily": 0, "weekly": 0}) == set(taken)
 
@@ -85,4 +88,4 @@ def test_only_those_that_stand_out_of_order_are_told(order):
 
 
 def test_what_lies_ahead_by_more_than_clocks_differ():
-    assert ahead({"old": 0, "now": 1000, "soon": 1300, "never": 5000}, 1000) == {"never"}
+    assert dated_in_future({"old": 0, "now": 1000, "soon": 1300, "never": 5000}, 1000) == {"never"}

@@ -8,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
-from sloth.backup.catalogue import sending
+from sloth.backup.catalogue import upload_settings
 from sloth.backup.names import ARCHIVE, MANIFEST
 from sloth.model.spec import BackupSpec, ClusterSpec
 
@@ -71,7 +71,7 @@ def test_it_is_right(server, tmp_path, monkeypatch):
     backup = BackupSpec(
         to=f"s3://bucket/deep/shop?region=eu-west-1&endpoint={url}", access_key={"env": "ID"}, secret_key={"env": "SECRET"}
     )
-    way = sending(ClusterSpec(name="shop", backup=backup))
+    way = upload_settings(ClusterSpec(name="shop", backup=backup))
     name = "shop-20261125T172030Z"
     (tmp_path / (name + ARCHIVE)).write_bytes(b"sealed" * 50_000)
     (tmp_path / (name + MANIFEST)).write_bytes(b"manifest\n")

@@ -9,11 +9,11 @@ from sloth.certificates.renew import RenewCertificates
 from sloth.certificates.rotation import STAGES, Authority, parse
 from sloth.errors import KubernetesError, StepError, UsageError
 from sloth.model.facts import Facts
-from sloth.model.phase import Each, Keep, Say
+from sloth.model.phase import Each, Say, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.step import Result
 from sloth.operations.certificates.phase_authorities import RotateAuthorities
-from sloth.operations.upgrade.phase_begin import Begin
+from sloth.operations.upgrade.phase_begin import BeginUpgrade
 from tests.unit.phases.orders import Named, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
@@ -53,7 +53,7 @@ class Nodes(Group):
         super().__init__(members or {1: "well", 2: "well", 3: "well"})
         self.able = able
         self.breaks = list(breaks)
-        self.story = []
+        self.history = []
 
     def _one(self, script, gather):
         if not isinstance(script, tuple):
@@ -70,7 +70,7 @@ class Nodes(Group):
         if script[1:3] in self.breaks:
             self.breaks.remove(script[1:3])
             raise StepError("step/failed", "cut off", hint="x")
-        self.story.append(script[:3])
+        self.history.append(script[:3])
         if script[0] == "apply":
             self.able.has[script[1]] = script[3]
         return None
@@ -120,7 +120,7 @@ def test_each_stage_is_taken_by_all_before_the_next_and_spread():
     expected = []
     for stage in STAGES:
         expected += [("apply", name, stage) for name in (*SERVERS, "work-1", "work-2")] + [("spread", "cp-1", stage)]
-    assert player.story == expected
+    assert player.history == expected
     assert end.record.authorities is None, "the new keys are on the nodes only"
     assert end.changed == {*SERVERS, "work-1", "work-2"}
 
@@ -130,10 +130,11 @@ def test_the_record_has_a_stage_and_the_new_keys_before_a_node_takes_it():
     player = Nodes(able)
     player.play(phase(able), start())
     kinds = [
-        "keep" if isinstance(x, Keep) else "work" if isinstance(x, Each) and "trust" in x.title else "" for x in player.orders
+        "keep" if isinstance(x, UpdateRecord) else "work" if isinstance(x, Each) and "trust" in x.title else ""
+        for x in player.orders
     ]
     assert kinds.index("keep") < kinds.index("work")
-    keeps = [order.change(start().record).authorities for order in player.of(Keep)]
+    keeps = [order.change(start().record).authorities for order in player.of(UpdateRecord)]
     assert [parse(each).stage if each else None for each in keeps] == [*STAGES, None]
     first = parse(keeps[0])
     assert first.id == "20260102T030405Z"
@@ -145,7 +146,7 @@ def test_the_record_has_a_stage_and_the_new_keys_before_a_node_takes_it():
 def test_where_old_ones_sign_too_their_keys_are_read_and_the_new_ones_are_made_of_both():
     player = Nodes(Crossing())
     player.play(phase(player.able, until="trust"), start())
-    first = parse(player.of(Keep)[0].change(start().record).authorities).authorities["etcd"]
+    first = parse(player.of(UpdateRecord)[0].change(start().record).authorities).authorities["etcd"]
     assert first.old == "CROSSED\nwhat cat /pki/etcd/ca.crt says\n"
     assert first.new == "NEW etcd 20260102T030405Z\n", "two on one day have names of their own"
     assert first.key.reveal() == "below what awk '{print} /-----END/ {exit}' /pki/etcd/ca.key says"
@@ -168,11 +169,11 @@ def test_cut_off_anywhere_the_next_run_goes_on_and_does_nothing_twice(stage, nod
         player.play(phase(able), start())
     record = player.record
     assert parse(record.authorities).stage == stage
-    before = list(player.story)
+    before = list(player.history)
     again = Nodes(able)
     end = again.play(phase(able), replace(start(), record=record))
     assert end.record.authorities is None
-    applied = [each for each in (*before, *again.story) if each[0] == "apply"]
+    applied = [each for each in (*before, *again.history) if each[0] == "apply"]
     assert len(applied) == len(set(applied)) == len(STAGES) * 5
     order = [STAGES.index(each[2]) for each in applied]
     assert order == sorted(order)
@@ -182,13 +183,13 @@ def test_up_to_a_stage_and_then_the_rest():
     able = Able()
     player = Nodes(able)
     half = player.play(phase(able, until="trust"), start())
-    assert {each[2] for each in player.story} == {"trust"} and parse(half.record.authorities).stage == "leaves"
+    assert {each[2] for each in player.history} == {"trust"} and parse(half.record.authorities).stage == "leaves"
     untouched = Nodes(able)
     untouched.play(phase(able, until="trust"), half)
     assert untouched.orders == [], "taken already by an earlier run"
     rest = Nodes(able)
     rest.play(phase(able), half)
-    assert {each[2] for each in rest.story} == {"leaves", "nodes", "drop"}
+    assert {each[2] for each in rest.history} == {"leaves", "nodes", "drop"}
 
 
 @pytest.mark.parametrize(("away", "code"), [("cp-2", "certs/servers-absent"), ("work-2", "certs/nodes-absent")])
@@ -207,11 +208,11 @@ def test_refused_while_etcd_cannot_spare_a_member():
     with pytest.raises(KubernetesError) as caught:
         player.play(phase(able), start())
     assert caught.value.code == "etcd/quorum" and "sloth certs rotate --ca" in caught.value.hint
-    assert player.story == []
+    assert player.history == []
 
 
-@pytest.mark.parametrize("work", [RenewCertificates, Begin], ids=["leaves alone", "an upgrade"])
-def test_what_would_write_kubeconfigs_anew_waits_until_it_is_done(work):
+@pytest.mark.parametrize("work", [RenewCertificates, BeginUpgrade], ids=["leaves alone", "an upgrade"])
+def test_what_would_write_kubeconfigs_again_waits_until_it_is_done(work):
     of = start()
     of = replace(of, record=replace(of.record, authorities=Secret("{}", known=False)))
     with pytest.raises(KubernetesError) as caught:

@@ -10,7 +10,7 @@ from sloth.certificates.renew import RenewCertificates
 from sloth.errors import UsageError
 from sloth.model.facts import Facts
 from sloth.model.node import Login
-from sloth.model.phase import Connect, Each, Keep
+from sloth.model.phase import Each, UpdateRecord, UseLogins
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.operations.certificates.phase_rotate import RevokeTokens, RotateMeshKey, RotateSshKey
@@ -40,14 +40,14 @@ def test_the_new_key_is_in_before_the_record_takes_it_and_the_old_one_goes_last(
     driver, go = rotate(machines())
     end = go()
     kinds = [type(order).__name__ for order in driver.orders]
-    assert kinds == ["Keep", "Each", "Keep", "Connect", "Each", "Each", "Keep"]
+    assert kinds == ["UpdateRecord", "Each", "UpdateRecord", "UseLogins", "Each", "Each", "UpdateRecord"]
     assert [(r.ssh_public_key, r.ssh_next_public, r.ssh_old_public) for r in driver.kept] == [
         (OLD, NEW, ""),
         (NEW, "", OLD),
         (NEW, "", ""),
     ]
     assert end.record.ssh_key.reveal() == "new-private"
-    (connect,) = [order for order in driver.orders if isinstance(order, Connect)]
+    (connect,) = [order for order in driver.orders if isinstance(order, UseLogins)]
     assert {login.key.reveal() for login in connect.logins} == {"new-private"}
     assert driver.titles("a-1") == [["add the new key"], ["log in with the new key"], ["remove the old key"]]
 
@@ -201,7 +201,7 @@ def test_the_kubeconfig_gets_the_new_certificate_and_keeps_its_address():
     assert "NEW" in text
     nothing = Player()
     nothing.play(ReadKubeconfig(Able()), servers())
-    assert [order for order in nothing.orders if isinstance(order, (Each, Keep))] == []
+    assert [order for order in nothing.orders if isinstance(order, (Each, UpdateRecord))] == []
 
 
 @pytest.mark.parametrize("last", ["\n", ""], ids=["with a line end", "without"])

@@ -5,7 +5,7 @@ from collections import Counter
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.clouds.choose import choose, left_out, pool_of, wanted
+from sloth.clouds.choose import catalogue_request, choose, pool_of, skipped_size_notes
 from sloth.model.cloud import Catalogue, Quota, Size, Wanted
 from tests.unit.clouds.toy import TOY, catalogue, names, pool, spec
 
@@ -56,9 +56,9 @@ def test_a_size_that_cannot_be_had_any_more_is_left_out_of_the_list_and_told():
         placements, problems = ask(pools)
         assert problems == []
         assert placements["work-1"]["size"] == "small"
-        told = left_out(TOY, spec(pools), catalogue(), ["work-1"])
+        told = skipped_size_notes(TOY, spec(pools), catalogue(), ["work-1"])
         assert told == [f"pool work: {WHY[name]}; using the other entries of the list" for name in WHY if name in sizes]
-        assert left_out(TOY, spec(pools), catalogue(), []) == []
+        assert skipped_size_notes(TOY, spec(pools), catalogue(), []) == []
 
 
 def test_a_list_of_sizes_of_which_none_can_be_had_is_refused():
@@ -169,7 +169,7 @@ def test_a_pinned_image_wins_and_an_id_is_its_own_name():
 
 
 def test_what_is_asked_of_the_catalogue():
-    asked = wanted(TOY, spec(pool("a", size=["x", "y"]), pool("b", size="y", image="own"), size="z", location="north"))
+    asked = catalogue_request(TOY, spec(pool("a", size=["x", "y"]), pool("b", size="y", image="own"), size="z", location="north"))
     assert asked == Wanted(sizes=("x", "y"), locations=("north",), images=("debian-12", "own"))
 
 

@@ -20,7 +20,7 @@ from sloth.runtime.spec import state_of
     ],
 )
 def test_unreachable_node_at_cloud_names_admitted_sources(tmp_path, monkeypatch, node, admitted, named):
-    monkeypatch.setattr("sloth.runtime.artifacts.supplies", lambda *_: {})
+    monkeypatch.setattr("sloth.runtime.artifacts.deliver_versions", lambda *_: {})
     spec = {"pools": [{"name": "a", "role": "control-plane"}], "access": {"ssh": [admitted]}}
     loaded, options = from_document({"metadata": {"name": "demo"}, "spec": spec}), Options(state_dir=tmp_path)
     state = state_of(options, "demo")

@@ -1,4 +1,4 @@
-"""docs/reference/providers.md says what the plugins say: `make docs` writes it anew."""
+"""docs/reference/providers.md says what the plugins say: `make docs` writes it again."""
 
 from __future__ import annotations
 

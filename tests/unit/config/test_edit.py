@@ -95,7 +95,7 @@ def test_hosts_are_taken_out_with_their_lines(spec):
     assert "      labels: {tier: db}\n" in text
 
 
-def test_a_counted_list_of_hosts_is_counted_anew(spec):
+def test_a_counted_list_of_hosts_is_counted_again(spec):
     path = spec(HOSTS.replace("      hosts:", "      count: 3\n      hosts:"))
     change = edit(load([path]), {}, [("metal", "rack2")])
     assert "count: 2" in new_text(change, path)

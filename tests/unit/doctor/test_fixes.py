@@ -79,21 +79,21 @@ def test_without_root_sudo_is_used_and_its_absence_said(tmp_path: Path, monkeypa
 
 
 def test_everything_is_said_before_anything_is_asked_or_done(tmp_path: Path) -> None:
-    story: list[str] = []
+    history: list[str] = []
 
     def ask(text: str) -> bool:
-        story.append("ask")
+        history.append("ask")
         return True
 
     ran = apply_fixes(
         [TUN, bad("overlay", commands=(("modprobe", "overlay"),))],
         tmp_path,
         context=context(tmp_path),
-        say=lambda text: story.append(f"say {text}"),
+        say=lambda text: history.append(f"say {text}"),
         ask=ask,
-        run=lambda command: story.append(f"run {command[1]}"),
+        run=lambda command: history.append(f"run {command[1]}"),
     )
-    assert story == [
+    assert history == [
         "say fix tun: modprobe tun", "say fix overlay: modprobe overlay", "ask",
         "say running: modprobe tun", "run tun", "say running: modprobe overlay", "run overlay",
     ]  # fmt: skip

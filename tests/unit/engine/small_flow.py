@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import Any
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.journal import Journal, unfinished
+from sloth.engine.journal import Journal, find_interrupted_run
 from sloth.engine.runner import run_phases
 from sloth.engine.stop import Stop
 from sloth.model.cluster import Cluster
 from sloth.model.event import Event
 from sloth.model.node import Lease, Login, Machine, Node
-from sloth.model.phase import Connect, Each, Keep, MakeMachines, PhaseRun, SurveyMachines
+from sloth.model.phase import Each, MakeMachines, PhaseRun, SurveyMachines, UpdateRecord, UseLogins
 from sloth.model.plan import MachineRequest, Plan
 from sloth.model.record import Record
 from sloth.model.secret import Secret
@@ -46,7 +46,7 @@ class Leases:
                 for n, name in enumerate(NAMES)
             )
             key = Secret(secrets.token_hex(16))
-            yield Keep(change=lambda record: replace(record, leases=leases, ssh_key=key))
+            yield UpdateRecord(change=lambda record: replace(record, leases=leases, ssh_key=key))
         return cluster
 
 
@@ -61,7 +61,7 @@ class Machines:
         wanted = tuple(MachineRequest(name=lease.name, cluster="c", pool=lease.pool, role=lease.role) for lease in leases)
         made: tuple[Machine, ...] = yield MakeMachines(provider="fake", wanted=wanted)
         nodes = tuple(Node(lease=lease, machine=machine) for lease, machine in zip(leases, made, strict=True))
-        yield Connect(logins=tuple(Login(node=node.name, address=node.machine.address) for node in nodes))
+        yield UseLogins(logins=tuple(Login(node=node.name, address=node.machine.address) for node in nodes))
         return replace(cluster, nodes=nodes, fresh=frozenset(NAMES) - before)
 
 
@@ -94,7 +94,7 @@ class Join:
     def run(self, cluster: Cluster) -> PhaseRun:
         server, *others = cluster.nodes
         yield Each(title="found", scripts={server.name: self._found()})
-        yield Keep(change=lambda record: record.with_node(server.name, joined=True))
+        yield UpdateRecord(change=lambda record: record.with_node(server.name, joined=True))
         new = [node for node in others if not cluster.record.node(node.name).joined]
         yield Each(title="join", scripts={node.name: self._join() for node in new})
         names = [node.name for node in new]
@@ -104,7 +104,7 @@ class Join:
                 record = record.with_node(name, joined=True)
             return record
 
-        yield Keep(change=change)
+        yield UpdateRecord(change=change)
         return cluster
 
     def _found(self) -> Script[None]:
@@ -190,7 +190,7 @@ def make(directory: Path, tick: Callable[[str], None], stop: Stop | None = None)
     state = MemoryState(directory / "record", after_save=lambda _record: tick("saved"))
     events: list[Event] = []
     path = directory / "journal.jsonl"
-    cut = unfinished(path)
+    cut = find_interrupted_run(path)
     adapters = Adapters(
         transport=hosts,
         state=state,

@@ -10,7 +10,7 @@ from sloth.engine.runner import run_phases
 from sloth.engine.stop import Stop
 from sloth.errors import Interrupted, KubernetesError, UsageError
 from sloth.model.node import Login
-from sloth.model.phase import Api, Connect
+from sloth.model.phase import Api, UseLogins
 from sloth.model.secret import Secret
 from sloth.testing import MemoryState
 from tests.unit.phases.orders import cluster
@@ -20,19 +20,19 @@ START = replace(START, record=replace(START.record, kubeconfig=Secret("kind: Con
 
 
 class Session:
-    """A client that answers every wish with its number, after a check."""
+    """A client that answers every request with its number, after a check."""
 
     def __init__(self):
-        self.wishes, self.client = [], self
+        self.requests, self.client = [], self
 
-    def open(self, _kubeconfig, _doors, *, dry_run, check):
+    def open(self, _kubeconfig, _endpoints, *, dry_run, check):
         self.dry_run, self._check = dry_run, check
         return self
 
-    def ask(self, wish):
+    def ask(self, request):
         self._check()
-        self.wishes.append(wish)
-        return len(self.wishes)
+        self.requests.append(request)
+        return len(self.requests)
 
     def close(self):
         pass
@@ -48,7 +48,7 @@ class Ask:
 
     def run(self, cluster):
         server = cluster.node("cp-1")
-        yield Connect(logins=(Login(node="cp-1", address="192.0.2.1"),))
+        yield UseLogins(logins=(Login(node="cp-1", address="192.0.2.1"),))
         self.answer = yield Api(title="ask", node="work-1", servers=(server,), work=self.work, **self.settings)
         return cluster
 
@@ -93,11 +93,11 @@ def test_ctrl_c_ends_it_between_two_requests():
     phase = Ask(work)
     with pytest.raises(Interrupted):
         carried_out(phase, stop=stop)
-    assert (phase.session.wishes, ended) == (["a"], [True])
+    assert (phase.session.requests, ended) == (["a"], [True])
     assert [step.ok for step in phase.steps] == [False]
 
 
-def test_a_kubeconfig_that_has_run_out_is_made_anew_by_certs_rotate():
+def test_a_kubeconfig_that_has_run_out_is_recreated_by_certs_rotate():
     def refused(_client, _say):
         raise KubernetesError("kube/unauthorized", "the cluster does not accept these credentials", hint="sloth kubeconfig")
 
@@ -116,7 +116,7 @@ def test_an_order_may_bring_the_kubeconfig_that_the_record_does_not_have():
 
 def test_what_awaits_its_own_changes_is_only_named_in_a_rehearsal():
     phase = carried_out(Ask(three, awaits=True), rehearsing=True)
-    assert (phase.answer, phase.session.wishes) == (True, [])
+    assert (phase.answer, phase.session.requests) == (True, [])
     (step,) = phase.steps
     assert (step.title, step.changed, step.predicted) == ("ask", True, True)
     asked = carried_out(Ask(three), rehearsing=True)

@@ -12,7 +12,7 @@ from sloth.model.event import Event
 from sloth.model.secret import Secret
 
 
-class Keeper:
+class Recorder:
     def __init__(self) -> None:
         self.events: list[Event] = []
         self.threads: set[int] = set()
@@ -26,7 +26,7 @@ class Keeper:
         self.closed += 1
 
 
-class Broken(Keeper):
+class Broken(Recorder):
     def take(self, event: Event) -> None:
         super().take(event)
         raise RuntimeError("broken-pipe-xyz")
@@ -41,33 +41,33 @@ def note(title: str, detail: str = "") -> Event:
 
 
 def test_nothing_is_lost_and_each_threads_order_is_kept() -> None:
-    keeper = Keeper()
-    with Bus([keeper]) as bus:
+    recorder = Recorder()
+    with Bus([recorder]) as bus:
         threads = [threading.Thread(target=lambda t=t: [bus.emit(note(f"{t} {n}")) for n in range(200)]) for t in range(8)]
         for thread in threads:
             thread.start()
         for thread in threads:
             thread.join()
-    assert len(keeper.events) == 1600
+    assert len(recorder.events) == 1600
     for t in range(8):
-        mine = [event.title for event in keeper.events if event.title.startswith(f"{t} ")]
+        mine = [event.title for event in recorder.events if event.title.startswith(f"{t} ")]
         assert mine == [f"{t} {n}" for n in range(200)]
-    assert len(keeper.threads) == 1
-    assert threading.get_ident() not in keeper.threads
-    assert keeper.closed == 1
+    assert len(recorder.threads) == 1
+    assert threading.get_ident() not in recorder.threads
+    assert recorder.closed == 1
 
 
 def test_events_after_the_end_are_ignored() -> None:
-    keeper = Keeper()
-    bus = Bus([keeper])
+    recorder = Recorder()
+    bus = Bus([recorder])
     bus.close()
     bus.emit(note("late"))
     bus.close()
-    assert (keeper.events, keeper.closed) == ([], 1)
+    assert (recorder.events, recorder.closed) == ([], 1)
 
 
 def test_a_listener_that_fails_is_dropped_with_a_warning(caplog: pytest.LogCaptureFixture) -> None:
-    good, bad = Keeper(), Broken()
+    good, bad = Recorder(), Broken()
     with caplog.at_level(logging.WARNING), Bus([bad, good]) as bus:
         bus.emit(note("one"))
         bus.emit(note("two"))
@@ -80,7 +80,7 @@ def test_a_listener_that_fails_is_dropped_with_a_warning(caplog: pytest.LogCaptu
 
 
 def test_a_listener_that_cannot_close_does_not_hinder_the_others(caplog: pytest.LogCaptureFixture) -> None:
-    good, bad = Keeper(), Broken()
+    good, bad = Recorder(), Broken()
     with caplog.at_level(logging.WARNING):
         Bus([bad, good]).close()
     assert (bad.closed, good.closed) == (1, 1)
@@ -88,7 +88,7 @@ def test_a_listener_that_cannot_close_does_not_hinder_the_others(caplog: pytest.
 
 
 def test_secrets_are_masked_on_the_way() -> None:
-    secret, keeper = Secret("bus-secret-value"), Keeper()
-    with Bus([keeper]) as bus:
+    secret, recorder = Secret("bus-secret-value"), Recorder()
+    with Bus([recorder]) as bus:
         bus.emit(note(f"title {secret.reveal()}", f"detail {secret.reveal()}"))
-    assert (keeper.events[0].title, keeper.events[0].detail) == ("title ***", "detail ***")
+    assert (recorder.events[0].title, recorder.events[0].detail) == ("title ***", "detail ***")

@@ -71,7 +71,7 @@ def test_a_script_without_steps_reaches_nobody(run: Drive) -> None:
     assert run.events == []
 
 
-def test_events_tell_the_whole_story(run: Drive) -> None:
+def test_events_cover_the_whole_run(run: Drive) -> None:
     run.node.on("look").on("make").on("again", answer=Result(changed=False))
 
     def script() -> Script[None]:

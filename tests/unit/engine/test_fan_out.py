@@ -1,4 +1,4 @@
-"""Many nodes side by side: order, width, failures, and the wish to stop."""
+"""Many nodes side by side: order, width, failures, and the request to stop."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def test_gathered_failures_are_answers() -> None:
     assert fan_out({"a": raising(error), "b": lambda: 1}, title="t", stop=Stop(), gather=True) == {"a": error, "b": 1}
 
 
-def test_after_the_wish_to_stop_nothing_new_begins() -> None:
+def test_after_the_stop_request_nothing_new_begins() -> None:
     stop, done = Stop("down"), []
 
     def job(name: str):
@@ -88,7 +88,7 @@ def test_after_the_wish_to_stop_nothing_new_begins() -> None:
     assert end.value.hint == "sloth down"
 
 
-def test_a_wish_that_comes_when_all_is_done_interrupts_nothing() -> None:
+def test_a_request_that_comes_when_all_is_done_interrupts_nothing() -> None:
     stop = Stop()
     assert fan_out({"a": stop.request}, title="t", stop=stop) == {"a": None}
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from sloth.engine.fan_out import fan_out
-from sloth.engine.journal import read, unfinished
+from sloth.engine.journal import find_interrupted_run, read
 from sloth.engine.stop import Stop
 from sloth.errors import Interrupted
 from sloth.testing import MemoryState
@@ -69,7 +69,7 @@ def test_once_finishes_the_steps_in_hand_and_begins_no_other(tmp_path: Path, num
     assert "press Ctrl-C again" in out
     journal = read(tmp_path / "journal.jsonl")
     assert journal[-1]["outcome"] == "run/interrupted"
-    assert unfinished(tmp_path / "journal.jsonl") is None
+    assert find_interrupted_run(tmp_path / "journal.jsonl") is None
     over = {(entry["node"], entry["step"]) for entry in journal if entry["kind"] == "after"}
     assert {(name, "install") for name in small_flow.NAMES} <= over, "what was in hand was finished"
     assert not any(entry.get("step") == "found" for entry in journal), "nothing new was begun"
@@ -122,7 +122,7 @@ def test_handlers_are_put_back_and_only_the_main_thread_has_them() -> None:
     assert inside == [before]
 
 
-def test_without_handlers_fan_out_takes_the_first_interrupt_for_a_wish() -> None:
+def test_without_handlers_fan_out_takes_the_first_interrupt_for_a_request() -> None:
     stop, done = Stop(), []
 
     def job(name: str) -> None:
@@ -153,7 +153,7 @@ def test_without_handlers_a_second_interrupt_ends_the_waiting() -> None:
     assert time.monotonic() - begin < 10
 
 
-def test_waiting_ends_with_the_wish() -> None:
+def test_waiting_ends_with_the_request() -> None:
     stop = Stop()
     threading.Timer(0.1, stop.request).start()
     begin = time.monotonic()

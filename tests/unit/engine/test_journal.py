@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from sloth.engine import journal as module
-from sloth.engine.journal import Journal, NoJournal, read, unfinished
+from sloth.engine.journal import Journal, NoJournal, find_interrupted_run, read
 from sloth.errors import StateError
 from sloth.model.secret import Secret
 
@@ -124,20 +124,20 @@ def test_a_disk_that_fails_is_an_error_for_everyone(tmp_path: Path, monkeypatch:
 
 def test_the_unfinished_run_is_told_of(tmp_path: Path) -> None:
     path = tmp_path / "journal"
-    assert unfinished(path) is None
+    assert find_interrupted_run(path) is None
     journal = Journal(path, run="one")
     journal.begin("up")
     journal.finish("step/failed")
-    assert unfinished(path) is None
+    assert find_interrupted_run(path) is None
     journal = Journal(path, run="two")
     journal.begin("up")
-    found = unfinished(path)
+    found = find_interrupted_run(path)
     assert found is not None
     assert "was interrupted after 0 steps" in found.text()
     journal.before("Mesh", "n1", ["a", "b"])
     journal.before("Mesh", "n2", ["a", "c", "d", "e"])
     journal.after("Mesh", "n1", [("a", True, True)])
-    found = unfinished(path)
+    found = find_interrupted_run(path)
     assert found is not None
     assert (found.run, found.verb, found.finished, found.phase) == ("two", "up", 1, "Mesh")
     assert found.open == (("n1", "b"), ("n2", "a"), ("n2", "c"), ("n2", "d"), ("n2", "e"))
@@ -149,7 +149,7 @@ def test_foreign_lines_are_passed_over(tmp_path: Path) -> None:
     path = tmp_path / "journal"
     path.write_text('[1]\nnot json\n{"kind":"x"}\n')
     assert read(path) == [{"kind": "x"}]
-    assert unfinished(path) is None
+    assert find_interrupted_run(path) is None
 
 
 def test_no_journal_keeps_nothing(tmp_path: Path) -> None:

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from sloth.engine.moved import moved
+from sloth.engine.moved import describe_changes
 from sloth.model.plan import SavedPlan
 
 STEP = {"phase": "Mesh", "node": "cp-1", "title": "apply the peers", "predicted": False}
@@ -22,15 +22,15 @@ THEN = SavedPlan(
 
 
 def test_nothing_moved():
-    assert moved(THEN, THEN) == []
-    assert moved(THEN, replace(THEN, created="later")) == []
+    assert describe_changes(THEN, THEN) == []
+    assert describe_changes(THEN, replace(THEN, created="later")) == []
     again = {**THEN.plan, "steps": [{**STEP, "predicted": True}]}
-    assert moved(THEN, replace(THEN, plan=again)) == []
+    assert describe_changes(THEN, replace(THEN, plan=again)) == []
 
 
 def test_inputs():
     now = replace(THEN, sloth="0.2.0", spec={"a": "9", "c": "3"}, revision=5, kubernetes="v1.37.0", artifacts="")
-    assert moved(THEN, now) == [
+    assert describe_changes(THEN, now) == [
         "sloth: the plan was made with 0.1.0, this is 0.2.0",
         "spec: a has another value",
         "spec: b is gone",
@@ -39,8 +39,8 @@ def test_inputs():
         "artifacts: sloth.lock is gone",
         "record: planned with revision 3, now 5: another run changed it",
     ]
-    assert moved(replace(THEN, artifacts=""), THEN) == ["artifacts: sloth.lock is new"]
-    assert moved(replace(THEN, artifacts="y"), THEN) == ["artifacts: sloth.lock has changed"]
+    assert describe_changes(replace(THEN, artifacts=""), THEN) == ["artifacts: sloth.lock is new"]
+    assert describe_changes(replace(THEN, artifacts="y"), THEN) == ["artifacts: sloth.lock has changed"]
 
 
 def test_machines():
@@ -48,12 +48,12 @@ def test_machines():
         return replace(THEN, world={"local": machines})
 
     one, off, other = {"id": "i", "running": True}, {"id": "i", "running": False}, {"id": "j", "running": True}
-    assert moved(world(a=one), world()) == ["machine a (local): is gone"]
-    assert moved(world(), world(a=one)) == ["machine a (local): exists now"]
-    assert moved(world(a=one), world(a=other)) == ["machine a (local): was replaced, i before and j now"]
-    assert moved(world(a=one), world(a=off)) == ["machine a (local): is stopped now"]
-    assert moved(world(a=off), world(a=one)) == ["machine a (local): is running now"]
-    assert moved(THEN, replace(THEN, world={**THEN.world, "hcloud": {"b": one}})) == ["machine b (hcloud): exists now"]
+    assert describe_changes(world(a=one), world()) == ["machine a (local): is gone"]
+    assert describe_changes(world(), world(a=one)) == ["machine a (local): exists now"]
+    assert describe_changes(world(a=one), world(a=other)) == ["machine a (local): was replaced, i before and j now"]
+    assert describe_changes(world(a=one), world(a=off)) == ["machine a (local): is stopped now"]
+    assert describe_changes(world(a=off), world(a=one)) == ["machine a (local): is running now"]
+    assert describe_changes(THEN, replace(THEN, world={**THEN.world, "hcloud": {"b": one}})) == ["machine b (hcloud): exists now"]
 
 
 def test_what_is_to_be_done():
@@ -61,19 +61,19 @@ def test_what_is_to_be_done():
         return replace(THEN, plan={**THEN.plan, **changes})
 
     steps = [STEP, *({**STEP, "node": f"w-{n}", "title": "x"} for n in range(5))]
-    assert moved(THEN, plan(steps=steps)) == ["Mesh: x on w-0, w-1, w-2 and 2 more nodes: needed now, not in the plan"]
-    assert moved(THEN, plan(steps=[])) == ["Mesh: apply the peers on cp-1: in the plan, not needed now"]
-    assert moved(THEN, plan(steps=[STEP, STEP])) == ["Mesh: apply the peers on cp-1: needed now, not in the plan"]
+    assert describe_changes(THEN, plan(steps=steps)) == ["Mesh: x on w-0, w-1, w-2 and 2 more nodes: needed now, not in the plan"]
+    assert describe_changes(THEN, plan(steps=[])) == ["Mesh: apply the peers on cp-1: in the plan, not needed now"]
+    assert describe_changes(THEN, plan(steps=[STEP, STEP])) == ["Mesh: apply the peers on cp-1: needed now, not in the plan"]
     made = {**STEP, "phase": "Machines", "title": "create machine"}
-    assert moved(THEN, plan(machines=[SERVER], steps=[STEP, made])) == [
+    assert describe_changes(THEN, plan(machines=[SERVER], steps=[STEP, made])) == [
         "create server cp-1 at local: needed now, not in the plan"
     ]  # the step that stands for it is not told again
     other = {**SERVER, "action": "replace", "cause": ["image"], "detail": "cx22"}
-    assert moved(plan(machines=[SERVER]), plan(machines=[other])) == [
+    assert describe_changes(plan(machines=[SERVER]), plan(machines=[other])) == [
         "replace server cp-1 at local (cx22) because of image: needed now, not in the plan",
         "create server cp-1 at local: in the plan, not needed now",
     ]
-    assert moved(THEN, plan(leases=[{**LEASE, "mesh": "10.90.0.9"}])) == [
+    assert describe_changes(THEN, plan(leases=[{**LEASE, "mesh": "10.90.0.9"}])) == [
         "cp-1 as control-plane at local with 10.90.0.9 and 10.42.0.0/24: needed now, not in the plan",
         "cp-1 as control-plane at local with 10.90.0.1 and 10.42.0.0/24: in the plan, not needed now",
     ]

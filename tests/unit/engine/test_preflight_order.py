@@ -1,4 +1,4 @@
-"""The order `Preflight`: who is asked, what comes back, and that a rehearsal asks for real."""
+"""The order `ChoosePlacements`: who is asked, what comes back, and that a rehearsal asks for real."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import rehearsing
+from sloth.engine.rehearse import wrap_for_rehearsal
 from sloth.engine.runner import run_phases
 from sloth.errors import MachinesError
 from sloth.model.cluster import Cluster
 from sloth.model.event import Event
-from sloth.model.phase import PhaseRun, Preflight
+from sloth.model.phase import ChoosePlacements, PhaseRun
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
@@ -37,7 +37,7 @@ class Choosing(FakeMachines):
 class Phase:
     title = "Preflight"
 
-    def __init__(self, order: Preflight) -> None:
+    def __init__(self, order: ChoosePlacements) -> None:
         self.order = order
         self.answer: Any = None
 
@@ -46,13 +46,13 @@ class Phase:
         return cluster
 
 
-def run(order: Preflight, *, rehearse: bool = False) -> tuple[Any, list[Event], dict[str, Any]]:
+def run(order: ChoosePlacements, *, rehearse: bool = False) -> tuple[Any, list[Event], dict[str, Any]]:
     providers: dict[str, Any] = {"local": FakeMachines(), "a": Choosing(), "b": Choosing()}
     events: list[Event] = []
     adapters = Adapters(transport=FakeTransport(), state=MemoryState(), machines=lambda name: providers[name], emit=events.append)
     phase = Phase(order)
     cluster = Cluster(spec=ClusterSpec(name="c"), record=Record(cluster="c"), plan=Plan(leases=()))
-    run_phases([phase], cluster, rehearsing(adapters)[0] if rehearse else adapters)
+    run_phases([phase], cluster, wrap_for_rehearsal(adapters)[0] if rehearse else adapters)
     return phase.answer, events, providers
 
 
@@ -64,7 +64,7 @@ def kinds(events: list[Event]) -> list[str]:
 def test_those_that_choose_are_asked_with_what_is_known(rehearse: bool) -> None:
     known = {"a": {"cp-1": {"size": "s"}}}
     names = {"local": ("x-1",), "a": ("cp-2", "cp-3"), "b": ("w-1",)}
-    answer, events, providers = run(Preflight(names=names, known=known), rehearse=rehearse)
+    answer, events, providers = run(ChoosePlacements(names=names, known=known), rehearse=rehearse)
     assert answer == {"a": {"cp-2": {"size": "cp-2"}, "cp-3": {"size": "cp-3"}}, "b": {"w-1": {"size": "w-1"}}}
     assert providers["a"].asked == [(("cp-2", "cp-3"), {"cp-1": {"size": "s"}})]
     assert providers["b"].asked == [(("w-1",), {})]
@@ -73,13 +73,13 @@ def test_those_that_choose_are_asked_with_what_is_known(rehearse: bool) -> None:
 
 @pytest.mark.parametrize("rehearse", [False, True])
 def test_where_nobody_chooses_the_phase_was_skipped(rehearse: bool) -> None:
-    answer, events, _ = run(Preflight(names={"local": ("x-1",)}, known={}), rehearse=rehearse)
+    answer, events, _ = run(ChoosePlacements(names={"local": ("x-1",)}, known={}), rehearse=rehearse)
     assert answer == {}
     assert kinds(events) == ["phase-started", "phase-skipped"]
 
 
 def test_a_failure_is_an_answer_and_the_others_are_finished() -> None:
-    answer, _, _ = run(Preflight(names={"a": ("bad-1",), "b": ("w-1",)}, known={}))
+    answer, _, _ = run(ChoosePlacements(names={"a": ("bad-1",), "b": ("w-1",)}, known={}))
     assert isinstance(answer["a"], MachinesError)
     assert answer["b"] == {"w-1": {"size": "w-1"}}
 

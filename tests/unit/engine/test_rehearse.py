@@ -11,7 +11,14 @@ from typing import Any
 import pytest
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import Rehearsal, RehearsalMachines, RehearsalSession, RehearsalState, RehearsalTransport, rehearsing
+from sloth.engine.rehearse import (
+    Rehearsal,
+    RehearsalMachines,
+    RehearsalSession,
+    RehearsalState,
+    RehearsalTransport,
+    wrap_for_rehearsal,
+)
 from sloth.engine.runner import run_phases
 from sloth.errors import ConnectError
 from sloth.model.cluster import Cluster
@@ -173,25 +180,25 @@ def test_a_balancer_is_planned_where_there_would_be_one() -> None:
 
 def test_ports_for_the_ingress_are_planned_where_they_would_be_opened_or_closed() -> None:
     class Exposing(FakeMachines):
-        doors: Mapping[str, str] = {}
+        addresses: Mapping[str, str] = {}
 
         def expose(self, targets: object) -> None:
             raise AssertionError("a rehearsal opens nothing")
 
         def exposed(self) -> Mapping[str, str]:
-            return self.doors
+            return self.addresses
 
     rehearsal, real = Rehearsal(), Exposing()
     machines = RehearsalMachines(real, rehearsal, rehearsal.hear)
     machines.expose(["a"])
     machines.expose([])
-    real.doors = {"http": "127.0.0.1:1"}
+    real.addresses = {"http": "127.0.0.1:1"}
     machines.expose(["a"])
     machines.expose([])
     RehearsalMachines(FakeMachines(), rehearsal, rehearsal.hear).expose(["a"])
     titles = [f"{verb} ports of this machine for the cluster's ingress" for verb in ("open", "close")]
     assert [line.title for line in rehearsal.planned] == titles
-    assert machines.exposed() == real.doors
+    assert machines.exposed() == real.addresses
 
 
 def test_of_a_name_in_dns_only_what_differs_is_planned() -> None:
@@ -241,7 +248,7 @@ def test_the_record_is_read_and_not_written() -> None:
 def rehearse_small(directory: Path) -> tuple[Rehearsal, small_flow.SmallFlow]:
     """The plan of the small flow, made with rehearsing adapters."""
     flow = small_flow.make(directory, lambda what: (_ for _ in ()).throw(AssertionError(what)) if what in FORBIDDEN else None)
-    adapters, rehearsal = rehearsing(flow.adapters)
+    adapters, rehearsal = wrap_for_rehearsal(flow.adapters)
     record = flow.state.load() or Record(cluster="c")
     run_phases(small_flow.PHASES, Cluster(spec=ClusterSpec(name="c"), record=record, plan=Plan(leases=())), adapters)
     return rehearsal, flow
@@ -288,14 +295,14 @@ def test_a_plan_names_the_node_that_does_not_answer(tmp_path: Path, quiet_put: N
     small_flow.make(tmp_path, lambda _what: None).run()
     flow = small_flow.make(tmp_path, lambda _what: None)
     del flow.hosts.hosts["work-1"]
-    adapters, _ = rehearsing(flow.adapters)
+    adapters, _ = wrap_for_rehearsal(flow.adapters)
     record = flow.state.load()
     assert record is not None
     with pytest.raises(ConnectError, match="work-1"):
         run_phases(small_flow.PHASES, Cluster(spec=ClusterSpec(name="c"), record=record, plan=Plan(leases=())), adapters)
 
 
-def test_a_rig_says_which_run_it_is_for() -> None:
+def test_adapters_say_which_run_they_are_for() -> None:
     adapters = Adapters(
         transport=FakeTransport(), state=MemoryState(), machines=lambda _name: FakeMachines(), emit=lambda _event: None
     )

@@ -18,16 +18,16 @@ from sloth.model.cluster import Cluster
 from sloth.model.event import Event
 from sloth.model.node import Login
 from sloth.model.phase import (
-    Balance,
-    Connect,
+    BalanceApi,
     DeleteMachines,
     DestroyMachines,
     Each,
-    Keep,
     MakeMachines,
     PhaseRun,
     Say,
     SurveyMachines,
+    UpdateRecord,
+    UseLogins,
 )
 from sloth.model.plan import MachineRequest, Plan
 from sloth.model.record import Record
@@ -54,7 +54,7 @@ class Balanced(FakeMachines):
         return f"balancer:{len(targets)}"
 
     def expose(self, targets: Sequence[str]) -> None:
-        self.doors = targets
+        self.targets = targets
 
     def exposed(self) -> Mapping[str, str]:
         return {}
@@ -83,8 +83,8 @@ class World:
         cluster = Cluster(spec=ClusterSpec(name="c"), record=Record(cluster="c"), plan=Plan(leases=()))
         return run_phases([Phase(body, f"Phase {n}") for n, body in enumerate(bodies, 1)], cluster, self.adapters)
 
-    def connect(self, *names: str) -> Connect:
-        return Connect(logins=tuple(Login(node=name, address="192.0.2.1") for name in names))
+    def connect(self, *names: str) -> UseLogins:
+        return UseLogins(logins=tuple(Login(node=name, address="192.0.2.1") for name in names))
 
 
 @pytest.fixture
@@ -160,7 +160,7 @@ def test_a_script_before_any_login_is_a_defect(world: World) -> None:
         yield Each(title="t", scripts={"a": one(make())})
         return cluster
 
-    with pytest.raises(InternalError, match="before any `Connect`"):
+    with pytest.raises(InternalError, match="before any `UseLogins`"):
         world.run(body)
 
 
@@ -190,15 +190,15 @@ def test_failures_are_raised_at_the_yield(world: World) -> None:
 
 def test_keep_saves_and_the_record_stays_current(world: World) -> None:
     def first(cluster: Cluster) -> PhaseRun:
-        record = yield Keep(change=lambda record: replace(record, kubernetes_version="v1"))
+        record = yield UpdateRecord(change=lambda record: replace(record, kubernetes_version="v1"))
         assert record.revision == 1
-        same = yield Keep(change=lambda record: record)
+        same = yield UpdateRecord(change=lambda record: record)
         assert same == record
         return cluster
 
     def second(cluster: Cluster) -> PhaseRun:
         assert cluster.record.kubernetes_version == "v1"
-        yield Keep(change=lambda record: record.with_node("a", joined=True))
+        yield UpdateRecord(change=lambda record: record.with_node("a", joined=True))
         return cluster
 
     cluster = world.run(first, second)
@@ -211,7 +211,7 @@ def test_a_record_that_changed_meanwhile_is_an_error(world: World) -> None:
     world.state.save(Record(cluster="c"))
 
     def body(cluster: Cluster) -> PhaseRun:
-        yield Keep(change=lambda record: replace(record, kubernetes_version="v1"))
+        yield UpdateRecord(change=lambda record: replace(record, kubernetes_version="v1"))
         return cluster
 
     with pytest.raises(StateError):
@@ -226,10 +226,10 @@ def test_machines_orders_reach_the_provider(world: World) -> None:
         yield DeleteMachines(provider="fake", names=("a", "ghost"))
         yield DeleteMachines(provider="nobody-asks-for-it", names=())
         assert [machine.name for machine in (yield SurveyMachines(provider="fake"))] == ["b"]
-        assert (yield Balance(provider="fake", targets=("b",))) == ""
-        assert (yield Balance(provider="big", targets=("b",), ingress=("a", "b"))) == "balancer:1"
-        yield Balance(provider="big", targets=("b",))
-        assert world.providers["big"].doors == ("a", "b")
+        assert (yield BalanceApi(provider="fake", targets=("b",))) == ""
+        assert (yield BalanceApi(provider="big", targets=("b",), ingress=("a", "b"))) == "balancer:1"
+        yield BalanceApi(provider="big", targets=("b",))
+        assert world.providers["big"].targets == ("a", "b")
         assert (yield DestroyMachines(provider="fake")) == ()
         return cluster
 
@@ -290,7 +290,7 @@ def test_a_defect_reaches_the_phase_and_the_caller(world: World, tmp_path: Path)
 
     def body(cluster: Cluster) -> PhaseRun:
         try:
-            yield Keep(change=lambda record: 1 / 0)  # type: ignore[arg-type,return-value]
+            yield UpdateRecord(change=lambda record: 1 / 0)  # type: ignore[arg-type,return-value]
         finally:
             seen.append("cleaned up")
         return cluster
@@ -301,13 +301,13 @@ def test_a_defect_reaches_the_phase_and_the_caller(world: World, tmp_path: Path)
     assert read(tmp_path / "journal.jsonl")[-1]["outcome"] == "run/killed"
 
 
-def test_the_wish_to_stop_ends_the_run_but_still_saves(world: World, tmp_path: Path) -> None:
+def test_the_stop_request_ends_the_run_but_still_saves(world: World, tmp_path: Path) -> None:
     node = world.transport.node("a").on("make", answer=lambda _step: world.stop.request() or "").on("more")
 
     def body(cluster: Cluster) -> PhaseRun:
         yield world.connect("a")
         yield Each(title="t", scripts={"a": one(make())})
-        record = yield Keep(change=lambda record: record.with_node("a", joined=True))
+        record = yield UpdateRecord(change=lambda record: record.with_node("a", joined=True))
         assert record.node("a").joined
         yield Each(title="more", scripts={"a": one(make("more"))})
         return cluster
@@ -321,7 +321,7 @@ def test_the_wish_to_stop_ends_the_run_but_still_saves(world: World, tmp_path: P
     assert read(tmp_path / "journal.jsonl")[-1]["outcome"] == "run/interrupted"
 
 
-def test_no_phase_begins_after_the_wish_to_stop(world: World) -> None:
+def test_no_phase_begins_after_the_stop_request(world: World) -> None:
     def first(cluster: Cluster) -> PhaseRun:
         world.stop.request()
         return cluster

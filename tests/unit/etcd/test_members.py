@@ -3,7 +3,7 @@
 import json
 
 from sloth.etcd.access import EtcdAccess, addresses
-from sloth.etcd.members import Member, at, read_members
+from sloth.etcd.members import Member, find_member, read_members
 from tests.unit.distributions.kubeadm.clusters import cluster
 
 # As etcdctl 3.7.3 prints it: a started member, a learner that never started, one with two addresses.
@@ -49,8 +49,8 @@ def test_what_is_no_answer_is_no_health():
 
 def test_a_member_is_found_by_any_of_its_addresses():
     found = read_members(LISTED, "")
-    assert at(found, [ACCESS.peer("192.0.2.3")]).id == "5e6f"
-    assert at(found, [ACCESS.peer("10.90.0.9")]) is None
+    assert find_member(found, [ACCESS.peer("192.0.2.3")]).id == "5e6f"
+    assert find_member(found, [ACCESS.peer("10.90.0.9")]) is None
     assert Member(id="7").label == "7"
 
 

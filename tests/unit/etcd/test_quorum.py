@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from sloth.errors import KubernetesError
 from sloth.etcd.members import Member
-from sloth.etcd.quorum import Tally, pause, refusal, take_out, tally
+from sloth.etcd.quorum import Tally, check_pause, check_removal, refusal, tally
 
 
 def member(number, *, healthy=True, learner=False):
@@ -60,7 +60,7 @@ def test_every_topology_with_every_set_of_failures_and_every_set_of_leavers(vote
         group = members(voters, sick)
         by_number = dict(zip(numbers, group, strict=True))
         for order in (sorted(leaving), sorted(leaving, reverse=True)):
-            verdict = take_out(group, [by_number[n] for n in order])
+            verdict = check_removal(group, [by_number[n] for n in order])
             assert verdict.allowed == Raft(numbers, set(numbers) - sick).survives(order), (voters, sick, order)
             checked += 1
     assert checked == 2 * 4**voters
@@ -73,7 +73,7 @@ def test_the_order_of_leaving_counts_as_the_model_says(voters):
         group = members(voters, sick)
         for size in range(1, voters + 1):
             for order in permutations(numbers, size):
-                verdict = take_out(group, [group[n - 1] for n in order])
+                verdict = check_removal(group, [group[n - 1] for n in order])
                 assert verdict.allowed == Raft(numbers, set(numbers) - sick).survives(order), (voters, sick, order)
 
 
@@ -83,7 +83,7 @@ def test_members_that_are_down_for_a_while_are_still_counted(voters):
     for sick, stopping in product(subsets(numbers), subsets(numbers)):
         group = members(voters, sick)
         before, during = Raft(numbers, set(numbers) - sick), Raft(numbers, set(numbers) - sick - stopping)
-        verdict = pause(group, [group[n - 1] for n in sorted(stopping)])
+        verdict = check_pause(group, [group[n - 1] for n in sorted(stopping)])
         assert verdict.allowed == (before.decide() and during.decide()), (voters, sick, stopping)
 
 
@@ -93,7 +93,7 @@ def test_learners_have_no_vote_and_may_go_whenever_anything_can_be_decided(voter
     group = members(voters, sick, learners)
     assert tally(group) == tally(group[:voters])
     gone = data.draw(st.lists(st.sampled_from(group[voters:]), unique=True)) if learners else []
-    assert take_out(group, gone).allowed == Raft(range(1, voters + 1), set(range(1, voters + 1)) - sick).decide()
+    assert check_removal(group, gone).allowed == Raft(range(1, voters + 1), set(range(1, voters + 1)) - sick).decide()
 
 
 @given(voting=st.integers(0, 9), data=st.data())
@@ -106,28 +106,28 @@ def test_two_majorities_always_meet(voting, data):
 
 def test_the_sum_can_be_checked_by_its_reader():
     group = members(3, sick={3})
-    refused = take_out(group, [group[1]])
+    refused = check_removal(group, [group[1]])
     assert refused.text == "3 voting members, 2 healthy, 2 needed; without control-2: 2 voting, 1 healthy, 2 needed: refused"
-    allowed = take_out(group, [group[2]])
+    allowed = check_removal(group, [group[2]])
     assert allowed.text == "3 voting members, 2 healthy, 2 needed; without control-3: 2 voting, 2 healthy, 2 needed: quorum stays"
-    down = take_out(members(3, sick={2, 3}), [group[2]])
+    down = check_removal(members(3, sick={2, 3}), [group[2]])
     assert down.text == "3 voting members, 1 healthy, 2 needed, so there is no quorum: refused"
     alone = members(1)
     assert (
-        pause(alone, alone).text
+        check_pause(alone, alone).text
         == "1 voting member, 1 healthy, 1 needed; while control-1 is down: 1 voting, 0 healthy, 1 needed: refused"
     )
-    assert pause(group, []).text == "3 voting members, 2 healthy, 2 needed: quorum stays"
-    two = take_out(members(5), members(5)[3:])
+    assert check_pause(group, []).text == "3 voting members, 2 healthy, 2 needed: quorum stays"
+    two = check_removal(members(5), members(5)[3:])
     assert "without control-4: 4 voting, 4 healthy, 3 needed; without control-4, control-5: 3 voting" in two.text
 
 
 def test_a_refusal_says_how_everybody_is():
     group = [member(1), member(2, healthy=False), member(3, healthy=False, learner=True)]
-    error = refusal(take_out(group, [group[0]]), ["control-1"], group)
+    error = refusal(check_removal(group, [group[0]]), ["control-1"], group)
     assert isinstance(error, KubernetesError)
     assert (error.code, error.exit, error.where) == ("etcd/quorum", 15, "control-1")
     assert error.detail.splitlines()[1:] == [
         "control-1: healthy", "control-2: does not answer", "control-3: learner, does not vote",
     ]  # fmt: skip
-    assert refusal(take_out(group, []), ["x"], group, hint="wait").hint == "wait"
+    assert refusal(check_removal(group, []), ["x"], group, hint="wait").hint == "wait"

@@ -9,7 +9,7 @@ import pytest
 
 from sloth.etcd.access import EtcdAccess
 from sloth.etcd.members import Member
-from sloth.etcd.steps import ask_members, look, members_of, remove_member, room, snapshot, wait_healthy
+from sloth.etcd.steps import ask_members, check_snapshot_space, members_of, query_members, remove_member, snapshot, wait_healthy
 from sloth.model.step import Ask, Result
 from sloth.testing.contract import check_steps
 from tests.unit.distributions.kubeadm.clusters import cluster
@@ -120,7 +120,7 @@ def test_members_are_looked_at_in_one_round_trip_under_their_nodes_names():
     of = cluster(2)
     listed = "a1, started, x, https://10.90.0.1:2380, https://10.90.0.1:2379, false"
     health = Result(exit=1, out='[{"endpoint": "https://10.90.0.1:2379", "health": true}]')
-    done = run(look(ACCESS, of.nodes[0], of), {"list etcd members": listed, "ask etcd members for health": health})
+    done = run(query_members(ACCESS, of.nodes[0], of), {"list etcd members": listed, "ask etcd members for health": health})
     assert len(done.trips) == 1
     assert [(each.name, each.healthy) for each in done.value] == [("control-1", True)]
     assert members_of([Result(), Result(), Result()], ACCESS, {}) == []
@@ -139,7 +139,7 @@ def test_room_for_a_snapshot_is_looked_for_where_it_will_be(tmp_path, size, free
     tools.mkdir()
     (tools / "df").write_text(f'#!/bin/sh\n[ "$2" = {tmp_path} ] && printf "head\\n/dev/x 1 1 {free} 1%% /\\n"\n')
     (tools / "df").chmod(0o755)
-    ask = room(replace(ACCESS, data_dir=str(data)), folder=f"{tmp_path}/sloth/snapshots")
+    ask = check_snapshot_space(replace(ACCESS, data_dir=str(data)), folder=f"{tmp_path}/sloth/snapshots")
     env = {"PATH": f"{tools}:{os.environ['PATH']}"}
     done = subprocess.run(["sh", "-c", ask.run], env=env, capture_output=True, text=True, check=False)
     assert (done.returncode == 0) is fits

@@ -51,7 +51,7 @@ def test_a_half_joined_node_is_finished(state):
     assert found(case(told(healthy_view(), "work-1", values={"kube.state": state}))) == [("half-joined", "work-1", "up")]
 
 
-def test_a_stopped_machine_is_started_and_a_missing_one_made_anew():
+def test_a_stopped_machine_is_started_and_a_missing_one_recreated():
     view = gone(healthy_view(), "work-1", "cp-3")
     statuses = with_etcd(ALL, [status(1), status(2)])
     view = replace(view, facts={name: statuses.facts[name] for name in view.facts})
@@ -82,7 +82,7 @@ def test_nobody_answers():
     assert all(cure == "by-hand" for _, _, cure in found(case(view)))
 
 
-def test_a_node_that_does_not_answer_is_only_made_anew_by_name():
+def test_a_node_that_does_not_answer_is_only_recreated_by_name():
     assert found(case(silent(healthy_view(), "work-1"))) == [("node-silent", "work-1", "replace")]
 
 
@@ -93,7 +93,7 @@ def test_expired_leaves_are_renewed_and_expired_authorities_are_not():
     assert found(case(both)) == [("authority-expired", "cp-1", "by-hand")]
 
 
-def test_a_kubelet_that_cannot_log_in_any_more_is_joined_anew_by_name():
+def test_a_kubelet_that_cannot_log_in_any_more_is_rejoined_by_name():
     view = told(healthy_view(), "work-1", values={"cert./pki/kubelet.pem": certificate(-1)})
     assert found(case(view)) == [("certificate-expired", "work-1", "replace")]
 

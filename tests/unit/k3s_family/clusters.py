@@ -1,4 +1,4 @@
-"""Clusters to ask the two flavours about."""
+"""Clusters to ask the two variants about."""
 
 from __future__ import annotations
 
@@ -58,9 +58,9 @@ def cluster(
     return replace(base, version=exact, delivery=delivery, **fields)
 
 
-def flavour_of(plugin: Distribution) -> Any:
+def variant_of(plugin: Distribution) -> Any:
     assert isinstance(plugin, K3sFamily)
-    return plugin.flavour
+    return plugin.variant
 
 
 def files(plugin: Distribution, of: Cluster, node: Node | None = None) -> dict[str, str]:

@@ -18,7 +18,7 @@ from sloth.operations.certificates.authority import cross_sign, make_authority
 from sloth.testing.contract import check_steps
 from tests.unit.distributions.kubeadm.run import run
 
-from .clusters import BOTH, K3S, NAMES, cluster, flavour_of
+from .clusters import BOTH, K3S, NAMES, cluster, variant_of
 
 both = pytest.mark.parametrize("plugin", BOTH, ids=NAMES)
 NODES = ("control-1", "control-2", "work-1")
@@ -43,7 +43,7 @@ def applied(plugin, stage, name, **answers):
 
 def loaded(plugin, stage):
     files = {step.path: step for step in applied(plugin, stage, "control-1").steps if isinstance(step, Put)}
-    at = f"{flavour_of(plugin).data}/server/sloth-authorities/tls/"
+    at = f"{variant_of(plugin).data}/server/sloth-authorities/tls/"
     assert all(path.startswith(at) and step.mode == 0o600 for path, step in files.items())
     return {path.removeprefix(at): step.content for path, step in files.items()}
 
@@ -77,10 +77,10 @@ def test_the_first_server_alone_loads_them_for_all(plugin):
     for name in NODES[1:]:
         assert not [step for step in applied(plugin, "trust", name).steps if isinstance(step, Put)]
     text = applied(plugin, "trust", "control-1").text("load the authorities into the datastore")
-    at = f"{flavour_of(plugin).data}/server/sloth-authorities"
+    at = f"{variant_of(plugin).data}/server/sloth-authorities"
     assert (
         text
-        == f"/usr/local/bin/{plugin.name} certificate rotate-ca {flavour_of(plugin).itself} --path={at} >/dev/null && rm -rf {at}"
+        == f"/usr/local/bin/{plugin.name} certificate rotate-ca {variant_of(plugin).itself} --path={at} >/dev/null && rm -rf {at}"
     )
     assert "--force" not in text, "what does not lead to the old ones is refused"
 
@@ -94,25 +94,25 @@ def test_what_is_loaded_already_is_not_loaded_again(plugin):
 
 @both
 def test_servers_restart_by_the_way_that_lets_one_go_at_a_time(plugin):
-    flavour = flavour_of(plugin)
+    variant = variant_of(plugin)
     for name in NODES:
         server = name.startswith("control")
-        unit = flavour.unit(server=server)
+        unit = variant.unit(server=server)
         restart, wait = applied(plugin, "drop", name).steps[-2:]
         assert restart.run == ("/usr/local/lib/sloth/restart-server" if server else f"systemctl restart {unit}")
         assert (
             isinstance(wait, Wait)
-            and f"{flavour.data}/agent/server-ca.crt" in wait.until
+            and f"{variant.data}/agent/server-ca.crt" in wait.until
             and f"is-active -q {unit}" in wait.until
         )
 
 
 @both
 def test_a_token_names_the_root(plugin, tmp_path):
-    flavour = flavour_of(plugin)
+    variant = variant_of(plugin)
     root = x509.load_pem_x509_certificates(PAIRS["server"].new.encode())[1]
     assert fingerprint(PAIRS["server"]) == hashlib.sha256(root.public_bytes(Encoding.DER)).hexdigest()
-    for name, path in (("control-2", flavour.server_token), ("work-1", flavour.agent_token)):
+    for name, path in (("control-2", variant.server_token), ("work-1", variant.agent_token)):
         step = next(
             each for each in applied(plugin, "trust", name).steps if each.title == "update the token for the new authority"
         )
@@ -128,7 +128,7 @@ def test_a_token_names_the_root(plugin, tmp_path):
 
 
 @both
-def test_pods_are_made_anew_before_the_old_ones_go(plugin):
+def test_pods_are_recreated_before_the_old_ones_go(plugin):
     of = cluster(plugin, 3, 1)
     titles = {stage: run(plugin.spread_authorities(of.nodes[0], of, rotation(stage))).titles for stage in STAGES}
     assert titles["trust"] == ["wait until every namespace has the authorities", "roll the pods"]
@@ -146,7 +146,7 @@ def test_a_node_is_believed_by_what_its_agent_was_given(plugin, stage, bundle, f
     text = {"both": pair.chain, "old": pair.old.partition("END CERTIFICATE-----\n")[2], "new": pair.new}[bundle]
     (tmp_path / "ca").write_text(text)
     ask = run(plugin.has_authorities(of.node("work-1"), rotation(stage))).steps[0]
-    shell = ask.run.replace(f"{flavour_of(plugin).data}/agent/server-ca.crt", str(tmp_path / "ca"))
+    shell = ask.run.replace(f"{variant_of(plugin).data}/agent/server-ca.crt", str(tmp_path / "ca"))
     assert (subprocess.run(["sh", "-c", shell], check=False).returncode == 0) == fine
 
 

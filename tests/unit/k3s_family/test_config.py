@@ -17,13 +17,13 @@ from sloth.model.node import Node, Profile
 from sloth.model.step import Do
 from tests.unit.distributions.kubeadm.clusters import kubernetes
 
-from .clusters import BOTH, CONTAINER, K3S, NAMES, RKE2, cluster, commands, files, flavour_of
+from .clusters import BOTH, CONTAINER, K3S, NAMES, RKE2, cluster, commands, files, variant_of
 
 both = pytest.mark.parametrize("plugin", BOTH, ids=NAMES)
 
 
 def config(plugin: Distribution, of: Cluster, node: Node | None = None) -> dict[str, Any]:
-    return dict(yaml.safe_load(files(plugin, of, node)[flavour_of(plugin).config]))
+    return dict(yaml.safe_load(files(plugin, of, node)[variant_of(plugin).config]))
 
 
 @both
@@ -34,7 +34,7 @@ def test_a_server_is_on_the_mesh_only_and_holds_no_secret(plugin: Distribution) 
     assert (
         made["cluster-cidr"] == "10.42.0.0/16" and made["service-cidr"] == "10.43.0.0/16" and made["cluster-dns"] == "10.43.0.10"
     )
-    assert made["token-file"] == flavour_of(plugin).server_token and "token" not in made and "agent-token" not in made
+    assert made["token-file"] == variant_of(plugin).server_token and "token" not in made and "agent-token" not in made
     assert made["node-taint"] == ["node-role.kubernetes.io/control-plane:NoSchedule"] and "server" not in made
 
 
@@ -60,12 +60,12 @@ def test_an_agent_gets_agent_keys_only(plugin: Distribution) -> None:
     of = cluster(plugin, 1, 1)
     made = config(plugin, of, of.nodes[1])
     assert set(made) == {"node-name", "node-ip", "node-label", "resolv-conf", "kube-proxy-arg", "token-file"}
-    assert made["token-file"] == flavour_of(plugin).agent_token
+    assert made["token-file"] == variant_of(plugin).agent_token
     paths = files(plugin, of, of.nodes[1])
     assert not [path for path in paths if "apiserver" in path or "restart-server" in path]
 
 
-def test_what_only_one_flavour_knows() -> None:
+def test_what_only_one_variant_knows() -> None:
     k3s, rke2 = config(K3S, cluster(K3S)), config(RKE2, cluster(RKE2))
     assert k3s["flannel-backend"] == "none" and k3s["secrets-encryption"] is True and "cni" not in k3s and "profile" not in k3s
     assert rke2["cni"] == ["none"] and "flannel-backend" not in rke2 and "cluster-init" not in rke2 and "profile" not in rke2
@@ -135,7 +135,7 @@ def test_archives_are_skipped_only_where_their_images_stay_protected(version: st
     assert isinstance(step, Do)
     for before in (False, True):  # nodes that an earlier sloth has prepared have the file
         folder = tmp_path / str(before)
-        cache = folder / flavour_of(plugin).data.lstrip("/") / "agent/images/.cache.json"
+        cache = folder / variant_of(plugin).data.lstrip("/") / "agent/images/.cache.json"
         if before:
             cache.parent.mkdir(parents=True)
             cache.touch()
@@ -156,7 +156,7 @@ def test_names_of_the_api(plugin: Distribution) -> None:
 def test_kubelet_settings_by_precedence_and_the_cgroup_driver_is_not_ours(plugin: Distribution) -> None:
     profile = Profile(kubelet={"maxPods": 1, "podPidsLimit": 5, "cgroupDriver": "cgroupfs"})
     of = cluster(plugin, 1, 1, profile, spec=kubernetes(kubelet={"maxPods": 2}))
-    path = f"{flavour_of(plugin).data}/agent/etc/kubelet.conf.d/10-sloth.conf"
+    path = f"{variant_of(plugin).data}/agent/etc/kubelet.conf.d/10-sloth.conf"
     server, worker = (yaml.safe_load(files(plugin, of, node)[path]) for node in of.nodes)
     assert (server["maxPods"], worker["maxPods"]) == (2, 50) and server["podPidsLimit"] == 5
     assert server["kind"] == "KubeletConfiguration" and "cgroupDriver" not in server
@@ -164,17 +164,17 @@ def test_kubelet_settings_by_precedence_and_the_cgroup_driver_is_not_ours(plugin
 
 @both
 def test_a_node_registers_with_its_machines_id(plugin: Distribution) -> None:
-    """Else the flavour's own controller would give it one that no cloud knows (k3s-io/k3s pkg/cloudprovider/instances.go)."""
+    """Else the variant's own controller would give it one that no cloud knows (k3s-io/k3s pkg/cloudprovider/instances.go)."""
     of = cluster(plugin, 1)
     node = replace(of.nodes[0], machine=replace(of.nodes[0].machine, provider_id="hcloud://42"))
-    path = f"{flavour_of(plugin).data}/agent/etc/kubelet.conf.d/10-sloth.conf"
+    path = f"{variant_of(plugin).data}/agent/etc/kubelet.conf.d/10-sloth.conf"
     assert yaml.safe_load(files(plugin, of, node)[path])["providerID"] == "hcloud://42"
 
 
 @both
 def test_what_a_machine_needs_reaches_containerd_and_kube_proxy(plugin: Distribution) -> None:
     of = cluster(plugin, 1, 0, CONTAINER)
-    path = f"{flavour_of(plugin).data}/agent/etc/containerd/config-v3.toml.d/10-sloth.toml"
+    path = f"{variant_of(plugin).data}/agent/etc/containerd/config-v3.toml.d/10-sloth.toml"
     runtime = tomllib.loads(files(plugin, of)[path])["plugins"]["io.containerd.cri.v1.runtime"]
     assert runtime == {"restrict_oom_score_adj": True, "tolerate_missing_hugetlb_controller": True}
     assert config(plugin, of)["kube-proxy-arg"] == ["conntrack-max-per-core=0", "proxy-mode=nftables"]
@@ -185,7 +185,7 @@ def test_what_a_machine_needs_reaches_containerd_and_kube_proxy(plugin: Distribu
 
 @both
 def test_registry_mirrors(plugin: Distribution) -> None:
-    path = f"{flavour_of(plugin).etc}/registries.yaml"
+    path = f"{variant_of(plugin).etc}/registries.yaml"
     of = cluster(plugin, spec=kubernetes(registries={"docker.io": ("https://a.example.com", "https://b.example.com")}))
     assert yaml.safe_load(files(plugin, of)[path]) == {
         "mirrors": {"docker.io": {"endpoint": ["https://a.example.com", "https://b.example.com"]}}
@@ -212,19 +212,19 @@ def test_the_cis_profile_makes_its_host_first() -> None:
 def test_the_balancer_leads_to_the_api_and_to_where_nodes_join(plugin: Distribution) -> None:
     text = files(plugin, cluster(plugin, 3))["/etc/sloth/api-balancer.cfg"]
     assert text.count("server control-2 10.90.0.2:6443") == 2 and "bind 127.0.0.1:6446" in text and "6444" not in text
-    supervisor = flavour_of(plugin).supervisor_port == 9345
+    supervisor = variant_of(plugin).supervisor_port == 9345
     assert text.count("server control-2 10.90.0.2:9345") == (2 if supervisor else 0)
     assert ("check port 6443 check-ssl" in text) == supervisor
 
 
 @both
 def test_the_unit_starts_no_node_that_was_not_told_to_be_a_member(plugin: Distribution) -> None:
-    flavour = flavour_of(plugin)
+    variant = variant_of(plugin)
     of = cluster(plugin, 1, 1)
     for node in of.nodes:
-        unit = files(plugin, of, node)[f"/etc/systemd/system/{flavour.unit(server=node.is_control_plane)}.service"]
-        assert f"ConditionPathExists={flavour.membership}\n" in unit and "@" not in unit
-        assert (f"ConditionPathExists=!{flavour.tombstone}\n" in unit) == (plugin is K3S)
+        unit = files(plugin, of, node)[f"/etc/systemd/system/{variant.unit(server=node.is_control_plane)}.service"]
+        assert f"ConditionPathExists={variant.membership}\n" in unit and "@" not in unit
+        assert (f"ConditionPathExists=!{variant.tombstone}\n" in unit) == (plugin is K3S)
         role = "server" if node.is_control_plane else "agent"
         assert f"ExecStart=/usr/local/bin/{plugin.name} {role}\n" in unit and "TimeoutStartSec=0" in unit
 

@@ -12,7 +12,7 @@ from sloth.model.step import Do, Wait
 from sloth.testing.contract import check_steps
 from tests.unit.distributions.kubeadm.run import run
 
-from .clusters import BOTH, NAMES, cluster, flavour_of
+from .clusters import BOTH, NAMES, cluster, variant_of
 
 both = pytest.mark.parametrize("plugin", BOTH, ids=NAMES)
 
@@ -92,7 +92,7 @@ def test_an_api_server_has_the_keys_when_it_tells_the_digest_of_their_file(plugi
     *_, wait = run(plugin.take_secret_key(of.nodes[1], of)).steps
     keys = tmp_path / "encryption-config.json"
     keys.write_text('{"kind": "EncryptionConfiguration"}')
-    text = wait.until.replace(f"{flavour_of(plugin).data}/server/cred/encryption-config.json", str(keys))
+    text = wait.until.replace(f"{variant_of(plugin).data}/server/cred/encryption-config.json", str(keys))
     for digest, has in ((sha256(keys.read_bytes()).hexdigest(), True), (sha256(b"before").hexdigest(), False)):
         (tmp_path / "metrics").write_text(METRIC % digest)
         (tmp_path / "kubectl").write_text(f"#!/bin/sh\ncat {tmp_path}/metrics\n")

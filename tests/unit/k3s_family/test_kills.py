@@ -11,7 +11,7 @@ from sloth.contracts.distribution import Distribution
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Result, Script, Step, Wait
 
-from .clusters import BOTH, INFO, NAMES, cluster, flavour_of
+from .clusters import BOTH, INFO, NAMES, cluster, variant_of
 
 both = pytest.mark.parametrize("plugin", BOTH, ids=NAMES)
 
@@ -50,13 +50,13 @@ class Machine:
             return
 
     def _step(self, step: Step) -> Result:
-        flavour = flavour_of(self.plugin)
+        variant = variant_of(self.plugin)
         match step:
             case Ask(title="read the node's state"):
                 seen = {
-                    "member": flavour.note in self.files,
+                    "member": variant.note in self.files,
                     "answers": self.works and self.server,
-                    "left": self.data or flavour.membership in self.files,
+                    "left": self.data or variant.membership in self.files,
                 }
                 return Result(out="\n".join(word for word, here in seen.items() if here))
             case Ask(title="check whether the membership works"):
@@ -67,27 +67,27 @@ class Machine:
             case Wait(title="wait for the Kubernetes API"):
                 pass
             case Wait():
-                assert self.running and flavour.membership in self.files, f"{step.title} would never end"
+                assert self.running and variant.membership in self.files, f"{step.title} would never end"
                 self.works = True
             case Do():
                 self._do(step.title)
         return Result()
 
     def _do(self, title: str) -> None:
-        flavour = flavour_of(self.plugin)
+        variant = variant_of(self.plugin)
         self.log.append(title)
         if title == "undo an interrupted join":
-            assert not self.works and flavour.note not in self.files, "a working member was reset"
-            self.files.pop(flavour.membership, None)
+            assert not self.works and variant.note not in self.files, "a working member was reset"
+            self.files.pop(variant.membership, None)
             self.running = self.data = False
         elif title.startswith("start "):
-            assert flavour.membership in self.files and flavour.agent_token in self.files
+            assert variant.membership in self.files and variant.agent_token in self.files
             self.running = self.data = True
             self.works = self.works or not self.slow
         elif title.startswith("create "):
             self.files.setdefault(title.removeprefix("create "), f"random {len(self.log)}")
         elif title == "record the membership":
-            self.files[flavour.note] = "x"
+            self.files[variant.note] = "x"
         else:
             raise AssertionError(f"unexpected: {title}")
 
@@ -101,7 +101,7 @@ def script(plugin: Distribution, index: int) -> Script[None]:
 @pytest.mark.parametrize("slow", [False, True], ids=["quick", "slow"])
 @pytest.mark.parametrize("index", [0, 1, 3], ids=["founder", "server", "agent"])
 def test_killed_after_every_step(plugin: Distribution, index: int, slow: bool) -> None:
-    flavour = flavour_of(plugin)
+    variant = variant_of(plugin)
     for kill in range(1, 15):
         machine = Machine(plugin, server=index < 3, slow=slow)
         try:
@@ -109,10 +109,10 @@ def test_killed_after_every_step(plugin: Distribution, index: int, slow: bool) -
             ended = True
         except Killed:
             ended = False
-        tokens = {path: machine.files.get(path) for path in (flavour.server_token, flavour.agent_token)}
+        tokens = {path: machine.files.get(path) for path in (variant.server_token, variant.agent_token)}
         machine.run(script(plugin, index))
-        assert machine.works and machine.running and flavour.note in machine.files
-        assert flavour.join_url in machine.files[flavour.membership], "from now on it finds its way back to the others"
+        assert machine.works and machine.running and variant.note in machine.files
+        assert variant.join_url in machine.files[variant.membership], "from now on it finds its way back to the others"
         if index == 0:
             made = {path: text for path, text in tokens.items() if text}
             assert made.items() <= machine.files.items(), "a token that may encrypt data is never made again"

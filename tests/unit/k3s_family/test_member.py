@@ -1,4 +1,4 @@
-"""What founding and joining do on nodes in every state that a killed run can leave, for both flavours."""
+"""What founding and joining do on nodes in every state that a killed run can leave, for both variants."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ import yaml
 
 from sloth.contracts.distribution import Distribution, JoinInfo
 from sloth.errors import KubernetesError, StepError, TooSlow
-from sloth.k3s_family.state import taken_out
+from sloth.k3s_family.state import removed_condition
 from sloth.model.node import Node
 from sloth.model.secret import Secret, mask
 from sloth.model.step import Put, Result
 from tests.unit.distributions.kubeadm.clusters import facts
 from tests.unit.distributions.kubeadm.run import Run, run
 
-from .clusters import BOTH, INFO, K3S, NAMES, cluster, flavour_of
+from .clusters import BOTH, INFO, K3S, NAMES, cluster, variant_of
 
 LOOK = "read the node's state"
 RESET = "undo an interrupted join"
@@ -28,7 +28,7 @@ both = pytest.mark.parametrize("plugin", BOTH, ids=NAMES)
 
 def membership(done: Run, plugin: Distribution) -> list[dict[str, object]]:
     """What the membership file holds, in the order in which it is written."""
-    path = flavour_of(plugin).membership
+    path = variant_of(plugin).membership
     puts = [step for step in done.steps if isinstance(step, Put) and step.path == path]
     assert all(put.mode == 0o600 for put in puts)
     return [yaml.safe_load(str(put.content)) or {} for put in puts]
@@ -41,12 +41,12 @@ def found(plugin: Distribution, seen: str) -> Run:
 
 @both
 def test_a_bare_node_makes_its_tokens_founds_and_then_is_a_member_among_others(plugin: Distribution) -> None:
-    done, flavour = found(plugin, ""), flavour_of(plugin)
-    assert done.titles[:3] == [LOOK, f"create {flavour.server_token}", f"create {flavour.agent_token}"]
-    assert done.titles[4:6] == [f"start {flavour.server_unit}", WORKING] and done.titles[-1] == NOTE and len(done.trips) == 2
-    assert membership(done, plugin) == [dict(plugin.founding), {"server": flavour.join_url}]  # type: ignore[attr-defined]
-    assert "umask 077" in done.text(f"create {flavour.server_token}") and "/dev/urandom" in done.text(
-        f"create {flavour.agent_token}"
+    done, variant = found(plugin, ""), variant_of(plugin)
+    assert done.titles[:3] == [LOOK, f"create {variant.server_token}", f"create {variant.agent_token}"]
+    assert done.titles[4:6] == [f"start {variant.server_unit}", WORKING] and done.titles[-1] == NOTE and len(done.trips) == 2
+    assert membership(done, plugin) == [dict(plugin.founding), {"server": variant.join_url}]  # type: ignore[attr-defined]
+    assert "umask 077" in done.text(f"create {variant.server_token}") and "/dev/urandom" in done.text(
+        f"create {variant.agent_token}"
     )
 
 
@@ -60,13 +60,13 @@ def test_a_finished_node_is_never_reset_even_when_its_api_is_down(plugin: Distri
 def test_an_unfinished_node_whose_api_answers_is_finished_without_reset(plugin: Distribution) -> None:
     done = found(plugin, "answers\nleft")
     assert RESET not in done.titles and done.titles[1] == WORKING and done.titles[-1] == NOTE
-    assert membership(done, plugin) == [{"server": flavour_of(plugin).join_url}]
+    assert membership(done, plugin) == [{"server": variant_of(plugin).join_url}]
 
 
 @both
-def test_a_half_made_node_is_made_anew(plugin: Distribution) -> None:
+def test_a_half_made_node_is_recreated(plugin: Distribution) -> None:
     titles = found(plugin, "left").titles
-    assert titles.index(RESET) < titles.index(f"start {flavour_of(plugin).server_unit}")
+    assert titles.index(RESET) < titles.index(f"start {variant_of(plugin).server_unit}")
 
 
 @both
@@ -86,10 +86,10 @@ def join(plugin: Distribution, index: int, seen: str, works: bool = False, info:
 @both
 @pytest.mark.parametrize("index", [1, 3], ids=["server", "agent"])
 def test_join(plugin: Distribution, index: int) -> None:
-    unit = flavour_of(plugin).unit(server=index == 1)
+    unit = variant_of(plugin).unit(server=index == 1)
     fresh = join(plugin, index, "")
     assert f"start {unit}" in fresh.titles and RESET not in fresh.titles and fresh.titles[-1] == NOTE and len(fresh.trips) == 2
-    assert membership(fresh, plugin) == [{"server": flavour_of(plugin).join_url}]
+    assert membership(fresh, plugin) == [{"server": variant_of(plugin).join_url}]
     assert join(plugin, index, "member\nleft").titles == [LOOK, "wait for the node to be a working member again"]
     assert join(plugin, index, "left", works=True).titles[2:] == [NOTE]
     again = join(plugin, index, "left").titles
@@ -121,11 +121,11 @@ def secrets(done: Run) -> dict[str, str]:
 
 @both
 def test_each_role_gets_the_tokens_that_it_needs_and_no_other(plugin: Distribution) -> None:
-    flavour = flavour_of(plugin)
-    assert secrets(join(plugin, 3, "")) == {flavour.agent_token: f"K10{'ca' * 32}::node:agent-password-0123456789"}
+    variant = variant_of(plugin)
+    assert secrets(join(plugin, 3, "")) == {variant.agent_token: f"K10{'ca' * 32}::node:agent-password-0123456789"}
     assert secrets(join(plugin, 1, "")) == {
-        flavour.server_token: f"K10{'ca' * 32}::server:server-password-0123456789",
-        flavour.agent_token: "agent-password-0123456789",
+        variant.server_token: f"K10{'ca' * 32}::server:server-password-0123456789",
+        variant.agent_token: "agent-password-0123456789",
     }
     for index in (1, 3):
         done = join(plugin, index, "left")
@@ -170,7 +170,7 @@ def test_the_kubeconfig_is_one_secret_line_whose_key_is_known_to_the_masker() ->
 
 
 @both
-def test_an_eviction_asks_the_flavours_own_etcd_and_api(plugin: Distribution) -> None:
+def test_an_eviction_asks_the_variants_own_etcd_and_api(plugin: Distribution) -> None:
     of = cluster(plugin, 3, 1)
     lines = "\n".join(
         f"a{i}, started, control-{i}-0f0f, https://10.90.0.{i}:2380, https://10.90.0.{i}:2379, false" for i in (1, 2, 3)
@@ -179,7 +179,7 @@ def test_an_eviction_asks_the_flavours_own_etcd_and_api(plugin: Distribution) ->
     seen = {"read node control-2": "control-2 True", "list etcd members": lines, "ask etcd members for health": health}
     done = run(plugin.evict(of.nodes[0], "control-2", of), seen)
     assert done.error is None and "remove control-2 from etcd" in done.titles
-    assert f"{flavour_of(plugin).data}/server/tls/etcd/client.crt" in done.text("list etcd members")
+    assert f"{variant_of(plugin).data}/server/tls/etcd/client.crt" in done.text("list etcd members")
     assert "member remove a2" in done.text("remove control-2 from etcd")
 
 
@@ -187,7 +187,7 @@ def test_an_eviction_asks_the_flavours_own_etcd_and_api(plugin: Distribution) ->
 def test_a_server_that_was_taken_out_is_not_taken_for_a_member(plugin: Distribution) -> None:
     of = cluster(plugin, 1, 1)
     for node in of.nodes:
-        assert f"&& ! {taken_out(flavour_of(plugin))} && echo member" in look_text(plugin, node)
+        assert f"&& ! {removed_condition(variant_of(plugin))} && echo member" in look_text(plugin, node)
 
 
 def look_text(plugin: Distribution, node: Node) -> str:

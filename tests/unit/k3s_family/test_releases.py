@@ -24,7 +24,7 @@ from sloth.model.artifact import Delivery
 from sloth.model.facts import Facts
 from sloth.model.spec import ClusterSpec, KubernetesSpec
 from sloth.model.step import Do
-from sloth.runtime.artifacts import exact
+from sloth.runtime.artifacts import resolve_version
 from tests.unit.distributions.kubeadm.clusters import KUBEADM
 from tests.unit.distributions.kubeadm.run import run
 
@@ -40,15 +40,15 @@ def spec(plugin: Distribution, version: str) -> ClusterSpec:
 @both
 def test_a_minor_means_its_newest_release_and_a_number_its_own(plugin: Distribution) -> None:
     newest = {minor: next(each for each in plugin.versions() if each.startswith(f"v{minor}.")) for minor in ("1.35", "1.36")}
-    assert {minor: exact(spec(plugin, minor), minor) for minor in newest} == newest
+    assert {minor: resolve_version(spec(plugin, minor), minor) for minor in newest} == newest
     for version in plugin.versions():
-        assert exact(spec(plugin, version), version.removeprefix("v")) == version
+        assert resolve_version(spec(plugin, version), version.removeprefix("v")) == version
         number = version.removeprefix("v").partition("+")[0]
-        assert exact(spec(plugin, number), number).partition("+")[0] == f"v{number}"
+        assert resolve_version(spec(plugin, number), number).partition("+")[0] == f"v{number}"
 
 
 @both
-def test_versions_are_in_order_and_carry_the_flavours_name(plugin: Distribution) -> None:
+def test_versions_are_in_order_and_carry_the_variants_name(plugin: Distribution) -> None:
     def key(version: str) -> list[int]:
         number, _, build = version.removeprefix("v").partition(f"+{plugin.name}r" if plugin is RKE2 else f"+{plugin.name}")
         return [*map(int, number.split(".")), int(build)]
@@ -171,6 +171,6 @@ def test_the_binary_is_taken_out_of_rke2s_archive() -> None:
         assert b"".join(_member(blob, "bin/rke2", "https://example.com/rke2.linux-amd64.tar.gz")) == b"program"
 
 
-def test_kubeadm_has_no_release_of_the_flavours() -> None:
+def test_kubeadm_has_no_release_of_the_variants() -> None:
     assert not [version for version in KUBEADM.versions() if "+" in version]
     assert Release(version="v1.36.2+k3s1", etcd="v3.6.12").kubernetes == "v1.36.2"

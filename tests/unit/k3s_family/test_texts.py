@@ -23,7 +23,7 @@ from sloth.testing.contract import check_steps
 from tests.unit.distributions.kubeadm.clusters import kubernetes
 from tests.unit.distributions.kubeadm.run import run
 
-from .clusters import BOTH, CONTAINER, INFO, K3S, NAMES, RKE2, cluster, files, flavour_of
+from .clusters import BOTH, CONTAINER, INFO, K3S, NAMES, RKE2, cluster, files, variant_of
 
 both = pytest.mark.parametrize("plugin", BOTH, ids=NAMES)
 SNAPSHOT = "/var/lib/sloth/restore"
@@ -116,17 +116,17 @@ def probe(plugin: Distribution, root: Path, *present: str) -> dict[str, str]:
 
 @both
 def test_the_state_of_a_node(plugin: Distribution, tmp_path: Path) -> None:
-    flavour = flavour_of(plugin)
-    agent = [f"{flavour.data}/agent/client-kubelet.crt", flavour.kubelet_kubeconfig]
+    variant = variant_of(plugin)
+    agent = [f"{variant.data}/agent/client-kubelet.crt", variant.kubelet_kubeconfig]
     states = {
         "bare": ([], "none"),
-        "images": ([f"{flavour.data}/agent/images/x.tar.zst", flavour.config], "none"),
-        "begun": ([flavour.membership], "broken"),
-        "cut-off": ([flavour.membership, *agent], "broken"),
-        "member": ([flavour.membership, flavour.note, *agent], "joined"),
+        "images": ([f"{variant.data}/agent/images/x.tar.zst", variant.config], "none"),
+        "begun": ([variant.membership], "broken"),
+        "cut-off": ([variant.membership, *agent], "broken"),
+        "member": ([variant.membership, variant.note, *agent], "joined"),
     }
-    if flavour.tombstone:
-        states["taken-out"] = ([flavour.membership, flavour.note, *agent, flavour.tombstone], "broken")
+    if variant.tombstone:
+        states["taken-out"] = ([variant.membership, variant.note, *agent, variant.tombstone], "broken")
     assert {name: probe(plugin, tmp_path / name, *present)["kube.state"] for name, (present, _) in states.items()} == {
         name: wanted for name, (_, wanted) in states.items()
     }
@@ -150,9 +150,9 @@ def test_rke2_asks_the_other_servers_whether_a_silent_member_was_taken_out(
     tmp_path: Path, ready: bool, listed: str, state: str
 ) -> None:
     """RKE2 runs etcd as a pod, which leaves no file when its member is removed."""
-    of, flavour = cluster(RKE2, 3), flavour_of(RKE2)
+    of, variant = cluster(RKE2, 3), variant_of(RKE2)
     made = files(RKE2, of, of.nodes[1])
-    for path in (flavour.config, BALANCER_CONFIG):
+    for path in (variant.config, BALANCER_CONFIG):
         file = tmp_path / path.lstrip("/")
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(made[path])
@@ -163,16 +163,16 @@ def test_rke2_asks_the_other_servers_whether_a_silent_member_was_taken_out(
     (stubs / "etcdctl").write_text(f'#!/bin/sh\necho "$@" >{stubs}/asked\ncat {stubs}/members\n[ -s {stubs}/members ]\n')
     for stub in stubs.iterdir():
         stub.chmod(0o755)
-    present = [flavour.note, flavour.kubelet_kubeconfig, flavour.etcd.key, f"{flavour.data}/server/db/etcd/member/wal"]
+    present = [variant.note, variant.kubelet_kubeconfig, variant.etcd.key, f"{variant.data}/server/db/etcd/member/wal"]
     assert probe(RKE2, tmp_path, *present)["kube.state"] == state
     if not ready:
         assert "--endpoints=https://10.90.0.1:2379,https://10.90.0.3:2379 " in (stubs / "asked").read_text(), "not itself"
 
 
 def test_whether_secrets_are_encrypted_is_seen_on_servers_with_data(tmp_path: Path) -> None:
-    flavour = flavour_of(K3S)
-    data, keys = f"{flavour.data}/server/db/etcd/member/wal", f"{flavour.data}/server/cred/encryption-config.json"
-    assert "kube.secrets" not in probe(K3S, tmp_path / "bare", f"{flavour.data}/server/db/etcd/name")
+    variant = variant_of(K3S)
+    data, keys = f"{variant.data}/server/db/etcd/member/wal", f"{variant.data}/server/cred/encryption-config.json"
+    assert "kube.secrets" not in probe(K3S, tmp_path / "bare", f"{variant.data}/server/db/etcd/name")
     assert probe(K3S, tmp_path / "plain", data)["kube.secrets"] == "plain"
     assert probe(K3S, tmp_path / "on", data, keys)["kube.secrets"] == "encrypted"
 
@@ -185,7 +185,7 @@ def test_the_version_is_read_from_the_note_and_asked_where_the_binary_changed(pl
     binary.chmod(0o755)
     assert probe(plugin, tmp_path)["kube.version"] == "v9.9.9+x"
     status = binary.stat()
-    note = tmp_path / flavour_of(plugin).version_note.lstrip("/")
+    note = tmp_path / variant_of(plugin).version_note.lstrip("/")
     note.parent.mkdir(parents=True)
     note.write_text(f"{status.st_size}:{int(status.st_mtime)} v1.2.3+noted\n")
     assert probe(plugin, tmp_path)["kube.version"] == "v1.2.3+noted"
@@ -229,7 +229,7 @@ def test_an_upgrade_replaces_the_files_then_restarts_once_and_waits_for_the_vers
     of = cluster(plugin, 3, 2, version=plugin.versions()[0])
     node = of.nodes[index]
     done = run(plugin.upgrade(node, of, first=index == 0))
-    unit = flavour_of(plugin).unit(server=index == 0)
+    unit = variant_of(plugin).unit(server=index == 0)
     restart = f"restart {unit} with the new version"
     assert done.titles[0] == f"install /usr/local/bin/{plugin.name}" and done.titles[-2:] == [
         restart,
@@ -241,20 +241,20 @@ def test_an_upgrade_replaces_the_files_then_restarts_once_and_waits_for_the_vers
 
 
 @both
-def test_a_restore_uses_the_flavours_own_reset_and_forgets_old_passwords(plugin: Distribution) -> None:
+def test_a_restore_uses_the_variants_own_reset_and_forgets_old_passwords(plugin: Distribution) -> None:
     assert isinstance(plugin, Restores)
-    of, flavour = cluster(plugin, 3, 2), flavour_of(plugin)
+    of, variant = cluster(plugin, 3, 2), variant_of(plugin)
     done = run(plugin.restore(of.nodes[0], of, SNAPSHOT))
     text = done.text("restore the snapshot")
-    assert f"{flavour.binary} server --cluster-reset --cluster-reset-restore-path={SNAPSHOT}/etcd.db" in text
-    membership = [str(step.content) for step in done.steps if isinstance(step, Put) and step.path == flavour.membership]
-    assert "server:" not in membership[0] and flavour.join_url in membership[1], "a reset is refused where a server is named"
+    assert f"{variant.binary} server --cluster-reset --cluster-reset-restore-path={SNAPSHOT}/etcd.db" in text
+    membership = [str(step.content) for step in done.steps if isinstance(step, Put) and step.path == variant.membership]
+    assert "server:" not in membership[0] and variant.join_url in membership[1], "a reset is refused where a server is named"
     (forget,) = [step for step in done.steps if step.title == "delete the nodes' old passwords"]
     assert isinstance(forget, Wait) and done.titles.index(forget.title) < done.titles.index(
         "wait until the node is a working member"
     )
     assert done.titles[-1] == "record the membership"
-    assert set(plugin.backup_paths()) == {flavour.server_token, flavour.agent_token}
+    assert set(plugin.backup_paths()) == {variant.server_token, variant.agent_token}
 
 
 @both
@@ -266,7 +266,7 @@ def test_a_worker_belongs_to_the_control_plane_whose_token_it_has(plugin: Distri
     (token,) = [
         step
         for step in run(plugin.join(worker, of, INFO), {"read the node's state": ""}).steps
-        if isinstance(step, Put) and step.path == flavour_of(plugin).agent_token
+        if isinstance(step, Put) and step.path == variant_of(plugin).agent_token
     ]
     assert isinstance(token.content, Secret)
     for text, known in ((token.content.reveal(), True), ("K10ab::node:of-after-a-rotation", False)):
@@ -315,7 +315,7 @@ def test_disabled_dns_is_not_waited_for() -> None:
 
 
 @both
-def test_the_flavours_own_role_label_is_not_fought_over(plugin: Distribution) -> None:
+def test_the_variants_own_role_label_is_not_fought_over(plugin: Distribution) -> None:
     of = cluster(plugin, 1, 1)
     lines = "\n".join(f'{node.name}\t{{"node-role.kubernetes.io/control-plane": "true"}}\t\t\t' for node in of.nodes)
     done = run(plugin.settle(of.nodes[0], of), {"read the nodes": lines})
@@ -323,7 +323,7 @@ def test_the_flavours_own_role_label_is_not_fought_over(plugin: Distribution) ->
 
 
 @both
-def test_stories_are_short(plugin: Distribution) -> None:
+def test_scripts_are_short(plugin: Distribution) -> None:
     of = cluster(plugin, 3, 2)
     assert len(run(plugin.settle(of.nodes[0], of)).trips) == 2 and len(run(plugin.remove(of.nodes[0], of)).trips) == 1
     assert files(plugin, of)
@@ -338,7 +338,7 @@ def test_evidence_has_the_last_errors_of_kubelet_and_containerd(plugin: Distribu
         "agent/containerd/containerd.log": 'time="x" level=error msg="no space left"\ntime="x" level=info msg="fine"\n',
     }
     for name, content in logs.items():
-        log = tmp_path / flavour_of(plugin).data.lstrip("/") / name
+        log = tmp_path / variant_of(plugin).data.lstrip("/") / name
         log.parent.mkdir(parents=True, exist_ok=True)
         log.write_text(content)
     text = text.replace("/var/lib/rancher", f"{tmp_path}/var/lib/rancher")

@@ -14,7 +14,7 @@ from sloth.model.step import Ask, Do, Put, Result, Wait
 from sloth.testing.contract import check_steps
 from tests.unit.distributions.kubeadm.run import run
 
-from .clusters import BOTH, K3S, NAMES, cluster, flavour_of
+from .clusters import BOTH, K3S, NAMES, cluster, variant_of
 
 both = pytest.mark.parametrize("plugin", BOTH, ids=NAMES)
 ROOT = f"K10{'ab' * 32}"
@@ -34,18 +34,18 @@ def test_it_changes_them_on_every_node(plugin):
 
 @both
 def test_the_first_server_makes_both_and_starts_once(plugin):
-    of, flavour = cluster(plugin, 3, 1), flavour_of(plugin)
+    of, variant = cluster(plugin, 3, 1), variant_of(plugin)
     done = run(plugin.new_tokens(of.nodes[0], of, BEGUN), READ)
     assert done.error is None and check_steps(done.steps) == [] and len(done.trips) == 1
     assert done.value.reveal() == MADE.server.reveal()
-    assert puts(done) == {flavour.agent_token: ("agents-new", 0o600)}
+    assert puts(done) == {variant.agent_token: ("agents-new", 0o600)}
     assert [title for title in done.titles if title.startswith(("restart", "create new join"))] == [
         "create new join tokens",
-        f"restart {flavour.server_unit} with new tokens",
+        f"restart {variant.server_unit} with new tokens",
     ]
     text = done.text("create new join tokens")
     assert (
-        f"/usr/local/bin/{plugin.name} token rotate --server=https://127.0.0.1:{flavour.supervisor_port} >/dev/null" in text
+        f"/usr/local/bin/{plugin.name} token rotate --server=https://127.0.0.1:{variant.supervisor_port} >/dev/null" in text
         and "--new-token" not in text
     )
 
@@ -55,29 +55,29 @@ PASSWD = "agents-old,node,node,k3s:agent\nservers-old,server,server,k3s:server\n
 
 @pytest.mark.parametrize(("active", "fails", "ended"), [(True, False, 0), (True, True, 1), (False, False, 0)])
 def test_the_agents_password_is_in_the_file_when_the_command_reads_it(tmp_path, active, fails, ended):
-    of, flavour = cluster(K3S, 3, 1), flavour_of(K3S)
+    of, variant = cluster(K3S, 3, 1), variant_of(K3S)
     step = next(s for s in run(K3S.new_tokens(of.nodes[0], of, BEGUN), READ).steps if s.title.startswith("create new join"))
     text = step.run
-    for path in (f"{flavour.data}/server", flavour.etc, "/etc/sloth/k3s", flavour.binary):
+    for path in (f"{variant.data}/server", variant.etc, "/etc/sloth/k3s", variant.binary):
         text = text.replace(path, f"{tmp_path}{path}")
         Path(f"{tmp_path}{path}").parent.mkdir(parents=True, exist_ok=True)
     for path, content in {
-        f"{flavour.data}/server/cred/passwd": PASSWD,
-        f"{flavour.data}/server/token": f"{ROOT}::server:servers-old\n",
-        flavour.agent_token: "agents-new",
+        f"{variant.data}/server/cred/passwd": PASSWD,
+        f"{variant.data}/server/token": f"{ROOT}::server:servers-old\n",
+        variant.agent_token: "agents-new",
         "/etc/sloth/k3s/note": "",
     }.items():
         at = Path(f"{tmp_path}{path}")
         at.parent.mkdir(parents=True, exist_ok=True)
         at.write_text(content)
-    passwd, full = tmp_path / f"{flavour.data[1:]}/server/cred/passwd", tmp_path / f"{flavour.data[1:]}/server/token"
+    passwd, full = tmp_path / f"{variant.data[1:]}/server/cred/passwd", tmp_path / f"{variant.data[1:]}/server/token"
     rotate = "exit 1" if fails else f"grep -q ^agents-new,node {passwd} && echo {ROOT}::server:servers-new >{full}"
-    for name, body in {f"{tmp_path}{flavour.binary}": rotate, f"{tmp_path}/systemctl": f"exit {0 if active else 3}"}.items():
+    for name, body in {f"{tmp_path}{variant.binary}": rotate, f"{tmp_path}/systemctl": f"exit {0 if active else 3}"}.items():
         Path(name).write_text(f"#!/bin/sh\n{body}\n")
         Path(name).chmod(0o755)
     done = subprocess.run(["sh", "-euc", text], env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, check=False)
     assert done.returncode == ended
-    made = Path(f"{tmp_path}{flavour.server_token}")
+    made = Path(f"{tmp_path}{variant.server_token}")
     assert made.exists() == (not fails) and (fails or made.read_text() == full.read_text())
     assert passwd.read_text() == (PASSWD.replace("agents-old", "agents-new") if active else PASSWD)
     assert (tmp_path / "etc/sloth/k3s/tokens").exists() == (not fails)
@@ -93,15 +93,15 @@ def test_an_answer_that_is_no_token_is_refused(plugin, said):
 
 @both
 def test_the_others_take_what_proves_the_cluster_to_them(plugin):
-    of, flavour = cluster(plugin, 3, 1), flavour_of(plugin)
+    of, variant = cluster(plugin, 3, 1), variant_of(plugin)
     server = run(plugin.take_tokens(of.node("control-2"), of, MADE))
     assert puts(server) == {
-        flavour.server_token: (f"{ROOT}::server:servers-new", 0o600), flavour.agent_token: ("agents-new", 0o600),
+        variant.server_token: (f"{ROOT}::server:servers-new", 0o600), variant.agent_token: ("agents-new", 0o600),
     }  # fmt: skip
     worker = run(plugin.take_tokens(of.node("work-1"), of, MADE))
-    assert puts(worker) == {flavour.agent_token: (f"{ROOT}::node:agents-new", 0o600)}
-    assert "/usr/local/lib/sloth/restart-server" in server.text(f"restart {flavour.server_unit} with new tokens")
-    assert worker.text(f"restart {flavour.agent_unit} with new tokens") == f"systemctl restart {flavour.agent_unit}"
+    assert puts(worker) == {variant.agent_token: (f"{ROOT}::node:agents-new", 0o600)}
+    assert "/usr/local/lib/sloth/restart-server" in server.text(f"restart {variant.server_unit} with new tokens")
+    assert worker.text(f"restart {variant.agent_unit} with new tokens") == f"systemctl restart {variant.agent_unit}"
     for done in (server, worker):
         assert done.error is None and check_steps(done.steps) == [] and len(done.trips) == 1
         assert not any("-new" in getattr(step, "run", "") for step in done.steps), "no password in a command"

@@ -13,7 +13,7 @@ from sloth.artifacts.lock import read_lock
 from sloth.config.load import Loaded, load
 from sloth.errors import ConfigError, SlothError
 from sloth.runtime import artifacts as supply
-from sloth.runtime.artifacts import exact
+from sloth.runtime.artifacts import resolve_version
 
 SPEC = """
 metadata: {{name: shop}}
@@ -28,7 +28,7 @@ def version(folder: Path, name: str, asked: str) -> str:
     path = folder / "sloth.yaml"
     path.write_text(SPEC.format(name=name, version=asked))
     spec = load([path]).spec
-    return exact(spec, spec.kubernetes.version)
+    return resolve_version(spec, spec.kubernetes.version)
 
 
 @pytest.mark.parametrize("name", ["k3s", "rke2"])

@@ -59,6 +59,6 @@ def test_a_run_that_was_broken_off_is_not_tried_again(run):
 
 def test_a_test_on_real_nodes_is_repeated_with_those_that_it_builds_on(run, tmp_path):
     (tmp_path / "tests/e2e").mkdir(parents=True)
-    story = ONCE.replace("    pass", "    global built; built = True").replace("not first", "built and not first")
-    (tmp_path / "tests/e2e/test_story.py").write_text(story)
+    history = ONCE.replace("    pass", "    global built; built = True").replace("not first", "built and not first")
+    (tmp_path / "tests/e2e/test_story.py").write_text(history)
     assert run("") == (0, ["tests/e2e/test_story.py::test_upset"])

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from sloth.mesh.host import FEW, all_peers, changed_peers, listed, read_key, read_peers, setup, stop
+from sloth.mesh.host import FEW, all_peers, changed_peers, parse_peers, read_key, read_peers, setup, stop
 from sloth.mesh.layout import OWN
 from sloth.model.secret import Secret
 from sloth.model.step import Put
@@ -38,11 +38,11 @@ def test_many_changes_are_one_text():
 
 
 def test_listing():
-    assert listed("ab  /peers.d/work-1.conf\ncd  /peers.d/x.conf") == {
+    assert parse_peers("ab  /peers.d/work-1.conf\ncd  /peers.d/x.conf") == {
         "work-1": "ab",
         "x": "cd",
     }
-    assert listed("") == {}
+    assert parse_peers("") == {}
 
 
 def test_steps_keep_the_habits():

@@ -28,14 +28,14 @@ def test_shared_things_are_where_servers_are_else_where_the_options_say(made, lo
 
 
 def test_nobody_is_let_in_but_the_mesh_ping_and_those_with_access():
-    assert [door.name for door in plan().doors()] == ["mesh", "icmp"]
+    assert [rule.name for rule in plan().firewall_rules()] == ["mesh", "icmp"]
     made = plan(access_ssh=("198.51.100.7/32", "2001:db8::7/128"), access_api=("198.51.100.0/24",), mesh_port=7)
-    doors = {door.name: door for door in made.doors()}
-    assert {name: (door.protocol, door.port) for name, door in doors.items()} == {
+    rules = {rule.name: rule for rule in made.firewall_rules()}
+    assert {name: (rule.protocol, rule.port) for name, rule in rules.items()} == {
         "mesh": ("udp", 7), "icmp": ("icmp", None), "ssh": ("tcp", 22), "api": ("tcp", 6443),
     }  # fmt: skip
-    assert (doors["ssh"].v4, doors["ssh"].v6) == (["198.51.100.7/32"], ["2001:db8::7/128"])
-    assert (doors["mesh"].v4, doors["mesh"].v6) == (["0.0.0.0/0"], ["::/0"])
+    assert (rules["ssh"].v4, rules["ssh"].v6) == (["198.51.100.7/32"], ["2001:db8::7/128"])
+    assert (rules["mesh"].v4, rules["mesh"].v6) == (["0.0.0.0/0"], ["::/0"])
 
 
 def test_names_of_a_resource():

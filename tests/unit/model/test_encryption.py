@@ -61,7 +61,7 @@ def test_switching_off_ends_with_plain_text_and_no_key(start):
 
 
 @given(STARTS, st.integers(0, 4))
-def test_a_rotation_under_way_is_not_begun_anew(start, steps):
+def test_a_rotation_under_way_is_not_restarted(start, steps):
     path = stages(to_new_key(start, SEEDS[-1]))
     half = path[min(steps, len(path) - 2)]
     assert to_new_key(half, SEEDS[-2]) == half

@@ -122,7 +122,7 @@ def test_references_are_read_once_and_late(tmp_path):
 
 def test_missing_password_ends_up_before_any_phase(tmp_path, monkeypatch):
     monkeypatch.delenv("TEST_PASSWORD")
-    monkeypatch.setattr("sloth.runtime.artifacts.supplies", lambda *_: {})
+    monkeypatch.setattr("sloth.runtime.artifacts.deliver_versions", lambda *_: {})
     options, spec = Options(state_dir=tmp_path), loaded(kubernetes=LOGINS)
     with run_context(options, spec, "down") as context:
         context.cluster()

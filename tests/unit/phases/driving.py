@@ -9,7 +9,7 @@ from typing import Any
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Lease, Machine, Node
-from sloth.model.phase import Connect, Each, Keep, Say
+from sloth.model.phase import Each, Say, UpdateRecord, UseLogins
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.secret import Secret
@@ -48,13 +48,13 @@ class Driver:
 
     def _do(self, order: Any) -> Any:
         match order:
-            case Keep():
+            case UpdateRecord():
                 self.record = order.change(self.record)
                 self.kept.append(self.record)
                 return self.record
             case Each():
                 return {name: self._script(name, script, order.gather) for name, script in order.scripts.items()}
-            case Connect() | Say():
+            case UseLogins() | Say():
                 return None
         raise AssertionError(f"unexpected order {order!r}")
 

@@ -8,7 +8,7 @@ from typing import Any
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Lease, Login, Machine, Node
-from sloth.model.phase import Api, Connect, DeleteMachines, Each, Keep, Say, Together
+from sloth.model.phase import Api, DeleteMachines, Each, Say, Together, UpdateRecord, UseLogins
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.secret import Secret
@@ -90,7 +90,7 @@ class Player:
         return [order for order in self.orders if isinstance(order, kind)]
 
     def _answer(self, order: Any) -> Any:
-        if isinstance(order, Keep):
+        if isinstance(order, UpdateRecord):
             self.record = order.change(self.record)
             return self.record
         if isinstance(order, Each) and _looks(order):
@@ -101,7 +101,7 @@ class Player:
             return True
         if isinstance(order, Each):
             return {node: self._one(script, order.gather) for node, script in order.scripts.items()}
-        if isinstance(order, (Say, Connect, DeleteMachines)) and type(order) not in self.answers:
+        if isinstance(order, (Say, UseLogins, DeleteMachines)) and type(order) not in self.answers:
             return None
         return self._value(self.answers[type(order)], order)
 

@@ -6,21 +6,21 @@ from dataclasses import replace
 import pytest
 
 from sloth.backup.manifest import Manifest
-from sloth.backup.record import Keys, Restoring, keys_of, restoring, with_keys, with_restoring
+from sloth.backup.record import Keys, Restoring, keys_of, unfinished_restore, with_keys, with_restoring
 from sloth.backup.scripts import PROGRAM, RESTORE, SIGNING_KEY, Sending
-from sloth.contracts.saves import able
+from sloth.contracts.saves import require_backups
 from sloth.errors import KubernetesError, StepError, UsageError
 from sloth.etcd.access import EtcdAccess
 from sloth.model.encryption import founding, parse
-from sloth.model.phase import Each, Keep
+from sloth.model.phase import Each, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Result, Upload
-from sloth.operations.backup.phase_create import BackupKeys, Made, MakeBackup
-from sloth.operations.backup.phase_restore import NOTE, Begin, Finished, PutBack, Revive
+from sloth.operations.backup.phase_create import BackupKeys, CreatedBackup, MakeBackup
+from sloth.operations.backup.phase_restore import NOTE, BeginRestore, FinishRestore, RejoinWorkers, RestoreData
 from sloth.operations.backup.phase_schedule import Schedule, read_timer
-from sloth.operations.backup.phase_verify import Opened, Verify
-from sloth.phases.nothing_under_way import NothingUnderWay
+from sloth.operations.backup.phase_verify import DecryptedBackup, Verify
+from sloth.phases.nothing_under_way import RequireNoRestore
 from tests.unit.phases.driving import Driver, cluster, node
 
 KEYS = Keys(certificate="CERT", key=Secret("the-key-that-opens"), signing_key=Secret("the-key-that-signs"), signing_public="PUB")
@@ -43,8 +43,8 @@ MANIFEST = Manifest(
     archive_sha256="a" * 64,
     sealed_for="s",
 )
-OPENED = Opened(MANIFEST, "/tmp/opened", "o" * 64)
-WISH = Restoring(name=MANIFEST.name, begun=100, node="cp-1")
+OPENED = DecryptedBackup(MANIFEST, "/tmp/opened", "o" * 64)
+RESTORING = Restoring(name=MANIFEST.name, begun=100, node="cp-1")
 SURVIVOR = Restoring(name="cp-1", begun=100, node="cp-1", survivor=True)
 
 
@@ -108,7 +108,7 @@ def answer(_node, step):
 
 def test_one_working_control_plane_node_makes_it():
     start = three({"cp-1": {"kube.state": "broken"}, "cp-2": {"kube.state": "joined"}})
-    driver, made = Driver(start.record, answer), Made()
+    driver, made = Driver(start.record, answer), CreatedBackup()
     driver.follow(MakeBackup(Toy(), made).run(start))
     assert {name for name, _ in driver.trips} == {"cp-2"}
     assert (made.node, made.name, made.manifest) == ("cp-2", MANIFEST.name, b"manifest line\nsignature\n")
@@ -150,7 +150,7 @@ def test_a_distribution_without_the_ability_is_named():
         name = "bare"
 
     with pytest.raises(UsageError) as caught:
-        able(Bare())
+        require_backups(Bare())
     assert caught.value.code == "backup/not-able"
 
 
@@ -182,8 +182,8 @@ def test_any_difference_is_not(said):
 # --- restore
 
 
-def put_back(wish, backup, note="", fail=""):
-    start = three(record=with_restoring(with_keys(Record(cluster="c"), KEYS), wish))
+def put_back(request, backup, note="", fail=""):
+    start = three(record=with_restoring(with_keys(Record(cluster="c"), KEYS), request))
 
     def say(_node, step):
         if step.title == fail:
@@ -192,14 +192,14 @@ def put_back(wish, backup, note="", fail=""):
 
     driver = Driver(start.record, say)
     try:
-        driver.end = driver.follow(PutBack(Toy(), backup).run(start))
+        driver.end = driver.follow(RestoreData(Toy(), backup).run(start))
     except StepError:
         driver.end = None
     return driver
 
 
 def test_all_control_planes_stop_before_one_gets_the_data():
-    titles = flat(put_back(WISH, OPENED))
+    titles = flat(put_back(RESTORING, OPENED))
     halts = [("cp-1", "halt cp-1"), ("cp-2", "halt cp-2"), ("cp-3", "halt cp-3")]
     assert [pair for pair in titles if pair[1].startswith("halt")] == halts
     restored = ("cp-1", f"restore cp-1 from {RESTORE}/restore")
@@ -208,25 +208,25 @@ def test_all_control_planes_stop_before_one_gets_the_data():
     assert not any(name == "work-1" for name, _ in titles)
 
 
-def test_the_first_is_a_member_again_and_its_kubeconfig_is_read_anew():
-    driver = put_back(WISH, OPENED)
+def test_the_first_is_a_member_again_and_its_kubeconfig_is_read_again():
+    driver = put_back(RESTORING, OPENED)
     assert driver.record.node("cp-1").joined
     assert driver.record.kubeconfig is None
     assert driver.end.changed == {"cp-1", "cp-2", "cp-3"}
 
 
 def test_done_already_nothing_is_stopped():
-    driver = put_back(WISH, OPENED, note=WISH.id)
+    driver = put_back(RESTORING, OPENED, note=RESTORING.id)
     assert flat(driver) == [("cp-1", "check whether the data is restored")]
 
 
 def test_an_earlier_restore_of_the_same_backup_is_another_one():
-    assert ("cp-2", "halt cp-2") in flat(put_back(WISH, OPENED, note=replace(WISH, begun=99).id))
+    assert ("cp-2", "halt cp-2") in flat(put_back(RESTORING, OPENED, note=replace(RESTORING, begun=99).id))
 
 
 @pytest.mark.parametrize("fail", ["halt cp-3", "unpack the backup", f"restore cp-1 from {RESTORE}/restore"])
 def test_cut_off_anywhere_nothing_is_noted(fail):
-    driver = put_back(WISH, OPENED, fail=fail)
+    driver = put_back(RESTORING, OPENED, fail=fail)
     assert driver.end is None
     assert not any(NOTE in getattr(step, "run", "") and "mv" in step.run for _, steps in driver.trips for step in steps)
     assert not driver.record.node("cp-1").joined
@@ -243,7 +243,7 @@ def test_a_survivor_keeps_running_and_the_others_stop():
 def test_workers_that_stayed_register_again():
     start = three({"cp-1": {"kube.state": "joined"}, "work-1": {"kube.state": "joined"}})
     driver = Driver(start.record)
-    driver.follow(Revive(Toy()).run(start))
+    driver.follow(RejoinWorkers(Toy()).run(start))
     assert flat(driver) == [("work-1", "revive work-1")]
 
 
@@ -259,16 +259,16 @@ class Recognizing(Toy):
         return node.name != "work-1"
 
 
-def test_a_worker_that_is_not_trusted_any_more_leaves_and_can_join_anew():
-    start = three(record=with_restoring(with_keys(Record(cluster="c"), KEYS), WISH))
+def test_a_worker_that_is_not_trusted_any_more_leaves_and_can_rejoin():
+    start = three(record=with_restoring(with_keys(Record(cluster="c"), KEYS), RESTORING))
     driver = Driver(start.record)
-    end = driver.follow(Revive(Recognizing()).run(start))
+    end = driver.follow(RejoinWorkers(Recognizing()).run(start))
     told = [("cp-1", "info"), ("work-1", "ask with info"), ("work-1", "halt work-1"), ("cp-1", "remove lost nodes")]
     assert flat(driver) == told
     assert end.changed == {"work-1"}
     survivor = three(record=with_restoring(start.record, SURVIVOR))
     driver = Driver(survivor.record)
-    driver.follow(Revive(Recognizing()).run(survivor))
+    driver.follow(RejoinWorkers(Recognizing()).run(survivor))
     assert flat(driver) == [("work-1", "revive work-1")]
 
 
@@ -283,14 +283,14 @@ class Keeping(Toy):
 def test_the_record_has_the_backups_keys_before_the_data_is_put_back():
     """They are of a time before a rotation."""
     then, now = founding(Secret("ab" * 32)), founding(Secret("cd" * 32))
-    record = with_restoring(with_keys(Record(cluster="c", encryption=now.dump()), KEYS), WISH)
+    record = with_restoring(with_keys(Record(cluster="c", encryption=now.dump()), KEYS), RESTORING)
     start = three(record=record)
     driver = Driver(start.record)
-    driver.follow(PutBack(Keeping(), replace(OPENED, encryption=then)).run(start))
+    driver.follow(RestoreData(Keeping(), replace(OPENED, encryption=then)).run(start))
     found = parse(driver.record.encryption)
     assert found.keys["key1"] == then.keys["key1"] and found.must_rewrite
     assert found.keys[found.target] == now.keys["key1"]
-    kept = next(place for place, order in enumerate(driver.orders) if isinstance(order, Keep))
+    kept = next(place for place, order in enumerate(driver.orders) if isinstance(order, UpdateRecord))
     restored = next(place for place, order in enumerate(driver.orders) if getattr(order, "title", "") == "restore cp-1")
     assert kept < restored
 
@@ -298,23 +298,23 @@ def test_the_record_has_the_backups_keys_before_the_data_is_put_back():
 def test_begin_is_saved_once_and_finish_forgets():
     start = three()
     driver = Driver(start.record)
-    end = driver.follow(Begin(WISH).run(start))
-    assert restoring(end.record) == WISH
+    end = driver.follow(BeginRestore(RESTORING).run(start))
+    assert unfinished_restore(end.record) == RESTORING
     again = Driver(end.record)
-    again.follow(Begin(replace(WISH, begun=500)).run(replace(start, record=end.record)))
+    again.follow(BeginRestore(replace(RESTORING, begun=500)).run(replace(start, record=end.record)))
     assert again.orders == []
-    last = Driver(end.record).follow(Finished().run(replace(start, record=end.record)))
-    assert restoring(last.record) is None
+    last = Driver(end.record).follow(FinishRestore().run(replace(start, record=end.record)))
+    assert unfinished_restore(last.record) is None
     assert keys_of(last.record) == KEYS
 
 
 def test_up_refuses_while_one_is_under_way():
     start = three()
-    assert Driver(start.record).follow(NothingUnderWay().run(start)) == start
-    for wish, words in ((WISH, MANIFEST.name), (SURVIVOR, "--survivor cp-1")):
-        half = replace(start, record=with_restoring(start.record, wish))
+    assert Driver(start.record).follow(RequireNoRestore().run(start)) == start
+    for request, words in ((RESTORING, MANIFEST.name), (SURVIVOR, "--survivor cp-1")):
+        half = replace(start, record=with_restoring(start.record, request))
         with pytest.raises(KubernetesError) as caught:
-            Driver(half.record).follow(NothingUnderWay().run(half))
+            Driver(half.record).follow(RequireNoRestore().run(half))
         assert caught.value.code == "backup/restore-unfinished"
         assert words in caught.value.hint
 
@@ -329,10 +329,10 @@ TIMER = f"active active\nlast 1700000000\nnext 1700021600\nresult success\nsent 
 def test_every_control_plane_node_gets_the_timer_and_tells_of_it():
     start = three()
     driver = Driver(start.record, lambda _node, step: TIMER if step.title == "read the timer's state" else "")
-    wish = Schedule(Toy(), "*-*-* 00:00:00 UTC", Sending("send it", Secret('user = "id:secret-of-a-bucket"')))
-    driver.follow(wish.run(start))
-    assert set(wish.seen) == {"cp-1", "cp-2", "cp-3"}
-    assert wish.seen["cp-1"] == {
+    request = Schedule(Toy(), "*-*-* 00:00:00 UTC", Sending("send it", Secret('user = "id:secret-of-a-bucket"')))
+    driver.follow(request.run(start))
+    assert set(request.seen) == {"cp-1", "cp-2", "cp-3"}
+    assert request.seen["cp-1"] == {
         "active": True, "last": 1700000000, "next": 1700021600, "result": "success", "sent": "c-20231114T221321Z",
         "said": "c-20231114T221321Z",
     }  # fmt: skip
@@ -346,10 +346,10 @@ def test_every_control_plane_node_gets_the_timer_and_tells_of_it():
 def test_without_a_schedule_it_is_taken_away():
     start = three()
     driver = Driver(start.record, lambda _node, _step: "inactive")
-    wish = Schedule(Toy())
-    driver.follow(wish.run(start))
+    request = Schedule(Toy())
+    driver.follow(request.run(start))
     assert [title for name, title in flat(driver) if name == "cp-1"] == ["remove the schedule", "read the timer's state"]
-    assert not any(seen["active"] for seen in wish.seen.values())
+    assert not any(seen["active"] for seen in request.seen.values())
 
 
 @pytest.mark.parametrize(
@@ -362,12 +362,12 @@ def test_a_timer_that_has_not_run_yet(text, last, following):
 
 
 def test_orders_are_of_known_kinds():
-    assert {type(order) for order in put_back(WISH, OPENED).orders} == {Each, Keep}
+    assert {type(order) for order in put_back(RESTORING, OPENED).orders} == {Each, UpdateRecord}
     assert Result().ok
 
 
 def test_nodes_of_the_data_that_are_gone_are_forgotten_before_anybody_joins():
-    [step] = [step for _, steps in put_back(WISH, OPENED).trips for step in steps if step.title == "remove lost nodes"]
+    [step] = [step for _, steps in put_back(RESTORING, OPENED).trips for step in steps if step.title == "remove lost nodes"]
     done = subprocess.run(
         [
             "sh",

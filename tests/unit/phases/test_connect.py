@@ -4,8 +4,8 @@ import pytest
 
 from sloth.errors import ConnectError
 from sloth.model.node import Login
-from sloth.model.phase import Connect as Use
-from sloth.model.phase import Keep
+from sloth.model.phase import UpdateRecord
+from sloth.model.phase import UseLogins as Use
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Result
@@ -100,8 +100,8 @@ def test_cut_off_anywhere_the_host_is_known():
 def test_keys_are_recorded_before_they_are_put_in_force():
     driver, _ = connect(booted(), Host())
     kinds = [type(order).__name__ for order in driver.orders]
-    assert kinds == ["Connect", "Each", "Keep", "Each", "Connect", "Each", "Keep"]
-    assert isinstance(driver.orders[2], Keep)
+    assert kinds == ["UseLogins", "Each", "UpdateRecord", "Each", "UseLogins", "Each", "UpdateRecord"]
+    assert isinstance(driver.orders[2], UpdateRecord)
 
 
 def test_without_rotation_nothing_is_asked():

@@ -1,9 +1,9 @@
-"""The control plane: founded once, joined one after the other, never begun anew over a lost one."""
+"""The control plane: founded once, joined one after the other, never restarted over a lost one."""
 
 import pytest
 
 from sloth.errors import KubernetesError, StepError
-from sloth.model.phase import Each, Keep
+from sloth.model.phase import Each, UpdateRecord
 from sloth.model.step import Do
 from sloth.phases.control_plane import ControlPlane
 from sloth.phases.prepare import Prepare
@@ -67,7 +67,7 @@ def test_members_whose_joining_was_not_recorded_are_recorded():
     names = ("cp-1", "cp-2", "cp-3")
     player = Player()
     end = player.play(PHASE, cluster(*names, states=dict.fromkeys(names, "joined"), joined=("cp-2",)))
-    assert [type(order) for order in player.orders] == [Keep]
+    assert [type(order) for order in player.orders] == [UpdateRecord]
     assert all(end.record.node(name).joined for name in names)
     assert end.changed == frozenset()  # nothing was changed on a node
 
@@ -100,7 +100,7 @@ def test_a_lost_members_predecessor_is_evicted_first():
         ("broken", "shop-20261201T000000Z", "sloth ssh cp-1 -- journalctl -u named-control-plane -n 50"),
     ],
 )
-def test_a_lost_control_plane_is_never_begun_anew(state, backup, command):
+def test_a_lost_control_plane_is_never_restarted(state, backup, command):
     player = Player()
     with pytest.raises(KubernetesError) as caught:
         player.play(ControlPlane(Named(), lambda: backup), cluster("cp-1", "cp-2", states={"cp-1": state}, joined=("cp-1",)))

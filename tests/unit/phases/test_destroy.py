@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.model.phase import DestroyMachines, Keep
+from sloth.model.phase import DestroyMachines, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.phases.clean import CleanHosts
 from sloth.phases.destroy import Destroy
@@ -18,7 +18,7 @@ def test_everything_goes_and_is_forgotten():
     start = replace(start, record=replace(start.record, kubeconfig=Secret("k", known=False)))
     player = Player({DestroyMachines: ()})
     end = player.play(Destroy(), start)
-    assert [type(order) for order in player.orders] == [DestroyMachines, Keep]
+    assert [type(order) for order in player.orders] == [DestroyMachines, UpdateRecord]
     assert (end.nodes, end.record.leases, dict(end.record.nodes), end.record.kubeconfig) == ((), (), {}, None)
 
 

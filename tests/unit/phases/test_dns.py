@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from sloth.model.names import NamePlan
-from sloth.model.phase import Balance, Keep, Publish
+from sloth.model.phase import BalanceApi, PublishDns, UpdateRecord
 from sloth.model.spec import DnsSpec, KubernetesSpec, NetworkSpec
-from sloth.phases.dns import Dns, Withdraw, published
+from sloth.phases.dns import DeleteDns, Dns, published_names
 from tests.unit.phases.orders import Player, cluster
 
 NAME = NamePlan(cluster="demo", host="api.example.com", zone="example.com", ttl=300, targets=("192.0.2.1", "192.0.2.2"))
@@ -24,7 +24,7 @@ def start(provider="cloudy", balancer="none", **machine):
 
 
 def play(phase, given, **answers):
-    player = Player({Publish: None, Balance: "", **answers})
+    player = Player({PublishDns: None, BalanceApi: "", **answers})
     return player, player.play(phase, given)
 
 
@@ -35,50 +35,50 @@ def test_without_dns_in_the_spec_nothing_is_done():
 
 def test_it_points_at_the_control_plane_and_the_record_knows_before_it_is_made():
     player, end = play(Dns(), start())
-    assert [type(order) for order in player.orders] == [Keep, Publish, Keep]
-    (order,) = player.of(Publish)
+    assert [type(order) for order in player.orders] == [UpdateRecord, PublishDns, UpdateRecord]
+    (order,) = player.of(PublishDns)
     assert (order.provider, order.wanted, order.before) == ("cloudy", NAME, None)
-    assert published(end) == {"cloudy": NAME}
+    assert published_names(end) == {"cloudy": NAME}
 
 
 def test_a_node_that_is_reached_through_another_has_no_address_for_others():
     jump = cluster("cp-9").nodes[0].machine
     player, _ = play(Dns(), start(jump=jump))
-    assert player.of(Publish)[0].wanted.targets == ("192.0.2.2",)
+    assert player.of(PublishDns)[0].wanted.targets == ("192.0.2.2",)
 
 
 def test_it_points_at_the_load_balancer_where_there_is_one():
-    player = Player({Publish: None, Balance: "lb.example.net:6443"})
+    player = Player({PublishDns: None, BalanceApi: "lb.example.net:6443"})
     player.play(Dns(), start(balancer="provider"))
-    (wanted,) = [order.wanted for order in player.of(Publish)]
+    (wanted,) = [order.wanted for order in player.of(PublishDns)]
     assert (wanted.targets, wanted.alias) == (("lb.example.net",), True)
-    assert player.of(Balance)[0].targets == ("cp-1", "cp-2")
+    assert player.of(BalanceApi)[0].targets == ("cp-1", "cp-2")
 
 
 def test_what_was_known_stays_known_until_the_new_one_is_there():
     _, end = play(Dns(), start())
     moved = replace(end, nodes=end.nodes[1:])
-    player = Player({Publish: RuntimeError("cut off")})
+    player = Player({PublishDns: RuntimeError("cut off")})
     with pytest.raises(RuntimeError):
         player.play(Dns(), moved)
-    assert published(replace(moved, record=player.record)) == {"cloudy": NAME}
+    assert published_names(replace(moved, record=player.record)) == {"cloudy": NAME}
     player, after = play(Dns(), moved)
-    assert player.of(Publish)[0].before == NAME
-    assert published(after)["cloudy"].targets == ("192.0.2.2",)
+    assert player.of(PublishDns)[0].before == NAME
+    assert published_names(after)["cloudy"].targets == ("192.0.2.2",)
 
 
 @pytest.mark.parametrize("provider", ["", "other"])
 def test_it_goes_where_the_spec_does_not_want_it_any_more(provider):
     _, end = play(Dns(), start())
     player, after = play(Dns(), replace(start(provider=provider), record=end.record))
-    first = player.of(Publish)[0]
+    first = player.of(PublishDns)[0]
     assert (first.provider, first.wanted, first.before) == ("cloudy", None, NAME)
-    assert [*published(after)] == ([provider] if provider else [])
+    assert [*published_names(after)] == ([provider] if provider else [])
 
 
 def test_it_goes_with_the_cluster():
     _, end = play(Dns(), start())
-    player, after = play(Withdraw(), end)
-    assert [(order.provider, order.wanted) for order in player.of(Publish)] == [("cloudy", None)]
-    assert published(after) == {}
-    assert play(Withdraw(), after)[0].orders == []
+    player, after = play(DeleteDns(), end)
+    assert [(order.provider, order.wanted) for order in player.of(PublishDns)] == [("cloudy", None)]
+    assert published_names(after) == {}
+    assert play(DeleteDns(), after)[0].orders == []

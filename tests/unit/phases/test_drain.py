@@ -12,7 +12,7 @@ from sloth.model.node import HELD
 from sloth.model.phase import Api, Each
 from sloth.model.secret import Secret
 from sloth.model.step import Result
-from sloth.phases.drain import drains, emptied, empty, limit, rules
+from sloth.phases.drain import drain_if_alive, drain_order, empty, limit, rules
 from sloth.testing.kube import FakeKube
 from tests.kube.workloads.things import budget, deployment, owned_by, pod
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
@@ -26,8 +26,8 @@ RESUME = "sloth upgrade apply --resume"
 
 
 def orders(seen, of=OF, **settings):
-    """What `emptied` orders for work-1 where its look sees that, and what it returns."""
-    given, came = [], emptied(KUBEADM, SERVER, "work-1", of, **settings)
+    """What `drain_if_alive` orders for work-1 where its look sees that, and what it returns."""
+    given, came = [], drain_if_alive(KUBEADM, SERVER, "work-1", of, **settings)
     try:
         order = next(came)
         while True:
@@ -90,10 +90,10 @@ def test_it_goes_through_the_server_and_not_through_the_nodes_that_are_drained()
     for name in ("control-1", "control-2", "control-3"):
         joined = joined.with_node(name, joined=True)
     of = replace(OF, record=joined)
-    order = drains({"control-2": rules(9)}, of.nodes[2], of)
+    order = drain_order({"control-2": rules(9)}, of.nodes[2], of)
     assert [node.name for node in order.servers] == ["control-3", "control-1"]
     assert (order.node, order.title, order.awaits) == ("control-2", "drain control-2", True)
-    many = drains({f"work-{n}": rules(9) for n in range(1, 6)}, SERVER, of)
+    many = drain_order({f"work-{n}": rules(9) for n in range(1, 6)}, SERVER, of)
     assert many.title == "drain work-1 and 4 more"
 
 
@@ -180,7 +180,7 @@ def test_all_budgets_in_the_way_are_named(client):
     assert caught.value.hint.endswith("--force-budget shop/db --force-budget shop/web")
 
 
-def test_pods_that_nobody_would_make_anew_are_lost_with_a_dead_node_only(client):
+def test_pods_that_nobody_would_recreate_are_lost_with_a_dead_node_only(client):
     client.create(pod("lonely", "work-1"), "shop")
     with pytest.raises(KubernetesError) as caught:
         drained(client, {"work-1": quick()}, "", RESUME)

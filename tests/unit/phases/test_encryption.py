@@ -8,7 +8,7 @@ from sloth.cluster.target_filter import only
 from sloth.errors import ConfigError, KubernetesError
 from sloth.model.encryption import IDENTITY, Encryption, advance, founding, parse, to_identity, to_new_key
 from sloth.model.facts import Facts
-from sloth.model.phase import Keep
+from sloth.model.phase import UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.spec import KubernetesSpec
 from sloth.phases.encryption import EncryptionKey, EncryptSecrets
@@ -74,7 +74,7 @@ def test_switched_off_it_is_left_alone_and_taken_back():
 def test_what_is_recorded_is_kept():
     kept, player = decided(start(record=founding(SEED), joined=ALL))
     assert kept == founding(SEED)
-    assert player.of(Keep) == []
+    assert player.of(UpdateRecord) == []
 
 
 def test_a_new_key_is_asked_for_once():
@@ -111,14 +111,14 @@ def test_one_that_does_not_is_brought_to_it():
     assert player.scripts == [("apply", "cp-2", ("key1", IDENTITY))]
 
 
-def story(record):
+def play_rotation(record):
     player = Player()
     end = player.play(EncryptSecrets(Encrypts()), start(record=record, joined=ALL))
     return player, end
 
 
 def test_a_rotation_takes_every_stage_on_every_server_in_turn():
-    player, end = story(to_new_key(founding(SEED), OTHER))
+    player, end = play_rotation(to_new_key(founding(SEED), OTHER))
     servers = ("cp-1", "cp-2", "cp-3")
     assert player.scripts == [
         *[("apply", name, ("key1", "key2", IDENTITY)) for name in servers],
@@ -146,7 +146,7 @@ def test_a_run_that_was_cut_off_is_gone_on_with(cut):
     now = to_new_key(founding(SEED), OTHER)
     for _ in range(cut - 1):
         now = advance(now)
-    player, end = story(now)
+    player, end = play_rotation(now)
     final = parse(end.record.encryption)
     assert (final.settled, final.providers) == (True, ("key2", IDENTITY))
     rewritten = ("rewrite", "cp-1") in player.scripts
@@ -165,7 +165,7 @@ def test_it_is_refused_while_a_control_plane_is_away():
 
 
 def test_switching_off_rewrites_before_the_key_goes():
-    player, _ = story(to_identity(founding(SEED)))
+    player, _ = play_rotation(to_identity(founding(SEED)))
     assert [each[0] for each in player.scripts].index("rewrite") < len(player.scripts) - 3
     assert player.scripts[-1] == ("apply", "cp-3", (IDENTITY,))
     assert Encryption().on is False

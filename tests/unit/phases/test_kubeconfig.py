@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import yaml
 
-from sloth.model.phase import Balance, Each, Keep
+from sloth.model.phase import BalanceApi, Each, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.spec import AddonSpec, KubernetesSpec
 from sloth.phases.kubeconfig import Kubeconfig, named
@@ -18,7 +18,7 @@ PHASE = Kubeconfig(Named())
 
 
 def player(address=""):
-    return Player({Balance: address, "kubeconfig": ADMIN})
+    return Player({BalanceApi: address, "kubeconfig": ADMIN})
 
 
 def start(**settings):
@@ -32,7 +32,7 @@ def server(record):
 def test_it_is_named_after_the_cluster_and_points_at_the_balancer():
     play = player("127.0.0.1:40000")
     end = play.play(PHASE, start())
-    (balance,) = play.of(Balance)
+    (balance,) = play.of(BalanceApi)
     assert (balance.provider, balance.targets) == ("local", ("cp-1", "cp-2"))
     document = yaml.safe_load(end.record.kubeconfig.reveal())
     assert document["current-context"] == "demo"
@@ -47,17 +47,17 @@ def test_this_machine_gets_ports_for_the_ingress_of_a_cluster_that_has_one():
     for addons, nodes in (((), ()), ((AddonSpec(name="traefik"),), ("cp-1", "cp-2", "work-1"))):
         play = player()
         play.play(PHASE, start(spec=replace(start().spec, addons=addons)))
-        assert play.of(Balance)[0].ingress == nodes
+        assert play.of(BalanceApi)[0].ingress == nodes
 
 
 def test_it_is_read_once_and_again_when_the_address_moves():
     end = player("127.0.0.1:1").play(PHASE, start())
     play = player("127.0.0.1:1")
     play.play(PHASE, end)
-    assert [type(order) for order in play.orders] == [Balance]
+    assert [type(order) for order in play.orders] == [BalanceApi]
     play = player("127.0.0.1:2")
     moved = play.play(PHASE, end)
-    assert [type(order) for order in play.orders] == [Balance, Each, Keep]
+    assert [type(order) for order in play.orders] == [BalanceApi, Each, UpdateRecord]
     assert server(moved.record) == "https://127.0.0.1:2"
 
 

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from sloth.model.node import Lease
-from sloth.model.phase import Keep
+from sloth.model.phase import UpdateRecord
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.secret import Secret
@@ -25,7 +25,7 @@ def test_everything_is_kept_in_one_save():
     start = cluster("cp-1", "work-1", record=Record(cluster="demo"))
     player = Player()
     end = player.play(PHASE, start)
-    assert len(player.of(Keep)) == 1
+    assert len(player.of(UpdateRecord)) == 1
     assert end.record.leases == start.plan.leases
     assert end.record.ssh_key.reveal().startswith("private")
     assert end.record.ssh_public_key.startswith("public")
@@ -44,7 +44,7 @@ def test_nothing_is_saved_when_nothing_is_new_and_secrets_never_change():
     assert again.record == end.record
 
 
-def test_until_somebody_is_a_member_the_version_is_a_wish():
+def test_until_somebody_is_a_member_the_version_is_a_request():
     end = Player().play(PHASE, cluster("cp-1", record=Record(cluster="demo")))
     again = Player().play(PHASE, replace(end, version="v1.36.9"))
     assert (end.record.kubernetes_version, again.record.kubernetes_version) == ("v1.36.3", "v1.36.9")

@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.errors import KubernetesError, StepError
-from sloth.model.phase import Each, Keep
+from sloth.model.phase import Each, UpdateRecord
 from sloth.phases.leave_check import LeaveCheck
 from tests.unit.phases.orders import cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
@@ -36,7 +36,7 @@ def test_without_room_nothing_is_begun():
     with pytest.raises(StepError) as caught:
         player.play(LeaveCheck(WithEtcd(), ("cp-1",)), cluster(*NAMES, states=STATES))
     assert caught.value.code == "node/disk-full"
-    assert player.of(Keep) == []
+    assert player.of(UpdateRecord) == []
 
 
 def test_what_the_guard_refuses_is_refused_first():

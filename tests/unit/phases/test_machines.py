@@ -6,7 +6,7 @@ import pytest
 
 from sloth.errors import MachinesError
 from sloth.model.node import Machine
-from sloth.model.phase import Keep, MakeMachines, SurveyMachines
+from sloth.model.phase import MakeMachines, SurveyMachines, UpdateRecord
 from sloth.model.plan import Plan
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
@@ -41,7 +41,7 @@ def test_new_machines_get_a_one_time_key_before_they_are_made():
     player = dashed()
     end = player.play(Machines(make_key), cluster("cp-1", "work-1"))
     kinds = [type(order) for order in player.orders]
-    assert kinds == [SurveyMachines, Keep, MakeMachines]
+    assert kinds == [SurveyMachines, UpdateRecord, MakeMachines]
     (made,) = player.of(MakeMachines)
     assert [want.name for want in made.wanted] == ["cp-1", "work-1"]
     assert made.wanted[0].boot_key_private.reveal() == "private of sloth-boot-cp-1"
@@ -83,7 +83,7 @@ def test_a_run_that_was_cut_off_before_making_uses_the_same_key():
     start = replace(start, record=start.record.with_node("cp-1", boot_key=boot, boot_public_key="first"))
     player = dashed()
     player.play(Machines(make_key), start)
-    assert player.of(Keep) == []
+    assert player.of(UpdateRecord) == []
     assert player.of(MakeMachines)[0].wanted[0].boot_key_public == "first"
 
 

@@ -136,7 +136,7 @@ def test_a_node_less_is_forgotten_and_nothing_is_tried():
     assert fleet.driver.trips == []
 
 
-def test_a_host_made_anew_has_a_new_key_which_all_get():
+def test_a_host_recreated_has_a_new_key_which_all_get():
     fleet = Fleet("n-1", "n-2", "n-3")
     fresh = Host("n-2")
     fresh.do = lambda step: "new-key" if step.title.startswith("read the node's") else Host.do(fresh, step)

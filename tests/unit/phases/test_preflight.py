@@ -6,8 +6,8 @@ import pytest
 
 from sloth.errors import ConfigError, CredentialsError, ManyErrors
 from sloth.model.node import Machine
-from sloth.model.phase import Keep, Say, SurveyMachines
-from sloth.model.phase import Preflight as Choose
+from sloth.model.phase import ChoosePlacements as Choose
+from sloth.model.phase import Say, SurveyMachines, UpdateRecord
 from sloth.model.plan import Plan
 from sloth.phases.preflight import Preflight, report
 from tests.unit.phases.orders import Player, cluster, lease
@@ -43,7 +43,7 @@ def test_new_nodes_of_all_providers_are_asked_about_together_and_kept():
     (asked,) = player.of(Choose)
     assert asked.names == {"a": ("cp-1",), "b": ("work-1", "work-2")}
     assert asked.known == {"a": {}, "b": {}}
-    assert [type(order) for order in player.orders] == [Choose, Keep]
+    assert [type(order) for order in player.orders] == [Choose, UpdateRecord]
     assert end.record.placements("b") == {"work-1": PLACE, "work-2": PLACE}
 
 
@@ -64,7 +64,7 @@ def test_where_every_node_has_its_place_nobody_is_asked():
 
 
 @pytest.mark.parametrize("there", [True, False])
-def test_a_machine_that_could_not_be_had_is_chosen_anew_and_one_that_is_there_is_not(there):
+def test_a_machine_that_could_not_be_had_is_chosen_again_and_one_that_is_there_is_not(there):
     start = at_clouds(cp_1="a")
     start = replace(start, record=start.record.with_placements("a", {"cp-1": PLACE}))
     machines = (Machine(name="cp-1", id="1", address="x"),) if there else ()
@@ -79,7 +79,7 @@ def test_providers_that_choose_nothing_change_nothing():
     player = Player({Choose: {}})
     start = at_clouds(cp_1="local")
     assert player.play(Preflight(), start) == start
-    assert player.of(Keep) == []
+    assert player.of(UpdateRecord) == []
 
 
 def test_problems_of_all_clouds_are_one_error_and_nothing_is_kept():
@@ -91,7 +91,7 @@ def test_problems_of_all_clouds_are_one_error_and_nothing_is_kept():
         player.play(Preflight(), at_clouds(a_1="a", b_1="b", x_1="c"))
     assert [each.where for each in caught.value.problems] == ["one", "two", "three"]
     assert caught.value.code == "cloud/preflight"
-    assert player.of(Keep) == []
+    assert player.of(UpdateRecord) == []
 
 
 def test_one_problem_is_itself():

@@ -11,7 +11,7 @@ from sloth.model.phase import Api, DeleteMachines, Each, Say
 from sloth.model.plan import Plan
 from sloth.phases.control_plane import ControlPlane
 from sloth.phases.quorum import guard_pause
-from sloth.phases.remove_nodes import Depart
+from sloth.phases.remove_nodes import RemoveNodes
 from tests.unit.phases.orders import Named, Player, cluster, lease, login_for
 
 ACCESS = EtcdAccess(cacert="/ca", cert="/cert", key="/key", data_dir="/var/lib/etcd")
@@ -35,7 +35,7 @@ class Group(Player):
     def _one(self, script, gather):
         if isinstance(script, tuple):
             return super()._one(script, gather)
-        if script.__qualname__ == "look":
+        if script.__qualname__ == "query_members":
             return [member(number, state) for number, state in self.members.items()]
         self.steps += [next(script).title]
         return None
@@ -61,7 +61,7 @@ def leaving(name, *stay):
 
 def test_a_server_leaves_after_the_sum_was_told_and_a_snapshot_saved():
     player = Group({1: "well", 2: "well", 3: "well"})
-    player.play(Depart(WithEtcd(), login_for), leaving("cp-3", "cp-1", "cp-2"))
+    player.play(RemoveNodes(WithEtcd(), login_for), leaving("cp-3", "cp-1", "cp-2"))
     (said,) = player.of(Say)
     assert said.text == "etcd: 3 voting members, 3 healthy, 2 needed; without cp-3: 2 voting, 2 healthy, 2 needed: quorum stays"
     assert [order.title for order in player.orders if isinstance(order, (Each, Api))] == [
@@ -74,7 +74,7 @@ def test_a_server_leaves_after_the_sum_was_told_and_a_snapshot_saved():
 def test_what_would_lose_the_majority_is_refused_before_anything_is_changed():
     player = Group({1: "well", 2: "ill", 3: "well"})
     with pytest.raises(KubernetesError) as caught:
-        player.play(Depart(WithEtcd(), login_for), leaving("cp-3", "cp-1", "cp-2"))
+        player.play(RemoveNodes(WithEtcd(), login_for), leaving("cp-3", "cp-1", "cp-2"))
     assert caught.value.code == "etcd/quorum"
     (said,) = player.of(Say)
     assert said.warning
@@ -88,23 +88,23 @@ def test_without_a_snapshot_nobody_is_taken_out():
 
     class Full(Group):
         def _one(self, script, gather):
-            if not isinstance(script, tuple) and script.__qualname__ != "look":
+            if not isinstance(script, tuple) and script.__qualname__ != "query_members":
                 raise StepError("node/disk-full", "no space", hint="df -h")
             return super()._one(script, gather)
 
     player = Full({1: "well", 2: "well", 3: "well"})
     with pytest.raises(StepError):
-        player.play(Depart(WithEtcd(), login_for), leaving("cp-3", "cp-1", "cp-2"))
+        player.play(RemoveNodes(WithEtcd(), login_for), leaving("cp-3", "cp-1", "cp-2"))
     assert ("evict", "cp-1", "cp-3") not in player.scripts
     assert player.of(DeleteMachines) == []
 
 
 def test_a_worker_or_a_learner_costs_no_snapshot():
     worker = Group({1: "well"})
-    worker.play(Depart(WithEtcd(), login_for), leaving("work-2", "cp-1"))
+    worker.play(RemoveNodes(WithEtcd(), login_for), leaving("work-2", "cp-1"))
     assert [order.title for order in worker.of(Each)] == ["check whether work-2 is alive", "remove work-2"]
     learner = Group({1: "well", 2: "learner"})
-    learner.play(Depart(WithEtcd(), login_for), leaving("cp-2", "cp-1"))
+    learner.play(RemoveNodes(WithEtcd(), login_for), leaving("cp-2", "cp-1"))
     assert learner.steps == []
 
 

@@ -7,7 +7,7 @@ import pytest
 from sloth.errors import ConnectError, KubernetesError, StepError, UsageError
 from sloth.etcd.access import EtcdAccess
 from sloth.model.node import Login
-from sloth.model.phase import Api, Connect, Each, MakeMachines, Say, SurveyMachines, Together
+from sloth.model.phase import Api, Each, MakeMachines, Say, SurveyMachines, Together, UseLogins
 from sloth.model.step import Result, Wait
 from sloth.operations.nodes.phase_reboot import Reboot
 from tests.unit.phases.orders import cluster
@@ -71,7 +71,7 @@ class Hands:
             case Api():
                 self.titles.append(order.title)
                 return True
-            case Connect() | Say():
+            case UseLogins() | Say():
                 return None
         raise AssertionError(f"unexpected order {order!r}")
 
@@ -136,14 +136,14 @@ def test_a_machine_that_stays_off_is_started_by_its_provider_and_found_under_its
     end = hands.play(reboot("work-1"), START)
     (made,) = hands.of(MakeMachines)
     assert [request.name for request in made.wanted] == ["work-1"]
-    assert [(login.port, login.patience) for order in hands.of(Connect) for login in order.logins] == [(22, 2.0), (2222, 5.0)]
+    assert [(login.port, login.patience) for order in hands.of(UseLogins) for login in order.logins] == [(22, 2.0), (2222, 5.0)]
     assert end.node("work-1").machine.port == 2222
 
 
 def test_a_machine_that_boots_slowly_is_waited_for_with_more_and_more_patience():
     hands = Hands([GONE, GONE, GONE, True], START.node("work-1").machine)
     hands.play(reboot("work-1"), START)
-    assert [login.patience for order in hands.of(Connect) for login in order.logins] == [2.0, 5.0, 15.0, 60.0]
+    assert [login.patience for order in hands.of(UseLogins) for login in order.logins] == [2.0, 5.0, 15.0, 60.0]
     assert hands.of(MakeMachines) == []
 
 
@@ -160,7 +160,7 @@ def test_a_node_that_does_not_come_back_ends_it_cordoned(waits, tries):
     hands = Hands(waits, START.node("work-1").machine)
     with pytest.raises(type(waits[-1])):
         hands.play(reboot("work-1", "cp-2"), START)
-    assert len(hands.of(Connect)) == tries
+    assert len(hands.of(UseLogins)) == tries
     assert "uncordon work-1" not in hands.titles
     assert "drain cp-2" not in hands.titles, "the next one is not begun"
 
@@ -177,7 +177,7 @@ def test_attempts_during_the_boot_do_not_fail_their_scripts():
     assert "uncordon work-1" in hands.titles
 
 
-def test_a_machine_that_vanished_is_not_made_anew():
+def test_a_machine_that_vanished_is_not_recreated():
     hands = Hands([GONE] * 5)
     with pytest.raises(ConnectError):
         hands.play(reboot("work-1"), START)

@@ -7,7 +7,7 @@ import pytest
 
 from sloth.cluster import down_command
 from sloth.cluster.down import phases
-from sloth.cluster.release import Disk, FindMade, Made, Release
+from sloth.cluster.release import CloudResources, Disk, FindCloudResources, Release
 from sloth.errors import ConnectError
 from sloth.model.phase import Api
 from sloth.model.record import Record
@@ -18,16 +18,16 @@ from tests.unit.phases.orders import Player, cluster
 
 DATA = Disk(name="pvc-1", handle="7", driver="csi.toy", claim=("shop", "data"), size="10Gi", stays=False)
 KEPT = replace(DATA, name="pvc-2", handle="8", claim=("shop", "kept"), stays=True)
-MADE = Made(services=(("shop", "web"),), disks=(DATA, KEPT), ids=("a1", "7", "8"))
+MADE = CloudResources(services=(("shop", "web"),), disks=(DATA, KEPT), ids=("a1", "7", "8"))
 
 
 def test_only_members_are_asked():
     found, player = [], Player({Api: MADE})
-    player.play(FindMade(("csi.toy",), found.append), cluster("cp-1", "cp-2", "work-1", joined=("cp-2", "work-1")))
+    player.play(FindCloudResources(("csi.toy",), found.append), cluster("cp-1", "cp-2", "work-1", joined=("cp-2", "work-1")))
     [order] = player.of(Api)
     assert [server.name for server in order.servers] == ["cp-2"] and not order.changes
     assert found == [MADE]
-    player.play(FindMade(("csi.toy",), found.append), cluster("cp-1", "work-1"))
+    player.play(FindCloudResources(("csi.toy",), found.append), cluster("cp-1", "work-1"))
     assert len(player.of(Api)) == 1
 
 
@@ -38,10 +38,10 @@ def test_an_api_that_dies_meanwhile_leaves_all_of_it_named():
     assert found[0].going == MADE.going and "no answer" in found[0].trouble
 
 
-@pytest.mark.parametrize("made", [None, Made(), Made(disks=(KEPT,))])
+@pytest.mark.parametrize("made", [None, CloudResources(), CloudResources(disks=(KEPT,))])
 def test_nothing_to_delete_needs_no_login(made):
     tools = Tools.__new__(Tools)
-    assert [type(phase).__name__ for phase in phases(tools, existing=False, made=made)] == ["Withdraw", "Destroy"]
+    assert [type(phase).__name__ for phase in phases(tools, existing=False, made=made)] == ["DeleteDns", "Destroy"]
 
 
 def test_down_goes_on_without_an_answer_and_says_so():
@@ -53,7 +53,7 @@ def test_down_goes_on_without_an_answer_and_says_so():
     context = SimpleNamespace(record=record, attempt=attempt, tools=tools, cluster=lambda **_: None)
     made = down_command._made(context, [TOY])
     assert made.going == [] and "its API did not answer (cp-1: no answer)" in down_command._left(made)[0]
-    assert down_command._made(context, []) == Made(), "without clouds nobody is asked"
+    assert down_command._made(context, []) == CloudResources(), "without clouds nobody is asked"
 
 
 def test_what_is_left_is_listed():

@@ -5,14 +5,14 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import ConnectError, CredentialsError, KubernetesError, StepError
-from sloth.model.phase import Api, Connect, DeleteMachines, Each, Keep, Say
+from sloth.model.phase import Api, DeleteMachines, Each, Say, UpdateRecord, UseLogins
 from sloth.model.plan import Plan
 from sloth.model.step import Do
-from sloth.phases.remove_nodes import Depart
+from sloth.phases.remove_nodes import RemoveNodes
 from sloth.phases.server import working_server
 from tests.unit.phases.orders import Named, Player, cluster, lease, login_for
 
-PHASE = Depart(Named(), login_for)
+PHASE = RemoveNodes(Named(), login_for)
 
 
 def leaving(*names, **settings):
@@ -26,7 +26,7 @@ def test_one_after_the_other_drain_delete_forget():
     player = Player()
     end = player.play(PHASE, leaving("work-2", "work-3", states={"cp-1": "joined"}))
     kinds = [type(order) for order in player.orders]
-    assert kinds == [Api, Each, Api, Each, DeleteMachines, Keep] * 2
+    assert kinds == [Api, Each, Api, Each, DeleteMachines, UpdateRecord] * 2
     assert [order.title for order in player.of(Api)] == ["list volumes", "drain work-2", "list volumes", "drain work-3"]
     assert player.scripts == [("evict", "cp-1", "work-2"), ("evict", "cp-1", "work-3")]
     assert [order.names for order in player.of(DeleteMachines)] == [("work-2",), ("work-3",)]
@@ -47,7 +47,7 @@ def test_what_cannot_be_drained_or_taken_out_is_not_deleted(part):
 def test_what_kubernetes_does_not_know_is_not_drained():
     player = Player(lives=None)
     player.play(PHASE, leaving("work-2", states={"cp-1": "joined"}))
-    assert [type(order) for order in player.orders] == [Api, Each, Each, DeleteMachines, Keep]
+    assert [type(order) for order in player.orders] == [Api, Each, Each, DeleteMachines, UpdateRecord]
 
 
 def test_without_a_server_a_member_stays_and_a_stranger_goes():
@@ -57,7 +57,7 @@ def test_without_a_server_a_member_stays_and_a_stranger_goes():
     assert caught.value.code == "kubernetes/no-server"
     player = Player()
     player.play(PHASE, start)  # never joined: there is nothing to drain
-    assert [type(order) for order in player.orders] == [DeleteMachines, Keep]
+    assert [type(order) for order in player.orders] == [DeleteMachines, UpdateRecord]
 
 
 def test_nothing_to_remove_is_nothing_to_do():
@@ -88,9 +88,9 @@ def leaving_host(**known):
 
 def test_an_existing_host_is_cleaned_where_the_record_has_it():
     player = Player()
-    end = player.play(Depart(Removes(), login_for), leaving_host(host=HOST))
-    assert [type(order) for order in player.orders] == [Api, Each, Api, Each, DeleteMachines, Connect, Each, Keep]
-    (order,) = player.of(Connect)
+    end = player.play(RemoveNodes(Removes(), login_for), leaving_host(host=HOST))
+    assert [type(order) for order in player.orders] == [Api, Each, Api, Each, DeleteMachines, UseLogins, Each, UpdateRecord]
+    (order,) = player.of(UseLogins)
     (login,) = order.logins
     assert (login.node, login.address, login.port, login.user) == ("metal-a", "192.0.2.9", 2222, "ops")
     assert login.host_keys == ("ssh-ed25519 AAAA",) and 0 < login.patience < 60
@@ -103,8 +103,8 @@ def test_known_hosts_come_before_the_key_that_the_spec_had():
         return replace(login_for(node, record), host_keys=("ssh-ed25519 BBBB",))
 
     player = Player()
-    player.play(Depart(Removes(), knows), leaving_host(host=HOST))
-    assert player.of(Connect)[0].logins[0].host_keys == ("ssh-ed25519 BBBB",)
+    player.play(RemoveNodes(Removes(), knows), leaving_host(host=HOST))
+    assert player.of(UseLogins)[0].logins[0].host_keys == ("ssh-ed25519 BBBB",)
 
 
 class Deaf(Player):
@@ -129,7 +129,7 @@ def no_credentials(node, record):
     ],
 )
 def test_a_host_that_cannot_be_cleaned_is_told_and_goes(player, login, host, why):
-    end = player.play(Depart(Removes(), login), leaving_host(host=host))
+    end = player.play(RemoveNodes(Removes(), login), leaving_host(host=host))
     (said,) = player.of(Say)
     assert said.warning and "metal-a" in said.text and "could not be cleaned" in said.text and why in said.text
     assert "metal-a" not in {each.name for each in end.record.leases}

@@ -7,7 +7,7 @@ import pytest
 from sloth.model.facts import Facts
 from sloth.model.phase import Each
 from sloth.model.step import Do
-from sloth.phases.settle import STAMP, Settle, wanted
+from sloth.phases.settle import STAMP, ClusterServices, wanted
 from sloth.phases.stamp import digest
 from tests.unit.phases.orders import cluster
 
@@ -20,7 +20,7 @@ class Settling:
 
 
 def orders(start):
-    found = list(Settle(Settling()).run(start))
+    found = list(ClusterServices(Settling()).run(start))
     assert all(isinstance(order, Each) for order in found)
     return [(name, list(script)) for order in found for name, script in order.scripts.items()]
 
@@ -54,7 +54,7 @@ def test_a_change_of_this_run_is_settled():
     assert len(orders(replace(settled(), changed=frozenset({"work-1"})))) == 1
 
 
-def test_another_wish_is_another_stamp():
+def test_another_spec_is_another_stamp():
     start = settled()
     node = start.nodes[1]
     identified = replace(node, machine=replace(node.machine, provider_id="hcloud://1"))

@@ -9,7 +9,7 @@ import pytest
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Retry, Upload, Wait
 from sloth.phases import stamp
-from sloth.phases.stamp import VERIFY, digest, stamped
+from sloth.phases.stamp import VERIFY, digest, with_stamp
 
 STEPS = [
     Do(title="a", run="true", env={"TOKEN": Secret("token-of-the-test")}),
@@ -62,14 +62,14 @@ def test_what_a_step_cannot_hold():
 
 
 def test_secrets_do_not_reach_the_node_in_clear():
-    texts = " ".join(step.run for step in stamped("x", STEPS, ["/etc/x"]) if isinstance(step, Do))
+    texts = " ".join(step.run for step in with_stamp("x", STEPS, ["/etc/x"]) if isinstance(step, Do))
     assert "token-of-the-test" not in texts and "secret-content" not in texts
 
 
 @pytest.mark.parametrize("path", ["relative", "/with blank", "/with\nnewline"])
 def test_odd_paths_are_refused(path):
     with pytest.raises(ValueError, match="not a path"):
-        stamped("x", [], [path])
+        with_stamp("x", [], [path])
 
 
 @pytest.fixture
@@ -84,7 +84,7 @@ def host(tmp_path, monkeypatch):
         return done.stdout
 
     def finish(name, steps, paths):
-        for step in stamped(name, steps, paths):
+        for step in with_stamp(name, steps, paths):
             if isinstance(step, Do) and step not in steps:
                 run(f"{step.unless or 'false'} || {{ {step.run}; }}")
 
@@ -115,7 +115,7 @@ def test_untouched_changed_and_missing_files(host):
 def test_a_stage_takes_its_old_stamp_away_first(host):
     run, finish, _ = host
     finish("prepare", STEPS[:1], [])
-    begin, *_ = stamped("prepare", STEPS, [])
+    begin, *_ = with_stamp("prepare", STEPS, [])
     assert begin.title == "begin prepare"
     run(begin.run)
     assert run(VERIFY) == ""
@@ -124,7 +124,7 @@ def test_a_stage_takes_its_old_stamp_away_first(host):
 
 def test_a_stage_whose_file_is_missing_is_not_stamped(host):
     run, _, folder = host
-    *_, end = stamped("x", [], [str(folder / "missing")])
+    *_, end = with_stamp("x", [], [str(folder / "missing")])
     done = subprocess.run(["sh", "-c", end.run.replace(stamp.FOLDER, str(folder / "stamps"))], capture_output=True, check=False)
     assert done.returncode != 0
     assert run(VERIFY) == ""

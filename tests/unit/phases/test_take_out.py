@@ -7,7 +7,7 @@ import pytest
 from sloth.errors import KubernetesError, UsageError
 from sloth.model.facts import Facts
 from sloth.model.phase import Api, Each, Say
-from sloth.operations.recover.phase import TakeOutMembers
+from sloth.operations.recover.phase import RemoveDamagedMembers
 from sloth.phases.server import working_server
 from tests.unit.phases.orders import Named, Player, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
@@ -18,7 +18,7 @@ STATES = dict.fromkeys(NAMES, "joined")
 
 def test_its_member_goes_and_its_data_stays_on_the_node():
     player = Group({1: "ill", 2: "well", 3: "well"})
-    end = player.play(TakeOutMembers(WithEtcd(), ["cp-1"]), cluster(*NAMES, states=STATES))
+    end = player.play(RemoveDamagedMembers(WithEtcd(), ["cp-1"]), cluster(*NAMES, states=STATES))
     (said,) = player.of(Say)
     assert said.text == "etcd: 3 voting members, 2 healthy, 2 needed; without cp-1: 2 voting, 2 healthy, 2 needed: quorum stays"
     assert [(order.title, *order.scripts) for order in player.of(Each)] == [
@@ -35,7 +35,7 @@ def test_its_member_goes_and_its_data_stays_on_the_node():
 
 def test_a_second_run_finds_no_member_and_saves_no_snapshot():
     player = Group({2: "well", 3: "well"})
-    player.play(TakeOutMembers(WithEtcd(), ["cp-1"]), cluster(*NAMES, states=STATES))
+    player.play(RemoveDamagedMembers(WithEtcd(), ["cp-1"]), cluster(*NAMES, states=STATES))
     assert [order.title for order in player.of(Each)] == [
         "count etcd members", "check whether cp-1 is alive", "remove the member of cp-1", "move the data of cp-1 aside",
     ]  # fmt: skip
@@ -44,14 +44,14 @@ def test_a_second_run_finds_no_member_and_saves_no_snapshot():
 def test_without_a_majority_nothing_is_begun():
     player = Group({1: "ill", 2: "ill", 3: "well"})
     with pytest.raises(KubernetesError) as caught:
-        player.play(TakeOutMembers(WithEtcd(), ["cp-1"]), cluster(*NAMES, states=STATES))
+        player.play(RemoveDamagedMembers(WithEtcd(), ["cp-1"]), cluster(*NAMES, states=STATES))
     assert caught.value.code == "etcd/quorum"
     assert [order.title for order in player.of(Each)] == ["count etcd members"]
 
 
 def test_a_distribution_that_cannot_put_data_aside_says_so():
     with pytest.raises(UsageError) as caught:
-        Player().play(TakeOutMembers(Named(), ["cp-1"]), cluster(*NAMES, states=STATES))
+        Player().play(RemoveDamagedMembers(Named(), ["cp-1"]), cluster(*NAMES, states=STATES))
     assert caught.value.code == "backup/not-able"
 
 

@@ -8,7 +8,7 @@ import pytest
 from sloth.errors import KubernetesError, StepError
 from sloth.model.facts import Facts
 from sloth.model.join_tokens import JoinTokens, parse
-from sloth.model.phase import Each, Keep, Say
+from sloth.model.phase import Each, Say, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.operations.certificates.phase_tokens import RotateTokens
 from tests.unit.phases.orders import Named, cluster
@@ -34,7 +34,7 @@ class Nodes(Group):
     def __init__(self, breaks=""):
         super().__init__({1: "well", 2: "well", 3: "well"})
         self.breaks = breaks
-        self.story = []
+        self.history = []
 
     def _one(self, script, gather):
         if not isinstance(script, tuple):
@@ -43,7 +43,7 @@ class Nodes(Group):
         if name == self.breaks:
             self.breaks = ""
             raise StepError("step/failed", "cut off", hint="x")
-        self.story.append((verb, name, tokens.agent.reveal(), tokens.server.reveal() if tokens.server else ""))
+        self.history.append((verb, name, tokens.agent.reveal(), tokens.server.reveal() if tokens.server else ""))
         return Secret("K10::server:new", known=False) if verb == "new" else None
 
 
@@ -66,7 +66,7 @@ def test_the_first_server_makes_them_and_all_others_take_them():
     player = Nodes()
     end = player.play(phase(), start())
     rest = [("take", name, "seed 1", "K10::server:new") for name in NODES[1:]]
-    assert player.story == [("new", "cp-1", "seed 1", ""), *rest]
+    assert player.history == [("new", "cp-1", "seed 1", ""), *rest]
     assert end.record.join_tokens is None, "they are on the nodes only"
     assert end.changed == set(NODES)
     said = [order.text for order in player.of(Say)]
@@ -76,11 +76,11 @@ def test_the_first_server_makes_them_and_all_others_take_them():
 def test_the_record_has_them_before_a_node_does():
     player = Nodes()
     player.play(phase(), start())
-    kept = [parse(order.change(start().record).join_tokens) for order in player.of(Keep)]
+    kept = [parse(order.change(start().record).join_tokens) for order in player.of(UpdateRecord)]
     begun = JoinTokens(id="20260102T030405Z", agent=Secret("seed 1", known=False))
     assert kept == [begun, replace(begun, server=Secret("K10::server:new", known=False)), None]
-    kinds = [type(order) for order in player.orders if isinstance(order, Keep) or "tokens" in getattr(order, "title", "")]
-    assert kinds[:4] == [Keep, Each, Keep, Each]
+    kinds = [type(order) for order in player.orders if isinstance(order, UpdateRecord) or "tokens" in getattr(order, "title", "")]
+    assert kinds[:4] == [UpdateRecord, Each, UpdateRecord, Each]
 
 
 @pytest.mark.parametrize("node", NODES)
@@ -91,10 +91,10 @@ def test_cut_off_anywhere_the_next_run_goes_on_with_the_same_ones(node):
     again = Nodes()
     end = again.play(phase(), replace(start(), record=player.record))
     assert end.record.join_tokens is None
-    assert {each[2] for each in (*player.story, *again.story)} == {"seed 1"}, "no second password is made"
-    made = [each for each in (*player.story, *again.story) if each[0] == "new"]
+    assert {each[2] for each in (*player.history, *again.history)} == {"seed 1"}, "no second password is made"
+    made = [each for each in (*player.history, *again.history) if each[0] == "new"]
     assert len(made) == 1, "who has them is known from the record"
-    assert {each[1] for each in (*player.story, *again.story)} == set(NODES)
+    assert {each[1] for each in (*player.history, *again.history)} == set(NODES)
 
 
 @pytest.mark.parametrize(("away", "code"), [("cp-2", "certs/servers-absent"), ("work-2", "certs/nodes-absent")])

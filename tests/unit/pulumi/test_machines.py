@@ -221,7 +221,7 @@ def test_waiting_for_a_list_ends_with_ctrl_c(run):
         run.up(*NODES)
 
 
-def test_delete_takes_those_and_no_others_and_makes_nothing_anew(run):
+def test_delete_takes_those_and_no_others_and_recreates_nothing(run):
     run.up(*NODES)
     before = dict(run.world.ids)
     run.machines().delete(["work-2"])
@@ -237,7 +237,7 @@ def test_nodes_that_leave_stay_until_they_are_deleted_and_are_not_made_again(run
     assert run.world.births.count("work-2") == 1
 
 
-def test_nodes_are_made_anew_by_leaving_and_coming_again(run):
+def test_nodes_are_recreated_by_leaving_and_coming_again(run):
     """As `up --replace` does it, which is what the guard advises."""
     run.up(*NODES)
     before = dict(run.world.ids)

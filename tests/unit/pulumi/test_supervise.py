@@ -61,7 +61,7 @@ def test_what_a_job_raises_is_raised_when_the_others_are_done():
     assert done.is_set()
 
 
-def test_the_wish_to_stop_is_passed_on_once_and_the_jobs_end_in_good_order():
+def test_the_stop_request_is_passed_on_once_and_the_jobs_end_in_good_order():
     command, stop, saved, both = Told(), Stop(), [], threading.Barrier(2)
 
     def work():

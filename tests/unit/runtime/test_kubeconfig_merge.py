@@ -11,7 +11,7 @@ import yaml
 from sloth.errors import StateError
 from sloth.kube.kubeconfig import load
 from sloth.runtime.kubeconfig_merge import merge, merge_into, target
-from sloth.runtime.kubeconfig_remove import forget, remember, remembered, take_out
+from sloth.runtime.kubeconfig_remove import forget, remember, remembered_files, remove_cluster
 
 
 def config(name, server="https://192.0.2.1:6443"):
@@ -235,10 +235,10 @@ def test_what_was_merged_can_be_taken_out_again_and_all_else_is_as_it_was_typed(
     assert load(path).connection().server == "https://192.0.2.1:6443"
     merge(new)
     assert path.read_bytes() == merged
-    assert take_out(new) == [f"removed demo from {path}"]
+    assert remove_cluster(new) == [f"removed demo from {path}"]
     kept = [line for line in typed.split(newline) if "current-context" not in line]
     assert [line for line in path.read_bytes().decode(encoding).split(newline) if "current-context" not in line] == kept
-    assert take_out(new) == []
+    assert remove_cluster(new) == []
 
 
 def test_a_file_in_json_stays_json(tmp_path):
@@ -357,7 +357,7 @@ def test_a_context_that_was_renamed_goes_and_one_of_another_user_is_told(tmp_pat
         "contexts:\n- name: demo", "contexts:\n- {name: ci, context: {cluster: demo, user: ci}}\n- name: prod"
     )
     path.write_text(text.replace("current-context: demo", "current-context: prod"))
-    told = take_out(yaml.safe_dump(config("demo")))
+    told = remove_cluster(yaml.safe_dump(config("demo")))
     assert told[1] == f"the cluster of context ci no longer exists: kubectl --kubeconfig {path} config delete-context ci"
     said = yaml.safe_load(path.read_text())
     assert ([x["name"] for x in said["contexts"]], said["clusters"], said["current-context"]) == (["ci"], None, "")
@@ -369,7 +369,7 @@ def test_another_cluster_of_that_name_stays(tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path))
     merge_into(path, config("demo", "https://another:1"))
     before = path.read_text()
-    assert take_out(yaml.safe_dump(config("demo"))) == []
+    assert remove_cluster(yaml.safe_dump(config("demo"))) == []
     assert path.read_text() == before
 
 
@@ -380,7 +380,7 @@ def test_files_that_it_was_merged_into_are_remembered(tmp_path, monkeypatch):
     merge_into(apart, config("demo"))
     remember(folder, apart)
     remember(folder, apart)
-    assert remembered(folder) == [apart]
-    assert take_out(yaml.safe_dump(config("demo")), remembered(folder)) == [f"removed demo from {apart}"]
+    assert remembered_files(folder) == [apart]
+    assert remove_cluster(yaml.safe_dump(config("demo")), remembered_files(folder)) == [f"removed demo from {apart}"]
     forget(folder)
-    assert remembered(folder) == []
+    assert remembered_files(folder) == []

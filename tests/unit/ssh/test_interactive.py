@@ -31,7 +31,7 @@ def server(serve):
 
 @contextlib.contextmanager
 def standing_in(*files):
-    """In a test's own body only: pytest sets the streams anew before each phase of a test."""
+    """In a test's own body only: pytest sets the streams again before each phase of a test."""
     with pytest.MonkeyPatch.context() as patch:
         for name, file in zip(("stdin", "stdout", "stderr"), files, strict=False):
             patch.setattr(sys, name, file)

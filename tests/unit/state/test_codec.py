@@ -171,7 +171,7 @@ def test_records_of_before_the_digest_open() -> None:
 
     sealed = split(line + AESGCM(key).encrypt(b"n" * 12, b"plain", line))
     assert unseal(sealed, word) == b"plain"
-    # sealed anew, it gets today's cost and a salt of its own
+    # sealed again, it gets today's cost and a salt of its own
     assert split(seal(b"plain", word, ABOUT, like=sealed)).header["salt"] != sealed.header["salt"]
 
 

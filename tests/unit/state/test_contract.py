@@ -16,14 +16,14 @@ from sloth.model.secret import Secret
 from sloth.object_store.store import ObjectStore, connect
 from sloth.object_store.url import StateUrl, parse_url
 from sloth.state import object_lock, owner
-from sloth.state import store as keeper
+from sloth.state import store as record_store
 from sloth.state.crypt import seal
 from sloth.state.in_bucket import StateObject, clusters_in
 from sloth.state.in_files import StateFile, list_clusters
 from sloth.state.owner import parse_owner, this_process
 from sloth.state.passphrase import KEY_PREFIX
 from sloth.state.record_json import dump
-from sloth.state.store import Keeper
+from sloth.state.store import RecordStore
 from tests.unit.state import gcs_server
 from tests.unit.state.aws_server import BUCKET, AwsServer
 
@@ -35,7 +35,7 @@ OTHER = Secret(KEY_PREFIX + "o" * 43)
 class Place:
     """One kind of place, seen from outside."""
 
-    open: Callable[..., Keeper]  # (cluster="demo", key=KEY)
+    open: Callable[..., RecordStore]  # (cluster="demo", key=KEY)
     read: Callable[[str], bytes | None]  # by name: record.sloth, lock …
     write: Callable[[str, bytes], None]
     remove: Callable[[str], None]
@@ -96,7 +96,7 @@ def place(request: pytest.FixtureRequest, tmp_path: Path) -> Place:
     return objects(connect(parse_url(f"s3://{BUCKET}/team/a?region=us-east-1&endpoint={aws.url}")), tmp_path)
 
 
-def saved(state: Keeper, times: int = 1) -> Record:
+def saved(state: RecordStore, times: int = 1) -> Record:
     record = state.load() or Record(cluster="demo")
     for _ in range(times):
         record = state.save(replace(record, ssh_public_key=f"key {record.revision + 1}"))
@@ -273,7 +273,7 @@ def test_of_many_who_want_the_lock_at_once_exactly_one_has_it(place: Place) -> N
     line = threading.Barrier(6)
     codes: list[str] = []
 
-    def take(state: Keeper) -> None:
+    def take(state: RecordStore) -> None:
         line.wait()
         try:
             state.lock("up")
@@ -397,6 +397,6 @@ def test_a_bucket_of_gcs_that_is_not_there_is_named(gcs: str) -> None:
         refused("state/no-bucket", work)
 
 
-def test_keeper_and_lock_agree_on_their_figures() -> None:
+def test_store_and_lock_agree_on_their_figures() -> None:
     assert object_lock.HEARTBEAT * 3 < owner.EXPIRY  # two lost heartbeats do not lose a lock
-    assert keeper.KEPT == 10
+    assert record_store.KEPT == 10

@@ -117,7 +117,7 @@ def test_without_any_good_revision_the_error_says_so(state: StateFile) -> None:
 
 
 def test_a_lost_record_is_not_taken_for_a_new_cluster(state: StateFile) -> None:
-    """Its keys would be made anew, and every machine orphaned."""
+    """Its keys would be recreated, and every machine orphaned."""
     saved(state, 3)
     (state.folder / "record.sloth").unlink()
     assert refused(state.load).code == "state/damaged"
@@ -472,10 +472,10 @@ def test_who_waited_for_a_guard_that_was_deleted_takes_a_new_one(tmp_path: Path)
     inside: list[bool] = []
 
     def wait() -> None:
-        with durable.guarded(path):
+        with durable.hold_flock(path):
             inside.append(path.exists())
 
-    with durable.guarded(path):
+    with durable.hold_flock(path):
         waiting = threading.Thread(target=wait)
         waiting.start()
         time.sleep(0.1)

@@ -20,7 +20,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import StateError
-from sloth.files.durable import guarded
+from sloth.files.durable import hold_flock
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.state import lock_file, owner
@@ -210,7 +210,7 @@ def test_on_another_host_the_heartbeat_decides(state: StateFile) -> None:
 
 @pytest.mark.parametrize(("behind", "silent"), [(120, 0), (-86400, 0), (0, 3600), (0, -3600), (7200, 3600)])
 def test_a_lock_that_is_renewed_is_alive_whatever_any_clock_says(state: StateFile, behind: float, silent: float) -> None:
-    """The owner's clock is wrong, or that of the file system was set anew."""
+    """The owner's clock is wrong, or that of the file system was set again."""
     stop = threading.Event()
 
     def renew() -> None:
@@ -362,7 +362,7 @@ def test_whose_lock_was_taken_away_saves_and_deletes_nothing_more(state: StateFi
     record = state.save(Record(cluster="demo"))
     state.lock("up")
     thief = elsewhere()
-    with guarded(state.folder / "guard"):
+    with hold_flock(state.folder / "guard"):
         put(state, thief)
     error = refused(lambda: state.save(record))
     assert error.code == "state/lock-lost"

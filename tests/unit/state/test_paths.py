@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import UsageError
-from sloth.files.folders import private, there
+from sloth.files.folders import folder_exists, private
 from sloth.files.paths import cache_dir, cluster_dir, data_dir
 
 
@@ -65,19 +65,19 @@ def test_nobody_else_makes_private_folders() -> None:
 
 
 def test_missing_and_unreadable_are_two_answers(tmp_path: Path) -> None:
-    assert there(tmp_path)
-    assert not there(tmp_path / "a" / "b")
+    assert folder_exists(tmp_path)
+    assert not folder_exists(tmp_path / "a" / "b")
     (tmp_path / "disk").symlink_to(tmp_path / "gone" / "data")
     for path in (tmp_path / "disk", tmp_path / "disk" / "a" / "b"):
         with pytest.raises(FileNotFoundError, match="target does not exist") as caught:
-            there(path)
+            folder_exists(path)
         assert caught.value.filename == str(tmp_path / "disk")
     (tmp_path / "gone" / "data").mkdir(parents=True)
-    assert there(tmp_path / "disk") and not there(tmp_path / "disk" / "a")
+    assert folder_exists(tmp_path / "disk") and not folder_exists(tmp_path / "disk" / "a")
     (tmp_path / "file").touch()
     for path in (tmp_path / "file", tmp_path / "file" / "a"):
         with pytest.raises(NotADirectoryError):
-            there(path)
+            folder_exists(path)
 
 
 @pytest.mark.parametrize("name", ["", "..", "../x", "a/b", "A", "-a", "a-", "a" * 64, "ä", "a\n", "a.b"])

@@ -9,7 +9,7 @@ from rich.console import Console
 from sloth.cluster import plan_table
 from sloth.model.options import Options
 from sloth.model.plan import MachineChange, title_of
-from sloth.terminal.named import named
+from sloth.terminal.named import summarize_names
 
 COUNTS = {word: 0 for word in ("create", "import", "start", "replace", "delete", "change", "unchanged")}
 
@@ -164,4 +164,4 @@ def test_a_saved_plan_says_how_to_apply_it(out):
     ],
 )  # fmt: skip
 def test_names(nodes, words):
-    assert named(nodes) == words
+    assert summarize_names(nodes) == words

@@ -248,7 +248,7 @@ def test_plain_tells_of_progress_the_more_rarely_the_longer_it_takes():
     assert 15 <= len(plain(*minutes)) <= 30
 
 
-def test_plain_tells_of_what_begins_anew_and_of_each_word_from_a_machine():
+def test_plain_tells_of_what_restarts_and_of_each_word_from_a_machine():
     twice = [event("progress", title="build", done=done, total=2, at=1000) for done in (0, 1, 2, 0, 1, 2)]
     assert [line.strip() for line in plain(*twice)] == ["build 0%", "build 100%"] * 2
     said = [event("machine", node="work-1", title="booting", detail=word, at=1000) for word in ("x", "y")]

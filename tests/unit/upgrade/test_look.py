@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from sloth.operations.upgrade.checks import age, findings, unfinished
-from sloth.operations.upgrade.look import Seen, parse, question
+from sloth.operations.upgrade.look import Inspection, parse, question
 from sloth.operations.upgrade.removed_apis import TABLE, between, requested
 from sloth.testing.contract import reads_only
 
@@ -113,7 +113,7 @@ def test_complete_is_every_node_on_the_target_ready_and_open():
     ]  # fmt: skip
     done = ANSWER.replace("v1.35.4", "v1.36.3").replace("False\ttrue\tupgrade", "True\t\t")
     assert unfinished(parse(done), NAMES, "v1.36.3") == []
-    assert unfinished(Seen(), NAMES, "v1.36.3"), "an empty answer proves nothing"
+    assert unfinished(Inspection(), NAMES, "v1.36.3"), "an empty answer proves nothing"
 
 
 def test_the_question_only_reads_and_is_sound_shell(tmp_path):

@@ -97,7 +97,7 @@ def test_what_cannot_be_is_refused(given_, code):
     assert caught.value.code == code and caught.value.hint
 
 
-def test_a_plan_without_a_wish_looks_at_the_newest_that_can_be_reached():
+def test_a_plan_without_a_target_looks_at_the_newest_that_can_be_reached():
     assert targets.proposed("v1.35.4", KNOWN) == "v1.36.3"
     assert targets.proposed("v1.37.0", KNOWN) == "v1.37.0"
 

@@ -187,13 +187,13 @@ def show(target: KubeTarget, sources: Sources, how: How, out: Path | None = None
 
 def _write(target: KubeTarget, out: Path, saved: Saved) -> str:
     """Save the plan with mode 0600 and return its digest. Other files are not overwritten. Raises UsageError, StateError."""
-    from sloth.files.durable import create_file, explained, replace_file
+    from sloth.files.durable import create_file, explain_write_errors, replace_file
     from sloth.kube.applying.saved import KIND, save
 
     if out.exists() and f'"kind": "{KIND}"'.encode() not in out.read_bytes()[:400]:
         raise UsageError("kube/no-plan", f"{out} exists and is not a plan: not overwritten", hint="give --out another name")
     text, digest = save(saved, key_seal(target))
-    with explained(out.parent):
+    with explain_write_errors(out.parent):
         (replace_file if out.exists() else create_file)(out, text)
     return digest
 

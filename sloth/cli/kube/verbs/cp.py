@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated
 from sloth.cli.kube.arguments import Argument, Option, verb
 from sloth.cli.kube.target import KubeTarget
 from sloth.model.options import Outcome
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 
 if TYPE_CHECKING:
     from sloth.cli.kube.target import KubeTarget
@@ -63,7 +63,7 @@ def _outcome(done: Copied) -> Outcome:
 
     for name, why in done.left_out:
         sys.stderr.write(f"left out: {printable(name)}: {printable(why)}\n")
-    text = f"{counted(done.files, 'file')}, {size(done.bytes)}"
+    text = f"{pluralize(done.files, 'file')}, {size(done.bytes)}"
     return Outcome("KubeCopy", text=text, exit=15 if done.left_out else 0)
 
 

@@ -10,7 +10,7 @@ from sloth.cli.kube.durations import seconds
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import KubernetesError, UsageError
 from sloth.model.options import Outcome
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -104,5 +104,5 @@ def drain_nodes(target: KubeTarget, nodes: Sequence[str], labels: str, rules: Ru
     with target.client() as client:
         done = drain_all(client, _found(client, nodes, labels), rules, target.say)
     word = "would be drained (dry run)" if rules.dry_run else "is drained"
-    lines = [f"{node} {word}: {counted(len(found.evict), 'pod')} evicted, {len(found.left)} left" for node, found in done]
+    lines = [f"{node} {word}: {pluralize(len(found.evict), 'pod')} evicted, {len(found.left)} left" for node, found in done]
     return Outcome("KubeDrain", text="\n".join(lines))

@@ -9,7 +9,7 @@ from sloth.cli.kube.sources import ManifestOptions
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import KubernetesError
 from sloth.model.options import Outcome
-from sloth.model.words import counted
+from sloth.model.words import pluralize
 
 if TYPE_CHECKING:
     from sloth.manifests.sources import Sources
@@ -37,7 +37,7 @@ def check_manifests(target: KubeTarget, sources: Sources, *, local: bool) -> Out
         if checked.findings:
             raise KubernetesError(
                 "kube/invalid",
-                f"{counted(len(checked.findings), 'error')} in these manifests",
+                f"{pluralize(len(checked.findings), 'error')} in these manifests",
                 detail="\n".join(checked.findings),
                 where=checked.findings[0].partition(": ")[0],
                 hint="correct the fields that are named",

@@ -70,19 +70,21 @@ def wait_for(target: KubeTarget, which: Which, until: str, seconds: float) -> Ou
     """The verb without its command line. Raises SlothError."""
     from sloth.kube.workloads.wait_conditions import CREATE, DELETE, wanted
 
-    wish = wanted(until)
+    condition = wanted(until)
     if bool(which.files) == bool(which.what) or (which.files and which.selected):
         raise UsageError("kube/target", "name objects, or a file with --filename", hint="sloth kube wait deploy/web")
     with target.client() as client:
         found = _targets(target, client, which)
-        if not found and wish.word == CREATE:
+        if not found and condition.word == CREATE:
             found = _appeared(target, client, which, seconds)
-        if not found and wish.word != DELETE:
+        if not found and condition.word != DELETE:
             raise KubernetesError("kube/nothing-there", "no objects found to wait for", hint="sloth kube get")
-        _wait(client, found, wish, seconds)
+        _wait(client, found, condition, seconds)
     if not found:
         target.say("nothing found")
-    return Outcome("KubeWait", text="\n".join(f"{kind.singular or kind.plural}/{name} {wish.text}" for kind, _, name in found))
+    return Outcome(
+        "KubeWait", text="\n".join(f"{kind.singular or kind.plural}/{name} {condition.text}" for kind, _, name in found)
+    )
 
 
 def _targets(target: KubeTarget, client: Client, which: Which) -> list[Target]:
@@ -115,16 +117,16 @@ def _appeared(target: KubeTarget, client: Client, which: Which, seconds: float) 
     return []
 
 
-def _wait(client: Client, found: Sequence[Target], wish: Wanted, seconds: float) -> None:
+def _wait(client: Client, found: Sequence[Target], condition: Wanted, seconds: float) -> None:
     from sloth.kube._sync.wait import until_so, wait_current, wait_gone
     from sloth.kube.workloads.deleting import Target as Goner
     from sloth.kube.workloads.wait_conditions import DELETE, READY
 
-    if wish.word == READY:
+    if condition.word == READY:
         wait_current(client, found, seconds)
-    elif wish.word == DELETE:
+    elif condition.word == DELETE:
         there: list[Object | None] = client.look_up(found)
         gone = [Goner(*each, item["metadata"]["uid"]) for each, item in zip(found, there, strict=True) if item]
         wait_gone(client, gone, seconds)
     else:
-        until_so(client, found, wish.holds, seconds, EVERY)
+        until_so(client, found, condition.holds, seconds, EVERY)

@@ -106,7 +106,7 @@ def test_a_kubelet_gets_its_certificate_on_every_node():
         assert f"/CN=system:node:{name}" in done.text("request a new kubelet certificate")
 
 
-def test_pods_are_made_anew_once_before_they_meet_the_new_ones():
+def test_pods_are_recreated_once_before_they_meet_the_new_ones():
     server = OF.nodes[0]
     titles = {stage: run(KUBEADM.spread_authorities(server, OF, rotation(stage))).titles for stage in STAGES}
     assert titles["trust"] == [
@@ -230,7 +230,7 @@ esac"""
 
 
 @pytest.mark.parametrize(("name", "code"), [("web", 0), ("stuck", 1)])
-def test_workloads_come_back_and_those_that_were_made_anew_are_left_alone(name, code, shell, tmp_path):
+def test_workloads_come_back_and_those_that_were_recreated_are_left_alone(name, code, shell, tmp_path):
     rows = [f"Deployment shop {name} <none>", "DaemonSet kube-system kube-proxy 20260102T030405Z", "DaemonSet shop manual <none>"]
     (tmp_path / "list").write_text("\n".join(rows) + "\n")
     text = run(KUBEADM.spread_authorities(OF.nodes[0], OF, rotation("trust"))).text("roll the pods")
@@ -242,4 +242,4 @@ def test_workloads_come_back_and_those_that_were_made_anew_are_left_alone(name, 
         assert f"Deployment shop/{name} is not back" in done.stderr
     else:
         assert "kube-proxy" in (tmp_path / "waited").read_text(), "an earlier run may not have waited for it"
-        assert "manual" not in (tmp_path / "waited").read_text(), "nothing but a person makes those pods anew"
+        assert "manual" not in (tmp_path / "waited").read_text(), "nothing but a person recreates those pods"

@@ -29,7 +29,7 @@ def prepared(node: Node, of: Cluster) -> Script[None]:
     yield list(KUBEADM.prepare(node, of))
 
 
-def story(of: Cluster) -> dict[str, Script[None]]:
+def lifecycle_scripts(of: Cluster) -> dict[str, Script[None]]:
     first = of.control_plane[0]
     scripts = {f"prepare-{first.name}": prepared(first, of), "first-server": KUBEADM.first_server(first, of)}
     for node in (*of.control_plane[1:2], *of.workers[:1]):
@@ -55,14 +55,14 @@ def test_steps_are_as_reviewed(name: str, golden: Callable[[Path, str], None]) -
         "read the number of DNS replicas": "1",
     }
     text = ""
-    for title, script in story(of).items():
+    for title, script in lifecycle_scripts(of).items():
         done = run(script, answers)
         assert done.error is None, title
         text += f"# {title}\n\n{shown(done.trips)}\n"
     golden(GOLDEN / f"{name}.md", text)
 
 
-def test_every_story_is_short() -> None:
+def test_every_script_is_short() -> None:
     of = cluster(3, 2)
     joining = cluster(3, 2, facts=facts(of, "control-1"))
     assert len(run(KUBEADM.first_server(of.nodes[0], of)).trips) == 2

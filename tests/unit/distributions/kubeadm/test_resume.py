@@ -43,7 +43,7 @@ def test_an_unfinished_node_whose_api_answers_is_finished_without_reset() -> Non
     assert titles[-1] == "record the membership"
 
 
-def test_a_half_made_node_is_made_anew() -> None:
+def test_a_half_made_node_is_recreated() -> None:
     titles = init("left").titles
     assert titles.index(RESET) < titles.index("kubeadm init")
 

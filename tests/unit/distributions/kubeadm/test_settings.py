@@ -132,7 +132,7 @@ def test_values_that_yaml_may_write_otherwise_are_known_by_the_annotation_alone(
     assert not KUBEADM.settings_applied(seen(tmp_path), of(apiServer={"a": "x: z", "b": "two words", "c": "*", "d": "ends:"}))
 
 
-def test_a_node_that_was_made_before_there_were_annotations_is_made_anew(tmp_path):
+def test_a_node_that_was_made_before_there_were_annotations_is_recreated(tmp_path):
     assert not KUBEADM.settings_applied(Facts(values={"kube.api": "ok"}), BASE)
 
 
@@ -149,7 +149,7 @@ def test_each_component_works_again_before_the_next_is_touched():
     assert len(done.trips) == 2
 
 
-def test_an_api_server_that_is_made_anew_finds_the_keys_of_secrets():
+def test_an_api_server_that_is_recreated_finds_the_keys_of_secrets():
     made = encrypted()
     done = run(KUBEADM.apply_settings(made.nodes[0], made), {LOOK: "kube-apiserver"})
     paths = [step.path for step in done.steps if isinstance(step, Put)]

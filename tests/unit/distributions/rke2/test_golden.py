@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.k3s_family.clusters import RKE2
-from tests.unit.k3s_family.stories import KINDS, check
+from tests.unit.k3s_family.transcripts import KINDS, check
 
 
 @pytest.mark.parametrize("name", KINDS)

@@ -4,9 +4,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from sloth.etcd.members import Member
-from sloth.etcd.steps import look, remove_member, snapshot, wait_healthy
+from sloth.etcd.steps import query_members, remove_member, snapshot, wait_healthy
 from sloth.model.step import Result
-from sloth.node_setup.kubectl.api import see, wait_ready
+from sloth.node_setup.kubectl.api import check_node_alive, wait_ready
 from sloth.node_setup.kubectl.cordon import release
 from sloth.operations.nodes.phase_reboot import _begin, _booted
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
@@ -21,14 +21,14 @@ def test_steps_are_as_reviewed(golden: Callable[[Path, str], None]) -> None:
     first = OF.nodes[0]
     seen = {"read node work-1": "work-1 True", "read the boot id": Result(out="0a1b\n1")}
     parts = {
-        "before a drain": run(see("work-1", OF, kubectl, ready=True), seen).trips,
+        "before a drain": run(check_node_alive("work-1", OF, kubectl, ready=True), seen).trips,
         "reboot: go, wait, release": [
             *run(_begin(), seen).trips,
             *run(_booted(OF.nodes[3], "0a1b\n1", "kubelet"), seen).trips,
             [wait_ready("work-1", kubectl, unit="kubelet", boot="2c3d"), release("work-1", kubectl)],
         ],
         "quorum guard": [
-            *run(look(etcd, first, OF)).trips,
+            *run(query_members(etcd, first, OF)).trips,
             [snapshot(etcd, first.mesh_address, "before-removal")],
             [remove_member(etcd, Member(id="a2", name="control-2"), ["10.90.0.1"]), wait_healthy(etcd, "10.90.0.1", "control-1")],
         ],

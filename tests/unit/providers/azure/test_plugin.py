@@ -217,8 +217,8 @@ def test_refusals_are_no_empty_survey():
 
 
 def catalogue(**wanted):
-    wish = Wanted(**{"sizes": ("Standard_D2s_v5",), "locations": ("westeurope",), "images": ("debian-12",), **wanted})
-    return asked(CLOUD, lambda: CLOUD.catalogue(spec(), wish), fakes.Fake())
+    request = Wanted(**{"sizes": ("Standard_D2s_v5",), "locations": ("westeurope",), "images": ("debian-12",), **wanted})
+    return asked(CLOUD, lambda: CLOUD.catalogue(spec(), request), fakes.Fake())
 
 
 def test_the_catalogue_knows_zones_and_pins_images():

@@ -191,8 +191,8 @@ def test_refusals_of_the_search_are_no_empty_survey():
 
 
 def catalogue(**wanted):
-    wish = Wanted(**{"sizes": ("e2-standard-2",), "locations": (ZONE,), "images": ("ubuntu-24.04",), **wanted})
-    return asked(CLOUD, lambda: CLOUD.catalogue(spec(), wish), fakes.Fake())
+    request = Wanted(**{"sizes": ("e2-standard-2",), "locations": (ZONE,), "images": ("ubuntu-24.04",), **wanted})
+    return asked(CLOUD, lambda: CLOUD.catalogue(spec(), request), fakes.Fake())
 
 
 def test_the_catalogue_tells_what_fits_where():

@@ -69,7 +69,7 @@ def test_a_balancer_killed_before_its_first_start_gets_its_configuration(baked: 
     assert CONFIG in baked.container(API)["files"]
 
 
-def test_a_dead_balancer_is_made_anew(baked: Engine, cluster: Cluster) -> None:
+def test_a_dead_balancer_is_recreated(baked: Engine, cluster: Cluster) -> None:
     cluster.machines.balance(["control-1", "control-2"])
     old = baked.container(API)["id"]
     baked.put_state(API, "dead")

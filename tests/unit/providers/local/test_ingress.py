@@ -22,9 +22,9 @@ def cluster(baked: Engine, delivery: Delivery) -> Cluster:
 def test_two_ports_lead_to_80_and_443_of_all_nodes(baked: Engine, cluster: Cluster) -> None:
     assert cluster.machines.exposed() == {}
     cluster.machines.expose(["control-1", "work-1"])
-    doors = cluster.machines.exposed()
+    addresses = cluster.machines.exposed()
     made = baked.container(INGRESS)
-    assert made["options"]["--publish"] == [f"{doors['http']}:8080", f"{doors['https']}:8443"]
+    assert made["options"]["--publish"] == [f"{addresses['http']}:8080", f"{addresses['https']}:8443"]
     assert (made["options"]["--user"], made["options"]["--cap-drop"]) == (["haproxy"], ["ALL"])
     text = made["files"][CONFIG][0]
     for machine in cluster.machines.survey():
@@ -34,21 +34,21 @@ def test_two_ports_lead_to_80_and_443_of_all_nodes(baked: Engine, cluster: Clust
 
 def test_a_second_call_changes_nothing_and_a_new_node_is_a_reload(baked: Engine, cluster: Cluster) -> None:
     cluster.machines.expose(["control-1"])
-    doors = cluster.machines.exposed()
+    addresses = cluster.machines.exposed()
     baked.set(calls=[])
     cluster.machines.expose(["control-1"])
     assert baked.verbs() == ["ps", "cp"]
     cluster.machines.expose(["control-1", "work-1"])
-    assert baked.container(INGRESS)["signals"] == ["USR2"] and cluster.machines.exposed() == doors
+    assert baked.container(INGRESS)["signals"] == ["USR2"] and cluster.machines.exposed() == addresses
 
 
 def test_it_keeps_its_ports_when_everything_was_stopped(baked: Engine, cluster: Cluster) -> None:
     cluster.machines.expose(["work-1"])
-    doors = cluster.machines.exposed()
+    addresses = cluster.machines.exposed()
     baked.put_state(INGRESS, "exited")
     assert cluster.machines.exposed() == {}
     cluster.machines.expose(["work-1"])
-    assert cluster.machines.exposed() == doors
+    assert cluster.machines.exposed() == addresses
 
 
 def test_it_is_no_node_and_no_balancer_of_the_api(baked: Engine, cluster: Cluster) -> None:

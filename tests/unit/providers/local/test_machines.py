@@ -74,7 +74,7 @@ def test_a_node_that_was_never_started_gets_its_seed_again(baked: Engine, delive
     assert baked.container("sloth-demo-work-1")["state"] == "running"
 
 
-def test_a_dead_node_does_not_count_and_is_made_anew(baked: Engine, delivery: Delivery) -> None:
+def test_a_dead_node_does_not_count_and_is_recreated(baked: Engine, delivery: Delivery) -> None:
     cluster = Cluster(delivery)
     cluster.up("work-1")
     old = baked.container("sloth-demo-work-1")["id"]

@@ -22,7 +22,7 @@ WORDS = ["098765432109", "1e3", "y", "off", "0o17", "2026-01-31", "12:30", "~", 
 def k3s(word):
     made = k3s_cluster(K3S)
     made = replace(made, spec=replace(made.spec, network=NetworkSpec(dns_domain=word)))
-    return config_text(made.nodes[0], made, K3S.flavour, {"own": word})
+    return config_text(made.nodes[0], made, K3S.variant, {"own": word})
 
 
 def kubeadm(word):
@@ -39,7 +39,7 @@ def kubeconfig(word):
     return named(Secret(yaml_text(old)), word, "10.0.0.1:6443").reveal()
 
 
-DOORS = {
+WRITERS = {
     "K3s": (k3s, lambda it: (it["cluster-domain"], it["own"])),
     "kubeadm": (kubeadm, lambda it: [each["value"] for each in it["apiServer"]["extraArgs"] if each["name"] == "event-ttl"]),
     "kubeconfig": (kubeconfig, lambda it: (it["current-context"], it["clusters"][0]["name"], it["users"][0]["user"]["token"])),
@@ -55,9 +55,9 @@ DOORS = {
 }
 
 
-@pytest.mark.parametrize("door", DOORS)
-def test_a_text_of_the_user_s_is_a_text_for_kubernetes(go_yaml, door):
-    write, look = DOORS[door]
+@pytest.mark.parametrize("writer", WRITERS)
+def test_a_text_of_the_user_s_is_a_text_for_kubernetes(go_yaml, writer):
+    write, look = WRITERS[writer]
     for word in WORDS:
         (found, *_), why = go_yaml.read(write(word))
         assert set(look(found)) == {word}, why

@@ -20,10 +20,10 @@ _FLAGS = "the command line"
 
 @dataclass(frozen=True)
 class Tenant:
-    """One tenant. `wish`: the fields of tenant.schema.json, complete."""
+    """One tenant. `spec`: the fields of tenant.schema.json, complete."""
 
     name: str
-    wish: Mapping[str, Any]
+    spec: Mapping[str, Any]
 
 
 def tenant(name: str, file: Path | None, flags: Mapping[str, Any]) -> Tenant:
@@ -34,7 +34,7 @@ def tenant(name: str, file: Path | None, flags: Mapping[str, Any]) -> Tenant:
     from sloth.config.merge import merge, without_nulls
     from sloth.config.problem import combine, in_order
     from sloth.config.reader import read
-    from sloth.config.tree import Mark, Places, plant
+    from sloth.config.tree import Mark, Places, build_tree
     from sloth.config.validator import faults
 
     if not _NAME.fullmatch(name) or name == "default" or name.startswith("kube-"):
@@ -44,7 +44,7 @@ def tenant(name: str, file: Path | None, flags: Mapping[str, Any]) -> Tenant:
             detail="rule: lower-case letters, digits and `-`, at most 63 characters; not `default`, not `kube-…`",
             hint="choose another name, such as `shop`",
         )
-    over = plant({key: value for key, value in flags.items() if value is not None}, Mark(_FLAGS, 1, 1))
+    over = build_tree({key: value for key, value in flags.items() if value is not None}, Mark(_FLAGS, 1, 1))
     tree = without_nulls(merge(read(file_bytes(str(file)), str(file)), over) if file else over)
     schema = json.loads(files("sloth.operations.tenants").joinpath("tenant.schema.json").read_text("utf-8"))
     given = _texts(tree.plain())

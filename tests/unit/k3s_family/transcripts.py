@@ -13,7 +13,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.step import Script
 from tests.unit.distributions.kubeadm.run import run, shown
 
-from .clusters import CONTAINER, INFO, cluster, flavour_of, prepared
+from .clusters import CONTAINER, INFO, cluster, prepared, variant_of
 
 GOLDEN = Path(__file__).parents[2] / "golden"
 KINDS = ("single", "three-and-two", "local")
@@ -24,7 +24,7 @@ def clusters(plugin: Distribution) -> dict[str, Cluster]:
     return {name: cluster(plugin, servers, workers, profile) for name, (servers, workers, profile) in sizes.items()}
 
 
-def story(plugin: Distribution, of: Cluster) -> dict[str, Script[Any]]:
+def lifecycle_scripts(plugin: Distribution, of: Cluster) -> dict[str, Script[Any]]:
     assert isinstance(plugin, Upgrades) and isinstance(plugin, Certificates)
     first = of.control_plane[0]
     scripts: dict[str, Script[Any]] = {
@@ -60,8 +60,8 @@ def answers(of: Cluster) -> dict[str, str]:
 def check(plugin: Distribution, name: str, golden: Callable[[Path, str], None]) -> None:
     of = clusters(plugin)[name]
     text = ""
-    for title, script in story(plugin, of).items():
+    for title, script in lifecycle_scripts(plugin, of).items():
         done = run(script, answers(of))
         assert done.error is None, (title, done.error)
         text += f"# {title}\n\n{shown(done.trips)}\n"
-    golden(GOLDEN / flavour_of(plugin).name / f"{name}.md", text)
+    golden(GOLDEN / variant_of(plugin).name / f"{name}.md", text)
