@@ -6,6 +6,7 @@ import io
 import os
 import sys
 import tempfile
+from dataclasses import replace
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -18,33 +19,36 @@ def main() -> None:
 
     from sloth.cluster.down_command import take_down
     from sloth.cluster.up_command import bring_up
+    from sloth.model.event import EventListener
     from sloth.model.options import Options
+    from sloth.model.user import User
     from sloth.operations.health.status_command import show_status
-    from sloth.runtime import context
     from sloth.terminal import console as consoles
     from sloth.terminal.rich_view import RichView
 
     recorder = Console(record=True, width=100, force_terminal=True, color_system="truecolor", file=io.StringIO())
+
+    class Viewer(User):
+        def make_listeners(self) -> list[EventListener]:
+            return [RichView(recorder)]
+
     with tempfile.TemporaryDirectory() as folder:
         os.chdir(folder)
         spec = Path("sloth.yaml")
         spec.write_text((ROOT / "templates" / "specs" / "demo.yaml").read_text())
         options = Options(files=(spec,), state_dir=Path(folder) / "data")
-        context.views = lambda chosen, *, quiet: [] if quiet else [RichView(recorder)]  # type: ignore[assignment]
         consoles.stdout = lambda chosen: recorder
         import sloth.terminal.tables as tables
 
         tables.stdout = lambda chosen: recorder  # type: ignore[attr-defined]
         try:
             recorder.print("[bold green]$[/] sloth up")
-            recorder.print(bring_up(options, yes=True).text, highlight=False)
-            context.views = lambda chosen, *, quiet: []  # type: ignore[assignment]
+            recorder.print(bring_up(replace(options, user=Viewer()), yes=True).text, highlight=False)
             recorder.print("[bold green]$[/] sloth status")
             outcome = show_status(options)
             assert outcome.show
             outcome.show(options)
         finally:
-            context.views = lambda chosen, *, quiet: []  # type: ignore[assignment]
             take_down(options, yes=True)
     TARGET.parent.mkdir(parents=True, exist_ok=True)
     TARGET.write_text(recorder.export_svg(title="sloth"))

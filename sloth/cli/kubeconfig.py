@@ -28,19 +28,20 @@ def give_kubeconfig(options: Options, *, merge: bool) -> Outcome:
     from sloth.runtime.api_access import connection_in, is_api_closed, load_admin_kubeconfig
     from sloth.runtime.kubeconfig_merge import merge as merge_into_files
     from sloth.runtime.kubeconfig_remove import remember
-    from sloth.runtime.prompts import say
     from sloth.runtime.spec import data_root
 
     record, text = load_admin_kubeconfig(options)
     name = record.cluster
     if is_api_closed(record):
-        say(f"nobody reaches the API of {name} from outside: this file works on its nodes; here: sloth kube --cluster {name} …")
+        options.user.notify(
+            f"nobody reaches the API of {name} from outside: this file works on its nodes; here: sloth kube --cluster {name} …"
+        )
     if not merge:
         return Outcome("Kubeconfig", data={"cluster": name, "kubeconfig": text}, text=text)
     path, notes = merge_into_files(text)
     remember(cluster_dir(data_root(options), name), path)
     for note in notes:
-        say(note)
+        options.user.notify(note)
     over = unfit(connection_in(text).client_certificate)
     after = f"its client certificate {over}\nnext: sloth certs rotate --cluster {name}" if over else "next: kubectl get nodes"
     return Outcome(

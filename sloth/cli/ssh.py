@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+import sys
 from typing import Annotated
 
 import typer
@@ -32,6 +33,7 @@ def open_shell(options: Options, name: str, command: list[str]) -> Outcome:
     from sloth.phases.survey import Survey
     from sloth.runtime.context import run_context
     from sloth.runtime.spec import known_spec
+    from sloth.ssh.interactive import Streams
     from sloth.ssh.session import interactive
 
     with run_context(options, known_spec(options), "ssh", lock=False, quiet=True) as context:
@@ -45,5 +47,6 @@ def open_shell(options: Options, name: str, command: list[str]) -> Outcome:
                 hint="sloth nodes list",
             )
         login = context.login(cluster.node(name))
-        code = interactive(login, shlex.join(command) if len(command) > 1 else "".join(command))
+        text = shlex.join(command) if len(command) > 1 else "".join(command)
+        code = interactive(login, text, Streams(sys.stdin, sys.stdout, sys.stderr))
     return Outcome("Ssh", data={"node": name, "exit": code}, exit=code)

@@ -30,16 +30,19 @@ def register(app: typer.Typer) -> None:
     @verb(app, "down")
     def down(options: Options, yes: Yes = False, forget_backups: Forget = False, summary: SummaryFile = None) -> Outcome:
         """Delete the cluster with all machines, networks and volumes, and report what is left. Backups stay usable."""
-        return take_down(options, yes=yes, forget_backups=forget_backups, summary=summary)
+        # Scripts may rely on it: without a terminal, existing hosts alone need no --yes.
+        return take_down(options, yes=yes, forget_backups=forget_backups, summary=summary, ask_for_hosts=options.user.can_answer)
 
 
-def take_down(options: Options, *, yes: bool, forget_backups: bool = False, summary: Path | None = None) -> Outcome:
-    """Run the command. Raises SlothError."""
+def take_down(
+    options: Options, *, yes: bool, forget_backups: bool = False, summary: Path | None = None, ask_for_hosts: bool = True
+) -> Outcome:
+    """Delete the cluster. `ask_for_hosts`: nodes on existing hosts need a confirmation too. Raises SlothError."""
     from sloth.cluster.summary import down_lines
     from sloth.cluster.summary_file import write_summary
 
     with write_summary(summary, "down") as page:
-        data, backups = _take_down(options, page, yes=yes, forget_backups=forget_backups)
+        data, backups = _take_down(options, page, yes=yes, forget_backups=forget_backups, ask_for_hosts=ask_for_hosts)
         page.lines = down_lines(data)
     what = "billable resources " if data["billed"] else ""
     left = data["left"]
@@ -49,14 +52,16 @@ def take_down(options: Options, *, yes: bool, forget_backups: bool = False, summ
     return Outcome("Down", data=data, text="\n".join(lines) + backups)
 
 
-def _take_down(options: Options, page: Page, *, yes: bool, forget_backups: bool) -> tuple[dict[str, Any], str]:
+def _take_down(
+    options: Options, page: Page, *, yes: bool, forget_backups: bool, ask_for_hosts: bool
+) -> tuple[dict[str, Any], str]:
     """Delete everything; return the result's data and the text about backups."""
     from sloth.backup.catalogue import describe_remaining
     from sloth.cluster.down import phases
     from sloth.cluster.volume_loss import find_loss
     from sloth.model.event import Event
+    from sloth.runtime.confirmation import confirm_deletion
     from sloth.runtime.context import run_context
-    from sloth.runtime.prompts import has_terminal, type_name
     from sloth.runtime.spec import known_spec
 
     loaded = known_spec(options)
@@ -77,10 +82,11 @@ def _take_down(options: Options, page: Page, *, yes: bool, forget_backups: bool)
         backups = describe_remaining(options, spec, context.record, forget=forget_backups)
         existing = any(pool.hosts for pool in spec.pools)
         loss = find_loss(context, [lease.name for lease in context.record.leases] if going or existing else [])
-        # Scripts may rely on it: without a terminal, existing hosts alone need no --yes.
-        hosts = [f"the node on host {lease.name}" for lease in context.record.leases if not lease.ordinal and has_terminal()]
+        hosts = [f"the node on host {lease.name}" for lease in context.record.leases if not lease.ordinal and ask_for_hosts]
         if (going or hosts or loss.text or (backups and forget_backups)) and not yes:
-            type_name(spec.name, [*going, *hosts], "\n".join(filter(None, [loss.text.rstrip(), *made.staying, backups])))
+            confirm_deletion(
+                options.user, spec.name, [*going, *hosts], "\n".join(filter(None, [loss.text.rstrip(), *made.staying, backups]))
+            )
         elif loss.text:
             context.adapters.emit(Event(kind="warning", title=loss.text.rstrip()))
         kubeconfig = context.record.kubeconfig

@@ -157,8 +157,8 @@ def _run(
     """Run the flow; return the result's data, a row per node, the record, and the lost volumes."""
     from sloth.cluster.rehearsal import flow, same_revision
     from sloth.cluster.volume_loss import check_loss, lost_earlier
+    from sloth.runtime.confirmation import confirm
     from sloth.runtime.context import run_context
-    from sloth.runtime.prompts import confirm
 
     with run_context(options, loaded, "up") as context:
         if then is not None:
@@ -172,7 +172,7 @@ def _run(
             loss = check_loss(context, going, allowed=lose_volumes)
             if not yes:
                 question = f"These nodes are no longer in the spec and will be drained and deleted: {', '.join(going)}."
-                confirm(f"{loss.text}{question} Continue?")
+                confirm(options.user, f"{loss.text}{question} Continue?")
         if not context.record.founded:
             context.remember_document()  # what the cluster is founded with, should this run be cut off
             cluster = replace(cluster, record=context.record)
@@ -204,7 +204,7 @@ def _take_out(context: RunContext, names: Sequence[str], *, yes: bool, lose_volu
     from sloth.cluster.volume_loss import check_loss
     from sloth.phases.plan import with_counts
     from sloth.phases.preflight import Preflight
-    from sloth.runtime.prompts import confirm
+    from sloth.runtime.confirmation import confirm
 
     refuse_other_version(context.cluster())
     sizes = Counter(lease.pool for lease in context.cluster().plan.leases)  # an autoscaled pool would stay smaller
@@ -218,7 +218,9 @@ def _take_out(context: RunContext, names: Sequence[str], *, yes: bool, lose_volu
     going = dict.fromkeys([*names, *(lease.name for lease in context.cluster().plan.remove)])
     loss = check_loss(context, going, allowed=lose_volumes)
     if not yes:
-        confirm(f"{loss.text}These nodes will be drained, deleted and recreated: {', '.join(names)}. Continue?")
+        confirm(
+            context.options.user, f"{loss.text}These nodes will be drained, deleted and recreated: {', '.join(names)}. Continue?"
+        )
     return list(context.run(phases(context.tools), replace(cluster, lose_volumes=lose_volumes)).lost_volumes)
 
 

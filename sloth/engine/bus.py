@@ -9,8 +9,7 @@ from dataclasses import replace
 from queue import SimpleQueue
 from typing import Self
 
-from sloth.contracts.event_listener import EventListener
-from sloth.model.event import Event
+from sloth.model.event import Event, EventListener
 from sloth.model.secret import mask
 
 _log = logging.getLogger(__name__)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from dataclasses import dataclass, field
-from typing import Literal
+from typing import Literal, Protocol
 
 Kind = Literal[
     "run-started",
@@ -39,3 +39,13 @@ class Event:
     done: float = 0
     total: float = 0
     at: float = field(default_factory=time.time)  # Unix seconds
+
+
+class EventListener(Protocol):
+    """Receives events: a view, a log file or a recorder."""
+
+    def take(self, event: Event) -> None:
+        """Receive one event. Called from one thread only, in order."""
+
+    def close(self) -> None:
+        """Called after the last event."""

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
+
+from sloth.model.user import User
 
 Form = Literal["text", "json"]
 
 
 @dataclass(frozen=True)
 class Options:
-    """Values of the common options."""
+    """Values of the common options, and who gave them."""
 
     files: tuple[Path, ...] = ()
     env: str = ""  # name of an overlay beside the first file: sloth.d/ENV.yaml
@@ -26,6 +28,7 @@ class Options:
     state: str = ""  # address of the records, if they are elsewhere
     timeout_factor: str = ""  # as typed; empty = that of the environment
     command: tuple[str, ...] = ()  # the words after `sloth`, as typed
+    user: User = field(default_factory=User, compare=False, repr=False)  # sees progress and answers questions
 
     @property
     def colorless(self) -> bool:

@@ -17,7 +17,6 @@ from sloth.contracts.api import ApiEndpoint, endpoints
 from sloth.errors import UsageError
 from sloth.model.options import Options
 from sloth.model.record import Record
-from sloth.runtime.prompts import say
 from sloth.runtime.spec import cluster_name, known_clusters, known_spec, state_of
 
 if TYPE_CHECKING:
@@ -39,14 +38,16 @@ def load_admin_kubeconfig(options: Options) -> tuple[Record, str]:
     return record, record.kubeconfig.reveal()
 
 
-def connection(options: Options, *, via_ssh: bool = False, namespace: str = "", tell: Callable[[str], None] = say) -> Connection:
-    """The cluster as administrator. `via_ssh`: do not try a direct connection. `tell` reports a fallback.
+def connection(
+    options: Options, *, via_ssh: bool = False, namespace: str = "", tell: Callable[[str], None] | None = None
+) -> Connection:
+    """The cluster as administrator. `via_ssh`: do not try a direct connection.
 
-    Raises UsageError, StateError, KubernetesError.
+    A fallback is reported to `tell`, else to `options.user`. Raises UsageError, StateError, KubernetesError.
     """
     record, text = load_admin_kubeconfig(options)
     found = connection_in(text, namespace)
-    route = _route(options, record, found.server, tell, via_ssh=via_ssh)
+    route = _route(options, record, found.server, tell or options.user.notify, via_ssh=via_ssh)
     return replace(found, route=route, renewal=f"sloth certs rotate --cluster {record.cluster}")
 
 

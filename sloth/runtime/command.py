@@ -18,6 +18,7 @@ from typer.core import TyperCommand
 
 from sloth.model import limits
 from sloth.model.options import Options, Outcome
+from sloth.runtime.prompts import with_terminal
 from sloth.runtime.run_command import execute
 
 Files = Annotated[
@@ -135,7 +136,7 @@ def verb(
                 key: values.pop(key)
                 for key in ("env", "cluster", "output", "no_color", "log_format", "debug", "state_dir", "state", "timeout_factor")
             }
-            options = Options(files=tuple(values.pop("files") or ()), command=_TYPED.get(), **shared)
+            options = with_terminal(Options(files=tuple(values.pop("files") or ()), command=_TYPED.get(), **shared))
 
             def work() -> Outcome:
                 with limits.factor_of(options.timeout_factor):

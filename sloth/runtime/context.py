@@ -1,12 +1,11 @@
-"""One run of a command on a cluster: record, lock, adapters, views and journal.
+"""One run of a command on a cluster: record, lock, adapters, listeners and journal.
 
-`run_context(...)` opens and closes all of them; commands run phases with it.
+`run_context(...)` opens and closes all of them; operations run phases with it.
 """
 
 from __future__ import annotations
 
 import logging
-import sys
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
@@ -20,7 +19,6 @@ from sloth.backup.record import record_after_delete
 from sloth.catalogue.choice import defaults
 from sloth.clouds.access import explain_firewall
 from sloth.contracts.cloud import Cloud
-from sloth.contracts.event_listener import EventListener
 from sloth.contracts.provider import Ends, Machines, MakesMachines, Provider
 from sloth.contracts.transport import Session, Transport
 from sloth.engine.adapters import Adapters
@@ -243,7 +241,10 @@ class RunContext:
 def run_context(
     options: Options, loaded: Loaded, verb: str, *, rehearse: bool = False, lock: bool = True, quiet: bool = False
 ) -> Iterator[RunContext]:
-    """Open everything a run needs; closes lock, connections, views and log at the end. Raises StateError."""
+    """Open everything a run needs; closes lock, connections, listeners and log at the end. Raises StateError.
+
+    Events go to the log and, unless `quiet`, to the listeners of `options.user`.
+    """
     from sloth.backup.places import sweep
     from sloth.engine.bus import Bus
     from sloth.engine.journal import Journal
@@ -264,7 +265,7 @@ def run_context(
         distribution = registry.distribution(spec.kubernetes.distribution)
         refuse_changes(record, loaded.raw, distribution, verb)
         log = LogFile(_log_path(data_root(options) / "logs" / spec.name, verb))
-        bus = stack.enter_context(Bus([log, *views(options, quiet=quiet)]))
+        bus = stack.enter_context(Bus([log, *([] if quiet else options.user.make_listeners())]))
         if log.trouble:
             bus.emit(Event(kind="warning", title=log.trouble))
         transport = CountingTransport(SshTransport())
@@ -334,24 +335,3 @@ def _log_path(folder: Path, verb: str) -> Path:
     for old in sorted(folder.glob("*.log"))[: -LOGS_KEPT + 1]:
         old.unlink(missing_ok=True)
     return folder / f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{verb}.log"
-
-
-def views(options: Options, *, quiet: bool) -> list[EventListener]:
-    """The view on stderr: none, JSON lines, a live display, plain lines, or groups in CI."""
-    if quiet:
-        return []
-    if options.log_format == "json":
-        from sloth.terminal.streams import JsonLines
-
-        return [JsonLines(sys.stderr)]
-    if sys.stderr.isatty() and not options.debug:
-        from sloth.terminal.console import stderr
-        from sloth.terminal.rich_view import RichView
-
-        return [RichView(stderr(options))]
-    from sloth.terminal.actions_view import ActionsView, on_actions
-    from sloth.terminal.streams import PlainView
-
-    if on_actions(sys.stderr):
-        return [ActionsView(sys.stderr, debug=options.debug)]
-    return [PlainView(sys.stderr, debug=options.debug)]

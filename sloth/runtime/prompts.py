@@ -1,10 +1,16 @@
-"""Questions on the terminal, and lines of progress."""
+"""The user of a command: progress on stderr, answers from stdin. Views are imported when a run needs them."""
 
 from __future__ import annotations
 
 import sys
+from dataclasses import replace
+from typing import TYPE_CHECKING, Literal
 
-from sloth.errors import UsageError
+from sloth.model.options import Options
+from sloth.model.user import User
+
+if TYPE_CHECKING:
+    from sloth.model.event import EventListener
 
 
 def say(text: str) -> None:
@@ -12,47 +18,61 @@ def say(text: str) -> None:
     sys.stderr.write(text + "\n")
 
 
-def has_terminal() -> bool:
-    return sys.stdin.isatty()
+def with_terminal(options: Options) -> Options:
+    """Return the options with the user of this process's standard streams."""
+    return replace(options, user=TerminalUser(options))
 
 
-def need_terminal(question: str) -> None:
-    """Require a terminal for questions. Raises UsageError in CI and pipes."""
-    if not has_terminal():
-        raise UsageError(
-            "usage/no-terminal",
-            "a confirmation is needed, but there is no terminal: nothing was changed",
-            detail=question,
-            hint="add --yes",
-        )
+class TerminalUser(User):
+    """Sees stderr, and can answer if stdin is a terminal."""
 
+    def __init__(self, options: Options) -> None:
+        self._options = options
+        self._warned: set[str] = set()
 
-def ask(question: str) -> bool:
-    """Ask a yes/no question on the terminal. Raises UsageError without one."""
-    need_terminal(question)
-    say(f"{question} [y/N] ")
-    return sys.stdin.readline().strip().lower() in {"y", "yes"}
+    @property
+    def can_answer(self) -> bool:
+        return sys.stdin is not None and sys.stdin.isatty()
 
+    def make_listeners(self) -> list[EventListener]:
+        """The view on stderr: JSON lines, a live display, plain lines, or groups in CI."""
+        options = self._options
+        if options.log_format == "json":
+            from sloth.terminal.streams import JsonLines
 
-def confirm(question: str) -> None:
-    """Continue only after a yes. Raises UsageError."""
-    if not ask(question):
-        raise UsageError("usage/not-confirmed", "not confirmed: nothing was changed", hint="add --yes")
+            return [JsonLines(sys.stderr)]
+        if sys.stderr.isatty() and not options.debug:
+            from sloth.terminal.console import stderr
+            from sloth.terminal.rich_view import RichView
 
+            return [RichView(stderr(options))]
+        from sloth.terminal.actions_view import ActionsView, on_actions
+        from sloth.terminal.streams import PlainView
 
-def type_name(name: str, going: list[str], more: str = "") -> None:
-    """Show what will be deleted, and continue only after the cluster's name was typed. Raises UsageError."""
-    listed = "\n  ".join([f"These {len(going)} resources of {name} will be deleted:", *going]) + (f"\n{more}" if more else "")
-    need_terminal(listed)
-    say(f"{listed}\nType the cluster's name to delete it ({name}): ")
-    if sys.stdin.readline().strip() == name:
-        return
-    raise UsageError("down/not-confirmed", "the cluster's name was not confirmed: nothing was deleted", hint="sloth down")
+        if on_actions(sys.stderr):
+            return [ActionsView(sys.stderr, debug=options.debug)]
+        return [PlainView(sys.stderr, debug=options.debug)]
 
+    def notify(self, text: str) -> None:
+        self._write("note", text)
 
-def type_cluster(name: str, text: str) -> None:
-    """Show what will be lost, and continue only after the cluster's name was typed. Raises UsageError."""
-    need_terminal(text)
-    say(f"{text}\nType the cluster's name to continue ({name}): ")
-    if sys.stdin.readline().strip() != name:
-        raise UsageError("usage/not-confirmed", "the cluster's name was not confirmed: nothing was changed", hint="add --yes")
+    def warn(self, text: str) -> None:
+        if text not in self._warned:
+            self._warned.add(text)
+            self._write("warning", text)
+
+    def ask(self, question: str) -> bool:
+        return self.ask_text(f"{question} [y/N]").lower() in {"y", "yes"}
+
+    def ask_text(self, question: str) -> str:
+        say(f"{question} ")
+        return sys.stdin.readline().strip()
+
+    def _write(self, kind: Literal["note", "warning"], text: str) -> None:
+        if self._options.log_format == "json":
+            from sloth.model.event import Event
+            from sloth.terminal.streams import JsonLines
+
+            JsonLines(sys.stderr).take(Event(kind=kind, title=text))
+        else:
+            say(f"warning: {text}" if kind == "warning" else text)

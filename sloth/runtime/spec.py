@@ -1,12 +1,10 @@
-"""Composition root: builds spec, state, adapters and views from the common options.
+"""Composition root: finds the spec and the state by the common options.
 
 Commands get everything from this module. Heavy modules are imported inside functions.
 """
 
 from __future__ import annotations
 
-import sys
-from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -33,20 +31,8 @@ def load(options: Options) -> Loaded:
 
     loaded = load_files(spec_files(options), env=options.env or None)
     for text in loaded.warnings:
-        _warn_once(options, text)
+        options.user.warn(text)
     return loaded
-
-
-@cache
-def _warn_once(options: Options, text: str) -> None:
-    """Some commands load the spec several times."""
-    from sloth.model.event import Event
-    from sloth.terminal.streams import JsonLines
-
-    if options.log_format == "json":
-        JsonLines(sys.stderr).take(Event(kind="warning", title=text))
-    else:
-        sys.stderr.write(f"warning: {text}\n")
 
 
 def spec_files(options: Options) -> tuple[Path, ...]:

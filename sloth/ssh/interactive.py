@@ -5,10 +5,9 @@ from __future__ import annotations
 import contextlib
 import os
 import shlex
-import sys
 import threading
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any, BinaryIO
+from typing import TYPE_CHECKING, Any, BinaryIO, NamedTuple, TextIO
 
 from sloth.model.limits import stretched
 from sloth.model.node import Login
@@ -21,8 +20,16 @@ _CHUNK = 32 * 1024  # bytes
 _LOOK = 0.1  # seconds between two looks at the size of the window
 
 
-def interact(wire: Wire, login: Login, command: str) -> int:
-    """Connect this process's standard streams to a login shell or to `command`; returns the exit code.
+class Streams(NamedTuple):
+    """The local ends of a remote program's standard streams."""
+
+    stdin: TextIO
+    stdout: TextIO
+    stderr: TextIO
+
+
+def interact(wire: Wire, login: Login, command: str, streams: Streams) -> int:
+    """Connect the streams to a login shell or to `command`; returns the exit code.
 
     With a terminal on both ends, a PTY is used and window sizes are forwarded; otherwise the streams stay separate and binary.
     """
@@ -31,12 +38,13 @@ def interact(wire: Wire, login: Login, command: str) -> int:
     text = _text(login, command)
     try:
         channel = wire.open_session(timeout=stretched(30))
-        with _terminal(channel) if _is_terminal() else contextlib.nullcontext(_nothing) as look:
+        is_terminal = streams.stdin.isatty() and streams.stdout.isatty()
+        with _terminal(channel, streams.stdin) if is_terminal else contextlib.nullcontext(_nothing) as look:
             if text:
                 channel.exec_command(text)
             else:
                 channel.invoke_shell()
-            return _pump(wire, channel, look)
+            return _pump(wire, channel, streams, look)
     except (paramiko.SSHException, EOFError, OSError) as cause:
         raise lost(login, text or "a shell", str(cause) or type(cause).__name__) from cause
 
@@ -47,16 +55,12 @@ def _text(login: Login, command: str) -> str:
     return f"sudo -n sh -c {shlex.quote(command)}" if command else "sudo -n -i"
 
 
-def _is_terminal() -> bool:
-    return sys.stdin.isatty() and sys.stdout.isatty()
-
-
 def _nothing() -> None:
     """Do nothing without a terminal."""
 
 
 @contextlib.contextmanager
-def _terminal(channel: Any) -> Iterator[Callable[[], None]]:
+def _terminal(channel: Any, stdin: TextIO) -> Iterator[Callable[[], None]]:
     """Set the terminal to raw mode, so that Ctrl-C goes to the remote side. Yields a function that forwards window sizes.
 
     The size is polled: a SIGWINCH handler could send in the middle of other data, and a signal just before a wait would be
@@ -65,33 +69,33 @@ def _terminal(channel: Any) -> Iterator[Callable[[], None]]:
     import termios
     import tty
 
-    told = os.get_terminal_size(sys.stdin.fileno())
+    told = os.get_terminal_size(stdin.fileno())
     channel.get_pty(os.environ.get("TERM", "xterm"), *told)
-    before = termios.tcgetattr(sys.stdin)
+    before = termios.tcgetattr(stdin)
 
     def look() -> None:
         nonlocal told
-        now = os.get_terminal_size(sys.stdin.fileno())
+        now = os.get_terminal_size(stdin.fileno())
         if now != told:
             told = now
             channel.resize_pty(*now)
 
-    tty.setraw(sys.stdin)
+    tty.setraw(stdin)
     try:
         yield look
     finally:
-        termios.tcsetattr(sys.stdin, termios.TCSADRAIN, before)
+        termios.tcsetattr(stdin, termios.TCSADRAIN, before)
 
 
-def _pump(wire: Wire, channel: Any, look: Callable[[], None]) -> int:
+def _pump(wire: Wire, channel: Any, streams: Streams, look: Callable[[], None]) -> int:
     import paramiko
 
     # The reader of stdin may wait for a key for ever: a daemon thread, so that the far end's exit ends the program.
-    threading.Thread(target=_send_all, args=(channel, sys.stdin.fileno()), daemon=True).start()
+    threading.Thread(target=_send_all, args=(channel, streams.stdin.fileno()), daemon=True).start()
     broken: list[OSError] = []  # a standard stream of ours that nobody reads any more
     receivers = [
-        threading.Thread(target=_receive_all, args=(channel.recv, sys.stdout.buffer, broken), daemon=True),
-        threading.Thread(target=_receive_all, args=(channel.recv_stderr, sys.stderr.buffer, broken), daemon=True),
+        threading.Thread(target=_receive_all, args=(channel.recv, streams.stdout.buffer, broken), daemon=True),
+        threading.Thread(target=_receive_all, args=(channel.recv_stderr, streams.stderr.buffer, broken), daemon=True),
     ]
     for receiver in receivers:
         receiver.start()

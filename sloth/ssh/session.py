@@ -25,6 +25,7 @@ from sloth.model.node import Login
 from sloth.model.step import Ask, Result, Step, Upload, Wait
 from sloth.ssh.connect import Connector, Patience
 from sloth.ssh.errors import flooded, lost, overdue, refused_sudo
+from sloth.ssh.interactive import Streams, interact
 from sloth.ssh.upload import as_step, is_absent, pieces, receiver
 
 _GRACE = 90.0  # seconds of silence beyond the steps' own times: the node ends overdue steps, this ends a hung node
@@ -117,14 +118,12 @@ class SshTransport:
         return SshSession(login, self._connector)
 
 
-def interactive(login: Login, command: str = "", patience: Patience | None = None) -> int:
-    """Run a login shell or a command (shell text) in the user's terminal; returns its exit code. Raises ConnectError."""
-    from sloth.ssh.interactive import interact
-
+def interactive(login: Login, command: str, streams: Streams, patience: Patience | None = None) -> int:
+    """Run a login shell or a command (shell text) on these streams; returns its exit code. Raises ConnectError."""
     connector = Connector(patience or Patience())
     wire = connector.connect(login)
     try:
-        return interact(wire, login, command)
+        return interact(wire, login, command, streams)
     finally:
         wire.end()
         connector.release(login)

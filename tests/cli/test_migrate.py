@@ -8,7 +8,6 @@ import yaml
 
 from sloth.config import renamed
 from sloth.config.load import from_document
-from sloth.runtime.spec import _warn_once
 
 OLD = """# Zoë's cluster: replicas stay in comments
 ---
@@ -29,7 +28,6 @@ NEW = NEW.replace('"replicas"', '"count"').replace("replicas: 2", "count: 2")
 def spec(world, monkeypatch):
     monkeypatch.setattr(renamed, "RENAMES", (renamed.Rename(parent="spec.pools", old="replicas", new="count", since="0.8"),))
     monkeypatch.setattr(renamed, "__version__", "0.8.0")
-    _warn_once.cache_clear()
     world.spec.write_text(OLD)
     return world.spec
 

@@ -440,12 +440,12 @@ def test_no_color(world, sloth, words, env):
 
 
 def test_the_live_picture_is_for_terminals(world, monkeypatch):
-    from sloth.runtime.context import views
+    from sloth.runtime.prompts import TerminalUser
     from sloth.terminal.rich_view import RichView
     from sloth.terminal.streams import JsonLines, PlainView
 
     def kinds(**settings):
-        made = views(Options(**settings), quiet=False)
+        made = TerminalUser(Options(**settings)).make_listeners()
         for view in made:
             view.close()
         return [type(view) for view in made]
@@ -456,7 +456,7 @@ def test_the_live_picture_is_for_terminals(world, monkeypatch):
     assert kinds(log_format="json") == [JsonLines]
     monkeypatch.setattr("sys.stderr", io.StringIO())
     assert kinds() == [PlainView]
-    assert views(Options(), quiet=True) == []
+    assert Options().user.make_listeners() == []
 
 
 FINDINGS = [

@@ -17,7 +17,7 @@ from sloth.cli.kube.arguments import GROUPS, VERBS, Parser
 from sloth.cli.kube.target import Clusters, Common, KubeTarget
 from sloth.errors import ManyErrors, SlothError, UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.prompts import say
+from sloth.runtime.prompts import say, with_terminal
 from sloth.runtime.run_command import execute
 
 
@@ -41,7 +41,7 @@ def run(words: Sequence[str]) -> int:
         sys.stdout.write(help_of(parser))
         return 0
     common = msgspec.structs.asdict(Common(**parser.bound(Common, values)))
-    target = KubeTarget(Options(**common), **parser.bound(KubeTarget, values))
+    target = KubeTarget(with_terminal(Options(**common)), **parser.bound(KubeTarget, values))
     work = partial(_run_verb, parser, values, target)
     return execute(target.options, partial(_with_metrics, target, target.metrics, work) if target.metrics else work)
 

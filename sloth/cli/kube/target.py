@@ -184,12 +184,12 @@ class KubeTarget(msgspec.Struct, frozen=True):
 
     def confirm(self, question: str, shown: str = "") -> None:
         """Ask for confirmation, one cluster after the other. `shown` is printed before. Raises UsageError."""
-        from sloth.runtime.prompts import confirm
+        from sloth.runtime.confirmation import confirm
 
         with self.once.lock:
             if shown:
                 self.say(shown)
-            confirm(f"{self.label}: {question}" if self.label else question)
+            confirm(self.options.user, f"{self.label}: {question}" if self.label else question)
 
     def shared(self, name: str, make: Callable[[], T]) -> T:
         """A value that all clusters share, made by the first one: stdin can be read only once."""

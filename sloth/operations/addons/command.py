@@ -205,8 +205,8 @@ def apply_addons(options: Options, names: Sequence[str]) -> Outcome:
 def remove_addon(options: Options, name: str, *, kinds: Sequence[str] = (), yes: bool) -> Outcome:
     """Run the command. Raises SlothError."""
     from sloth.operations.addons.flow import remove
+    from sloth.runtime.confirmation import confirm
     from sloth.runtime.context import run_context
-    from sloth.runtime.prompts import confirm
     from sloth.runtime.spec import known_spec
 
     loaded = known_spec(options)
@@ -224,6 +224,6 @@ def remove_addon(options: Options, name: str, *, kinds: Sequence[str] = (), yes:
             )
         if not yes:
             more = f", and all {', '.join(kinds)} of all users" if kinds else ""
-            confirm(f"Delete {name} and its objects from {loaded.spec.name}{more}?")
+            confirm(options.user, f"Delete {name} and its objects from {loaded.spec.name}{more}?")
         context.run(remove(context.tools, name, kinds), context.cluster(as_recorded=True))
     return Outcome("AddonRemoved", data={"cluster": loaded.spec.name, "addon": name}, text=f"{loaded.spec.name}: {name} removed")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -89,9 +88,9 @@ def upgrade_addon(options: Options, name: str, *, to: str, back: bool) -> Outcom
 
 def _after_failure(options: Options, name: str, installed: str, error: SlothError, *, back: bool) -> None:
     """Go back if the user has asked for it, or does now."""
-    from sloth.runtime.prompts import ask
+    from sloth.runtime.confirmation import ask
 
-    if back or (sys.stdin.isatty() and ask(f"{error.summary}\nGo back to {name} {installed}?")):
+    if back or (options.user.can_answer and ask(options.user, f"{error.summary}\nGo back to {name} {installed}?")):
         roll_back(options, name, yes=True)
         error.detail = f"{error.detail}\n{name} is back at {installed}".strip()
     else:
@@ -147,8 +146,8 @@ def _find_addon_spec(loaded: Loaded, name: str) -> AddonSpec:
 def roll_back(options: Options, name: str, *, yes: bool) -> Outcome:
     """Run the command. Raises SlothError."""
     from sloth.operations.addons.flow import find_previous, rollback
+    from sloth.runtime.confirmation import confirm
     from sloth.runtime.context import run_context
-    from sloth.runtime.prompts import confirm
 
     loaded = load_with_addons(options, [name])
     found: dict[str, Any] = {}
@@ -156,7 +155,7 @@ def roll_back(options: Options, name: str, *, yes: bool) -> Outcome:
         context.run(find_previous(context.tools, name, found.update), context.cluster())
     version, number = found["version"], found["number"]
     if not yes:
-        confirm(f"Go back to {name} {version}, as it was on {found['when']}?")
+        confirm(options.user, f"Go back to {name} {version}, as it was on {found['when']}?")
     with run_context(options, _at(loaded, name, version), "addons") as context:
         context.run(rollback(context.tools, name, version, number), context.cluster())
     data = {"cluster": loaded.spec.name, "addon": name, "to": version}

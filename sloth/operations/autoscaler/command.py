@@ -51,11 +51,10 @@ def run_server(options: Options, listen: str, env_file: Path | None) -> Outcome:
     from sloth.operations.autoscaler.environment import variables
     from sloth.operations.autoscaler.server import serving
     from sloth.operations.autoscaler.worker import Worker
-    from sloth.runtime.context import views
     from sloth.runtime.spec import cluster_name
 
     def emit(event: Event) -> None:
-        with Bus(views(options, quiet=False)) as bus:
+        with Bus(options.user.make_listeners()) as bus:
             bus.emit(event)
 
     if env_file:

@@ -29,7 +29,7 @@ def prune_backups(options: Options, *, yes: bool, dry_run: bool) -> Outcome:
     from sloth.backup.record import dated_in_future
     from sloth.backup.retention import keep, later_than_dated
     from sloth.model.record import Record
-    from sloth.runtime.prompts import confirm
+    from sloth.runtime.confirmation import confirm
     from sloth.runtime.spec import known_spec, state_of
 
     spec = known_spec(options).spec
@@ -53,7 +53,7 @@ def prune_backups(options: Options, *, yes: bool, dry_run: bool) -> Outcome:
     going = sorted(set(good) - kept)
     if going and not dry_run:
         if not yes:
-            confirm(f"These {len(going)} backups will be deleted: {', '.join(going)}. Continue?")
+            confirm(options.user, f"These {len(going)} backups will be deleted: {', '.join(going)}. Continue?")
         for name in going:
             remove(place, name)
     data = {"cluster": spec.name, "place": place.address, "deleted": going, "kept": sorted(kept), "dry_run": dry_run}

@@ -181,14 +181,16 @@ def _use(context: RunContext, version: str) -> None:
 def _count(context: RunContext, request: Restoring) -> None:
     """Show the quorum. Raises KubernetesError if etcd has quorum, because then nothing has to be forced."""
     from sloth.operations.backup.flow import survivor
-    from sloth.runtime.prompts import say
 
-    context.run(survivor(context.tools, request.node, lambda text: say(f"etcd: {text}")), context.cluster(as_recorded=True))
+    context.run(
+        survivor(context.tools, request.node, lambda text: context.options.user.notify(f"etcd: {text}")),
+        context.cluster(as_recorded=True),
+    )
 
 
 def _ask(context: RunContext, request: Restoring, manifest: Manifest | None) -> None:
     """Show what will be lost, and continue only after the cluster's name was typed. Raises UsageError."""
-    from sloth.runtime.prompts import type_cluster
+    from sloth.runtime.confirmation import confirm_data_loss
 
     cluster = context.loaded.spec.name
     others = [x.name for x in context.record.leases if x.role == "control-plane" and x.name != request.node]
@@ -205,7 +207,7 @@ def _ask(context: RunContext, request: Restoring, manifest: Manifest | None) -> 
             f"{manifest.revision}, {manifest.keys} keys). Later changes are lost; the current data is backed up if "
             "readable, and moved aside."
         )
-    type_cluster(cluster, text)
+    confirm_data_loss(context.options.user, cluster, text)
 
 
 def _save_present(context: RunContext, place: Place) -> None:
@@ -214,15 +216,14 @@ def _save_present(context: RunContext, place: Place) -> None:
     from sloth.operations.backup.fetch import download_backup
     from sloth.operations.backup.flow import create
     from sloth.operations.backup.phase_create import CreatedBackup
-    from sloth.runtime.prompts import say
 
     if not any(known.joined for known in context.record.nodes.values()):
         return
     made = CreatedBackup()
     try:
         cluster = context.attempt(create(context.tools, make_keys, made), context.cluster(as_recorded=True))
-        say(f"the current data is in {download_backup(context, cluster, made, place).name}")
+        context.options.user.notify(f"the current data is in {download_backup(context, cluster, made, place).name}")
     except Interrupted:
         raise
     except (SlothError, ManyErrors) as error:
-        say(f"the current data cannot be backed up and is only moved aside on the nodes: {error}")
+        context.options.user.notify(f"the current data cannot be backed up and is only moved aside on the nodes: {error}")

@@ -87,7 +87,7 @@ def check_certificates(options: Options) -> Outcome:
 
 def rotate_what(options: Options, what: list[str], *, yes: bool) -> Outcome:
     """Run the command. Raises SlothError."""
-    from sloth.runtime.prompts import confirm
+    from sloth.runtime.confirmation import confirm
     from sloth.runtime.spec import known_spec
 
     if len(what) > 1:
@@ -97,7 +97,7 @@ def rotate_what(options: Options, what: list[str], *, yes: bool) -> Outcome:
     name = what[0] if what else "certificates"
     known_spec(options)  # what is wrong with it is said before anything is asked
     if not yes:
-        confirm(f"{WORDS[name].asked} Continue?")
+        confirm(options.user, f"{WORDS[name].asked} Continue?")
     data = _new_passphrase(options) if name == "passphrase" else _rotate(options, name)
     return Outcome("Rotated", data=data, text=f"{data['cluster']}: {WORDS[name].done}\nnext: {WORDS[name].next}")
 

@@ -35,14 +35,14 @@ def register(app: typer.Typer) -> None:
 def examine(options: Options, *, fix: bool, yes: bool, providers: Sequence[str] = ()) -> Outcome:
     """Run the command. Exit 12 if something is still missing. Raises UsageError for unknown providers."""
     from sloth.operations.doctor.look import apply_fixes, run_checks
-    from sloth.runtime.prompts import ask, say
+    from sloth.runtime.confirmation import ask
     from sloth.runtime.spec import data_root
 
     root = data_root(options)
     names, lock = _names(options, providers)
     findings = run_checks(root, names, lock)
     if fix and not all(finding.ok for finding in findings):
-        apply_fixes(findings, root, say=say, ask=(lambda text: True) if yes else ask)
+        apply_fixes(findings, root, say=options.user.notify, ask=lambda question: yes or ask(options.user, question))
         findings = run_checks(root, names, lock)
     ok = all(finding.ok or not finding.required for finding in findings)
     data = {"ok": ok, "checks": [finding.as_dict() for finding in findings]}

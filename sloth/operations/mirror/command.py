@@ -76,14 +76,13 @@ def make_mirror(
     """Create the mirror. Without a spec, it is for the output of `sloth init` and nothing is pinned. Raises SlothError."""
     from sloth.engine.bus import Bus
     from sloth.runtime.artifacts import fetch, mirror_dir, resolve_version, version_of, with_addons
-    from sloth.runtime.context import views
     from sloth.runtime.spec import DEFAULT_SPEC, load, mirror_spec
 
     loaded = load(options) if options.files or DEFAULT_SPEC.is_file() else mirror_spec()
     loaded = with_addons(loaded, None)
     wanted = resolve_version(loaded.spec, version) if version else ""
     kinds = _architectures(loaded, architectures)
-    with Bus(views(options, quiet=False)) as bus:
+    with Bus(options.user.make_listeners()) as bus:
         artifacts = fetch(
             loaded,
             bus.emit,
@@ -129,10 +128,9 @@ def serve_mirror(options: Options, *, bind: str, port: int, directory: Path | No
     """Serve until Ctrl-C. Raises SlothError."""
     from sloth.operations.mirror.serve import serve
     from sloth.runtime.artifacts import mirror_dir
-    from sloth.runtime.prompts import say
 
     server = serve(directory or mirror_dir(), bind, port)
-    say(f"serving {directory or mirror_dir()} at {server.url}; press Ctrl-C to stop")
+    options.user.notify(f"serving {directory or mirror_dir()} at {server.url}; press Ctrl-C to stop")
     try:
         server.wait()
     except KeyboardInterrupt:

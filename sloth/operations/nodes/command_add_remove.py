@@ -144,13 +144,16 @@ def _leave(context: RunContext, change: Edit, names: Sequence[str], *, yes: bool
     from sloth.cluster.volume_loss import check_loss
     from sloth.phases.leave_check import MarkLeaving, mark_leaving
     from sloth.phases.plan import plan
-    from sloth.runtime.prompts import confirm
+    from sloth.runtime.confirmation import confirm
 
     going = plan(change.loaded.spec, mark_leaving(context.record, names)).remove
     context.run(check_quorum_without(context.tools, names), context.cluster(as_recorded=True))
     loss = check_loss(context, [lease.name for lease in going], allowed=lose_volumes)
     if not yes:
-        confirm(f"{loss.text}These nodes will be drained and deleted: {', '.join(names)} ({'; '.join(change.notes)}). Continue?")
+        confirm(
+            context.options.user,
+            f"{loss.text}These nodes will be drained and deleted: {', '.join(names)} ({'; '.join(change.notes)}). Continue?",
+        )
     context.run([MarkLeaving(tuple(names))], context.cluster(as_recorded=True))
     _write(context, change)
     return names

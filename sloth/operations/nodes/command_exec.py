@@ -61,11 +61,10 @@ def run_everywhere(
     from sloth.phases.looks import connect_phases
     from sloth.phases.run_command import RunCommand
     from sloth.runtime.context import run_context
-    from sloth.runtime.prompts import say
     from sloth.runtime.spec import known_spec
 
     if _given_input():
-        say("standard input is not passed on; for one node: sloth ssh NODE -- CMD < FILE")
+        options.user.notify("standard input is not passed on; for one node: sloth ssh NODE -- CMD < FILE")
     with run_context(options, known_spec(options), "nodes-exec") as context:
         context.adapters.stop.verb = "nodes exec"
         phase = RunCommand(lambda cluster: choose(cluster, *chosen), text, seconds=seconds, width=width)

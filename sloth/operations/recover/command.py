@@ -47,8 +47,8 @@ def recover_cluster(
     """Run the command. Raises SlothError. Never makes decisions that could destroy data."""
     from sloth.cluster.volume_loss import find_loss, lost_earlier, with_advice
     from sloth.phases.volume_guard import refuse_loss
+    from sloth.runtime.confirmation import confirm
     from sloth.runtime.context import run_context
-    from sloth.runtime.prompts import confirm
     from sloth.runtime.spec import known_spec
 
     loaded = known_spec(options)
@@ -64,7 +64,9 @@ def recover_cluster(
         if not lose_volumes:
             refuse_loss(loss.volumes)
         if not yes:
-            confirm(f"{_listed(found)}\n{loss.text}{len(plan)} of {len(found)} problems can be repaired now. Continue?")
+            confirm(
+                options.user, f"{_listed(found)}\n{loss.text}{len(plan)} of {len(found)} problems can be repaired now. Continue?"
+            )
         lost = _cure(context, plan, lose_volumes=lose_volumes)
         lost += lost_earlier(context, before, lost)
         left = _diagnosis(context)

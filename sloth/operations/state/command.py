@@ -167,7 +167,7 @@ def compare(options: Options, old: int, new: int) -> Outcome:
 def export_record(options: Options, file: Path, revision: int, *, reveal: bool, yes: bool) -> Outcome:
     """Export a record. Raises SlothError."""
     from sloth.operations.state.record_file import in_plain, write_export
-    from sloth.runtime.prompts import confirm
+    from sloth.runtime.confirmation import confirm
     from sloth.runtime.spec import cluster_name, state_of
 
     name = cluster_name(options)
@@ -177,7 +177,7 @@ def export_record(options: Options, file: Path, revision: int, *, reveal: bool, 
     if reveal:
         record = state.revision(revision)
         if not yes:
-            confirm(f"{file} will contain every key of {name} in plain text. Write it?")
+            confirm(options.user, f"{file} will contain every key of {name} in plain text. Write it?")
         write_export(file, in_plain(record))
     else:
         write_export(file, state.sealed(revision))
@@ -208,16 +208,19 @@ def _have_backup_key(state: StoredState, name: str) -> None:
 def import_record(options: Options, file: Path, *, yes: bool) -> Outcome:
     """Import a record. Raises SlothError."""
     from sloth.operations.state.record_file import read_export
-    from sloth.runtime.prompts import confirm
+    from sloth.runtime.confirmation import confirm
     from sloth.runtime.spec import cluster_name, state_of
 
     name = cluster_name(options)
     state = state_of(options, name)
     record = read_export(file, state, name)
     there = state.versions()
-    warnings = _forgotten(state, record)
+    warnings = _forgotten(options, state, record)
     if there and not yes:
-        confirm(f"Replace revision {there[0].revision} of the record of {name} with revision {record.revision} from {file}?")
+        confirm(
+            options.user,
+            f"Replace revision {there[0].revision} of the record of {name} with revision {record.revision} from {file}?",
+        )
     with _locked(state, "state import"):
         saved = state.restore(record)
     data = {"cluster": name, "revision": saved.revision, "from": record.revision}
@@ -251,15 +254,15 @@ def import_backup_keys(options: Options, file: Path) -> Outcome:
 
 def roll_back(options: Options, revision: int, *, yes: bool) -> Outcome:
     """Restore an older revision. Raises SlothError."""
-    from sloth.runtime.prompts import confirm
+    from sloth.runtime.confirmation import confirm
     from sloth.runtime.spec import cluster_name, state_of
 
     name = cluster_name(options)
     state = state_of(options, name)
     record = state.revision(revision)
-    warnings = _forgotten(state, record)
+    warnings = _forgotten(options, state, record)
     if not yes:
-        confirm(f"Restore revision {revision} of the record of {name}? Machines and nodes are not changed.")
+        confirm(options.user, f"Restore revision {revision} of the record of {name}? Machines and nodes are not changed.")
     with _locked(state, "state rollback"):
         saved = state.restore(record)
     data = {"cluster": name, "revision": saved.revision, "from": revision}
@@ -267,10 +270,9 @@ def roll_back(options: Options, revision: int, *, yes: bool) -> Outcome:
     return Outcome("StateRollback", data=data, text=text, warnings=warnings)
 
 
-def _forgotten(state: StoredState, record: Record) -> tuple[str, ...]:
+def _forgotten(options: Options, state: StoredState, record: Record) -> tuple[str, ...]:
     """Warning about nodes whose host keys are in the current record but not in this one."""
     from sloth.errors import StateError
-    from sloth.runtime.prompts import say
 
     try:
         now = state.load()
@@ -281,7 +283,7 @@ def _forgotten(state: StoredState, record: Record) -> tuple[str, ...]:
     if not lost:
         return ()
     text = f"this record does not contain the host keys of {', '.join(lost)}: sloth will refuse to log in there"
-    say(text)
+    options.user.notify(text)
     return (text,)
 
 

@@ -87,7 +87,6 @@ def _ask_nodes(options: Options, loaded: Loaded, lines: int) -> tuple[list[Comma
     from sloth.phases.looks import connect_phases
     from sloth.phases.run_command import RunCommand
     from sloth.runtime.context import run_context
-    from sloth.runtime.prompts import say
 
     phase = RunCommand(lambda cluster: cluster.nodes, "", seconds=120.0)
     health = ""
@@ -107,7 +106,7 @@ def _ask_nodes(options: Options, loaded: Loaded, lines: int) -> tuple[list[Comma
         silent = [said.node for said in phase.said if said.error]
         trouble = f"not reached: {', '.join(silent)}" if silent else ""
     if trouble:
-        say(trouble)
+        options.user.notify(trouble)
     return phase.said, health, (trouble,) if trouble else ()
 
 

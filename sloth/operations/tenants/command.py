@@ -102,14 +102,14 @@ def create_tenant(options: Options, name: str, file: Path | None, flags: Mapping
     """Run the command. Raises SlothError."""
     from sloth.operations.tenants import live, table
     from sloth.operations.tenants.spec import tenant
-    from sloth.runtime.prompts import confirm
+    from sloth.runtime.confirmation import confirm
 
     wanted = tenant(name, file, flags)
     with _client(options) as client:
         plan = live.compare(client, wanted)
         going = live.changes(plan)
         if going and plan.plan.before and not yes:
-            confirm(f"{table.lines(going)}\nChange the tenant {name}?")
+            confirm(options.user, f"{table.lines(going)}\nChange the tenant {name}?")
         if going:
             client.manifests.apply(plan)
     text = f"{name}: {table.counted(going)}" if going else f"{name}: nothing to change"
@@ -137,13 +137,13 @@ def show_tenant(options: Options, name: str) -> Outcome:
 def delete_tenant(options: Options, name: str, *, yes: bool) -> Outcome:
     """Run the command. Raises SlothError."""
     from sloth.operations.tenants import live, table
-    from sloth.runtime.prompts import confirm
+    from sloth.runtime.confirmation import confirm
 
     with _client(options) as client:
         live.existing(client, name)
         lost = live.losses(client, name)
         if not yes:
-            confirm(f"{table.lost(lost)}\nDelete the tenant {name} and all this?")
+            confirm(options.user, f"{table.lost(lost)}\nDelete the tenant {name} and all this?")
         live.delete(client, name)
     return Outcome("TenantDeleted", data={"name": name, "lost": lost}, text=f"{name}: deleted")
 

@@ -177,17 +177,17 @@ def _agree(context: RunContext, wanted: str, how: Pace) -> None:
     """Check, show the plan, and ask. Raises UsageError after a no, and KubernetesError if something blocks."""
     from sloth.operations.upgrade.flow import plan_phases
     from sloth.operations.upgrade.phase_begin import check, refuse
-    from sloth.runtime.prompts import confirm, need_terminal, say
+    from sloth.runtime.confirmation import confirm, require_answers
 
     question = f"Upgrade {context.loaded.spec.name} from {context.record.kubernetes_version} to {wanted}?"
-    need_terminal(question)
+    require_answers(context.options.user, question)
     cluster = context.run(plan_phases(context.tools), _towards(context, wanted))
     refuse([each for each in check(context.tools.distribution, cluster, time.time()) if each.level == "blocks"], wanted)
     order = _plan(cluster, how)["order"]
-    say(
+    context.options.user.notify(
         "\n".join(["control planes one by one: " + ", ".join(order[0]), *(f"workers: {', '.join(group)}" for group in order[1:])])
     )
-    confirm(question)
+    confirm(context.options.user, question)
 
 
 def _plan(cluster: Cluster, how: Pace) -> dict[str, Any]:

@@ -6,12 +6,11 @@ import signal
 import pytest
 
 from sloth import registry
-from sloth.runtime import prompts
+from tests.answers import answer_questions
 from tests.unit.app.toy import ADMIN, Toy
 from tests.unit.app.world import ToyProvider
 
 SPEC = "sloth.yaml"
-TYPE_NAME = prompts.type_name  # before somebody answers
 
 
 def edited(old, new):
@@ -94,7 +93,7 @@ def test_a_spec_that_cannot_be_written(demo, place, monkeypatch):
 
 def test_a_cluster_whose_name_was_not_typed(demo, monkeypatch):
     with monkeypatch.context() as patch:
-        patch.setattr("sloth.runtime.prompts.type_name", TYPE_NAME)
+        answer_questions(patch, lambda _question: False)
         demo.fails("sloth down", "down/not-confirmed")
     demo.follow("down/not-confirmed", leave=("sloth down",))
     assert not demo.world.living()

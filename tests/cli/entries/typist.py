@@ -12,6 +12,7 @@ from types import MappingProxyType
 
 from typer.testing import CliRunner
 
+from tests.answers import answer_questions
 from tests.e2e.pages import DOCS, commands
 
 PAGE = "troubleshooting.md"
@@ -43,9 +44,7 @@ class Somebody:
     """Types in the current folder, and answers yes."""
 
     def __init__(self, patch):
-        for question in ("need_terminal", "type_name", "type_cluster"):
-            patch.setattr(f"sloth.runtime.prompts.{question}", lambda *_: None)
-        patch.setattr("sloth.runtime.prompts.ask", lambda _question: True)
+        answer_questions(patch)
         self.met, self.read = set(), set()
 
     def type(self, line, *more, stdin=None):

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.errors import ConnectError
 from sloth.phases import volume_guard
-from sloth.runtime import prompts
+from tests.answers import answer_questions
 
 REFUSED = (15, "volumes/would-be-lost")
 
@@ -62,7 +62,7 @@ def test_loss_is_refused_before_any_change_and_allowed_by_the_flag(world, storag
     assert state(world, storage) == before
 
     questions = []
-    monkeypatch.setattr(prompts, "ask", lambda question: questions.append(question) or world.refused.clear() or True)
+    answer_questions(monkeypatch, lambda question: questions.append(question) or world.refused.clear() or True)
     code, document = envelope(*command.split(), "--lose-volumes")
     assert code == 0, document
     assert "claim default/orders on work-2" in questions[0] and "elsewhere" not in questions[0]
@@ -100,7 +100,7 @@ def test_plan_lists_volumes_and_a_saved_one_covers_only_those(world, storage, sl
 
 def test_volume_that_appears_during_the_question_stops_the_drain(world, storage, envelope, monkeypatch):
     lower_count(world)
-    monkeypatch.setattr(prompts, "ask", lambda _: storage.local("orders", "work-2") or True)
+    answer_questions(monkeypatch, lambda _: storage.local("orders", "work-2") or True)
     assert failure(envelope("up")) == REFUSED
     assert not storage.client.get("nodes", "work-2")["spec"].get("unschedulable")
     world.write(workers=2)

@@ -32,6 +32,8 @@ from sloth.operations.backup import command_prune
 from sloth.operations.backup.command_restore import _ask, _choose_restore, _save_present, restore_backup
 from sloth.operations.backup.fetch import download_backup, open_backup, secret_keys
 from sloth.operations.backup.phase_create import CreatedBackup
+from sloth.runtime.prompts import with_terminal
+from tests.answers import answer_questions
 from tests.unit.backup.material import Site, keys
 
 RECORD = with_keys(Record(cluster="shop"), keys())
@@ -51,7 +53,7 @@ def site(tmp_path):
 def here(tmp_path):
     state = SimpleNamespace(save=lambda record: replace(record, revision=record.revision + 1))
     return SimpleNamespace(
-        options=Options(state_dir=tmp_path / "data"),
+        options=with_terminal(Options(state_dir=tmp_path / "data")),
         loaded=SimpleNamespace(spec=ClusterSpec(name="shop")),
         adapters=SimpleNamespace(state=state),
         record=RECORD,
@@ -333,7 +335,7 @@ def pruned(place, monkeypatch):
         monkeypatch.setattr(
             "sloth.operations.backup.command_prune.time", SimpleNamespace(time=lambda: taken_at("shop-20261201T120000Z"))
         )
-        return lambda **how: command_prune.prune_backups(Options(), **{"yes": True, "dry_run": False, **how})
+        return lambda **how: command_prune.prune_backups(with_terminal(Options()), **{"yes": True, "dry_run": False, **how})
 
     return run
 
@@ -359,7 +361,7 @@ def test_prune_leaves_what_some_clock_was_wrong_about(pruned, place):
 
 def test_prune_asks_and_leaves_what_cannot_be_used(pruned, place, monkeypatch):
     asked = []
-    monkeypatch.setattr("sloth.runtime.prompts.confirm", asked.append)
+    answer_questions(monkeypatch, lambda question: asked.append(question) or True)
     run = pruned(DAYS, problems=[DAYS[4]], last=1)
     assert run(yes=False).data["deleted"] == DAYS[:3]
     assert "3 backups" in asked[0]
@@ -418,7 +420,9 @@ def test_present_data_that_cannot_be_read_stops_nothing_and_is_said(place, capsy
         raise KubernetesError("kubernetes/no-server", "nobody answers", hint="sloth status")
 
     tools = SimpleNamespace(login_for=None, distribution=None)
-    here = SimpleNamespace(record=record, tools=tools, attempt=run, cluster=lambda as_recorded: None)
+    here = SimpleNamespace(
+        options=with_terminal(Options()), record=record, tools=tools, attempt=run, cluster=lambda as_recorded: None
+    )
     _save_present(here, place)
     assert "cannot be backed up" in capsys.readouterr().err
     here.record = RECORD  # no member ever: there is nothing to save
@@ -428,18 +432,22 @@ def test_present_data_that_cannot_be_read_stops_nothing_and_is_said(place, capsy
 
 def test_what_is_lost_is_said_and_the_name_must_be_typed(site, place, monkeypatch):
     said = []
-    monkeypatch.setattr("sloth.runtime.prompts.type_cluster", lambda name, text: said.append((name, text)))
+    answer_questions(monkeypatch, lambda question: said.append(question) or True)
     manifest = choose(place, "shop", RECORD, carried(site, place))
     leases = tuple(
         Lease(name=f"control-{n}", pool="control", role="control-plane", provider="p", mesh_address="", pod_cidr="")
         for n in (1, 2)
     )
-    here = SimpleNamespace(record=replace(RECORD, leases=leases), loaded=SimpleNamespace(spec=ClusterSpec(name="shop")))
+    here = SimpleNamespace(
+        options=with_terminal(Options()),
+        record=replace(RECORD, leases=leases),
+        loaded=SimpleNamespace(spec=ClusterSpec(name="shop")),
+    )
     _ask(here, Restoring(name=manifest.name, begun=1, node="control-1"), manifest)
     _ask(here, Restoring(name="control-1", begun=1, node="control-1", survivor=True), None)
-    assert [name for name, _ in said] == ["shop", "shop"]
-    assert "revision 42" in said[0][1]
-    assert "control-2" in said[1][1] and "most members are lost" in said[1][1]
+    assert [question.endswith("(shop):") for question in said] == [True, True]
+    assert "revision 42" in said[0]
+    assert "control-2" in said[1] and "most members are lost" in said[1]
 
 
 def test_up_says_which_new_nodes_know_nothing_of_the_schedule():

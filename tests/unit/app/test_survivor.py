@@ -4,6 +4,7 @@ import pytest
 
 from sloth.errors import KubernetesError, UsageError
 from sloth.operations.backup.command_restore import restore_backup
+from tests.answers import answer_questions
 from tests.unit.app import restore_flow
 from tests.unit.app.test_upgrade import READS
 
@@ -20,11 +21,7 @@ def changed(world, before):
 def test_the_sum_is_said_before_the_name_must_be_typed(world, monkeypatch, capsys):
     asked = []
 
-    def refuse(name, text):
-        asked.append(capsys.readouterr().err)
-        raise UsageError("usage/not-confirmed", "no", hint="x")
-
-    monkeypatch.setattr("sloth.runtime.prompts.type_cluster", refuse)
+    answer_questions(monkeypatch, lambda _question: asked.append(capsys.readouterr().err))
     before = {name: len(host.ran) for name, host in world.living().items()}
     with pytest.raises(UsageError):
         restore_backup(world.options, "", survivor="cp-1", yes=False)
@@ -36,7 +33,7 @@ def test_the_sum_is_said_before_the_name_must_be_typed(world, monkeypatch, capsy
 
 
 def test_it_is_refused_where_etcd_has_its_majority(world, monkeypatch):
-    monkeypatch.setattr("sloth.runtime.prompts.type_cluster", lambda *_: pytest.fail("asked all the same"))
+    answer_questions(monkeypatch, lambda *_: pytest.fail("asked all the same"))
     host = world.host("cp-1")
     host.on(r"(\{ )?.*etcdctl endpoint health .*", lambda *_: '[{"endpoint": "https://10.90.0.1:2379", "health": true}]')
     host.handlers.insert(0, host.handlers.pop())

@@ -29,6 +29,7 @@ from sloth.operations.upgrade.command import apply_upgrade, pace, show_plan
 from sloth.operations.upgrade.flow import Pace, apply
 from sloth.phases.tools import Tools
 from sloth.testing import MemoryState
+from tests.answers import answer_questions
 from tests.unit.app.toy import ADMIN
 from tests.unit.app.toy_api import answered
 from tests.unit.app.toy_upgrade import NEW, NODE, OLD, UpgradableToy
@@ -252,8 +253,7 @@ def test_without_a_cluster_or_a_terminal_nothing_is_begun(tmp_path, world):
 
 def test_on_a_terminal_the_order_is_shown_and_a_no_changes_nothing(world, monkeypatch, capsys):
     answers = iter([False, True])
-    monkeypatch.setattr("sloth.runtime.prompts.need_terminal", lambda question: None)
-    monkeypatch.setattr("sloth.runtime.prompts.ask", lambda question: f"from {OLD} to {NEW}" in question and next(answers))
+    answer_questions(monkeypatch, lambda question: f"from {OLD} to {NEW}" in question and next(answers))
     with pytest.raises(UsageError) as caught:
         upgrade(world, to="1.36", yes=False)
     assert caught.value.code == "usage/not-confirmed" and set(versions(world).values()) == {OLD}

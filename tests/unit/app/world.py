@@ -14,6 +14,7 @@ from sloth.errors import ConnectError
 from sloth.kube import threads
 from sloth.model.options import Options
 from sloth.runtime import api_transport
+from sloth.runtime.prompts import with_terminal
 from sloth.ssh import session as ssh
 from sloth.state.in_files import StateFile
 from sloth.testing import FakeMachines
@@ -88,7 +89,7 @@ class World:
 
     @property
     def options(self) -> Options:
-        return Options(files=(self.spec,), state_dir=self.directory / "data")
+        return with_terminal(Options(files=(self.spec,), state_dir=self.directory / "data"))
 
     @property
     def state(self) -> StateFile:

@@ -12,6 +12,7 @@ import pytest
 
 from sloth.errors import ConnectError
 from sloth.ssh.connect import Patience
+from sloth.ssh.interactive import Streams
 from sloth.ssh.session import interactive
 from tests.unit.ssh.ssh_server import Server
 
@@ -38,7 +39,11 @@ def standing_in(*files):
         yield
 
 
-class Streams:
+def current_streams():
+    return Streams(sys.stdin, sys.stdout, sys.stderr)
+
+
+class Files:
     """Files and a pipe that take the place of this process's standard streams while `run` lasts."""
 
     def __init__(self, tmp_path) -> None:
@@ -48,7 +53,7 @@ class Streams:
 
     def run(self, login, command: str = "") -> int:
         with standing_in(*self.files):
-            return interactive(login, command, SHORT)
+            return interactive(login, command, current_streams(), SHORT)
 
     def type(self, data: bytes) -> None:
         os.write(self.keys, data)
@@ -65,7 +70,7 @@ class Streams:
 
 @pytest.fixture
 def streams(tmp_path):
-    with contextlib.closing(Streams(tmp_path)) as streams:
+    with contextlib.closing(Files(tmp_path)) as streams:
         yield streams
 
 
@@ -130,7 +135,7 @@ def test_a_stream_of_ours_that_nobody_reads_ends_it(server, tmp_path) -> None:
     with contextlib.ExitStack() as stack:
         files = [stack.enter_context(os.fdopen(source)), os.fdopen(write, "w"), stack.enter_context((tmp_path / "err").open("w"))]
         with standing_in(*files), pytest.raises(ConnectError):
-            interactive(server.login(), "yes", SHORT)
+            interactive(server.login(), "yes", current_streams(), SHORT)
         os.close(keys)
         time.sleep(0.1)
         with contextlib.suppress(OSError):
@@ -166,7 +171,7 @@ def test_with_a_terminal_a_pty_is_asked_for_and_sizes_follow(server, terminal) -
     thread = threading.Thread(target=user)
     thread.start()
     with standing_in(*files):
-        assert interactive(server.login(), "", SHORT) == 5
+        assert interactive(server.login(), "", current_streams(), SHORT) == 5
     thread.join()
     assert server.commands[0] == "pty 80x24"
     assert seen == [False], "keys must go to the far end raw"

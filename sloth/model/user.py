@@ -1,0 +1,38 @@
+"""Whoever an operation works for: where its progress goes, and who answers its questions."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from sloth.model.event import EventListener
+
+
+class User:
+    """A user who sees nothing and cannot answer. Commands use `sloth.runtime.prompts.TerminalUser`; a server subclasses it too.
+
+    An operation that needs an answer from such a user changes nothing and raises `usage/no-terminal`, whose detail is the
+    question. The caller can show it, and call the operation again with `yes=True`.
+    """
+
+    @property
+    def can_answer(self) -> bool:
+        return False
+
+    def make_listeners(self) -> list[EventListener]:
+        """Return the listeners for one run, which closes them."""
+        return []
+
+    def notify(self, text: str) -> None:
+        """Show a message that is no event of a run."""
+
+    def warn(self, text: str) -> None:
+        """Show a warning about the spec. An operation may load the spec, and so warn, several times."""
+
+    def ask(self, question: str) -> bool:
+        """Ask for yes or no. Called only if the user can answer."""
+        return False
+
+    def ask_text(self, question: str) -> str:
+        """Ask for a line of text. Called only if the user can answer."""
+        return ""

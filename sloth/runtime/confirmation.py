@@ -1,0 +1,47 @@
+"""Confirmations that operations need from their user before they destroy or interrupt something."""
+
+from __future__ import annotations
+
+from sloth.errors import UsageError
+from sloth.model.user import User
+
+
+def require_answers(user: User, question: str) -> None:
+    """Raise UsageError with the question if nobody can answer it, as in CI."""
+    if not user.can_answer:
+        raise UsageError(
+            "usage/no-terminal",
+            "a confirmation is needed, but there is no terminal: nothing was changed",
+            detail=question,
+            hint="add --yes",
+        )
+
+
+def ask(user: User, question: str) -> bool:
+    """Ask for yes or no. Raises UsageError if nobody can answer."""
+    require_answers(user, question)
+    return user.ask(question)
+
+
+def confirm(user: User, question: str) -> None:
+    """Continue only after a yes. Raises UsageError."""
+    if not ask(user, question):
+        raise UsageError("usage/not-confirmed", "not confirmed: nothing was changed", hint="add --yes")
+
+
+def confirm_data_loss(user: User, cluster: str, text: str) -> None:
+    """Show what will be lost, and continue only after the cluster's name was typed. Raises UsageError."""
+    if not _ask_name(user, cluster, text, "continue"):
+        raise UsageError("usage/not-confirmed", "the cluster's name was not confirmed: nothing was changed", hint="add --yes")
+
+
+def confirm_deletion(user: User, cluster: str, resources: list[str], more: str = "") -> None:
+    """Show what will be deleted, and continue only after the cluster's name was typed. Raises UsageError."""
+    listed = "\n  ".join([f"These {len(resources)} resources of {cluster} will be deleted:", *resources])
+    if not _ask_name(user, cluster, f"{listed}\n{more}" if more else listed, "delete it"):
+        raise UsageError("down/not-confirmed", "the cluster's name was not confirmed: nothing was deleted", hint="sloth down")
+
+
+def _ask_name(user: User, cluster: str, text: str, purpose: str) -> bool:
+    require_answers(user, text)
+    return user.ask_text(f"{text}\nType the cluster's name to {purpose} ({cluster}):") == cluster
