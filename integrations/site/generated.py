@@ -14,8 +14,9 @@ from typer.main import get_command
 
 from sloth.catalogue.folder import catalogue
 from sloth.catalogue.reference import declarations
-from sloth.cli.kube.arguments import VERBS, Parser
+from sloth.cli.kube.arguments import VERBS
 from sloth.cli.kube.help import help_of, overview
+from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app
 from tools.release.manual import list_commands
 

@@ -14,7 +14,6 @@ from sloth.catalogue.autoscaler import connection
 from sloth.catalogue.clouds import cloud_facts, with_one_default
 from sloth.catalogue.folder import STAGES, Addon, Release, addon, addon_of, catalogue
 from sloth.catalogue.live import SPACE, Installation
-from sloth.catalogue.patches import patched
 from sloth.catalogue.render import Scope, filled, in_namespace, labelled, render, restarting, scope_of, with_images
 from sloth.contracts.secret_ref import resolve
 from sloth.errors import KubernetesError
@@ -68,6 +67,8 @@ class Chosen:
         `secrets`: resolve references to secrets, else they are `***`. `key`: for digests of them. `chart` renders upstream's
         chart; without it, its objects are left out. Raises ConfigError, CredentialsError.
         """
+        from sloth.catalogue.patches import patched  # loads sloth.kube, which `sloth validate` does without
+
         images = {each.name: each.ref for each in delivery.artifacts if each.kind == "image"}
         hidden = {name: self._secret(name, reveal=secrets) for name in self.addon.secrets()}
         cluster = {**cloud_facts(self.spec), **self.cluster, **connection(self.spec, key if secrets else "")}
@@ -85,6 +86,8 @@ class Chosen:
 
         @cache
         def objects(client: Client) -> Sequence[dict[str, Any]]:
+            from sloth.catalogue.patches import patched  # loads sloth.kube, which `sloth validate` does without
+
             if not self.spec.external:
                 return self.objects(delivery, key=key, secrets=True, chart=lambda addon_spec: render_external(addon_spec, client))
             own = [labelled(item, self.name) for item in render_external(self.spec, client)]

@@ -22,7 +22,7 @@ class Root(TyperGroup):
         try:
             return super().resolve_command(ctx, args)
         except UsageError as error:
-            from sloth.cli.kube.command import find
+            from sloth.cli.kube.lookup import find
 
             found = _ELSEWHERE.get(args[0]) or (f"kube {args[0]}" if find(args[:1])[0] else "")
             if found:

@@ -10,7 +10,7 @@ from sloth.config.assemble import Schema, core, own_pool_fields
 from sloth.config.formats import host_key
 from sloth.config.references import read_certificates, read_proxy_url
 from sloth.contracts.secret_ref import resolve
-from sloth.model.durations import seconds
+from sloth.model.durations import parse_duration
 from sloth.model.secret import Reference
 from sloth.model.spec import (
     AccessSpec,
@@ -97,7 +97,7 @@ def _pool(document: Schema, given: Mapping[str, Any]) -> PoolSpec:
         labels=dict(given["labels"]),
         taints=tuple(given["taints"]),
         kubelet=copy.deepcopy(given["kubelet"]),
-        drain_timeout=float(seconds(given["disruption"]["drainTimeout"])),
+        drain_timeout=parse_duration(given["disruption"]["drainTimeout"]),
         max_unavailable=given["disruption"]["maxUnavailable"],
         hosts=tuple(_host(host) for host in given.get("hosts", ())),
         options={name: copy.deepcopy(value) for name, value in given.items() if name in own},

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any, TypeAlias
 
 from sloth.config.problem import Finding, advice, format_value, nearest, one_of
-from sloth.config.rules.secrets import is_secret_field
+from sloth.config.secret_names import is_secret_field
 from sloth.config.tree import Path, Places, show_path
 from sloth.contracts.secret_ref import FORMS
 from sloth.errors import ConfigError

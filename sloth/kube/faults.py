@@ -13,7 +13,6 @@ from typing import Any
 import msgspec
 
 from sloth.errors import KubernetesError
-from sloth.kube.wire import Answer, Request
 
 _SAID = re.compile(r"(get|list|watch|create|replace|patch|apply|delete|log of) ([a-z][\w.-]*)(?= |$)")  # Resource.words
 _MUCH = 600  # characters of a body that is no Status
@@ -83,13 +82,8 @@ _BY_STATUS = {
 _SERVER = _Case("kube/server", "the API server failed", "sloth status")
 
 
-def fault(answer: Answer, request: Request) -> ApiError:
-    """The failure that an answer of 400 and above means."""
-    return fault_of(_status_object(answer.body), answer.status, request.said(), answer.body)
-
-
 def fault_of(status: dict[str, Any], http: int, what: str, body: bytes = b"") -> ApiError:
-    """The same from a Status object, as watches send it within an answer of 200."""
+    """The failure that a Status object means. Watches send one within an answer of 200."""
     http = int(status.get("code") or http)
     reason = str(status.get("reason") or _BY_STATUS.get(http, ""))
     message = str(status.get("message") or body[:_MUCH].decode(errors="replace").strip() or f"HTTP {http}")
@@ -127,7 +121,8 @@ def _typed(hint: str, what: str) -> str:
     return hint.replace("VERB", verb).replace("KIND", found[2])
 
 
-def _status_object(body: bytes) -> dict[str, Any]:
+def status_object(body: bytes) -> dict[str, Any]:
+    """The Status object in a body; empty if it has none."""
     try:
         found = msgspec.json.decode(body)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):

@@ -11,7 +11,7 @@ import httpx2
 
 from sloth import __version__
 from sloth.kube.connection import Connection
-from sloth.kube.kubeconfig import broken
+from sloth.kube.kubeconfig_fields import broken
 from sloth.kube.proxies import proxy_url
 from sloth.kube.route import shut
 from sloth.kube.tls import context

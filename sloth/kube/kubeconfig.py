@@ -7,8 +7,6 @@ relative paths are relative to the file that has them; `*-data` wins over its fi
 
 from __future__ import annotations
 
-import base64
-import binascii
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -19,8 +17,10 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from sloth.errors import KubernetesError, UsageError
+from sloth.errors import UsageError
 from sloth.kube.connection import Connection
+from sloth.kube.kubeconfig_fields import broken, content_of
+from sloth.kube.kubeconfig_users import with_more
 from sloth.model.secret import Secret
 
 _INNER = {"clusters": "cluster", "users": "user", "contexts": "context"}
@@ -220,13 +220,6 @@ def _absolute(body: dict[str, Any], folder: Path) -> dict[str, Any]:
     return found
 
 
-def broken(name: str, why: str) -> KubernetesError:
-    """A kubeconfig that cannot be used. `why` quotes nothing of it but names."""
-    return KubernetesError(
-        "kube/config-broken", f"the kubeconfig {name} is not usable", detail=why, hint="sloth kubeconfig --merge"
-    )
-
-
 def connection_of(name: str, cluster: Mapping[str, Any], user: Mapping[str, Any], namespace: str) -> Connection:
     """One cluster and one user. Reads the files that both name, and checks both. Raises KubernetesError."""
     wrong = [key for key, value in (*cluster.items(), *user.items()) if key in _TEXTS and not isinstance(value, str | None)]
@@ -256,8 +249,6 @@ def connection_of(name: str, cluster: Mapping[str, Any], user: Mapping[str, Any]
         name=name,
     )
     if user.get("exec") or user.get("auth-provider") or user.get("as"):
-        from sloth.kube.kubeconfig_users import with_more
-
         return with_more(found, cluster, user)
     return found
 
@@ -272,19 +263,3 @@ def _server(cluster: Mapping[str, Any], name: str) -> str:
     if scheme.lower() not in ("https", "http") or not rest or not server.isprintable():
         raise broken(name, f"`server` is not a URL: {server!r}" if server else "its cluster has no `server`")
     return f"{scheme.lower()}://{rest}"
-
-
-def content_of(body: Mapping[str, Any], key: str, name: str) -> bytes:
-    """What a field holds, in base64 beside it or in the file that it names. Raises KubernetesError."""
-    data, path = body.get(f"{key}-data"), body.get(key)
-    if data:
-        try:
-            return base64.b64decode("".join(data.split()), validate=True)
-        except (binascii.Error, ValueError):
-            raise broken(name, f"`{key}-data` is not base64") from None
-    if not path:
-        return b""
-    try:
-        return Path(path).read_bytes()
-    except OSError as error:
-        raise broken(name, f"`{key}` cannot be read: {error}") from error

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Any, cast
 
 from sloth.kube.connection import Connection, ExecPlugin, Impersonation, Interactive, Oidc
-from sloth.kube.kubeconfig import broken, content_of
+from sloth.kube.kubeconfig_fields import broken, content_of
 from sloth.model.secret import Secret
 
 _PLUGIN_VERSIONS = ("client.authentication.k8s.io/v1", "client.authentication.k8s.io/v1beta1")

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import unquote, urlsplit
 
 from sloth.kube.connection import Connection
+from sloth.kube.kubeconfig_fields import broken
 
 if TYPE_CHECKING:
     import socket
@@ -31,7 +32,6 @@ def proxy_of(connection: Connection) -> Proxy | None:
     import base64
     from functools import partial
 
-    from sloth.kube.kubeconfig import broken
     from sloth.kube.tls_proxy import dial
 
     try:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from sloth.errors import CredentialsError
 from sloth.kube.connection import Connection
-from sloth.kube.kubeconfig import broken
+from sloth.kube.kubeconfig_fields import broken
 from sloth.kube.pem import certificates, each_certificate, locked, private_key
 from sloth.model.secret import Secret
 

@@ -42,6 +42,7 @@ class Sources:
         return bool(self.files or self.kustomize or self.charts)
 
     def read(self) -> list[Text]:
+        """Return the texts of all sources. Raises SlothError."""
         if not self.named:
             raise UsageError("kube/no-file", "nothing to apply", hint="--filename FILE")
         web = [name for name in self.files if _web(name)]

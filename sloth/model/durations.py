@@ -1,16 +1,21 @@
-"""Durations as people write them."""
+"""Durations as people write them, in the spec and on every command line: Go's grammar, with days and plain seconds."""
 
 from __future__ import annotations
 
 import re
 
-_DURATION = re.compile(r"(?:(\d{1,3})h)?(?:(\d{1,3})m)?(?:(\d{1,5})s)?\Z")
+_UNITS = {"ns": 1e-9, "us": 1e-6, "\u00b5s": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
+_NUMBER = r"[0-9]+(?:\.[0-9]*)?|\.[0-9]+"
+_PART = re.compile(rf"({_NUMBER})({'|'.join(_UNITS)})")
+_DURATION = re.compile(rf"(?:{_PART.pattern})+")
+_LONGEST = 2**63 / 1e9  # 292 years: Go's limit, and that of Python's timeouts
 
 
-def seconds(duration: str) -> int:
-    """Parse a duration such as `30s`, `1m` or `1h30m` to seconds. Raises ValueError."""
-    found = _DURATION.match(duration)
-    if not found or not any(found.groups()):
-        raise ValueError(f"invalid duration {duration!r}")
-    hours, minutes, rest = (int(part or 0) for part in found.groups())
-    return hours * 3600 + minutes * 60 + rest
+def parse_duration(text: str) -> float:
+    """Return the seconds of `90`, `1.5s`, `5m`, `1h30m` or `2d`. Raises ValueError."""
+    with_unit = f"{text}s" if re.fullmatch(_NUMBER, text) else text
+    if _DURATION.fullmatch(with_unit):
+        seconds = sum(float(number) * _UNITS[unit] for number, unit in _PART.findall(with_unit))
+        if seconds < _LONGEST:
+            return seconds
+    raise ValueError(f"invalid duration {text!r}")

@@ -92,23 +92,20 @@ def empty(nodes: Mapping[str, Rules], why: str, then: str, client: Client, say: 
     `say` reports temporary refusals; `then` is the command to repeat after a failure. Raises KubernetesError, UsageError and
     ApiError for the first node that could not be drained.
     """
-    from sloth.kube._sync.control_plane import wait_leaders, wait_ready
-    from sloth.kube._sync.drain import hold
     from sloth.kube.threads import outcomes
 
-    wait_ready(client)
+    client.maintenance.wait_for_api()
     if why:
-        _all_well(nodes, outcomes([partial(hold, client, name, why) for name in nodes], SlothError), then)
-    wait_leaders(client)
+        _all_well(nodes, outcomes([partial(client.maintenance.hold, name, why) for name in nodes], SlothError), then)
+    client.maintenance.wait_for_leaders()
     _all_well(nodes, outcomes([partial(_drained, client, name, how, say) for name, how in nodes.items()], SlothError), then)
     return True
 
 
 def _drained(client: Client, name: str, how: Rules, say: Callable[[str], None]) -> None:
-    from sloth.kube._sync.drain import drain
 
     try:
-        drain(client, name, how, refused=say)
+        client.maintenance.drain(name, how, refused=say)
     except SlothError as error:
         if error.code != "kube/not-found":
             raise

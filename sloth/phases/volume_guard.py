@@ -83,14 +83,13 @@ def find_volumes(
 
 
 def _list(recorded: Collection[str], patient: bool, client: Client, _say: object) -> list[Volume]:
-    from sloth.kube._sync.control_plane import wait_ready
     from sloth.kube.retry import Policy
 
     if patient:
-        wait_ready(client)
+        client.maintenance.wait_for_api()
     else:
         client.transport.policy = Policy(attempts=2)
-        wait_ready(client, seconds=0)  # fails at once where a list would wait for etcd
+        client.maintenance.wait_for_api(seconds=0)  # fails at once where a list would wait for etcd
     return list_volumes(client, recorded)
 
 

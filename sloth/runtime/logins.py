@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import secrets
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sloth import registry
 from sloth.contracts.provider import LoginOptions
@@ -13,9 +12,6 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.phases.connect import accepted_host_keys
-
-if TYPE_CHECKING:
-    pass
 
 
 def make_seed() -> Secret:

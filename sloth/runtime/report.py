@@ -3,13 +3,9 @@
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING
 
 from sloth.errors import InternalError, Interrupted, ManyErrors, SlothError
 from sloth.model.options import Options
-
-if TYPE_CHECKING:
-    pass
 
 
 def report(error: BaseException, options: Options) -> int:

@@ -6,14 +6,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING
 
 from sloth.engine.shell import upload_check
 from sloth.model.step import Result, Step, Upload
-
-if TYPE_CHECKING:
-    pass
-
 
 _ABSENT = "sloth:absent"
 

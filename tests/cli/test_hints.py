@@ -11,9 +11,10 @@ from typer._click.exceptions import UsageError
 from typer.main import get_command
 
 from sloth import errors
-from sloth.cli.kube.arguments import VERBS, Parser
-from sloth.cli.kube.command import find
+from sloth.cli.kube.arguments import VERBS
 from sloth.cli.kube.help import overview
+from sloth.cli.kube.lookup import find
+from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app
 from sloth.hints import on_node, with_cluster, with_options
 from sloth.model.options import Options

@@ -10,8 +10,9 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from sloth.cli.kube.arguments import VERBS, Parser
-from sloth.cli.kube.command import find, load
+from sloth.cli.kube.arguments import VERBS
+from sloth.cli.kube.lookup import find, load
+from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app
 from sloth.errors import UsageError
 
@@ -141,8 +142,8 @@ def test_completion(words, offered):
 @pytest.mark.parametrize("line", ["get pods", "logs web", "rollout status deploy/web"])
 def test_the_command_line_loads_no_typer_and_no_http_library(line):
     code = (
-        "import sys\nimport sloth.cli.entry\nfrom sloth.cli.kube.arguments import VERBS, Parser\n"
-        "from sloth.cli.kube.command import find\n"
+        "import sys\nimport sloth.cli.entry\nfrom sloth.cli.kube.arguments import VERBS\n"
+        "from sloth.cli.kube.command import Parser, find\n"
         f"name, rest = find({line.split()!r})\nParser(VERBS[name]).read(rest, print)\n"
         "import sloth.kube.client, sloth.runtime.run_command\n"
         "heavy = {'typer', 'pydantic', 'rich', 'httpx2', 'anyio', 'asyncio', 'jsonschema', 'subprocess', 'tempfile'}\n"

@@ -12,8 +12,10 @@ from collections.abc import Iterator
 
 from sloth import kube
 from sloth.kube import AsyncClient, AsyncInformer, Client, Informer
+from sloth.kube._async.maintenance import AsyncMaintenance
 from sloth.kube._async.manifests import AsyncManifests
 from sloth.kube._async.rollout import AsyncRollout
+from sloth.kube._sync.maintenance import Maintenance
 from sloth.kube._sync.manifests import Manifests
 from sloth.kube._sync.rollout import Rollout
 from sloth.kube.api import Page, Select
@@ -53,12 +55,13 @@ PAIRS = (
     (Client, AsyncClient),
     (Rollout, AsyncRollout),
     (Manifests, AsyncManifests),
+    (Maintenance, AsyncMaintenance),
     (Informer, AsyncInformer),
     (Subscription, AsyncSubscription),
     (Process, AsyncProcess),
     (Tunnel, AsyncTunnel),
 )
-TITLES = {Rollout: "client.rollout", Manifests: "client.manifests"}
+TITLES = {Rollout: "client.rollout", Manifests: "client.manifests", Maintenance: "client.maintenance"}
 DATA = (
     Connection, Impersonation, ExecPlugin, Oidc, Policy, ApiError, Resource, Select, Page, Event, LogLine, Proposal, Done, Store,
     Clients,

@@ -5,15 +5,18 @@ import asyncio
 import pytest
 
 from sloth.kube import AsyncClient, AsyncInformer, Client, Informer
+from sloth.kube._async.maintenance import AsyncMaintenance
 from sloth.kube._async.manifests import AsyncManifests
 from sloth.kube._async.rollout import AsyncRollout
+from sloth.kube._sync.maintenance import Maintenance
 from sloth.kube._sync.manifests import Manifests
 from sloth.kube._sync.rollout import Rollout
 from tests.kube import examples
 from tests.kube.conftest import QUICK
 from tests.kube.world import PlainSeal, world
 
-SYNC, ASYNC = (Client, Rollout, Manifests, Informer), (AsyncClient, AsyncRollout, AsyncManifests, AsyncInformer)
+SYNC = (Client, Rollout, Manifests, Maintenance, Informer)
+ASYNC = (AsyncClient, AsyncRollout, AsyncManifests, AsyncMaintenance, AsyncInformer)
 WHOLE = (Client, AsyncClient, Informer, AsyncInformer)  # of the others their methods say all
 CASES = [
     pytest.param(kind, name, text, id=f"{kind.__name__}.{name}")

@@ -2,8 +2,9 @@
 
 from functools import cache
 
-from sloth.cli.kube.arguments import VERBS, Parser
-from sloth.cli.kube.command import load
+from sloth.cli.kube.arguments import VERBS
+from sloth.cli.kube.lookup import load
+from sloth.cli.kube.parser import Parser
 
 
 @cache

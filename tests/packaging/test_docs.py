@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 
 from sloth import errors
-from sloth.cli.kube.arguments import VERBS, Parser
-from sloth.cli.kube.command import find
+from sloth.cli.kube.arguments import VERBS
+from sloth.cli.kube.lookup import find
+from sloth.cli.kube.parser import Parser
 from sloth.config.check import schema
 from tests.contract.test_error_codes import ENTRY, FAMILIES
 

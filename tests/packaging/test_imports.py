@@ -10,6 +10,7 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 CODE = ("sloth/", "providers/", "distributions/", "addons/", "templates/", "pyproject.toml")
 DOWN, PLUGINS, APART = "imports go down only", "plugins use the one door", "operations do not use each other"
+CYCLES, METHODS = "no cycles", "the client is used through its methods"
 PLANTED = [  # file, line, contract that it breaks
     ("providers/local/docker.py", "from sloth.engine import drive", PLUGINS),
     ("distributions/kubeadm/text.py", "from sloth.ssh import session", PLUGINS),
@@ -17,6 +18,8 @@ PLANTED = [  # file, line, contract that it breaks
     ("sloth/cluster/up.py", "from sloth.operations.backup import flow", DOWN),
     ("sloth/files/paths.py", "from sloth.terminal import streams", DOWN),
     ("sloth/model/node.py", "from sloth import registry", DOWN),
+    ("sloth/kube/faults.py", "from sloth.kube import wire", CYCLES),
+    ("sloth/phases/drain.py", "from sloth.kube._sync import drain", METHODS),
     ("sloth/operations/upgrade/flow.py", "from sloth.operations.backup import flow", APART),
 ]
 
@@ -45,7 +48,7 @@ def lint(tree):
 def test_the_contracts_hold(tree):
     code, output = lint(tree)
     assert code == 0, output
-    for contract in (DOWN, APART, PLUGINS, "providers do not know each other"):
+    for contract in (DOWN, APART, PLUGINS, CYCLES, METHODS, "providers do not know each other"):
         assert f"{contract} KEPT" in output
 
 

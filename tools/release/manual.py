@@ -11,8 +11,9 @@ from typer._completion_shared import get_completion_script
 from typer.main import get_command
 
 from sloth import __version__
-from sloth.cli.kube.arguments import VERBS, Parser
+from sloth.cli.kube.arguments import VERBS
 from sloth.cli.kube.help import help_of, overview
+from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app
 
 SHELLS = {

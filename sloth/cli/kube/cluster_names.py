@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import msgspec
 
-from sloth.cli.kube.target import Clusters, KubeTarget, vault
+from sloth.cli.kube.target import Clusters, KubeTarget
 from sloth.errors import UsageError
 
 
@@ -16,31 +16,14 @@ def names_of(target: KubeTarget, clusters: Clusters) -> list[str]:
         raise UsageError(
             "kube/which-clusters", "--clusters does not go with --context or --cluster", hint="leave --context and --cluster out"
         )
-    found = _known(target) if clusters.every else [name.strip() for name in clusters.names.split(",") if name.strip()]
+    named = [name.strip() for name in clusters.names.split(",") if name.strip()]
+    found = target.fleet.list_names(target.kubeconfig) if clusters.every else named
     if not found:
         raise UsageError("kube/which-clusters", "no known clusters", hint="--clusters NAME,NAME or --kubeconfig FILE")
     return list(dict.fromkeys(found))
 
 
-def _known(target: KubeTarget) -> list[str]:
-    from sloth.kube import kubeconfig
-
-    ours = [] if target.kubeconfig else [*_of_sloth(target), *_kept(target)]
-    return ours or list(kubeconfig.load(target.kubeconfig).contexts)
-
-
-def _of_sloth(target: KubeTarget) -> list[str]:
-    from sloth.runtime.spec import known_clusters
-
-    return target.shared("known clusters", lambda: known_clusters(target.options))
-
-
-def _kept(target: KubeTarget) -> list[str]:
-    return target.shared("kept clusters", lambda: vault(target.options).names())
-
-
 def place(target: KubeTarget, name: str) -> KubeTarget:
     """The target for one name: a cluster made by sloth, else a stored one, else a context of the kubeconfig."""
-    if not target.kubeconfig and (name in _of_sloth(target) or name in _kept(target)):
-        return msgspec.structs.replace(target, options=replace(target.options, cluster=name))
-    return msgspec.structs.replace(target, context=name)
+    selected = target.fleet.select(name, target.kubeconfig)
+    return msgspec.structs.replace(target, options=replace(target.options, cluster=selected.cluster), context=selected.context)

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Callable, Sequence
 from functools import partial
-from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
-from sloth.cli.kube import verbs
-from sloth.cli.kube.arguments import GROUPS, VERBS, Parser
+from sloth.cli.kube.arguments import VERBS
+from sloth.cli.kube.help import help_of, no_verb
+from sloth.cli.kube.hints import guide
+from sloth.cli.kube.lookup import find
+from sloth.cli.kube.parser import Parser
 from sloth.cli.kube.target import Clusters, Common, KubeTarget
 from sloth.errors import ManyErrors, SlothError, UsageError
 from sloth.model.options import Options, Outcome
@@ -26,8 +27,6 @@ def run(words: Sequence[str]) -> int:
     try:
         name, rest = find(words)
         if name not in VERBS:
-            from sloth.cli.kube.help import no_verb
-
             return no_verb(name, rest)
         parser = Parser(VERBS[name])
         values = parser.read(rest, say)
@@ -36,45 +35,12 @@ def run(words: Sequence[str]) -> int:
 
         return report(error, Options(no_color="--no-color" in words))
     if values is None:
-        from sloth.cli.kube.help import help_of
-
         sys.stdout.write(help_of(parser))
         return 0
     common = msgspec.structs.asdict(Common(**parser.bound(Common, values)))
     target = KubeTarget(with_terminal(Options(**common)), **parser.bound(KubeTarget, values))
     work = partial(_run_verb, parser, values, target)
     return execute(target.options, partial(_with_metrics, target, target.metrics, work) if target.metrics else work)
-
-
-def find(words: Sequence[str]) -> tuple[str, list[str]]:
-    """The longest name of a verb, or of a group of them, that the words begin with; and the other words."""
-    name, rest = "", [*words]
-    while rest:
-        first, *others = rest
-        if first.startswith("-") or first == "auth" or name in GROUPS:  # kubectl has more ways to say it
-            from sloth.cli.kube.kubectl_words import SHORT, verb_first
-
-            first, *others = verb_first(rest)
-            first = SHORT.get(f"{name} {first}", first)
-        if not name and not first.startswith("-"):
-            load(first)
-        longer = f"{name} {first}".strip()
-        if not first or not any(each == longer or each.startswith(f"{longer} ") for each in VERBS):
-            break  # an empty word is the value of an option: --api-group ''
-        name, rest = longer, others
-    return name, rest
-
-
-def load(word: str = "") -> None:
-    """Load the modules that are named after this word; all of them if no verb there begins with it."""
-    names = [name.removesuffix(".py") for name in os.listdir(verbs.__path__[0]) if name.endswith(".py")]
-    own = word.replace("-", "_")
-    for name in names:
-        if own and (name == own or name.startswith(f"{own}_")):
-            import_module(f"{verbs.__name__}.{name}")
-    if not any(each == word or each.startswith(f"{word} ") for each in VERBS):
-        for name in names:
-            import_module(f"{verbs.__name__}.{name}")
 
 
 def _run_verb(parser: Parser, values: dict[str, Any], target: KubeTarget) -> Outcome:
@@ -90,8 +56,6 @@ def _run_verb(parser: Parser, values: dict[str, Any], target: KubeTarget) -> Out
         names = names_of(target, Clusters(**parser.bound(Clusters, values)))
         return everywhere(target, names, lambda each: verb.function(each, **given))
     except (SlothError, ManyErrors) as error:
-        from sloth.cli.kube.hints import guide
-
         guide(target, error)
         raise
 

@@ -1,4 +1,4 @@
-"""Durations on the command line: `90`, `90s`, `5m`, `1h30m`."""
+"""Durations as values of options, with kubectl's special ones: `--timeout=-1s`, `--wait=false`."""
 
 from __future__ import annotations
 
@@ -6,11 +6,10 @@ import re
 from argparse import ArgumentTypeError
 
 from sloth.cli.kube.arguments import Option
+from sloth.model.durations import parse_duration
 
-_SPAN = re.compile(r"(?:\d+(?:\.\d+)?(?:ms|s|m|h|d))+|\d+(?:\.\d+)?")
 WEEK = 7 * 86400.0
 USUAL = 300.0  # seconds, where somebody wants to wait and does not say how long
-_UNITS = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
 
 
 def seconds(given: str | float) -> float:
@@ -18,11 +17,10 @@ def seconds(given: str | float) -> float:
     text = str(given)
     if re.fullmatch(r"-\d+(?:s|m|h)", text):
         return WEEK
-    if not _SPAN.fullmatch(text):
-        raise ArgumentTypeError(f"`{text}` is not a duration; use 90, 90s, 5m or 1h30m")
-    if text[-1].isdigit():
-        return float(text)
-    return sum(float(number) * _UNITS[unit] for number, unit in re.findall(r"([\d.]+)(ms|s|m|h|d)", text))
+    try:
+        return parse_duration(text)
+    except ValueError:
+        raise ArgumentTypeError(f"`{text}` is not a duration; use 90, 90s, 5m or 1h30m") from None
 
 
 def waiting(given: str | float) -> float:

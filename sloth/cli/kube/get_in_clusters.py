@@ -7,7 +7,8 @@ from dataclasses import dataclass, replace
 
 from sloth.cli.kube.cluster_names import names_of, place
 from sloth.cli.kube.multi_cluster import fitted, marked
-from sloth.cli.kube.query import TABLES, Answer, Question, ask, rendered
+from sloth.cli.kube.output import TABLES, renderer
+from sloth.cli.kube.query import Answer, Question, ask, rendered
 from sloth.cli.kube.target import Clusters, KubeTarget
 from sloth.errors import ManyErrors, SlothError, raise_all
 from sloth.kube.plain_table import aligned
@@ -31,8 +32,6 @@ def get_everywhere(target: KubeTarget, clusters: Clusters, question: Question) -
     Raises SlothError if none answered.
     """
     from concurrent.futures import ThreadPoolExecutor
-
-    from sloth.cli.kube.output import renderer
 
     if question.form not in TABLES:
         renderer(question.form)  # a form that is none is said before anything is asked

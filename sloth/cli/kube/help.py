@@ -6,10 +6,11 @@ import argparse
 import sys
 from collections.abc import Sequence
 
-from sloth.cli.kube.arguments import GROUPS, HELP, VERBS, Argument, Parameter, Parser
-from sloth.cli.kube.command import load
+from sloth.cli.kube.arguments import GROUPS, HELP, VERBS, Argument, Parameter
 from sloth.cli.kube.kubectl_words import VERBS as ELSEWHERE
 from sloth.cli.kube.kubectl_words import verb_first
+from sloth.cli.kube.lookup import load
+from sloth.cli.kube.parser import Parser
 from sloth.errors import UsageError
 
 _SECTIONS = {

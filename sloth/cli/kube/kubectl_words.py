@@ -9,9 +9,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 
-from sloth.cli.kube.arguments import DASHES, HELP, Parser
-from sloth.errors import UsageError
-
 # Options that stand before the verb, too, and the words behind them that are their values.
 _SHARED = (
     "-n", "--namespace", "--context", "--kubeconfig", "--cluster", "--as", "--as-group", "--as-uid", "--as-user-extra",
@@ -125,54 +122,6 @@ def instead(name: str) -> str:
     """What to type instead of an option of kubectl that a verb lacks; empty if kubectl does not have it either."""
     name = _LONG.get(name, name)
     return _OPTIONS.get(name, "")
-
-
-def rewritten(words: Sequence[str], parser: Parser, say: Callable[[str], None]) -> list[str] | None:
-    """The words of a verb as argparse takes them: options first, the others behind `--`. None if help is wanted.
-
-    `say` is told what is ignored. Raises UsageError for options that the verb does not have.
-    """
-    unknown: list[str] = []
-    flags, values = {**dict.fromkeys(NEEDLESS, ""), **parser.flags}, parser.values | NEEDLESS_VALUED
-    given, ignored = needed(spelled(words, flags, values, unknown.append), parser.options)
-    for name in ignored:
-        say(f"{name} has no effect here")
-    options, others = _apart(given, parser.values)
-    if set(HELP) & set(options):
-        return None
-    for name in unknown:
-        raise _no_option(name, parser)
-    return [*options, *(["--", *(DASHES if word == "--" else word for word in others)] if others else [])]
-
-
-def _no_option(name: str, parser: Parser) -> UsageError:
-    if text := instead(name):
-        return UsageError(
-            "usage/command-line", f"`{parser.prog}` has no option {name}. Instead: {text}", hint=f"{parser.prog} --help"
-        )
-    from difflib import get_close_matches
-
-    near = get_close_matches(name, parser.options, 1)
-    hint = f"use {near[0]}" if near and name.startswith("--") else f"{parser.prog} --help"
-    return UsageError("usage/command-line", f"`{parser.prog}` has no option {name}", hint=hint)
-
-
-def _apart(words: Sequence[str], values: set[str]) -> tuple[list[str], list[str]]:
-    """Options, each with its value in one word, and all other words."""
-    options: list[str] = []
-    others: list[str] = []
-    rest = iter(words)
-    for word in rest:
-        if word == "--":
-            others += rest
-        elif word in values:
-            value = next(rest, None)
-            options.append(word if value is None else f"{word}={value}")
-        elif word.startswith("-") and word != "-":
-            options.append(word)
-        else:
-            others.append(word)
-    return options, others
 
 
 def needed(words: Sequence[str], known: Collection[str]) -> tuple[list[str], list[str]]:

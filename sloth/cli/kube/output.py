@@ -7,7 +7,6 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sloth.cli.kube.query import TABLES
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
 from sloth.model.options import Options, Outcome
@@ -15,6 +14,8 @@ from sloth.model.options import Options, Outcome
 if TYPE_CHECKING:
     from sloth.kube.workloads.jsonpath import Part
 
+TABLES = ("text", "wide")
+"""Forms that are the server's own tables."""
 PLAIN = (*TABLES, "name", "json", "yaml")
 TEMPLATES = (
     "go-template",

@@ -56,12 +56,9 @@ def planned_objects(plan: Plan, form: str) -> Outcome:
 
 def applied_objects(client: Client, done: Sequence[Entry], form: str) -> Outcome:
     """The objects as they are now. Raises SlothError."""
-    from sloth.kube._sync.plan import look
-
     if form == "name":
         return _objects([(entry, {}) for entry in done], form)
-    targets = [(client.resource(each.resource), each.namespace, each.name) for each in done]
-    found = look(client, targets)
+    found = client.manifests.read_applied(done)
     return _objects([(entry, item) for entry, item in zip(done, found, strict=True) if item], form)
 
 

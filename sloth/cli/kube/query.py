@@ -7,20 +7,17 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from sloth.cli.kube.output import TABLES, exactly, is_exact, renderer
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
 from sloth.kube.api import EVERY, PAGE, Select
 from sloth.kube.plain_table import aligned, cell
 from sloth.kube.resource import EVERYWHERE, Resource
-from sloth.kube.wire import JSON, Object, Request, document
+from sloth.kube.wire import JSON, TABLE, Object, Request, document
 from sloth.model.options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-
-TABLES = ("text", "wide")
-"""Forms that are the server's own tables."""
-TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
 
 
 class Question(msgspec.Struct, frozen=True):
@@ -118,8 +115,6 @@ def rendered(question: Question, items: Sequence[Object], *, single: bool) -> Ou
     """Whole objects in the form that was asked for."""
     if single and not items:
         return Outcome("KubeGet")  # --ignore-not-found
-    from sloth.cli.kube.output import exactly, is_exact, renderer
-
     render = renderer(question.form)
     text = render(items, single, question.head) if render else ""
     return exactly("KubeGet", text) if is_exact(question.form) else Outcome("KubeGet", text=text)
@@ -144,8 +139,6 @@ def print_raw(target: KubeTarget, path: str, beside: Sequence[str] = ()) -> Outc
 def get_objects(target: KubeTarget, question: Question) -> Outcome:
     """The verb without its command line, in one cluster. Raises SlothError."""
     if question.form not in TABLES:
-        from sloth.cli.kube.output import renderer
-
         renderer(question.form)  # a form that is none is said before anything is asked
     with target.client() as client:
         answer = ask(client, question, target)

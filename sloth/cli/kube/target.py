@@ -1,11 +1,10 @@
-"""Which cluster a verb of `sloth kube` works on, and as whom: the options that all verbs share, and the way to a client."""
+"""Which cluster a verb of `sloth kube` works on, and as whom: the options that all verbs share."""
 
 # Without `from __future__ import annotations`: each command reads the options here, and would compile them from strings.
 
 import os
 import threading
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, TypeVar, cast
 
@@ -13,14 +12,17 @@ import msgspec
 
 from sloth.cli.kube.arguments import Option, OptionGroup
 from sloth.cli.kube.durations import seconds
+from sloth.errors import UsageError
+from sloth.kube.connection import Connection, Impersonation
 from sloth.model.options import Options
+from sloth.model.words import printable
+from sloth.runtime.clusters import Fleet, Selection
+from sloth.runtime.confirmation import confirm
+from sloth.runtime.prompts import say
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.kube.connection import Connection
     from sloth.kube.telemetry.metrics import Metrics
-    from sloth.kube.telemetry.observer import Observer
-    from sloth.state.vault import Vault
 
 T = TypeVar("T")
 _CLUSTER = "Cluster"
@@ -102,90 +104,47 @@ class KubeTarget(msgspec.Struct, frozen=True):
     label: str = ""
     once: Once = msgspec.field(default_factory=Once)
 
-    def connection(self) -> "Connection":
-        """By --kubeconfig or --context, else a cluster made by sloth, else the current context. Raises SlothError."""
-        from sloth.kube.kubeconfig import load
+    @property
+    def fleet(self) -> Fleet:
+        """The user's clusters."""
+        return self.shared("fleet", lambda: Fleet(self.options))
 
-        connection = None
-        if self.via_ssh or self.options.cluster or Path("sloth.yaml").is_file():
-            connection = self._of_sloth()
-        if connection is None:
-            connection = load(self.kubeconfig).connection(self.context, namespace=self.namespace)
-        if self.patience:
-            connection = replace(connection, patience=self.patience)
+    def selection(self) -> Selection:
+        """The cluster and user that the options select. Raises UsageError."""
+        acting_as = None
         if self.user:
-            from sloth.kube.connection import Impersonation
+            acting_as = Impersonation(self.user, tuple(self.groups or ()), self.as_uid, _extra(self.as_extra or ()))
+        return Selection(
+            cluster=self.options.cluster,
+            context=self.context,
+            kubeconfig=self.kubeconfig,
+            from_spec=Path("sloth.yaml").is_file(),
+            namespace=self.namespace,
+            via_ssh=self.via_ssh,
+            acting_as=acting_as,
+            timeout=self.patience,
+        )
 
-            extra = _extra(self.as_extra or ())
-            connection = replace(connection, acting_as=Impersonation(self.user, tuple(self.groups or ()), self.as_uid, extra))
-        return connection
-
-    def _of_sloth(self) -> "Connection | None":
-        """That of a cluster that sloth made or stored; None if the kubeconfig counts. Raises SlothError."""
-        if not self._is_ours():
-            return None
-        stored = self._stored() if self.options.cluster and not self.via_ssh else None
-        if stored:
-            return stored
-        from sloth.runtime.api_access import connection
-
-        return connection(self.options, via_ssh=self.via_ssh, namespace=self.namespace, tell=self.say)
-
-    def _stored(self) -> "Connection | None":
-        """The connection stored under the name of `--cluster`, unless sloth made a cluster of that name. Raises StateError."""
-        from sloth.runtime.spec import known_clusters
-
-        name, stored = self.options.cluster, vault(self.options)
-        if name not in stored.names() or name in self.shared("known clusters", lambda: known_clusters(self.options)):
-            return None
-        found = stored.get(name)
-        return replace(found, name=name, namespace=self.namespace or found.namespace)
-
-    def _is_ours(self) -> bool:
-        """Whether a cluster that sloth made is meant, whose nodes it can log in to. Raises UsageError."""
-        from sloth.errors import UsageError
-
-        if self.context or self.kubeconfig:
-            if self.via_ssh:
-                raise UsageError("kube/via-ssh", "--via-ssh works only for clusters made by sloth", hint="--cluster NAME")
-            return False
-        return bool(self.via_ssh or self.options.cluster or Path("sloth.yaml").is_file())
+    def connection(self) -> Connection:
+        """Address and credentials of the selected cluster. Raises SlothError."""
+        return self.fleet.resolve(self.selection(), self.say)
 
     def made_by_sloth(self) -> bool:
         """Whether `sloth status` knows this cluster. Raises SlothError."""
-        return self._is_ours() and not (self.options.cluster and not self.via_ssh and self._stored())
+        return self.fleet.is_managed(self.selection())
 
     def client(self, **settings: Any) -> "Client":
-        """A client with these settings, its discoveries kept in the cache folder. Raises SlothError."""
-        from sloth.kube.audit.log import AuditLog
-        from sloth.kube.client import Client
-
-        audit = AuditLog(self._audit_folder)
-        observers: list[Observer] = [audit, self.once.metrics] if self.once.metrics else [audit]
-        if self.patience:
-            from sloth.kube.retry import Policy
-
-            settings = {"policy": Policy(attempts=1), **settings}
-        return Client(self.connection(), cache=_kinds_folder, observers=observers, **settings)
-
-    def _audit_folder(self) -> Path:
-        from sloth.files.paths import data_dir
-
-        return data_dir(self.options.state_dir) / "audit"
+        """An audited client with these settings. Raises SlothError."""
+        return self.fleet.open_client(self.selection(), self.say, [self.once.metrics] if self.once.metrics else [], **settings)
 
     def say(self, text: str) -> None:
         """Print progress on stderr, with the cluster's name if there are several."""
-        from sloth.model.words import printable
-        from sloth.runtime.prompts import say
-
         text = printable(text, lines=True)
         with self.once.lock:
             say("\n".join(f"{self.label}: {line}" for line in text.split("\n")) if self.label else text)
 
     def confirm(self, question: str, shown: str = "") -> None:
         """Ask for confirmation, one cluster after the other. `shown` is printed before. Raises UsageError."""
-        from sloth.runtime.confirmation import confirm
-
         with self.once.lock:
             if shown:
                 self.say(shown)
@@ -199,15 +158,7 @@ class KubeTarget(msgspec.Struct, frozen=True):
             return cast(T, self.once.kept[name])
 
 
-def _kinds_folder() -> Path:
-    from sloth.files.paths import cache_dir
-
-    return cache_dir() / "kube"
-
-
 def _extra(given: Sequence[str]) -> tuple[tuple[str, tuple[str, ...]], ...]:
-    from sloth.errors import UsageError
-
     found: dict[str, list[str]] = {}
     for each in given:
         key, sign, value = each.partition("=")
@@ -215,11 +166,3 @@ def _extra(given: Sequence[str]) -> tuple[tuple[str, tuple[str, ...]], ...]:
             raise UsageError("kube/as-extra", f"`{each}` is not KEY=VALUE", hint="--as-user-extra example.org/reason=drill")
         found.setdefault(key, []).append(value)
     return tuple((key, tuple(values)) for key, values in found.items())
-
-
-def vault(options: Options) -> "Vault":
-    """Clusters that sloth did not make, as `sloth kube clusters add` stored them for this user."""
-    from sloth.runtime.spec import data_root
-    from sloth.state.connections import vault_in
-
-    return vault_in(data_root(options))

@@ -14,8 +14,9 @@ if TYPE_CHECKING:
 
 def completions(words: Sequence[str], incomplete: str) -> list[tuple[str, str]]:
     """The next words that the command line can have, with their help: verbs, or options of the verb."""
-    from sloth.cli.kube.arguments import VERBS, Parser
-    from sloth.cli.kube.command import find, load
+    from sloth.cli.kube.arguments import VERBS
+    from sloth.cli.kube.lookup import find, load
+    from sloth.cli.kube.parser import Parser
 
     load()
     name, _ = find(words)

@@ -11,15 +11,15 @@ from typing import Any
 from sloth.cli.kube.formats import columns
 from sloth.cli.kube.formats.objects import without_managers
 from sloth.cli.kube.formats.table_watch import TableWatch
-from sloth.cli.kube.output import custom, is_exact, renderer
-from sloth.cli.kube.query import TABLE, TABLES, Part, Question, parts_of, sorted_pages, word
+from sloth.cli.kube.output import TABLES, custom, is_exact, renderer
+from sloth.cli.kube.query import Part, Question, parts_of, sorted_pages, word
 from sloth.cli.kube.target import Clusters, KubeTarget
 from sloth.errors import SlothError, UsageError
 from sloth.kube import Client
 from sloth.kube.api import Select
 from sloth.kube.plain_table import NARROWEST, cell
 from sloth.kube.watch import Event, Follow, Relist, Watch
-from sloth.kube.wire import JSON, SILENCE, Object, Pause
+from sloth.kube.wire import JSON, SILENCE, TABLE, Object, Pause
 from sloth.model.options import Outcome
 
 HERE = Clusters()  # none but the one that the target means

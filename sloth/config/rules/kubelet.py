@@ -10,6 +10,7 @@ from importlib.resources import files
 from typing import Any
 
 from sloth.config.assemble import Schema
+from sloth.config.explain import explain_all
 from sloth.config.problem import Finding, one_of
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.rules.kubelet_values import VALUES
@@ -62,7 +63,6 @@ def _reserved(context: RuleContext, path: Path, own: tuple[str, ...]) -> Finding
 
 def _unreadable(context: RuleContext, path: Path, given: Mapping[str, Any]) -> Iterator[Finding]:
     """Misspelt fields and wrong types, by the Go types of that Kubernetes version (`make kubelet`), and invalid values."""
-    from sloth.config.explain import explain_all  # which knows the rules on secrets, and so this package
     from sloth.config.validator import faults
 
     if not given:

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from sloth.config.problem import Finding
+from sloth.config.secret_names import is_secret_field
 from sloth.config.tree import Path, Places, Tree, show_path
 from sloth.errors import ConfigError
 from sloth.model.secret import MASK, learn
@@ -21,15 +22,8 @@ _PRIVATE_KEY = re.compile(r"-----BEGIN ([A-Z0-9]+ )*PRIVATE KEY-----")
 _IN_ADDRESS = re.compile(r"https?://(?:[^/\s:@]*:)?([^/\s@]+)@")
 _PROXY = ("spec", "network", "proxy", "url")
 _IN_PROXY = re.compile(r"(.+)@", re.DOTALL)  # it has no path, so this is a login, whatever characters it contains
-_NAMES = re.compile(r"(token|passw(or)?d|passphrase|secret|credential|api_?-?key|private_?-?key|access_?-?key)", re.IGNORECASE)
 _RANDOM = re.compile(r"(?=\S*[0-9])(?=\S*[A-Za-z])[-A-Za-z0-9_+=]{20,}\Z")
 _REFERENCE = {"env", "file", "command", "vault", "sops"}
-
-
-def is_secret_field(path: Path) -> bool:
-    """Whether a field with that name usually contains a secret, unlike `credentialId`."""
-    words = (part for part in path if isinstance(part, str) and part != "secret" and not part.endswith("Id"))
-    return any(_NAMES.search(word) for word in words)
 
 
 def literals(tree: Tree) -> Iterator[Finding]:

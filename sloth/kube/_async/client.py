@@ -21,13 +21,16 @@ from typing import TYPE_CHECKING
 from sloth.kube._async.streams import AsyncStreams
 
 if TYPE_CHECKING:
+    from sloth.kube._async.maintenance import AsyncMaintenance
     from sloth.kube._async.manifests import AsyncManifests
     from sloth.kube._async.rollout import AsyncRollout
     from sloth.kube.resource import Resource
     from sloth.kube.streams.copying import Copied
     from sloth.kube.wire import Object
+    from sloth.kube.workloads.deleting import How, Target
     from sloth.kube.workloads.identity import User
-    from sloth.kube.workloads.log_lines import LogLine
+    from sloth.kube.workloads.log_lines import LogLine, LogOptions, Source
+    from sloth.kube.workloads.rights import Rights
     from sloth.kube.workloads.triage import Triage
     from sloth.kube.workloads.wait_conditions import Until
     from sloth.model.secret import Secret
@@ -78,6 +81,17 @@ class AsyncClient(AsyncStreams):
 
         return AsyncManifests(self)
 
+    @property
+    def maintenance(self) -> AsyncMaintenance:
+        """The steps of work on nodes: `hold`, `drain`, `drain_many`, `wait_for_api`, `wait_for_leaders`.
+
+        >>> await client.maintenance.hold("work-1", "reboot")
+        True
+        """
+        from sloth.kube._async.maintenance import AsyncMaintenance
+
+        return AsyncMaintenance(self)
+
     async def scale(
         self,
         kind: str | Resource,
@@ -100,6 +114,39 @@ class AsyncClient(AsyncStreams):
         from sloth.kube._async.scale import scale
 
         return await scale(self, kind, name, replicas, namespace, current=current, version=version, dry_run=dry_run)
+
+    async def scale_many(
+        self, targets: Sequence[tuple[Resource, str, str]], replicas: int, *, dry_run: bool = False
+    ) -> list[Object]:
+        """Scale objects, given by resource, namespace and name, in parallel. All are tried. Raises ApiError, ManyErrors.
+
+        >>> scales = await client.scale_many([(await client.resource("deploy"), "default", "web")], 2)
+        >>> [each["spec"]["replicas"] for each in scales]
+        [2]
+        """
+        from sloth.kube._async.scale import scale_all
+
+        return await scale_all(self, targets, replicas, dry_run=dry_run)
+
+    async def delete_many(self, targets: Sequence[Target], how: How | None = None, *, wait: float = 0) -> list[Target]:
+        """Delete objects in parallel. Returns those that existed. `wait`: seconds to wait until they are gone.
+
+        All are tried. Raises ApiError, ManyErrors, KubernetesError (`kube/still-there`).
+
+        >>> from sloth.kube.workloads.deleting import Target
+        >>> target = Target(await client.resource("cm"), "default", "greeting")
+        >>> [each.name for each in await client.delete_many([target], wait=30)]
+        ['greeting']
+        """
+        from sloth.kube._async.delete import delete_all
+        from sloth.kube._async.wait import wait_gone
+        from sloth.kube.workloads.deleting import DEFAULT
+
+        how = how or DEFAULT
+        deleted = await delete_all(self, targets, how)
+        if wait and not how.dry_run:
+            await wait_gone(self, deleted, wait)
+        return deleted
 
     async def wait(
         self,
@@ -126,6 +173,32 @@ class AsyncClient(AsyncStreams):
 
         names = [name] if isinstance(name, str) else list(name)
         return await wait(self, kind, names, namespace, until=until, seconds=seconds, every=every)
+
+    async def wait_many(
+        self, targets: Sequence[tuple[Resource, str, str]], *, until: Until = "", seconds: float = 300.0, every: float = 1.0
+    ) -> list[Object]:
+        """As `wait`, for objects of any kinds, given by resource, namespace and name.
+
+        >>> targets = [(await client.resource("pods"), "default", "web-0"), (await client.resource("cm"), "default", "greeting")]
+        >>> [item["kind"] for item in await client.wait_many(targets, seconds=60)]
+        ['Pod', 'ConfigMap']
+        """
+        from sloth.kube._async.wait import wait_many
+
+        return await wait_many(self, targets, until, seconds, every)
+
+    async def log_sources(
+        self, what: str, options: LogOptions, namespace: str | None = None, *, labels: str = ""
+    ) -> list[Source]:
+        """The logs that `logs` would read: pod, container and request of each. Raises UsageError, KubernetesError, ApiError.
+
+        >>> from sloth.kube.workloads.log_lines import LogOptions
+        >>> [each.pod for each in await client.log_sources("deploy/web", LogOptions())]
+        ['web-0']
+        """
+        from sloth.kube._async.logs import sources
+
+        return await sources(self, what, namespace, labels, options)
 
     def logs(
         self,
@@ -251,6 +324,16 @@ class AsyncClient(AsyncStreams):
         from sloth.kube._async.access import can_i
 
         return await can_i(self, verb, what, namespace, name=name, subresource=subresource)
+
+    async def rights(self, namespace: str | None = None) -> Rights:
+        """Everything that this user is allowed to do in a namespace. Raises ApiError.
+
+        >>> bool((await client.rights()).rights)
+        True
+        """
+        from sloth.kube._async.access import rights
+
+        return await rights(self, namespace or self.namespace)
 
     async def who_am_i(self) -> User:
         """The user that the server sees, with impersonation. Raises ApiError.

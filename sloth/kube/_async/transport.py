@@ -1,6 +1,6 @@
 """From a request to its final answer: credentials, rate limit, retries, one renewal after a 401.
 
-Observers (`observed`) and shared reads (`coalesce_reads`) stand around that, for clients that have them.
+Observers and shared reads (`coalesce_reads`) stand around that, for clients that have them.
 """
 
 from __future__ import annotations
@@ -13,18 +13,19 @@ from functools import partial
 from threading import Lock
 from typing import TYPE_CHECKING, NoReturn, TypeAlias, TypeVar
 
-from sloth.errors import ConnectError, CredentialsError
+from sloth.errors import ConnectError, CredentialsError, SlothError
 from sloth.kube.connection import Connection
 from sloth.kube.http_async import FAULTS, Connections, Stream, Upgraded
+from sloth.kube.request import subject_of
 from sloth.kube.retry import Policy
 from sloth.kube.tasks import aside, sleep
+from sloth.kube.telemetry.observer import About, Begun, Observer, Outcome
 from sloth.kube.wire import Answer, Broken, Request, ok
 from sloth.model.secret import Secret
 
 if TYPE_CHECKING:
     from sloth.kube.coalesce_reads import AsyncSharedReads
     from sloth.kube.credentials import Credentials
-    from sloth.kube.telemetry.observer import Observer
 
 O = TypeVar("O")  # noqa: E741  what was opened
 Send: TypeAlias = Callable[[Request], Awaitable[Answer | Broken]]
@@ -74,10 +75,37 @@ class AsyncTransport:
         observers = self._of_reads if request.method == "GET" and "/proxy" not in request.path else self.observers
         work: Callable[[], Awaitable[Answer]] = partial(self.attempts, request)
         if observers:
-            from sloth.kube._async.observed import observed
-
-            work = partial(observed, self, observers, request, plan=plan)
+            work = partial(self._observe, observers, request, plan=plan)
         return await (self._shared.carry(request, work) if self._shared else work())
+
+    async def _observe(self, observers: Sequence[Observer], request: Request, send: Send | None = None, plan: str = "") -> Answer:
+        """`attempts`, reported to the observers from before the first one until the final answer. Raises what they raise."""
+        self.told = True
+        about = About(request, subject_of(request), self.connection, plan)
+        begun: list[tuple[bool, Begun]] = []
+        tally, start = Tally(), time.monotonic()
+
+        def outcome(answer: Answer | None = None, error: SlothError | None = None) -> Outcome:
+            status, headers = (answer.status, answer.headers) if answer else (0, {})
+            return Outcome(status, time.monotonic() - start, tally.attempts, tally.waited, error, headers)
+
+        try:
+            for observer in observers:
+                slow = observer.waits(about)
+                one = await aside(observer.begin, about) if slow else observer.begin(about)
+                if one:
+                    begun.append((slow, one))
+                    request = request.with_headers(one.headers) if one.headers else request
+            answer = await self.attempts(request, send, tally)
+        except SlothError as error:
+            await _end(begun, outcome(error=error))
+            raise
+        except BaseException:  # cancelled or interrupted: nothing can be awaited any more
+            for _, one in reversed(begun):
+                one.end(outcome())
+            raise
+        await _end(begun, outcome(answer))
+        return answer
 
     async def attempts(self, request: Request, send: Send | None = None, tally: Tally | None = None) -> Answer:
         """Send it until there is a final answer. `tally` counts along. Raises ConnectError, CredentialsError."""
@@ -151,9 +179,7 @@ class AsyncTransport:
             return Answer(200)
 
         if self.observers:
-            from sloth.kube._async.observed import observed
-
-            ok(await observed(self, self.observers, request, send), request)
+            ok(await self._observe(self.observers, request, send), request)
         else:
             ok(await self.attempts(request, send), request)
         return opened[0]
@@ -214,6 +240,14 @@ def no_answer(result: Broken, request: Request, server: str) -> NoReturn:
         detail=f"{request.said()}: {result.why}",
         hint="sloth status",
     )
+
+
+async def _end(begun: Sequence[tuple[bool, Begun]], outcome: Outcome) -> None:
+    for slow, one in reversed(begun):
+        if slow:
+            await aside(one.end, outcome)
+        else:
+            one.end(outcome)
 
 
 def _credentials(connection: Connection) -> Credentials:

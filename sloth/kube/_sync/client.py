@@ -22,13 +22,16 @@ from typing import TYPE_CHECKING
 from sloth.kube._sync.streams import Streams
 
 if TYPE_CHECKING:
+    from sloth.kube._sync.maintenance import Maintenance
     from sloth.kube._sync.manifests import Manifests
     from sloth.kube._sync.rollout import Rollout
     from sloth.kube.resource import Resource
     from sloth.kube.streams.copying import Copied
     from sloth.kube.wire import Object
+    from sloth.kube.workloads.deleting import How, Target
     from sloth.kube.workloads.identity import User
-    from sloth.kube.workloads.log_lines import LogLine
+    from sloth.kube.workloads.log_lines import LogLine, LogOptions, Source
+    from sloth.kube.workloads.rights import Rights
     from sloth.kube.workloads.triage import Triage
     from sloth.kube.workloads.wait_conditions import Until
     from sloth.model.secret import Secret
@@ -79,6 +82,17 @@ class Client(Streams):
 
         return Manifests(self)
 
+    @property
+    def maintenance(self) -> Maintenance:
+        """The steps of work on nodes: `hold`, `drain`, `drain_many`, `wait_for_api`, `wait_for_leaders`.
+
+        >>> client.maintenance.hold("work-1", "reboot")
+        True
+        """
+        from sloth.kube._sync.maintenance import Maintenance
+
+        return Maintenance(self)
+
     def scale(
         self,
         kind: str | Resource,
@@ -101,6 +115,37 @@ class Client(Streams):
         from sloth.kube._sync.scale import scale
 
         return scale(self, kind, name, replicas, namespace, current=current, version=version, dry_run=dry_run)
+
+    def scale_many(self, targets: Sequence[tuple[Resource, str, str]], replicas: int, *, dry_run: bool = False) -> list[Object]:
+        """Scale objects, given by resource, namespace and name, in parallel. All are tried. Raises ApiError, ManyErrors.
+
+        >>> scales = client.scale_many([(client.resource("deploy"), "default", "web")], 2)
+        >>> [each["spec"]["replicas"] for each in scales]
+        [2]
+        """
+        from sloth.kube._sync.scale import scale_all
+
+        return scale_all(self, targets, replicas, dry_run=dry_run)
+
+    def delete_many(self, targets: Sequence[Target], how: How | None = None, *, wait: float = 0) -> list[Target]:
+        """Delete objects in parallel. Returns those that existed. `wait`: seconds to wait until they are gone.
+
+        All are tried. Raises ApiError, ManyErrors, KubernetesError (`kube/still-there`).
+
+        >>> from sloth.kube.workloads.deleting import Target
+        >>> target = Target(client.resource("cm"), "default", "greeting")
+        >>> [each.name for each in client.delete_many([target], wait=30)]
+        ['greeting']
+        """
+        from sloth.kube._sync.delete import delete_all
+        from sloth.kube._sync.wait import wait_gone
+        from sloth.kube.workloads.deleting import DEFAULT
+
+        how = how or DEFAULT
+        deleted = delete_all(self, targets, how)
+        if wait and not how.dry_run:
+            wait_gone(self, deleted, wait)
+        return deleted
 
     def wait(
         self,
@@ -127,6 +172,30 @@ class Client(Streams):
 
         names = [name] if isinstance(name, str) else list(name)
         return wait(self, kind, names, namespace, until=until, seconds=seconds, every=every)
+
+    def wait_many(
+        self, targets: Sequence[tuple[Resource, str, str]], *, until: Until = "", seconds: float = 300.0, every: float = 1.0
+    ) -> list[Object]:
+        """As `wait`, for objects of any kinds, given by resource, namespace and name.
+
+        >>> targets = [(client.resource("pods"), "default", "web-0"), (client.resource("cm"), "default", "greeting")]
+        >>> [item["kind"] for item in client.wait_many(targets, seconds=60)]
+        ['Pod', 'ConfigMap']
+        """
+        from sloth.kube._sync.wait import wait_many
+
+        return wait_many(self, targets, until, seconds, every)
+
+    def log_sources(self, what: str, options: LogOptions, namespace: str | None = None, *, labels: str = "") -> list[Source]:
+        """The logs that `logs` would read: pod, container and request of each. Raises UsageError, KubernetesError, ApiError.
+
+        >>> from sloth.kube.workloads.log_lines import LogOptions
+        >>> [each.pod for each in client.log_sources("deploy/web", LogOptions())]
+        ['web-0']
+        """
+        from sloth.kube._sync.logs import sources
+
+        return sources(self, what, namespace, labels, options)
 
     def logs(
         self,
@@ -252,6 +321,16 @@ class Client(Streams):
         from sloth.kube._sync.access import can_i
 
         return can_i(self, verb, what, namespace, name=name, subresource=subresource)
+
+    def rights(self, namespace: str | None = None) -> Rights:
+        """Everything that this user is allowed to do in a namespace. Raises ApiError.
+
+        >>> bool(client.rights().rights)
+        True
+        """
+        from sloth.kube._sync.access import rights
+
+        return rights(self, namespace or self.namespace)
 
     def who_am_i(self) -> User:
         """The user that the server sees, with impersonation. Raises ApiError.

@@ -11,10 +11,9 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.faults import fault
 from sloth.kube.resource import key_of
 from sloth.kube.threads import sleep
-from sloth.kube.wire import JSON, Answer, Object, Request, dumps
+from sloth.kube.wire import JSON, Answer, Object, Request, dumps, fault
 from sloth.kube.workloads.budgets import Held, allowed, ending, to_delete
 from sloth.kube.workloads.drain_rules import Rules, Say, late, silent, would_be_lost
 from sloth.kube.workloads.listing import controller, selects

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from sloth.errors import UsageError
 from sloth.kube._sync.apply import carry_out
 from sloth.kube._sync.history import history, recorded
-from sloth.kube._sync.plan import make_plan
+from sloth.kube._sync.plan import look, make_plan
 from sloth.kube._sync.wait import wait_current
 from sloth.kube.applying.history import Kept, Note, chosen_one, objects
 from sloth.kube.applying.inventory import Entry
@@ -19,7 +19,10 @@ from sloth.kube.applying.proposal import Given, Proposal, read_all
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
+    from sloth.kube.applying.checking import Checked
     from sloth.kube.applying.redact_secrets import Seal
+    from sloth.kube.applying.schemas import Keeper
+    from sloth.kube.wire import Object
 
 
 class Manifests:
@@ -38,6 +41,7 @@ class Manifests:
         force: bool = False,
         recreate: bool = False,
         take_over: Sequence[str] = (),
+        at_once: bool = False,
     ) -> Proposal:
         """What applying these objects would change, found by server-side dry runs.
 
@@ -46,6 +50,7 @@ class Manifests:
           with `prune_guarded`).
         - `force`: take over fields that other managers own. `recreate`: delete and create again what cannot be changed.
         - `take_over`: take the fields of these managers over, and remove those that the manifests do not have.
+        - `at_once`: the plan will be applied right away, so the dry runs are skipped if all its objects are new.
 
         Raises UsageError, ApiError, KubernetesError, ManyErrors.
 
@@ -58,7 +63,9 @@ class Manifests:
             raise UsageError("kube/no-set", "pruning needs the name of a set", hint='plan(…, set_name="NAME", prune=True)')
         space = namespace or self._client.namespace
         chosen = ApplySet(set_name, space, prune or prune_guarded, prune_guarded) if set_name else None
-        plan = make_plan(self._client, read_all(given), chosen, force=force, recreate=recreate, take_over=take_over)
+        plan = make_plan(
+            self._client, read_all(given), chosen, force=force, recreate=recreate, at_once=at_once, take_over=take_over
+        )
         return Proposal(plan, chosen, force)
 
     def apply(self, plan: Proposal, *, seal: Seal | None = None, wait: float = 0) -> list[Entry]:
@@ -80,6 +87,26 @@ class Manifests:
         if wait:
             wait_current(client, [(client.resource(each.resource), each.namespace, each.name) for each in done], wait)
         return done
+
+    def validate(self, *given: Given, cache: Keeper | None = None) -> Checked:
+        """Check objects against the server's schemas without sending them. `cache` keeps the schemas. Raises ApiError.
+
+        >>> client.manifests.validate({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "new"}}).findings
+        ()
+        """
+        from sloth.kube._sync.schemas import check_all
+
+        return check_all(self._client, read_all(given), cache)
+
+    def read_applied(self, entries: Sequence[Entry]) -> list[Object | None]:
+        """Read the objects that `apply` returned. None stands for each that no longer exists. Raises ApiError.
+
+        >>> plan = client.manifests.plan({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "new"}})
+        >>> [item["kind"] for item in client.manifests.read_applied(client.manifests.apply(plan))]
+        ['ConfigMap']
+        """
+        client = self._client
+        return look(client, [(client.resource(each.resource), each.namespace, each.name) for each in entries])
 
     def history(self, set_name: str, namespace: str | None = None) -> list[Kept]:
         """The stored applies of a set, newest first. Raises ApiError.

@@ -9,8 +9,9 @@ from sloth.errors import KubernetesError, UsageError
 from sloth.kube.resource import EVERYWHERE, Resource
 from sloth.kube.streams import pod_requests
 from sloth.kube.streams.handshake import Upgrade
-from sloth.kube.streams.pod_requests import Talk, best, default_container, selector
+from sloth.kube.streams.pod_requests import Talk, best, selector
 from sloth.kube.wire import Object
+from sloth.kube.workloads.listing import default_container
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core

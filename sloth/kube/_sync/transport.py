@@ -1,7 +1,7 @@
 # Written by `make sync` from sloth/kube/_async/transport.py: change that file.
 """From a request to its final answer: credentials, rate limit, retries, one renewal after a 401.
 
-Observers (`observed`) and shared reads (`coalesce_reads`) stand around that, for clients that have them.
+Observers and shared reads (`coalesce_reads`) stand around that, for clients that have them.
 """
 
 from __future__ import annotations
@@ -14,10 +14,12 @@ from functools import partial
 from threading import Lock
 from typing import TYPE_CHECKING, NoReturn, TypeAlias, TypeVar
 
-from sloth.errors import ConnectError, CredentialsError
+from sloth.errors import ConnectError, CredentialsError, SlothError
 from sloth.kube.connection import Connection
 from sloth.kube.http_sync import FAULTS, Connections, Stream, Upgraded
+from sloth.kube.request import subject_of
 from sloth.kube.retry import Policy
+from sloth.kube.telemetry.observer import About, Begun, Observer, Outcome
 from sloth.kube.threads import aside, sleep
 from sloth.kube.wire import Answer, Broken, Request, ok
 from sloth.model.secret import Secret
@@ -25,7 +27,6 @@ from sloth.model.secret import Secret
 if TYPE_CHECKING:
     from sloth.kube.coalesce_reads import SharedReads
     from sloth.kube.credentials import Credentials
-    from sloth.kube.telemetry.observer import Observer
 
 O = TypeVar("O")  # noqa: E741  what was opened
 Send: TypeAlias = Callable[[Request], Answer | Broken]
@@ -75,10 +76,37 @@ class Transport:
         observers = self._of_reads if request.method == "GET" and "/proxy" not in request.path else self.observers
         work: Callable[[], Answer] = partial(self.attempts, request)
         if observers:
-            from sloth.kube._sync.observed import observed
-
-            work = partial(observed, self, observers, request, plan=plan)
+            work = partial(self._observe, observers, request, plan=plan)
         return self._shared.carry(request, work) if self._shared else work()
+
+    def _observe(self, observers: Sequence[Observer], request: Request, send: Send | None = None, plan: str = "") -> Answer:
+        """`attempts`, reported to the observers from before the first one until the final answer. Raises what they raise."""
+        self.told = True
+        about = About(request, subject_of(request), self.connection, plan)
+        begun: list[tuple[bool, Begun]] = []
+        tally, start = Tally(), time.monotonic()
+
+        def outcome(answer: Answer | None = None, error: SlothError | None = None) -> Outcome:
+            status, headers = (answer.status, answer.headers) if answer else (0, {})
+            return Outcome(status, time.monotonic() - start, tally.attempts, tally.waited, error, headers)
+
+        try:
+            for observer in observers:
+                slow = observer.waits(about)
+                one = aside(observer.begin, about) if slow else observer.begin(about)
+                if one:
+                    begun.append((slow, one))
+                    request = request.with_headers(one.headers) if one.headers else request
+            answer = self.attempts(request, send, tally)
+        except SlothError as error:
+            _end(begun, outcome(error=error))
+            raise
+        except BaseException:  # cancelled or interrupted: nothing can be awaited any more
+            for _, one in reversed(begun):
+                one.end(outcome())
+            raise
+        _end(begun, outcome(answer))
+        return answer
 
     def attempts(self, request: Request, send: Send | None = None, tally: Tally | None = None) -> Answer:
         """Send it until there is a final answer. `tally` counts along. Raises ConnectError, CredentialsError."""
@@ -152,9 +180,7 @@ class Transport:
             return Answer(200)
 
         if self.observers:
-            from sloth.kube._sync.observed import observed
-
-            ok(observed(self, self.observers, request, send), request)
+            ok(self._observe(self.observers, request, send), request)
         else:
             ok(self.attempts(request, send), request)
         return opened[0]
@@ -214,6 +240,14 @@ def no_answer(result: Broken, request: Request, server: str) -> NoReturn:
         detail=f"{request.said()}: {result.why}",
         hint="sloth status",
     )
+
+
+def _end(begun: Sequence[tuple[bool, Begun]], outcome: Outcome) -> None:
+    for slow, one in reversed(begun):
+        if slow:
+            aside(one.end, outcome)
+        else:
+            one.end(outcome)
 
 
 def _credentials(connection: Connection) -> Credentials:

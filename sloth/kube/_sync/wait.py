@@ -44,20 +44,23 @@ def wait(
     """
     resource = client.resource(kind)
     place = client.place(resource, namespace)
-    targets = [(resource, place, name) for name in names]
+    return wait_many(client, [(resource, place, name) for name in names], until, seconds, every)
+
+
+def wait_many(client: Core, targets: Sequence[Place], until: Until, seconds: float, every: float) -> list[Object]:
+    """The same for objects of any kinds and namespaces."""
     if until == "delete":
         there = client.look_up(targets)
-        gone = [Target(resource, place, item["metadata"]["name"], item["metadata"]["uid"]) for item in there if item]
+        gone = [Target(*each, item["metadata"]["uid"]) for each, item in zip(targets, there, strict=True) if item]
         wait_gone(client, gone, seconds, every)
         return []
     if until == "":
-        wait_current(client, targets, seconds)
-        return [item for item in client.look_up(targets) if item]
+        return wait_current(client, targets, seconds)
     return until_so(client, targets, until, seconds, every)
 
 
 def until_so(client: Core, targets: Sequence[Place], until: Until, seconds: float, every: float) -> list[Object]:
-    """The same for objects of any kinds; not for `delete`. Raises KubernetesError, ApiError."""
+    """Wait for a condition other than `delete`. Raises KubernetesError, ApiError."""
     met = holds(until)
     for look in (looks := _looks(seconds, every)):
         items = client.look_up(targets)
@@ -70,26 +73,28 @@ def until_so(client: Core, targets: Sequence[Place], until: Until, seconds: floa
     return [item for item in items if item]
 
 
-def wait_current(client: Core, targets: Sequence[Place], seconds: float) -> None:
-    """Wait until all are ready by the rules of kstatus; a failed one ends it at once.
+def wait_current(client: Core, targets: Sequence[Place], seconds: float) -> list[Object]:
+    """Wait until all are ready by the rules of kstatus, and return them; a failed one ends it at once.
 
     Raises KubernetesError with the state of each that is not, and its pods; ApiError.
     """
-    left = list(targets)
+    left, seen = list(targets), dict[tuple[str, str, str], Object]()
     for look in (looks := _looks(seconds, EVERY)):
         items = client.look_up(left)
+        seen |= {(kind.full_name, place, name): item for (kind, place, name), item in zip(left, items, strict=True) if item}
         states = [
             (each, health(item) if item else Health("InProgress", "not found"), item)
             for each, item in zip(left, items, strict=True)
         ]
         states = [each for each in states if each[1].word != "Current"]
         if not states:
-            return
+            break
         failed = any(state.word == "Failed" for _, state, _ in states)
         if failed or look == looks[-1]:
             raise not_ready(_lines(client, states), states[0][0], len(states), 0 if failed else seconds)
         left = [each for each, _, _ in states]
         sleep(EVERY)
+    return [seen[kind.full_name, place, name] for kind, place, name in targets]
 
 
 def _lines(client: Core, states: Sequence[tuple[Place, Health, Object | None]]) -> list[str]:

@@ -5,15 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TypeAlias
 
 from sloth.errors import UsageError
 from sloth.kube.applying.manifests import Manifest, read
 from sloth.kube.applying.plan import ApplySet, Change, Plan
 from sloth.kube.wire import Object, dumps
-
-if TYPE_CHECKING:
-    pass
 
 Given: TypeAlias = str | Path | Object | tuple[str, bytes] | Manifest
 """YAML or JSON text, a file, an object, a named text, or what `manifests.read` made of one."""
@@ -27,6 +24,7 @@ class Proposal:
     chosen: ApplySet | None = None
     force: bool = False
     why: str = ""
+    saved_digest: str = ""
 
     @property
     def changes(self) -> tuple[Change, ...]:
@@ -35,8 +33,8 @@ class Proposal:
 
     @property
     def digest(self) -> str:
-        """SHA-256 of what would be sent and deleted."""
-        return self.plan.digest
+        """SHA-256 of what would be sent and deleted, or of the saved plan that this one repeats."""
+        return self.saved_digest or self.plan.digest
 
 
 def read_all(given: Iterable[Given]) -> list[Manifest]:

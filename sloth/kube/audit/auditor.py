@@ -19,8 +19,8 @@ from typing import Any
 from sloth.errors import SlothError
 from sloth.kube.audit.identity import identity
 from sloth.kube.audit.journal import Journal
+from sloth.kube.request import is_dry
 from sloth.kube.telemetry.observer import About, Begun, Outcome
-from sloth.kube.telemetry.subject import is_dry
 from sloth.model.secret import mask
 
 _log = logging.getLogger(__name__)

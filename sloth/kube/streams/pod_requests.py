@@ -14,8 +14,6 @@ from sloth.kube.streams.remote import PROTOCOLS
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import selector_text
 
-_DEFAULT = "kubectl.kubernetes.io/default-container"
-
 
 @dataclass(frozen=True, slots=True)
 class Talk:
@@ -60,13 +58,6 @@ def selector(item: Object) -> str:
     """The label selector in an object's spec, in words: a LabelSelector of a workload, a plain map of a service."""
     found: Mapping[str, Any] = (item.get("spec") or {}).get("selector") or {}
     return selector_text(dict(found) if found.keys() & {"matchLabels", "matchExpressions"} else {"matchLabels": found})
-
-
-def default_container(pod: Object) -> str:
-    """The container that is meant when none is named: the annotated one, else the first."""
-    names = [str(each["name"]) for each in pod["spec"]["containers"]]
-    wanted = str((pod["metadata"].get("annotations") or {}).get(_DEFAULT, ""))
-    return wanted if wanted in names else names[0]
 
 
 def target_port(item: Object, pod: Object, wanted: str) -> int:

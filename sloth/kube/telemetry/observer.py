@@ -9,7 +9,7 @@ import msgspec
 
 from sloth.errors import SlothError
 from sloth.kube.connection import Connection
-from sloth.kube.telemetry.subject import Subject
+from sloth.kube.request import Subject
 from sloth.kube.wire import Request
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from sloth.kube.wire import Object
 
+_DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
+
 
 def controller(item: Object) -> Object | None:
     """The owner reference of the one that manages this object, if any does."""
@@ -34,3 +36,10 @@ def selects(selector: Object | None, labels: Object) -> bool:
 def _holds(each: Object, labels: Object) -> bool:
     inside, there = labels.get(each["key"]) in (each.get("values") or ()), each["key"] in labels
     return {"In": inside, "NotIn": not inside, "Exists": there, "DoesNotExist": not there}[each["operator"]]
+
+
+def default_container(pod: Object) -> str:
+    """The container that is meant when none is named: the annotated one, else the first."""
+    names = [str(each["name"]) for each in pod["spec"]["containers"]]
+    wanted = str((pod["metadata"].get("annotations") or {}).get(_DEFAULT_CONTAINER, ""))
+    return wanted if wanted in names else names[0]

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from sloth.errors import UsageError
-from sloth.kube.streams.pod_requests import default_container
 from sloth.kube.wire import Object, Request
+from sloth.kube.workloads.listing import default_container
 
 MOST = 50  # logs that are followed at once: each has a connection of the client's pool
 LONGEST = 1 << 20  # bytes of a line; one that is longer comes in parts

@@ -108,9 +108,9 @@ def work(options: Options, what: Work) -> Outcome:
 
 def duration(text: str) -> float:
     """Parse a duration such as `90s` or `5m` to seconds; 0 if it is empty. Raises UsageError."""
-    from sloth.model.durations import seconds
+    from sloth.model.durations import parse_duration
 
     try:
-        return float(seconds(text)) if text else 0.0
+        return parse_duration(text) if text else 0.0
     except ValueError:
         raise UsageError("usage/duration", f"invalid duration `{text}`", hint="--timeout 90s, or 5m, or 1h30m") from None

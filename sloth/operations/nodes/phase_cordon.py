@@ -75,10 +75,9 @@ def _marked(cluster: Cluster, names: Collection[str], *, on: bool) -> PhaseRun:
 
 
 def _mark(name: str, on: bool, client: Client, _say: Callable[[str], None]) -> bool:
-    from sloth.kube._sync.drain import cordon
 
     try:
-        return cordon(client, name, on=on)
+        return client.cordon(name) if on else client.uncordon(name)
     except SlothError as error:
         if error.code != "kube/not-found":
             raise

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any
@@ -111,11 +112,12 @@ def apply_upgrade(options: Options, *, to: str, resume: bool, canary: bool | Non
 
 def pace(loaded: Loaded, *, canary: bool | None = None, batch: str = "") -> Pace:
     """`spec.upgrade` with the overrides from the command line."""
-    from sloth.model.durations import seconds
+    from sloth.model.durations import parse_duration
     from sloth.operations.upgrade.flow import Pace
 
     spec = loaded.spec.upgrade
-    return Pace(batch=batch or spec.batch, canary=spec.canary if canary is None else canary, pause=seconds(spec.pause))
+    pause = math.ceil(parse_duration(spec.pause))
+    return Pace(batch=batch or spec.batch, canary=spec.canary if canary is None else canary, pause=pause)
 
 
 def _known(context: RunContext, *asked: str) -> list[str]:

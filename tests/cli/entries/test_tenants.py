@@ -8,7 +8,7 @@ from sloth.kube import Client
 @pytest.fixture
 def there(greeted, monkeypatch):
     monkeypatch.setattr("sloth.runtime.api_access.connection", lambda options: greeted.server.connection)
-    monkeypatch.setattr("sloth.cli.kube.target.KubeTarget.connection", lambda target: greeted.server.connection)
+    monkeypatch.setattr("sloth.runtime.clusters.Fleet.resolve", lambda *_: greeted.server.connection)
     return greeted
 
 

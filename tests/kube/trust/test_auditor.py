@@ -17,7 +17,7 @@ from sloth.kube.audit.identity import identity
 from sloth.kube.audit.journal import Journal
 from sloth.kube.audit.reading import entries, verify
 from sloth.kube.connection import Connection, ExecPlugin, Impersonation
-from sloth.kube.telemetry.subject import Subject, is_dry, subject_of
+from sloth.kube.request import Subject, is_dry, subject_of
 from sloth.kube.wire import APPLY_PATCH, JSON, Request, dumps
 from sloth.model.secret import Secret
 from sloth.testing.kube import Fault

@@ -10,11 +10,11 @@ import pytest
 from sloth.errors import ConnectError
 from sloth.kube import ApiError, AsyncClient, Client
 from sloth.kube.connection import Connection
+from sloth.kube.request import Subject
 from sloth.kube.telemetry import metrics as module
 from sloth.kube.telemetry.metrics import BUCKETS, Metrics
 from sloth.kube.telemetry.observer import About, Outcome
 from sloth.kube.telemetry.spans import Spans, installed
-from sloth.kube.telemetry.subject import Subject
 from sloth.kube.wire import Request
 from sloth.testing.kube import Fault
 from tests.kube.conftest import QUICK

@@ -7,7 +7,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import UsageError
-from sloth.model.durations import seconds
 from sloth.operations.upgrade.batches import Pool, batches, most, size
 
 NAMES = [f"work-{n}" for n in range(1, 501)]
@@ -76,10 +75,3 @@ def test_no_group_has_more_of_a_pool_than_may_be_away(todo, percent, canary, lim
         assert 0 < len(group) <= size(f"{percent}%", todo)
         for pool in ("odd", "even"):
             assert sum(pools[name].name == pool for name in group) <= max(1, limit - away)
-
-
-def test_durations():
-    assert [seconds(text) for text in ("30s", "1m", "1h30m", "2m5s", "0s")] == [30, 60, 5400, 125, 0]
-    for text in ("", "1", "m", "1d"):
-        with pytest.raises(ValueError, match="invalid duration"):
-            seconds(text)

@@ -12,12 +12,11 @@ from typing import Any
 
 import msgspec
 
-from sloth.cli.kube.query import TABLE
 from sloth.kube.api import EVERY, Select
 from sloth.kube.resource import Resource
 from sloth.kube.retry import DEFAULT, Policy
 from sloth.kube.watch import Event, Follow, Relist, Watch
-from sloth.kube.wire import Object, Pause
+from sloth.kube.wire import TABLE, Object, Pause
 
 
 class TableWatch(Watch):

@@ -12,12 +12,11 @@ from sloth.cli.kube.durations import wait_until
 from sloth.cli.kube.sources import ManifestOptions
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
+from sloth.kube.applying.proposal import Proposal
 from sloth.model.options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.kube.applying.history import Note
-    from sloth.kube.applying.inventory import Entry
     from sloth.kube.applying.manifests import Manifest
     from sloth.kube.applying.plan import ApplySet, Plan
     from sloth.kube.applying.saved import Saved
@@ -152,9 +151,17 @@ def strictness(text: str) -> bool:
 
 def planned(client: Client, manifests: Sequence[Manifest], chosen: ApplySet | None, how: How, *, at_once: bool = False) -> Plan:
     """The plan. Raises SlothError."""
-    from sloth.kube._sync.plan import make_plan
-
-    return make_plan(client, manifests, chosen, force=how.force, recreate=how.recreate, at_once=at_once, take_over=how.take_over)
+    return client.manifests.plan(
+        *manifests,
+        set_name=chosen.name if chosen else "",
+        namespace=chosen.namespace if chosen else None,
+        prune=bool(chosen and chosen.prune),
+        prune_guarded=bool(chosen and chosen.prune and chosen.guarded),
+        force=how.force,
+        recreate=how.recreate,
+        take_over=how.take_over,
+        at_once=at_once,
+    ).plan
 
 
 def show(target: KubeTarget, sources: Sources, how: How, out: Path | None = None) -> Outcome:
@@ -211,13 +218,12 @@ def apply_manifests(target: KubeTarget, sources: Sources, how: How, *, yes: bool
     with how.client(target) as client:
         chosen = how.chosen(client.namespace)
         plan = planned(client, how.manifests(target, sources), chosen, how, at_once=True)
-        return finish(target, client, plan, chosen, force=how.force, yes=yes, wait=wait, form=how.form)
+        return finish(target, client, Proposal(plan, chosen, how.force), yes=yes, wait=wait, form=how.form)
 
 
 def apply_plan(target: KubeTarget, path: Path, sources: Sources, how: How, *, dry_run: bool, yes: bool, wait: float) -> Outcome:
     """Apply a saved plan if the cluster has not changed since. Raises SlothError."""
     from sloth.cli.kube.plan_text import render
-    from sloth.kube.applying.history import Note
     from sloth.kube.applying.saved import load, still
 
     if sources.named or how != How():
@@ -233,54 +239,24 @@ def apply_plan(target: KubeTarget, path: Path, sources: Sources, how: How, *, dr
         still(saved, plan, str(path))
         if dry_run:
             return Outcome("KubeDiff", text=render(plan))
-        note = Note(digest=saved.digest)
+        proposal = Proposal(plan, saved.chosen, saved.force, saved_digest=saved.digest)
         # Whoever saved the plan saw what goes; applying it is the answer to the question.
-        return finish(target, client, plan, saved.chosen, force=saved.force, yes=True, wait=wait, note=note)
+        return finish(target, client, proposal, yes=True, wait=wait)
 
 
-def finish(
-    target: KubeTarget,
-    client: Client,
-    plan: Plan,
-    chosen: ApplySet | None,
-    *,
-    force: bool,
-    yes: bool,
-    wait: float,
-    note: Note | None = None,
-    form: str = "text",
-) -> Outcome:
+def finish(target: KubeTarget, client: Client, proposal: Proposal, *, yes: bool, wait: float, form: str = "text") -> Outcome:
     """Ask before deletions, apply the plan, record it and wait. Raises SlothError."""
     from sloth.cli.kube.plan_text import applied_objects, render
     from sloth.cli.kube.unenforced import tell_unenforced
 
+    plan = proposal.plan
     gone = [each for each in plan.changes if each.action in ("delete", "recreate")]
     if gone and not yes:
         question = f"delete {len(gone)} objects{', and recreate those marked with ±' if any(x.why for x in gone) else ''}?"
         target.confirm(question, render(plan))
-    done = _carried_out(target, client, plan, chosen, force=force, note=note)
+    done = client.manifests.apply(proposal, seal=key_seal(target) if proposal.chosen else None)
     tell_unenforced(target, plan)
     if wait:
-        from sloth.kube._sync.wait import wait_current
-
         found = [(client.resource(each.resource), each.namespace, each.name) for each in done]
-        wait_current(client, found, wait)
+        client.wait_many(found, seconds=wait)
     return Outcome("KubeApply", text=render(plan)) if form == "text" else applied_objects(client, done, form)
-
-
-def _carried_out(
-    target: KubeTarget, client: Client, plan: Plan, chosen: ApplySet | None, *, force: bool, note: Note | None
-) -> list[Entry]:
-    from dataclasses import replace
-    from datetime import UTC, datetime
-
-    from sloth.kube._sync.apply import carry_out
-
-    if chosen is None:
-        return carry_out(client, plan, force=force)
-    from sloth.kube._sync.history import recorded
-    from sloth.kube.applying.history import Note
-
-    said = note or Note()
-    said = replace(said, when=datetime.now(UTC).isoformat(timespec="seconds"), digest=said.digest or plan.digest)
-    return recorded(client, plan, chosen, key_seal(target), said, force=force)

@@ -80,12 +80,11 @@ def may(target: KubeTarget, action: str, about: tuple[str, str, str], namespace:
 def list_rights(target: KubeTarget, *, head: bool = True) -> Outcome:
     """List all rights in the namespace. Raises SlothError."""
     from sloth.cli.kube.multi_cluster import tabled
-    from sloth.kube._sync.access import rights
     from sloth.kube.plain_table import cell
     from sloth.kube.workloads.rights import rows
 
     with target.client() as client:
-        found = rights(client, client.namespace)
+        found = client.rights()
     if found.incomplete:
         target.say(f"the list may be incomplete: {found.incomplete}")
     return tabled("KubeRights", [[cell(word) for word in row] for row in rows(found.rights)], head=head)

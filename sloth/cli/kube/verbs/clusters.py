@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 import msgspec
 
 from sloth.cli.kube.arguments import GROUPS, Argument, Option, verb
-from sloth.cli.kube.target import KubeTarget, vault
+from sloth.cli.kube.target import KubeTarget
 from sloth.errors import SlothError, UsageError
 from sloth.model.options import Outcome
 
@@ -38,7 +38,7 @@ def listed(target: KubeTarget) -> Outcome:
 @verb("clusters remove", "sloth kube clusters remove shop")
 def remove(target: KubeTarget, name: Name) -> Outcome:
     """Remove a stored cluster. Its credentials stay valid until they are revoked in the cluster."""
-    found = vault(target.options)
+    found = target.fleet.vault
     if name not in found.names():
         found.get(name)  # says that there is none
     found.remove(name)
@@ -48,10 +48,9 @@ def remove(target: KubeTarget, name: Name) -> Outcome:
 def keep(target: KubeTarget, name: str, *, again: bool, offline: bool) -> Outcome:
     """The verb `add` without its command line. Raises SlothError."""
     from sloth.kube import kubeconfig
-    from sloth.runtime.spec import known_clusters
 
-    found = vault(target.options)
-    if name in known_clusters(target.options):
+    found = target.fleet.vault
+    if name in target.fleet.managed:
         raise UsageError("kube/cluster-taken", f"sloth already manages a cluster named {name}", hint="choose another name")
     if name in found.names() and not again:
         raise UsageError("kube/cluster-taken", f"cluster {name} is already stored", hint="--replace, or choose another name")
@@ -82,11 +81,10 @@ def _left_outside(connection: Connection) -> list[str]:
 def list_clusters(target: KubeTarget) -> Outcome:
     """The verb `list` without its command line. Raises SlothError."""
     from sloth.kube.plain_table import aligned, cell
-    from sloth.runtime.spec import known_clusters
 
-    found = vault(target.options)
+    found = target.fleet.vault
     rows = [["NAME", "FROM", "SERVER", "NAMESPACE"]]
-    rows += [[name, "sloth", "", ""] for name in known_clusters(target.options)]
+    rows += [[name, "sloth", "", ""] for name in target.fleet.managed]
     for name in found.names():
         try:
             connection = found.get(name)

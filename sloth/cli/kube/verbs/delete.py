@@ -121,8 +121,6 @@ def delete_objects(
 ) -> Outcome:
     """The verb without its command line. Raises SlothError."""
     from sloth.cli.kube.query import word as kind_word
-    from sloth.kube._sync.delete import delete_all
-    from sloth.kube._sync.wait import wait_gone
 
     check(chosen, how)
     with target.client() as client:
@@ -133,9 +131,7 @@ def delete_objects(
         question = _question(found, chosen, force=force)
         if question and not (yes or how.dry_run):
             target.confirm(question, "\n".join(map(str, found)))
-        done = delete_all(client, found, how)
-        if wait and not how.dry_run:
-            wait_gone(client, done, wait)
+        done = client.delete_many(found, how, wait=wait)
     word = "would be deleted (dry run)" if how.dry_run else "deleted"
     if names:
         return Outcome("KubeDelete", text="\n".join(f"{kind_word(each.resource)}/{each.name}" for each in done))

@@ -87,22 +87,18 @@ def _found(client: Client, nodes: Sequence[str], labels: str) -> list[str]:
 
 def mark(target: KubeTarget, nodes: Sequence[str], labels: str = "", *, on: bool, dry_run: bool) -> Outcome:
     """The verbs cordon and uncordon without their command line. Raises SlothError."""
-    from sloth.kube._sync.drain import cordon
-
     word, lines = "cordoned" if on else "uncordoned", []
     with target.client() as client:
         for node in _found(client, nodes, labels):
-            changed = cordon(client, node, on=on, dry_run=dry_run)
+            changed = (client.cordon if on else client.uncordon)(node, dry_run=dry_run)
             lines.append(f"{node} {'would be' if dry_run else 'is'} {word}" if changed else f"{node} already {word}")
     return Outcome("KubeCordon", text="\n".join(lines))
 
 
 def drain_nodes(target: KubeTarget, nodes: Sequence[str], labels: str, rules: Rules) -> Outcome:
     """The verb without its command line. Raises SlothError."""
-    from sloth.kube._sync.drain import drain_all
-
     with target.client() as client:
-        done = drain_all(client, _found(client, nodes, labels), rules, target.say)
+        done = client.maintenance.drain_many(_found(client, nodes, labels), rules, target.say)
     word = "would be drained (dry run)" if rules.dry_run else "is drained"
     lines = [f"{node} {word}: {pluralize(len(found.evict), 'pod')} evicted, {len(found.left)} left" for node, found in done]
     return Outcome("KubeDrain", text="\n".join(lines))

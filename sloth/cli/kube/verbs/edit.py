@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 
 What = Annotated[list[str] | None, Argument("KIND/NAME", "KIND NAME..., or KIND/NAME...")]
 Part = Annotated[str, Option("--subresource", metavar="NAME", help="Edit this subresource: status, scale.")]
-Editor = Callable[[Path], None]
 
 _TRIES = 5  # times that a change is sent, if others change the object at the same moment
 _HEAD = "# Save and close to apply your changes; an empty file cancels. Lines that begin with # are ignored.\n"

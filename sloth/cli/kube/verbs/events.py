@@ -62,11 +62,10 @@ def show_events(target: KubeTarget, wanted: Wanted) -> Outcome:
     from sloth.cli.kube.multi_cluster import tabled
     from sloth.cli.kube.output import exactly, is_exact, renderer
     from sloth.cli.kube.query import word
-    from sloth.kube._sync.events import events
 
     render = renderer(wanted.form)
     with target.client() as client:
-        found = events(client, wanted.namespace or None, about=_about(client, wanted), types=wanted.types)
+        found = _list_events(client, wanted, _about(client, wanted))
         kind = client.resource("events")
     if render:
         text = render(found, False, wanted.head)
@@ -89,6 +88,12 @@ def _about(client: Client, wanted: Wanted) -> About | None:
     return About(client.resource(kind), name)
 
 
+def _list_events(client: Client, wanted: Wanted, about: About | None) -> list[Object]:
+    if about is None:
+        return client.events(wanted.namespace or None, types=wanted.types)
+    return client.events(wanted.namespace or None, kind=about.resource, name=about.name, types=wanted.types)
+
+
 def rows_of(found: Sequence[Object], namespace: str) -> list[list[str]]:
     """The events as a table, titles first."""
     from datetime import UTC, datetime
@@ -104,14 +109,13 @@ def rows_of(found: Sequence[Object], namespace: str) -> list[list[str]]:
 
 def follow_events(target: KubeTarget, wanted: Wanted, stop: threading.Event | None = None) -> Outcome:
     """Print what there is, then each new one as it comes, until Ctrl-C or `stop`. Raises SlothError."""
-    from sloth.kube._sync.events import events
     from sloth.kube.workloads.events import wanted as of_types
 
     if wanted.form != "text":
         raise UsageError("kube/output", "`events --watch` only prints text", hint="sloth kube get events --watch -o json")
     with target.client() as client:
         about = _about(client, wanted)
-        found = events(client, wanted.namespace or None, about=about, types=wanted.types)
+        found = _list_events(client, wanted, about)
         _write(target, wanted, found, head=wanted.head)
         seen = {(each["metadata"]["uid"], each["metadata"]["resourceVersion"]) for each in found}
         place = "*" if about and not about.resource.namespaced else wanted.namespace or None

@@ -41,11 +41,9 @@ def rollback(
 def list_history(target: KubeTarget, set_name: str) -> Outcome:
     """The verb without its command line. Raises SlothError."""
     from sloth.cli.kube.multi_cluster import tabled
-    from sloth.kube._sync.history import history
-    from sloth.kube.applying.plan import ApplySet
 
     with target.client() as client:
-        known = history(client, ApplySet(set_name, client.namespace))
+        known = client.manifests.history(set_name)
     if not known:
         return Outcome("KubeHistory", text=f"set {set_name} was never applied in namespace {client.namespace}")
     rows = [["APPLY", "WHEN", "BY", "OBJECTS", "CREATED", "CHANGED", "DELETED", "PLAN", "RESULT"]]
@@ -60,15 +58,14 @@ def list_history(target: KubeTarget, set_name: str) -> Outcome:
 def roll_back(target: KubeTarget, how: How, number: int, *, dry_run: bool, yes: bool, wait: float) -> Outcome:
     """The verb without its command line. Raises SlothError."""
     from sloth.cli.kube.plan_text import render
-    from sloth.kube._sync.history import history
-    from sloth.kube.applying.history import Note, chosen_one, objects
+    from sloth.kube.applying.history import chosen_one, objects
+    from sloth.kube.applying.proposal import Proposal
 
     with how.client(target) as client:
         chosen = how.chosen(client.namespace)
         assert chosen is not None  # noqa: S101  the name of the set is an argument
-        kept = chosen_one(history(client, chosen), chosen, number)
+        kept = chosen_one(client.manifests.history(chosen.name, chosen.namespace), chosen, number)
         plan = planned(client, objects(kept, chosen, key_seal(target)), chosen, how)
         if dry_run:
             return Outcome("KubeDiff", text=render(plan))
-        note = Note(why=f"rollback to {kept.number}")
-        return finish(target, client, plan, chosen, force=how.force, yes=yes, wait=wait, note=note)
+        return finish(target, client, Proposal(plan, chosen, how.force, f"rollback to {kept.number}"), yes=yes, wait=wait)

@@ -93,10 +93,8 @@ def _time(text: str) -> datetime:
 
 def print_logs(target: KubeTarget, which: Which, options: LogOptions) -> Outcome:
     """The verb without its command line: logs go to stdout as they come. Raises SlothError."""
-    from sloth.kube._sync.logs import sources
-
     with target.client() as client:
-        found = sources(client, which.what, None, which.labels, options)
+        found = client.log_sources(which.what, options, labels=which.labels)
         if len(found) == 1 and not (which.prefix or target.label):
             _as_it_is(client, found[0], options)
         else:

@@ -58,19 +58,16 @@ def scale_objects(
     wait: float,
 ) -> Outcome:
     """The verb without its command line. Raises SlothError."""
-    from sloth.kube._sync.scale import scale, scale_all
-    from sloth.kube._sync.wait import wait_current
-
     with target.client() as client:
         named = chosen(client, what, labels, "sloth kube scale deploy/web --replicas 3", every=every)
         found = [(kind, client.place(kind, None), name) for kind, name in named]
         if only == Only():
-            scale_all(client, found, replicas, dry_run=dry_run)
+            client.scale_many(found, replicas, dry_run=dry_run)
         else:
             for kind, place, name in found:
-                scale(client, kind, name, replicas, place, current=only.current, version=only.version, dry_run=dry_run)
+                client.scale(kind, name, replicas, place, current=only.current, version=only.version, dry_run=dry_run)
         if wait and not dry_run:
-            wait_current(client, found, wait)
+            client.wait_many(found, seconds=wait)
     if not found:
         target.say("nothing found")
     word = f"would have {replicas} replicas (dry run)" if dry_run else f"has {replicas} replicas now"

@@ -27,13 +27,11 @@ def check_manifests(target: KubeTarget, sources: Sources, *, local: bool) -> Out
     """The verb without its command line. Raises SlothError."""
     from sloth.cli.kube.sources import manifests
     from sloth.files.paths import cache_dir
-    from sloth.kube._sync.plan import make_plan
-    from sloth.kube._sync.schemas import check_all
     from sloth.kube.applying.schemas_file import SchemasFile
 
     found = manifests(target, sources)
     with target.client() as client:
-        checked = check_all(client, found, SchemasFile(cache_dir() / "kube" / "openapi"))
+        checked = client.manifests.validate(*found, cache=SchemasFile(cache_dir() / "kube" / "openapi"))
         if checked.findings:
             raise KubernetesError(
                 "kube/invalid",
@@ -44,7 +42,7 @@ def check_manifests(target: KubeTarget, sources: Sources, *, local: bool) -> Out
             )
         if not local:
             # Who owns a field now says nothing of whether the manifest is good.
-            make_plan(client, found, force=True)
+            client.manifests.plan(*found, force=True)
     lines = [f"{each}: the cluster has no schema for this kind" for each in checked.unknown]
     words = "its schemas" if local else "its schemas and a dry run of the server"
     return Outcome("KubeValidate", text="\n".join([*lines, f"{len(found)} objects are valid by {words}"]))

@@ -15,7 +15,6 @@ from sloth.model.options import Outcome
 if TYPE_CHECKING:
     from sloth.kube import Client
     from sloth.kube.resource import Resource
-    from sloth.kube.wire import Object
     from sloth.kube.workloads.wait_conditions import Wanted
 
 Target = tuple["Resource", str, str]
@@ -118,15 +117,7 @@ def _appeared(target: KubeTarget, client: Client, which: Which, seconds: float) 
 
 
 def _wait(client: Client, found: Sequence[Target], condition: Wanted, seconds: float) -> None:
-    from sloth.kube._sync.wait import until_so, wait_current, wait_gone
-    from sloth.kube.workloads.deleting import Target as Goner
-    from sloth.kube.workloads.wait_conditions import DELETE, READY
+    from sloth.kube.workloads.wait_conditions import DELETE, READY, Until
 
-    if condition.word == READY:
-        wait_current(client, found, seconds)
-    elif condition.word == DELETE:
-        there: list[Object | None] = client.look_up(found)
-        gone = [Goner(*each, item["metadata"]["uid"]) for each, item in zip(found, there, strict=True) if item]
-        wait_gone(client, gone, seconds)
-    else:
-        until_so(client, found, condition.holds, seconds, EVERY)
+    until: Until = "" if condition.word == READY else "delete" if condition.word == DELETE else condition.holds
+    client.wait_many(found, until=until, seconds=seconds, every=EVERY)

@@ -1,16 +1,17 @@
-"""What a request is about, read from the request itself: verb, kind, object.
+"""A request to an API server, and what it is about: verb, kind, object.
 
 Source: kubernetes.io, "Kubernetes API Concepts" (resource URIs) and "Authorization" (request verbs).
 """
 
 from __future__ import annotations
 
-from urllib.parse import unquote
+from collections.abc import Mapping
+from typing import Self
+from urllib.parse import unquote, urlencode
 
 import msgspec
 
-from sloth.kube.wire import APPLY_PATCH, Request
-
+APPLY_PATCH = "application/apply-patch+yaml"
 _VERBS = {"GET": "get", "HEAD": "get", "POST": "create", "PUT": "replace", "PATCH": "patch", "DELETE": "delete"}
 _CONNECT = frozenset({"exec", "attach", "portforward", "proxy"})
 _OF_NAMESPACES = frozenset({"status", "finalize"})
@@ -19,6 +20,44 @@ _QUESTIONS = frozenset({
     "subjectaccessreviews", "selfsubjectaccessreviews", "localsubjectaccessreviews", "selfsubjectrulesreviews",
     "selfsubjectreviews", "tokenreviews",
 })  # fmt: skip
+
+
+class Request(msgspec.Struct, frozen=True):
+    """One HTTP request. `path` begins with a slash. `what`: what it does, where its path and method do not say it (`said`).
+
+    `twice`: it may be sent again when its connection broke, though its method alone would not say so.
+    """
+
+    method: str
+    path: str
+    query: tuple[tuple[str, str], ...] = ()
+    headers: Mapping[str, str] = msgspec.field(default_factory=dict)
+    body: bytes = b""
+    what: str = ""
+    twice: bool = False
+
+    @property
+    def target(self) -> str:
+        """Path and query, encoded."""
+        return f"{self.path}?{urlencode(self.query)}" if self.query else self.path
+
+    @property
+    def repeatable(self) -> bool:
+        """Whether sending it twice does what sending it once does, so that a broken connection may be followed by a retry.
+
+        A server-side apply is; other patches and creations are not (RFC 9110, 9.2.2; RFC 5789, 2).
+        """
+        return self.method in {"GET", "PUT", "DELETE"} or self.headers.get("Content-Type") == APPLY_PATCH
+
+    def said(self) -> str:
+        """The request in words, for failures: `get pods default/web`."""
+        subject = subject_of(self)
+        place = "/".join(filter(None, (subject.namespace, subject.name)))
+        return self.what or (f"{subject.verb} {subject.kind} {place}".rstrip() if subject.kind else self.target)
+
+    def with_headers(self, more: Mapping[str, str]) -> Self:
+        """The same with these headers too."""
+        return msgspec.structs.replace(self, headers={**self.headers, **more})
 
 
 class Subject(msgspec.Struct, frozen=True):

@@ -1,0 +1,136 @@
+"""Which clusters a user has, and an audited client for each: for the command line and for servers.
+
+    fleet = Fleet(Options())
+    for name in fleet.list_names():
+        with fleet.open_client(fleet.select(name)) as client: …
+
+Records, the vault and the client are imported on first use: `sloth kube` with a kubeconfig needs only the last.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+
+from sloth.errors import UsageError
+from sloth.files.paths import cache_dir, data_dir
+from sloth.kube.audit.log import AuditLog
+from sloth.kube.connection import Connection, Impersonation
+from sloth.kube.kubeconfig import load
+from sloth.kube.retry import Policy
+from sloth.model.options import Options
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+    from sloth.kube.telemetry.observer import Observer
+    from sloth.state.vault import Vault
+
+Report = Callable[[str], None]
+
+
+def _ignore(_text: str) -> None: ...
+
+
+class Selection(msgspec.Struct, frozen=True, kw_only=True):
+    """Which cluster, and as whom.
+
+    `context` or `kubeconfig` decide first; then `cluster`, a name that sloth knows; then `from_spec`, the cluster of the
+    spec file; else it is the kubeconfig's current context. `timeout`: seconds after which a request fails without a retry.
+    """
+
+    cluster: str = ""
+    context: str = ""
+    kubeconfig: Path | None = None
+    from_spec: bool = False
+    namespace: str = ""
+    via_ssh: bool = False
+    acting_as: Impersonation | None = None
+    timeout: float = 0
+
+
+class Fleet:
+    """The clusters that sloth manages, those stored by `sloth kube clusters add`, and the contexts of the kubeconfig.
+
+    Names are read once: create a Fleet for each command or request.
+    """
+
+    def __init__(self, options: Options) -> None:
+        self._options = options
+
+    @cached_property
+    def vault(self) -> Vault:
+        """The stored connections."""
+        from sloth.state.connections import vault_in
+
+        return vault_in(data_dir(self._options.state_dir))
+
+    @cached_property
+    def managed(self) -> list[str]:
+        """Names of the clusters that sloth created. Raises UsageError, StateError."""
+        from sloth.runtime.spec import known_clusters
+
+        return known_clusters(self._options)
+
+    @cached_property
+    def stored(self) -> list[str]:
+        """Names of the stored connections. Raises StateError."""
+        return self.vault.names()
+
+    def list_names(self, kubeconfig: Path | None = None) -> list[str]:
+        """Managed and stored clusters; without any, or for a given file, the contexts of the kubeconfig. Raises SlothError."""
+        known = [] if kubeconfig else [*self.managed, *self.stored]
+        return list(dict.fromkeys(known or load(kubeconfig).contexts))
+
+    def select(self, name: str, kubeconfig: Path | None = None) -> Selection:
+        """Select one of `list_names`. Raises SlothError."""
+        if not kubeconfig and (name in self.managed or name in self.stored):
+            return Selection(cluster=name)
+        return Selection(context=name, kubeconfig=kubeconfig)
+
+    def is_managed(self, selection: Selection) -> bool:
+        """Whether it means a cluster that sloth created, not a stored connection or a context. Raises SlothError."""
+        return not _uses_kubeconfig(selection) and not self._is_stored(selection)
+
+    def _is_stored(self, selection: Selection) -> bool:
+        name = selection.cluster
+        return bool(name) and not selection.via_ssh and name in self.stored and name not in self.managed
+
+    def resolve(self, selection: Selection, report: Report = _ignore) -> Connection:
+        """Return address and credentials. `report` is called if the API is reached through SSH instead. Raises SlothError."""
+        name, namespace = selection.cluster, selection.namespace
+        if _uses_kubeconfig(selection):
+            found = load(selection.kubeconfig).connection(selection.context, namespace=namespace)
+        elif self._is_stored(selection):
+            found = self.vault.get(name)
+            found = replace(found, name=name, namespace=namespace or found.namespace)
+        else:
+            from sloth.runtime.api_access import connection
+
+            found = connection(replace(self._options, cluster=name), via_ssh=selection.via_ssh, namespace=namespace, tell=report)
+        return replace(found, patience=selection.timeout or found.patience, acting_as=selection.acting_as or found.acting_as)
+
+    def open_client(
+        self, selection: Selection, report: Report = _ignore, observers: Sequence[Observer] = (), **settings: Any
+    ) -> Client:
+        """Return a client whose changes go to the audit log. `settings` are those of `Client`. Raises SlothError."""
+        from sloth.kube.client import Client
+
+        audit = AuditLog(lambda: data_dir(self._options.state_dir) / "audit")
+        if selection.timeout:
+            settings = {"policy": Policy(attempts=1), **settings}
+        connection = self.resolve(selection, report)
+        return Client(connection, cache=lambda: cache_dir() / "kube", observers=[audit, *observers], **settings)
+
+
+def _uses_kubeconfig(selection: Selection) -> bool:
+    """Raises UsageError if SSH is asked for together with a kubeconfig."""
+    if selection.context or selection.kubeconfig:
+        if selection.via_ssh:
+            raise UsageError("kube/via-ssh", "--via-ssh works only for clusters made by sloth", hint="--cluster NAME")
+        return True
+    return not (selection.cluster or selection.from_spec or selection.via_ssh)

@@ -1,0 +1,32 @@
+"""One grammar for durations in the spec, in `sloth kube` and in the other commands."""
+
+import json
+import re
+from importlib.resources import files
+
+import pytest
+
+from sloth.cli.kube.durations import seconds
+from sloth.model.durations import parse_duration
+from sloth.operations.nodes.command_maintenance import duration
+
+SPEC = json.loads(files("sloth.config").joinpath("schema/cluster.json").read_text())["properties"]["spec"]["properties"]
+FIELDS = [SPEC["upgrade"]["properties"]["pause"], SPEC["disruption"]["properties"]["drainTimeout"]]
+VALID = {"0s": 0, "30s": 30, "1.5s": 1.5, "250ms": 0.25, "2m5s": 125, "1h30m": 5400, "1.5h": 5400, "2d": 172800, "1d12h": 129600}
+
+
+@pytest.mark.parametrize(("text", "expected"), VALID.items())
+def test_duration_is_accepted_everywhere(text, expected):
+    assert parse_duration(text) == seconds(text) == duration(text) == expected
+    assert all(re.search(field["pattern"], text) for field in FIELDS)
+
+
+def test_plain_number_is_seconds():
+    assert (parse_duration("90"), parse_duration(".5")) == (90, 0.5)
+
+
+@pytest.mark.parametrize("text", ["", "m", ".", "-1", "5x", "1m30", "1m 5s", "1:30", "1e3", "inf", "\u0661s", "999999999d"])
+def test_invalid_duration_is_refused(text):
+    with pytest.raises(ValueError, match="invalid duration"):
+        parse_duration(text)
+    assert not any(re.search(field["pattern"], text) for field in FIELDS)
