@@ -6,7 +6,6 @@ import http.client
 import logging
 import time
 import urllib.error
-import urllib.request
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -16,6 +15,7 @@ from urllib.parse import urlencode, urlsplit
 
 from sloth.errors import MachinesError
 from sloth.model.limits import stretched
+from sloth.net.requests import InsecureUrl, Rules, open_url
 
 log = logging.getLogger(__name__)
 _CHUNK = 1 << 18  # bytes
@@ -82,13 +82,22 @@ class Http:
     ) -> Iterator[Any]:
         """Send one request and follow redirects. Raises Refused, MachinesError, OSError."""
         self.check(url)
-        handlers: list[urllib.request.BaseHandler] = [_Redirects(self)]
-        if self.context or url.startswith("https:"):
-            handlers.append(urllib.request.HTTPSHandler(context=self.context or _context()))
-        request = urllib.request.Request(url, body, headers={"User-Agent": "sloth", **headers}, method=method)  # noqa: S310
+        rules = Rules(
+            timeout=stretched(self.timeout),
+            plain_http="always" if "http" in self.schemes else "never",
+            redirects=5,
+            context=self.context or (_context() if url.startswith("https:") else None),
+        )
         try:
-            with urllib.request.build_opener(*handlers).open(request, timeout=stretched(self.timeout)) as response:
+            with open_url(url, rules, {"User-Agent": "sloth", **headers}, body, method) as response:
                 yield response
+        except InsecureUrl as error:
+            self.check(error.url)
+            raise MachinesError(
+                "artifacts/insecure-redirect",
+                f"{error.source} redirects to {error.url}",
+                hint="use a server that does not redirect to http",
+            ) from None
         except urllib.error.HTTPError as error:
             with error:
                 raise Refused(error.code, dict(error.headers.items()), error.filename) from None
@@ -115,33 +124,6 @@ def _context(authorities: str = "") -> SSLContext:
     if authorities:
         context.load_verify_locations(cadata=authorities)
     return context
-
-
-class _Redirects(urllib.request.HTTPRedirectHandler):
-    """Refuses redirects to a weaker scheme, and drops credentials on redirects to another host."""
-
-    max_redirections = 5
-
-    def __init__(self, http: Http) -> None:
-        self._http = http
-
-    def redirect_request(self, req: Any, fp: Any, code: Any, msg: Any, headers: Any, newurl: Any) -> Any:  # noqa: PLR0917
-        try:
-            self._strong(req.full_url, newurl)
-        except MachinesError:
-            fp.close()
-            raise
-        fresh = super().redirect_request(req, fp, code, msg, headers, newurl)
-        if fresh and urlsplit(newurl).netloc != urlsplit(req.full_url).netloc:
-            fresh.remove_header("Authorization")
-        return fresh
-
-    def _strong(self, old: str, new: str) -> None:
-        self._http.check(new)
-        if urlsplit(old).scheme == "https" and urlsplit(new).scheme != "https":
-            raise MachinesError(
-                "artifacts/insecure-redirect", f"{old} redirects to {new}", hint="use a server that does not redirect to http"
-            )
 
 
 class _Transfer:

@@ -7,16 +7,16 @@ to another host.
 from __future__ import annotations
 
 import threading
-import urllib.request
 from collections.abc import Sequence
 from functools import cache
 from ipaddress import ip_address
 
 from sloth.errors import ConfigError
+from sloth.net.requests import Rules, read_url
 
 SERVICES = ("https://checkip.amazonaws.com", "https://api.ipify.org")
 TIMEOUT = 3.0  # seconds for one service
-_MOST = 64  # bytes of an answer that are read
+_MOST = 64  # bytes of an answer
 
 
 @cache
@@ -60,8 +60,8 @@ def ask(services: Sequence[str]) -> str:
 
 
 def _answer(url: str) -> str:
-    with urllib.request.urlopen(url, timeout=TIMEOUT) as answer:  # noqa: S310  our own list of https addresses
-        address = ip_address(answer.read(_MOST).decode("ascii", "replace").strip())
+    answer = read_url(url, Rules(timeout=TIMEOUT, redirects=3), limit=_MOST)
+    address = ip_address(answer.decode("ascii", "replace").strip())
     if not address.is_global:
         raise ValueError(f"{address} is not a public address")
     return f"{address}/{address.max_prefixlen}"

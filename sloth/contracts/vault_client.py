@@ -6,23 +6,19 @@ Sources: api/client.go of hashicorp/vault and openbao/openbao (variables, their 
 
 from __future__ import annotations
 
-import http.client
 import os
 import re
-import socket
 import ssl
 import subprocess
-import urllib.error
-import urllib.request
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote, urlsplit
+from urllib.parse import quote
 
 from sloth.model.secret import Secret
+from sloth.net.requests import Rules, is_allowed, read_url
 
 TIMEOUT = 30.0  # seconds for one request
 MOST = 1 << 20  # bytes of an answer
-_LOCAL = ("127.0.0.1", "::1", "localhost")
 _TOKEN_HELPER = re.compile(r'(?:^|[{,])\s*"?token_helper"?\s*[=:]\s*"([^"]+)"', re.MULTILINE)  # in HCL or JSON
 
 
@@ -34,7 +30,7 @@ def address() -> str:
     """The agent's address if there is one, else the server's. Raises Misconfigured."""
     name = "AGENT_ADDR" if _setting("AGENT_ADDR") else "ADDR"
     found = _setting(name).rstrip("/")
-    if found.startswith("unix://") or _is_private(found):
+    if found.startswith("unix://") or is_allowed(found):
         return found
     why = f"the address in VAULT_{name} is not https, so the token could be read on the way" if found else "VAULT_ADDR is not set"
     raise Misconfigured(why, f"export VAULT_{name}=https://vault.example.com:8200")
@@ -51,32 +47,20 @@ def token() -> Secret | None:
 
 
 def get(path: str, login: Secret | None) -> bytes:
-    """The body of the answer. Follows one redirect, as a standby sends it. Raises Misconfigured, HTTPError, OSError."""
+    """The body of the answer. Follows one redirect, as a standby sends it. Raises Misconfigured, and what `read_url` does."""
     base = address()
     unix = base.removeprefix("unix://") if base.startswith("unix://") else ""
     url = f"{'http://localhost' if unix else base}/v1/{quote(path)}"
     values = {"Request": "true", "Token": login.reveal() if login else "", "Namespace": _setting("NAMESPACE")}
     headers = {f"X-Vault-{name}": value for name, value in values.items() if value}
-    try:
-        return _send(url, headers, unix)
-    except urllib.error.HTTPError as error:
-        target = error.headers.get("Location", "")
-        wanted = error.code in (301, 302, 307) and _setting("DISABLE_REDIRECTS").lower() not in ("1", "t", "true")
-        if not (wanted and _is_private(target)) or (url.startswith("https:") and not target.startswith("https:")):
-            raise
-        error.close()
-        return _send(target, headers, "")
-
-
-def _send(url: str, headers: dict[str, str], unix: str) -> bytes:
-    handlers: list[Any] = [_NoRedirect, _UnixHandler(unix) if unix else urllib.request.HTTPSHandler(context=_tls())]
-    if urlsplit(url).hostname in _LOCAL:
-        handlers.append(urllib.request.ProxyHandler({}))  # else a proxy would get the token
-    elif proxy := _setting("PROXY_ADDR") or _setting("HTTP_PROXY"):
-        handlers.append(urllib.request.ProxyHandler({"https": proxy}))
-    request = urllib.request.Request(url, headers=headers)  # noqa: S310  the scheme was checked
-    with urllib.request.build_opener(*handlers).open(request, timeout=TIMEOUT) as answer:
-        return bytes(answer.read(MOST))
+    rules = Rules(
+        timeout=TIMEOUT,
+        redirects=0 if _setting("DISABLE_REDIRECTS").lower() in ("1", "t", "true") else 1,
+        context=_tls(),
+        https_proxy=_setting("PROXY_ADDR") or _setting("HTTP_PROXY"),
+        unix_socket=unix,
+    )
+    return read_url(url, rules, headers, limit=MOST)
 
 
 def _tls() -> ssl.SSLContext:
@@ -106,38 +90,6 @@ class _NamedContext(ssl.SSLContext):
 
     def wrap_socket(self, *words: Any, **more: Any) -> ssl.SSLSocket:
         return super().wrap_socket(*words, **{**more, "server_hostname": _setting("TLS_SERVER_NAME") or more["server_hostname"]})
-
-
-class _UnixHandler(urllib.request.HTTPHandler):
-    """Sends requests to the socket of an agent."""
-
-    def __init__(self, path: str) -> None:
-        super().__init__()
-        self._path = path
-
-    def http_open(self, req: urllib.request.Request) -> http.client.HTTPResponse:
-        with socket.socket(socket.AF_UNIX) as sock:
-            sock.settimeout(TIMEOUT)
-            sock.connect(self._path)
-            connection = http.client.HTTPConnection(req.host)
-            connection.sock = sock
-            return self.do_open(lambda *_, **__: connection, req)
-
-
-class _NoRedirect(urllib.request.HTTPRedirectHandler):
-    """`get` decides where the token may go."""
-
-    def redirect_request(self, *words: Any, **more: Any) -> None:
-        return None
-
-
-def _is_private(url: str) -> bool:
-    """Whether nobody on the way can read the token."""
-    try:
-        parts = urlsplit(url)
-    except ValueError:
-        return False
-    return parts.scheme == "https" or (parts.scheme == "http" and parts.hostname in _LOCAL)
 
 
 def _ask_helper(program: str) -> str:

@@ -10,9 +10,9 @@ import base64
 import json
 import ssl
 import urllib.error
-import urllib.request
 from collections.abc import Mapping
 from dataclasses import dataclass
+from http.client import HTTPException
 from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
@@ -20,10 +20,10 @@ from sloth.errors import CredentialsError
 from sloth.kube.connection import Oidc
 from sloth.kube.tls import trusting
 from sloth.model.secret import Secret
+from sloth.net.requests import InsecureUrl, Rules, is_allowed, read_url
 
 _TIME = 30.0  # seconds
 _MOST = 1 << 20  # bytes of an answer
-_LOCAL = ("127.0.0.1", "::1", "localhost")
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +48,7 @@ def renew(oidc: Oidc, refresh: Secret) -> Tokens:
     """Ask the provider for a new identity token. Raises CredentialsError, without the tokens in it."""
     about = _asked(oidc, f"{oidc.issuer.rstrip('/')}/.well-known/openid-configuration")
     endpoint = about.get("token_endpoint")
-    if not isinstance(endpoint, str) or not _safe(endpoint):
+    if not isinstance(endpoint, str) or not is_allowed(endpoint):
         raise _failed(oidc, "its discovery document names no token endpoint with https")
     form = {"grant_type": "refresh_token", "refresh_token": refresh.reveal()}
     headers = {"Content-Type": "application/x-www-form-urlencoded", "Accept": "application/json"}
@@ -67,32 +67,19 @@ def renew(oidc: Oidc, refresh: Secret) -> Tokens:
 
 
 def _asked(oidc: Oidc, url: str, body: bytes | None = None, headers: Mapping[str, str] | None = None) -> dict[str, Any]:
-    if not _safe(url):
-        raise _failed(oidc, "its address is not https")
-    request = urllib.request.Request(url, body, dict(headers or {}))  # noqa: S310  the scheme was looked at
+    rules = Rules(timeout=_TIME, context=_context(oidc))  # no redirects: the refresh token is for this address only
     try:
-        opener = urllib.request.build_opener(_NoRedirect, urllib.request.HTTPSHandler(context=_context(oidc)))
-        with opener.open(request, timeout=_TIME) as answer:
-            found = json.loads(answer.read(_MOST))
+        found = json.loads(read_url(url, rules, headers, body, limit=_MOST))
+    except InsecureUrl as error:
+        raise _failed(oidc, str(error)) from None
     except urllib.error.HTTPError as error:
-        raise _failed(oidc, f"HTTP {error.code} {_reason(error.read(_MOST))}".strip()) from None
-    except (OSError, ValueError, RecursionError) as error:
+        with error:
+            raise _failed(oidc, f"HTTP {error.code} {_reason(error.read(_MOST))}".strip()) from None
+    except (OSError, ValueError, RecursionError, HTTPException) as error:
         raise _failed(oidc, f"{urlsplit(url).netloc}: {error}") from None
     if not isinstance(found, dict):
         raise _failed(oidc, "what it answers is no JSON object")
     return found
-
-
-class _NoRedirect(urllib.request.HTTPRedirectHandler):
-    """The refresh token is for this address only."""
-
-    def redirect_request(self, *words: Any, **more: Any) -> None:
-        return None
-
-
-def _safe(url: str) -> bool:
-    parts = urlsplit(url)
-    return parts.scheme == "https" or (parts.scheme == "http" and parts.hostname in _LOCAL)
 
 
 def _context(oidc: Oidc) -> ssl.SSLContext:

@@ -10,6 +10,7 @@ from urllib.parse import unquote, urlsplit
 
 from sloth.kube.connection import Connection
 from sloth.kube.kubeconfig_fields import broken
+from sloth.net.no_proxy import bypasses_proxy
 
 if TYPE_CHECKING:
     import socket
@@ -55,38 +56,6 @@ def named(server: str, env: Mapping[str, str] = os.environ) -> str:
     """The proxy that the environment names for this address. This machine itself is never asked through one."""
     scheme = server.partition(":")[0]
     found = next((env[key] for name in (f"{scheme}_proxy", "all_proxy") for key in (name, name.upper()) if env.get(key)), "")
-    if not found or _excepted(server, env):
+    if not found or bypasses_proxy(server, env):
         return ""
     return found if "://" in found else f"http://{found}"
-
-
-def _excepted(server: str, env: Mapping[str, str]) -> bool:
-    url = urlsplit(server)
-    host, port = (url.hostname or "").lower(), url.port or {"http": 80, "https": 443}.get(url.scheme, 0)
-    excepted = (env.get("no_proxy") or env.get("NO_PROXY") or "").lower().split(",")
-    return host == "localhost" or _is_loopback(host) or any(_fits(each.strip(), host, port) for each in excepted)
-
-
-def _is_loopback(host: str) -> bool:
-    from ipaddress import ip_address
-
-    try:
-        return ip_address(host).is_loopback
-    except ValueError:
-        return False
-
-
-def _fits(pattern: str, host: str, port: int) -> bool:
-    from ipaddress import ip_address, ip_network
-
-    if pattern == "*":
-        return True
-    try:
-        return ip_address(host) in ip_network(pattern, strict=False)
-    except ValueError:  # one of them is a name, or has a port
-        pass
-    name, colon, wanted = pattern.rpartition(":")
-    if colon and wanted.isdecimal() and (":" not in name or name.startswith("[")):
-        return int(wanted) == port and _fits(name.strip("[]"), host, port)
-    name = pattern.removeprefix("*")
-    return bool(name) and (host == name or host.endswith(name if name.startswith(".") else f".{name}"))

@@ -10,15 +10,16 @@ from sloth.cli.kube.durations import seconds
 from sloth.model.durations import parse_duration
 from sloth.operations.nodes.command_maintenance import duration
 
-SPEC = json.loads(files("sloth.config").joinpath("schema/cluster.json").read_text())["properties"]["spec"]["properties"]
-FIELDS = [SPEC["upgrade"]["properties"]["pause"], SPEC["disruption"]["properties"]["drainTimeout"]]
+OBJECTS = []
+json.loads(files("sloth.config").joinpath("schema/cluster.json").read_text(), object_hook=OBJECTS.append)
+PATTERNS = [each["pattern"] for each in OBJECTS if str(each.get("x-rule")).startswith("a duration")]
 VALID = {"0s": 0, "30s": 30, "1.5s": 1.5, "250ms": 0.25, "2m5s": 125, "1h30m": 5400, "1.5h": 5400, "2d": 172800, "1d12h": 129600}
 
 
 @pytest.mark.parametrize(("text", "expected"), VALID.items())
 def test_duration_is_accepted_everywhere(text, expected):
     assert parse_duration(text) == seconds(text) == duration(text) == expected
-    assert all(re.search(field["pattern"], text) for field in FIELDS)
+    assert PATTERNS and all(re.search(pattern, text) for pattern in PATTERNS)
 
 
 def test_plain_number_is_seconds():
@@ -29,4 +30,4 @@ def test_plain_number_is_seconds():
 def test_invalid_duration_is_refused(text):
     with pytest.raises(ValueError, match="invalid duration"):
         parse_duration(text)
-    assert not any(re.search(field["pattern"], text) for field in FIELDS)
+    assert not any(re.search(pattern, text) for pattern in PATTERNS)

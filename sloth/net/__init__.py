@@ -1,0 +1,1 @@
+"""Requests to web servers: downloads, identity providers, Vault. The Kubernetes API has its own connections."""

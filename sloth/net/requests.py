@@ -1,0 +1,124 @@
+"""The one way to send a request to a web server: encrypted by default, with rules for redirects, proxies and size.
+
+It is built on urllib, which loads several times faster than httpx2: a token may be renewed at the start of any command.
+"""
+
+from __future__ import annotations
+
+import http.client
+import socket
+import urllib.request
+from collections.abc import Mapping
+from dataclasses import dataclass
+from ssl import SSLContext
+from typing import Any, Literal
+from urllib.parse import urlsplit
+
+from sloth.net.no_proxy import bypasses_proxy, is_loopback
+
+PlainHttp = Literal["never", "loopback", "always"]
+
+
+class InsecureUrl(ValueError):
+    """A URL is not encrypted. `source`: the URL that redirected to it with `status`, if one did."""
+
+    def __init__(self, url: str, source: str = "", status: int = 0) -> None:
+        super().__init__(f"HTTP {status} redirects to an address that is not https" if source else "its address is not https")
+        self.url, self.source = url, source
+
+
+@dataclass(frozen=True, kw_only=True)
+class Rules:
+    """How a request may travel."""
+
+    timeout: float = 30.0  # seconds without a byte
+    plain_http: PlainHttp = "loopback"
+    redirects: int = 0  # how many are followed; never from https to http
+    context: SSLContext | None = None
+    https_proxy: str = ""  # in place of the environment's
+    unix_socket: str = ""  # receives the first request, whatever host its URL names
+
+
+def is_allowed(url: str, plain_http: PlainHttp = "loopback") -> bool:
+    """Whether a URL is https, or http where that is allowed."""
+    try:
+        parts = urlsplit(url)
+    except ValueError:
+        return False
+    if parts.scheme == "http":
+        return plain_http == "always" or (plain_http == "loopback" and is_loopback(parts.hostname or ""))
+    return parts.scheme == "https"
+
+
+def open_url(
+    url: str, rules: Rules, headers: Mapping[str, str] | None = None, body: bytes | None = None, method: str | None = None
+) -> http.client.HTTPResponse:
+    """Send a request and return the response, to be closed. Raises InsecureUrl, HTTPError (close it), OSError, HTTPException."""
+    if not is_allowed(url, rules.plain_http):
+        raise InsecureUrl(url)
+    request = urllib.request.Request(url, body, dict(headers or {}), method=method)  # noqa: S310  the scheme was checked
+    handlers: list[urllib.request.BaseHandler] = [
+        _Redirects(rules),
+        _Proxies({"https": rules.https_proxy} if rules.https_proxy else None),
+        urllib.request.HTTPSHandler(context=rules.context),
+    ]
+    if rules.unix_socket:
+        handlers.append(_UnixSocket(request, rules))
+    response: http.client.HTTPResponse = urllib.request.build_opener(*handlers).open(request, timeout=rules.timeout)
+    return response
+
+
+def read_url(url: str, rules: Rules, headers: Mapping[str, str] | None = None, body: bytes | None = None, *, limit: int) -> bytes:
+    """Return a body of at most `limit` bytes. Raises ValueError for a longer one, and what `open_url` raises."""
+    with open_url(url, rules, headers, body) as response:
+        content = response.read(limit + 1)
+    if len(content) > limit:
+        raise ValueError(f"the answer is larger than {limit} bytes")
+    return content
+
+
+class _Redirects(urllib.request.HTTPRedirectHandler):
+    """Refuses redirects to a weaker scheme, and drops `Authorization` on redirects to another host."""
+
+    def __init__(self, rules: Rules) -> None:
+        self._plain_http, self._left = rules.plain_http, rules.redirects
+
+    def redirect_request(self, req: Any, fp: Any, code: Any, msg: Any, headers: Any, newurl: Any) -> Any:  # noqa: PLR0917
+        if not self._left:
+            return None  # the redirect becomes an HTTPError
+        self._left -= 1
+        old = urlsplit(req.full_url)
+        if not is_allowed(newurl, "never" if old.scheme == "https" else self._plain_http):
+            fp.close()
+            raise InsecureUrl(newurl, req.full_url, code)
+        request = super().redirect_request(req, fp, code, msg, headers, newurl)
+        if request:
+            request.remove_header("Proxy-authorization")  # the next server may be reached without the proxy
+            if urlsplit(newurl).netloc != old.netloc:
+                request.remove_header("Authorization")
+        return request
+
+
+class _Proxies(urllib.request.ProxyHandler):
+    """urllib's own `NO_PROXY` knows no networks, and sends requests for this machine to the proxy."""
+
+    def proxy_open(self, req: urllib.request.Request, proxy: str, type: str) -> Any:
+        return None if bypasses_proxy(req.full_url) else super().proxy_open(req, proxy, type)
+
+
+class _UnixSocket(urllib.request.HTTPHandler):
+    """Sends one request to a socket file; redirects go to the host that they name."""
+
+    def __init__(self, request: urllib.request.Request, rules: Rules) -> None:
+        super().__init__()
+        self._request, self._rules = request, rules
+
+    def http_open(self, req: urllib.request.Request) -> http.client.HTTPResponse:
+        if req is not self._request:
+            return super().http_open(req)
+        with socket.socket(socket.AF_UNIX) as sock:
+            sock.settimeout(self._rules.timeout)
+            sock.connect(self._rules.unix_socket)
+            connection = http.client.HTTPConnection(req.host)
+            connection.sock = sock
+            return self.do_open(lambda *_, **__: connection, req)

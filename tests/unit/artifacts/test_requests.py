@@ -1,0 +1,96 @@
+"""The rules that downloads, Vault and identity providers share. Servers and proxies are on the loopback."""
+
+import socket
+import threading
+from contextlib import ExitStack
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from urllib.error import HTTPError
+
+import pytest
+
+from sloth.artifacts.fetch import Http
+from sloth.net.requests import InsecureUrl, Rules, read_url
+
+ANYWHERE = Rules(plain_http="always", redirects=2)
+MIRROR = "192.0.2.7"  # `network` leads it to the loopback
+
+
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.server.seen.append(dict(self.headers))
+        target = self.path.partition("?to=")[2]
+        self.send_response(307 if target else 200)
+        self.send_header("Location", target)
+        self.end_headers()
+        self.wfile.write(self.server.name.encode())
+
+    def log_message(self, *_): ...
+
+
+@pytest.fixture
+def serve():
+    with ExitStack() as stack:
+
+        def start(name):
+            server = stack.enter_context(HTTPServer(("127.0.0.1", 0), Handler))
+            server.name, server.seen, server.url = name, [], f"http://127.0.0.1:{server.server_port}"
+            threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+            stack.callback(server.shutdown)
+            return server
+
+        yield start
+
+
+@pytest.fixture(autouse=True)
+def network(monkeypatch):
+    """Every connection goes to the loopback, whatever its address."""
+    connect = socket.create_connection
+    monkeypatch.setattr(socket, "create_connection", lambda address, *more: connect(("127.0.0.1", address[1]), *more))
+    for name in ("no_proxy", "NO_PROXY", "http_proxy", "HTTP_PROXY"):
+        monkeypatch.delenv(name, raising=False)
+
+
+@pytest.mark.parametrize(
+    ("no_proxy", "reached"),
+    [("192.0.2.0/24", b"server"), ("example.org, 192.0.2.7", b"server"), ("198.51.100.0/24", b"proxy"), ("", b"proxy")],
+)
+def test_download_honours_networks_in_no_proxy(no_proxy, reached, serve, monkeypatch):
+    monkeypatch.setenv("http_proxy", serve("proxy").url)
+    monkeypatch.setenv("NO_PROXY", no_proxy)
+    assert Http(schemes=frozenset({"http"})).read(f"http://{MIRROR}:{serve('server').server_port}/") == reached
+
+
+def test_loopback_is_never_proxied(serve, monkeypatch):
+    monkeypatch.setenv("http_proxy", serve("proxy").url)
+    assert read_url(serve("server").url, Rules(), limit=99) == b"server"
+
+
+def test_redirect_to_other_host_drops_credentials(serve, monkeypatch):
+    proxy, server = serve("proxy"), serve("server")
+    monkeypatch.setenv("http_proxy", proxy.url.replace("//", "//user:password@"))
+    assert read_url(f"http://{MIRROR}/?to={server.url}", ANYWHERE, {"Authorization": "Bearer x"}, limit=99) == b"server"
+    assert {"Authorization", "Proxy-Authorization"} <= proxy.seen[0].keys()
+    assert not {"Authorization", "Proxy-Authorization"} & server.seen[0].keys()
+
+
+def test_redirects_are_counted(serve):
+    url = serve("server").url
+    assert read_url(f"{url}/?to={url}", Rules(redirects=1), limit=99) == b"server"
+    with pytest.raises(HTTPError) as caught:
+        read_url(f"{url}/?to={url}/?to={url}", Rules(redirects=1), limit=99)
+    caught.value.close()
+    assert caught.value.code == 307
+
+
+@pytest.mark.parametrize("url", [f"http://{MIRROR}/", f"ftp://{MIRROR}/"])
+def test_insecure_url_is_refused_also_after_redirect(url, serve):
+    for asked in (url, f"{serve('server').url}/?to={url}"):
+        with pytest.raises(InsecureUrl):
+            read_url(asked, Rules(redirects=1), limit=99)
+
+
+def test_answer_over_limit_is_refused(serve):
+    url = serve("server").url
+    assert read_url(url, Rules(), limit=6) == b"server"
+    with pytest.raises(ValueError, match="larger than 5 bytes"):
+        read_url(url, Rules(), limit=5)
