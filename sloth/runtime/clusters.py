@@ -33,9 +33,6 @@ if TYPE_CHECKING:
 Report = Callable[[str], None]
 
 
-def _ignore(_text: str) -> None: ...
-
-
 class Selection(msgspec.Struct, frozen=True, kw_only=True):
     """Which cluster, and as whom.
 
@@ -100,8 +97,8 @@ class Fleet:
         name = selection.cluster
         return bool(name) and not selection.via_ssh and name in self.stored and name not in self.managed
 
-    def resolve(self, selection: Selection, report: Report = _ignore) -> Connection:
-        """Return address and credentials. `report` is called if the API is reached through SSH instead. Raises SlothError."""
+    def resolve(self, selection: Selection, report: Report | None = None) -> Connection:
+        """Return address and credentials. A fallback to SSH goes to `report`, else to `options.user`. Raises SlothError."""
         name, namespace = selection.cluster, selection.namespace
         if _uses_kubeconfig(selection):
             found = load(selection.kubeconfig).connection(selection.context, namespace=namespace)
@@ -115,7 +112,7 @@ class Fleet:
         return replace(found, patience=selection.timeout or found.patience, acting_as=selection.acting_as or found.acting_as)
 
     def open_client(
-        self, selection: Selection, report: Report = _ignore, observers: Sequence[Observer] = (), **settings: Any
+        self, selection: Selection, report: Report | None = None, observers: Sequence[Observer] = (), **settings: Any
     ) -> Client:
         """Return a client whose changes go to the audit log. `settings` are those of `Client`. Raises SlothError."""
         from sloth.kube.client import Client

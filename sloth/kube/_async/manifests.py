@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sloth.kube._async.core import AsyncCore
     from sloth.kube.applying.checking import Checked
     from sloth.kube.applying.redact_secrets import Seal
-    from sloth.kube.applying.schemas import Keeper
+    from sloth.kube.applying.schemas import SchemaCache
     from sloth.kube.wire import Object
 
 
@@ -87,7 +87,7 @@ class AsyncManifests:
             await wait_current(client, [(await client.resource(each.resource), each.namespace, each.name) for each in done], wait)
         return done
 
-    async def validate(self, *given: Given, cache: Keeper | None = None) -> Checked:
+    async def validate(self, *given: Given, cache: SchemaCache | None = None) -> Checked:
         """Check objects against the server's schemas without sending them. `cache` keeps the schemas. Raises ApiError.
 
         >>> (await client.manifests.validate({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "new"}})).findings

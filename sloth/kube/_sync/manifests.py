@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
     from sloth.kube.applying.checking import Checked
     from sloth.kube.applying.redact_secrets import Seal
-    from sloth.kube.applying.schemas import Keeper
+    from sloth.kube.applying.schemas import SchemaCache
     from sloth.kube.wire import Object
 
 
@@ -88,7 +88,7 @@ class Manifests:
             wait_current(client, [(client.resource(each.resource), each.namespace, each.name) for each in done], wait)
         return done
 
-    def validate(self, *given: Given, cache: Keeper | None = None) -> Checked:
+    def validate(self, *given: Given, cache: SchemaCache | None = None) -> Checked:
         """Check objects against the server's schemas without sending them. `cache` keeps the schemas. Raises ApiError.
 
         >>> client.manifests.validate({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "new"}}).findings

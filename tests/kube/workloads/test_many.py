@@ -95,16 +95,14 @@ def test_questions_say_which_cluster(two, monkeypatch):
     for client, names in ((one, "xy"), (other, "z")):
         for name in names:
             client.create(config(name))
-    from sloth.runtime import prompts
-
     asked, lock = [], threading.Lock()
 
-    def confirm(question):
+    def confirm(_user, question):
         assert lock.acquire(blocking=False), "two ask at once"
         asked.append(question)
         lock.release()
 
-    monkeypatch.setattr(prompts, "confirm", confirm)
+    monkeypatch.setattr("sloth.cli.kube.target.confirm", confirm)
     code, _, err = run("delete", "cm", "--all", *BOTH)
     assert (code, sorted(asked)) == (0, ["a: delete these 2 objects?", "b: delete these 1 objects?"])
     assert {"a: configmap default/x", "b: configmap default/z"} <= set(err.splitlines())
