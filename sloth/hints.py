@@ -33,6 +33,14 @@ def with_options(hint: str, options: Options) -> str:
     return " ".join([found[0], *_asked(options, hint)]) + hint[found.end() :]
 
 
+def continue_command(options: Options) -> str:
+    """The command as it was typed, if that continues an interrupted run; else ""."""
+    if not _is_repeatable(options.command):
+        return ""
+    words, rest = _drop_option(options.command, "--output", "-o")
+    return shlex.join(["sloth", *words, *rest])
+
+
 def _is_repeatable(command: tuple[str, ...]) -> bool:
     """Whether the same command continues a run. After those that change the spec or apply a saved plan, `sloth up` does."""
     return (
@@ -41,14 +49,16 @@ def _is_repeatable(command: tuple[str, ...]) -> bool:
 
 
 def _with_factor(command: tuple[str, ...], factor: str) -> str:
-    """The command with this factor in place of its own. What follows `--` is the user's."""
+    """The command with this factor in place of its own."""
+    words, rest = _drop_option(command, limits.OPTION)
+    return shlex.join(["sloth", *words, limits.OPTION, factor, *rest])
+
+
+def _drop_option(command: tuple[str, ...], *names: str) -> tuple[list[str], tuple[str, ...]]:
+    """Return the words without that option and its value, and those from `--` on, which are the user's."""
     end = command.index("--") if "--" in command else len(command)
-    kept = [
-        word
-        for before, word in zip(("", *command), command[:end], strict=False)
-        if limits.OPTION not in (before, word.partition("=")[0])
-    ]
-    return shlex.join(["sloth", *kept, limits.OPTION, factor, *command[end:]])
+    pairs = zip(("", *command), command[:end], strict=False)
+    return [word for before, word in pairs if before not in names and word.partition("=")[0] not in names], command[end:]
 
 
 def with_next(text: str, options: Options) -> str:

@@ -6,15 +6,20 @@ import base64
 import hashlib
 import hmac
 from collections.abc import Iterator
+from contextlib import suppress
 from fnmatch import fnmatchcase
+from ipaddress import ip_address
 
 
 def keys_of(text: str, address: str, port: int) -> tuple[str, ...]:
     """Public keys (`type base64`) for this host in `text`, without revoked ones."""
-    name = address.lower() if port == 22 else f"[{address.lower()}]:{port}"
+    spellings = {address.lower()}
+    with suppress(ValueError):
+        spellings.add(str(ip_address(address)))  # as ssh writes it
+    names = [each if port == 22 else f"[{each}]:{port}" for each in spellings]
     found, revoked = [], set()
     for marker, hosts, key in _lines(text):
-        if _matches(hosts, name):
+        if any(_matches(hosts, name) for name in names):
             if marker == "@revoked":
                 revoked.add(key)
             elif not marker:  # certificate authorities are not followed: sloth pins plain keys

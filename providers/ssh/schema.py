@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-_USER: dict[str, Any] = {"type": "string", "pattern": "^[A-Za-z_][A-Za-z0-9_.-]{0,31}$", "x-rule": "a login name"}
+_USER: dict[str, Any] = {"type": "string", "pattern": "^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,254}$", "x-rule": "a login name"}
 _KEY_TYPES = "ssh-ed25519|ssh-rsa|ecdsa-sha2-nistp(256|384|521)"
 
 _BASTION: dict[str, Any] = {

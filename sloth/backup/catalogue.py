@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import time
+import urllib.parse
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Protocol
@@ -350,4 +351,5 @@ def upload_settings(spec: ClusterSpec) -> Sending:
 def _url(address: StateUrl, region: str) -> str:
     endpoint = address.params.get("endpoint", "").rstrip("/")
     base = f"{endpoint}/{address.bucket}" if endpoint else f"https://{address.bucket}.s3.{region}.amazonaws.com"
-    return f"{base}/{address.prefix}".rstrip("/")
+    # The prefix is the key as it stands. curl would read brackets and braces as patterns, and the store `%20` as a blank.
+    return f"{base}/{urllib.parse.quote(address.prefix)}".rstrip("/")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -22,6 +23,7 @@ _MARKS = {
     "create": ("+", "green"), "import": ("+", "green"), "start": ("~", "yellow"), "update": ("~", "yellow"),
     "change": ("~", "yellow"), "replace": ("±", "bold red"), "delete": ("-", "bold red"),
 }  # fmt: skip
+_BOOKKEEPING = re.compile(r"(begin|stamp) \S+|settled")  # steps that only write stamps
 _KUBERNETES = ("Remove nodes", "Control plane", "Workers", "Cluster services", "Kubeconfig")  # phases
 
 
@@ -92,7 +94,7 @@ def in_short(summary: dict[str, Any]) -> str:
 
 def _guesses(steps: Sequence[dict[str, Any]]) -> str:
     guessed = sum(step["predicted"] for step in steps)
-    return f" ({len(steps)} steps, {guessed} predicted: they depend on something that does not exist yet)" if guessed else ""
+    return f" ({pluralize(len(steps), 'step')}, {guessed} predicted: not checked against the cluster)" if guessed else ""
 
 
 def _section(phase: str) -> str:
@@ -165,7 +167,7 @@ def _steps(groups: Iterable[Group], full: bool) -> Iterator[Row]:
         on = summarize_names(nodes) if any(nodes) else "the cluster"
         yield Row("change", f"{phase}: {count}", on, "predicted" if guessed else "", guessed)
         if full:
-            for title, predicted in titles:
+            for title, predicted in (each for each in titles if not _BOOKKEEPING.fullmatch(each[0])):
                 yield Row("", f"  {title}", "", "predicted" if predicted and not guessed else "", predicted)
 
 

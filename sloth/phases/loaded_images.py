@@ -71,9 +71,10 @@ def import_steps(ctr: str, path: str, sha256: str, names: Sequence[str]) -> list
     """Upload an archive and import it. Pinned: the kubelet must not collect an image that no registry gives back."""
     target = f"{_FOLDER}/{mark(sha256)}.tar"
     labels = f"--label io.cri-containerd.pinned=pinned --label {LABEL}={mark(sha256)}"
+    run = f"{ctr} images import {labels} {target} >/dev/null && rm {target} || {{ rm -f {target}; false; }}"
     return [
         Upload(path=target, source=path, sha256=sha256, mode=0o600),
-        Do(title=f"import {', '.join(names)}", run=f"{ctr} images import {labels} {target} >/dev/null && rm {target}"),
+        Do(title=f"import {', '.join(names)}", run=run),
     ]
 
 

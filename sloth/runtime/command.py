@@ -9,6 +9,7 @@ import functools
 import inspect
 from collections.abc import Callable
 from contextvars import ContextVar
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated, Any, Literal, get_type_hints
 
@@ -18,6 +19,7 @@ from typer.core import TyperCommand
 
 from sloth.model import limits
 from sloth.model.options import Options, Outcome
+from sloth.model.words import printable
 from sloth.runtime.prompts import with_terminal
 from sloth.runtime.run_command import execute
 
@@ -140,7 +142,8 @@ def verb(
 
             def work() -> Outcome:
                 with limits.factor_of(options.timeout_factor):
-                    return function(options, **values)
+                    outcome = function(options, **values)
+                return replace(outcome, text=printable(outcome.text, lines=True))  # it may quote nodes and clusters
 
             code = execute(options, work)
             if code:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Literal
 
 from sloth.model.options import Options
 from sloth.model.user import User
+from sloth.model.words import printable
 
 if TYPE_CHECKING:
     from sloth.model.event import EventListener
@@ -15,7 +16,7 @@ if TYPE_CHECKING:
 
 def say(text: str) -> None:
     """Print a line of progress to stderr."""
-    sys.stderr.write(text + "\n")
+    sys.stderr.write(printable(text, lines=True) + "\n")
 
 
 def with_terminal(options: Options) -> Options:

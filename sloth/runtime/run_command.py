@@ -27,11 +27,12 @@ def execute(options: Options, work: Callable[[], Outcome]) -> int:
         if isinstance(error, BrokenPipeError) and _nobody_reads():
             return UNREAD
         from sloth.errors import flat
-        from sloth.hints import with_options
+        from sloth.hints import continue_command, with_options
         from sloth.runtime.report import report
 
         for each in flat([error]):
-            each.hint = with_options(each.hint, options)
+            again = continue_command(options) if each.code == "run/interrupted" else ""
+            each.hint = again or with_options(each.hint, options)
         code = report(error, options)
         if isinstance(error, OSError):
             _drop_output()  # perhaps it was stdout that took nothing, and what is left for it would fail again at the end

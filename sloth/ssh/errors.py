@@ -214,5 +214,5 @@ def refused_sudo(login: Login, err: bytes) -> ConnectError:
         f"{login.node}: {login.user} has no passwordless sudo",
         detail=_evidence("", err),
         where=login.node,
-        hint=f"as root on {login.node}: echo '{login.user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/{login.user}",
+        hint=f"as root on {login.node}: echo '{login.user} ALL=(ALL) NOPASSWD: ALL' >> /etc/sudoers.d/sloth",
     )

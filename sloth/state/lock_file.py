@@ -21,7 +21,7 @@ from pathlib import Path
 from sloth.errors import StateError
 from sloth.files.durable import create_file, explain_read_errors, explain_write_errors, hold_flock, replace_file
 from sloth.files.folders import age, folder_exists
-from sloth.state.owner import EXPIRY, Owner, parse_owner, this_process
+from sloth.state.owner import EXPIRY, WAIT_HINT, Owner, parse_owner, this_process
 
 HEARTBEAT = 5.0  # seconds
 WATCH = 3 * HEARTBEAT  # seconds for which a lock that seems dead is looked at before it is taken
@@ -161,7 +161,7 @@ class LockFile:
             "state/locked",
             f"{self._cluster} has been locked by {held.in_words()} for {held.age:.0f} s",
             where=str(self._path),
-            hint="sloth unlock",
+            hint=WAIT_HINT,
         )
 
     def _at_work(self, held: Owner) -> StateError:
@@ -169,7 +169,7 @@ class LockFile:
             "state/owner-alive",
             f"{self._cluster} is locked by {held.in_words()}",
             where=str(self._path),
-            hint="wait for that run, or stop it with Ctrl-C where it is running",
+            hint=WAIT_HINT,
         )
 
     def _beat(self, mine: Owner, stop: threading.Event) -> None:

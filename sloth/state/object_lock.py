@@ -17,7 +17,7 @@ from dataclasses import replace
 from sloth.errors import StateError
 from sloth.object_store.store import Conflict, Found, ObjectStore
 from sloth.state import owner
-from sloth.state.owner import Owner, parse_owner, this_process
+from sloth.state.owner import WAIT_HINT, Owner, parse_owner, this_process
 
 HEARTBEAT = 10.0  # seconds
 _FREE = b"{}"
@@ -103,7 +103,7 @@ class ObjectLock:
                     "state/owner-alive",
                     f"{self._cluster} is locked by {held.in_words()}",
                     where=self._store.at(self._path),
-                    hint="wait for that run, or stop it with Ctrl-C where it is running",
+                    hint=WAIT_HINT,
                 )
             try:
                 self._store.put(self._path, _FREE + _unique(this_process("unlock")), found)
@@ -144,7 +144,7 @@ class ObjectLock:
             "state/locked",
             f"{self._cluster} is locked by {words}" + (f" for {age:.0f} s" if age else ""),
             where=self._store.at(self._path),
-            hint="sloth unlock",
+            hint=WAIT_HINT,
         )
 
     def _begin(self, mine: Owner) -> None:

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Literal
 
 EXPIRY = 60.0  # seconds without a heartbeat by the clock of the place, after which an owner elsewhere may be dead
+WAIT_HINT = "wait for that run, or stop it with Ctrl-C where it is running"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -46,7 +47,7 @@ class Owner:
     @property
     def age(self) -> float:
         """Seconds since it took the lock, by its own clock."""
-        return max(0.0, self.heartbeat - self.since)
+        return max(0.0, (time.time() if self.seen() == "alive" else self.heartbeat) - self.since)
 
     def in_words(self) -> str:
         """Description for messages."""

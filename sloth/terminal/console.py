@@ -3,23 +3,35 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterable
 
 from rich.cells import cell_len
-from rich.console import Console
+from rich.console import Console, ConsoleOptions, RenderableType
 from rich.measure import Measurement
+from rich.segment import Segment
 from rich.table import Table
 
 from sloth.model.options import Options
+from sloth.model.words import printable
+
+
+class _SafeConsole(Console):
+    """Shows control characters in texts of nodes, clusters and clouds as signs. Rich's own codes pass."""
+
+    def render(self, renderable: RenderableType, options: ConsoleOptions | None = None) -> Iterable[Segment]:
+        for segment in super().render(renderable, options):
+            plain = segment.control or segment.text.isprintable()
+            yield segment if plain else Segment(printable(segment.text, lines=True), segment.style)
 
 
 def stdout(options: Options) -> Console:
     """Console for results."""
-    return Console(file=sys.stdout, no_color=options.colorless or None, highlight=False)
+    return _SafeConsole(file=sys.stdout, no_color=options.colorless or None, highlight=False)
 
 
 def stderr(options: Options) -> Console:
     """Console for progress and errors."""
-    return Console(file=sys.stderr, no_color=options.colorless or None, highlight=False)
+    return _SafeConsole(file=sys.stderr, no_color=options.colorless or None, highlight=False)
 
 
 def natural_width(console: Console, table: Table) -> int:

@@ -10,7 +10,7 @@ from sloth.model.words import pluralize
 
 @dataclass
 class Work:
-    """One node's scripts in one phase. A batch announces its steps together, so the first pending one is current."""
+    """One node's scripts in one phase."""
 
     began: float
     pending: list[str] = field(default_factory=list)
@@ -30,8 +30,8 @@ class Work:
 
     @property
     def title(self) -> str:
-        """Title of the current step, else of the last one."""
-        return self.pending[0] if self.pending else self.last
+        """Title of the current step, else of the last one. Of a batch the first and the last: its results come together."""
+        return " … ".join([*self.pending[:1], *self.pending[1:][-1:]]) or self.last
 
     def fold(self, event: Event) -> None:
         """Process one event of this node."""

@@ -18,6 +18,7 @@ from typing import TextIO
 from sloth.files.folders import private
 from sloth.model.event import Event
 from sloth.model.secret import mask
+from sloth.model.words import printable
 from sloth.terminal.progress import Phase, Progress, duration
 
 _EVERY = 10  # seconds between two lines about one long thing, at first
@@ -104,7 +105,7 @@ class PlainView:
         return self._good if ok else self._bad
 
     def _line(self, text: str) -> None:
-        self._stream.write(text + "\n")
+        self._stream.write(printable(text, lines=True) + "\n")
         self._stream.flush()
 
     def close(self) -> None:
@@ -170,7 +171,7 @@ class LogFile:
             if self._stream.closed:
                 return
             try:
-                self._stream.write(f"{stamp}.{int(at % 1 * 1000):03d}Z {text}\n")
+                self._stream.write(f"{stamp}.{int(at % 1 * 1000):03d}Z {printable(text, lines=True)}\n")
             except OSError as error:
                 self.trouble = self.trouble or f"the log {self.path} is incomplete: {error.strerror}"
 

@@ -1,12 +1,17 @@
 """`sloth export`, read by the tools that it is for, and `sloth state diff`."""
 
 import json
+import re
+import shlex
 import shutil
 import subprocess
+from types import SimpleNamespace
 
 import pytest
 import yaml
 
+from sloth.model.node import Login
+from sloth.operations.export import formats, ssh_folder
 from tests import tools
 
 
@@ -108,3 +113,22 @@ def test_revisions_are_compared_without_their_secrets(world, sloth, envelope):
     same = envelope("state", "diff", str(first), str(first))[1]["data"]
     assert same["changes"] == []
     assert envelope("state", "diff", "0", str(first))[1]["errors"][0]["code"] == "state/one-revision"
+
+
+@pytest.mark.skipif(not shutil.which("ssh"), reason="needs ssh")
+@pytest.mark.parametrize("address", ["2001:db8::1", "jump.example.com"])
+def test_ssh_reads_the_way_through_a_bastion(tmp_path, address):
+    bastion = Login(node=f"bastion {address}", address=address, port=2222, user="ann@corp", host_keys=())
+    login = Login(node="cp-1", address="2001:db8::2", port=22, user="root", host_keys=(), bastion=bastion)
+    node = SimpleNamespace(name="cp-1", role="control-plane", mesh_address="10.90.0.1", lease=SimpleNamespace(pool="cp"))
+    cluster = formats.Cluster("rack", ((node, login),))
+    ssh = ssh_folder.write(tmp_path / 'a "b" 100%', cluster)
+
+    def settings(*words):
+        return dict(line.split(" ", 1) for line in read("ssh", "-G", *words).splitlines())
+
+    jump = settings("-F", ssh.config, settings("-F", ssh.config, "cp-1.rack")["proxyjump"])
+    assert (jump["hostname"], jump["port"], jump["user"]) == (address, "2222", "ann@corp")
+    assert jump["userknownhostsfile"] == str(ssh.known_hosts)
+    words = shlex.split(yaml.safe_load(formats.ansible(cluster, None))["all"]["hosts"]["cp-1"]["ansible_ssh_common_args"])
+    assert re.sub(r"[][]", "", settings("-F", "/dev/null", *words, "host")["proxyjump"]) == f"ann@corp@{address}:2222"

@@ -1,6 +1,18 @@
 """Rules across fields: small functions from a spec to findings. `ALL` runs them all."""
 
-from sloth.config.rules import addons, autoscale, backup, cloud_addons, clouds, kubelet, kubernetes, names, networks, pools
+from sloth.config.rules import (
+    addons,
+    amounts,
+    autoscale,
+    backup,
+    cloud_addons,
+    clouds,
+    kubelet,
+    kubernetes,
+    names,
+    networks,
+    pools,
+)
 from sloth.config.rules.context import Rule
 
 ALL: tuple[Rule, ...] = (
@@ -10,6 +22,7 @@ ALL: tuple[Rule, ...] = (
     *networks.RULES,
     *kubernetes.RULES,
     *kubelet.RULES,
+    *amounts.RULES,
     *clouds.RULES,
     *cloud_addons.RULES,
     *backup.RULES,

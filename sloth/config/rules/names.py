@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.tree import Path
+from sloth.model.address import normalize_address
 from sloth.model.spec import PoolSpec
 
 _LONGEST = 63  # characters of a host name's label: RFC 1123
@@ -47,7 +48,7 @@ def duplicate_hosts(context: RuleContext) -> Iterator[Finding]:
                     rule="host names are unique in their pool",
                     value=host.name,
                 )
-            reached = by_address.setdefault((host.address.lower(), host.port), path)
+            reached = by_address.setdefault((normalize_address(host.address), host.port), path)
             if reached != path:
                 yield context.find(
                     "config/duplicate-address",

@@ -24,6 +24,10 @@ class Cluster:
     server: str = ""
     authority: str = ""
 
+    def alias(self, login: Login) -> str:
+        """The host's name for ssh. That of a bastion has its address, with characters that ssh would read otherwise."""
+        return f"{re.sub(r'[^A-Za-z0-9_.-]', '-', login.node)}.{self.name}"
+
     def logins(self) -> dict[str, Login]:
         """Each host that is logged in to, by its name: the nodes, and those through which they are reached."""
         found: dict[str, Login] = {}
@@ -64,7 +68,7 @@ def ssh_config(cluster: Cluster, ssh: SshFolder | None) -> str:
 
 
 def _host(cluster: Cluster, login: Login, ssh: SshFolder | None) -> str:
-    alias = f"{login.node}.{cluster.name}"
+    alias = cluster.alias(login)
     options: dict[str, Any] = {"HostName": login.address, "Port": login.port, "User": login.user, "HostKeyAlias": alias}
     if ssh:
         options |= {"UserKnownHostsFile": _quoted(ssh.known_hosts), "StrictHostKeyChecking": "yes"}
@@ -72,13 +76,13 @@ def _host(cluster: Cluster, login: Login, ssh: SshFolder | None) -> str:
     if identity or login.key_file:
         options |= {"IdentityFile": _quoted(identity or login.key_file), "IdentitiesOnly": "yes"}
     if login.bastion:
-        options["ProxyJump"] = f"{login.bastion.node}.{cluster.name}"
+        options["ProxyJump"] = cluster.alias(login.bastion)
     return "".join([f"Host {alias}\n", *(f"  {name} {value}\n" for name, value in options.items())])
 
 
 def _quoted(path: Path | str) -> str:
     """As ssh_config reads it: quoted, and `%` doubled, which begins a token."""
-    return '"' + str(path).replace("%", "%%") + '"'
+    return '"' + re.sub(r'(["\\])', r"\\\1", str(path)).replace("%", "%%") + '"'
 
 
 def ansible(cluster: Cluster, ssh: SshFolder | None) -> str:
@@ -88,7 +92,7 @@ def ansible(cluster: Cluster, ssh: SshFolder | None) -> str:
     for node, login in cluster.nodes:
         way: dict[str, Any]
         if ssh:
-            way = {"ansible_host": f"{node.name}.{cluster.name}", "ansible_ssh_common_args": f"-F {shlex.quote(str(ssh.config))}"}
+            way = {"ansible_host": cluster.alias(login), "ansible_ssh_common_args": f"-F {shlex.quote(str(ssh.config))}"}
         else:
             way = {"ansible_host": login.address, "ansible_port": login.port, **_jump(login)}
         become = {"ansible_become": True} if login.sudo else {}
@@ -101,7 +105,8 @@ def ansible(cluster: Cluster, ssh: SshFolder | None) -> str:
 def _jump(login: Login) -> dict[str, str]:
     if login.bastion is None:
         return {}
-    way = f"{login.bastion.user}@{login.bastion.address}:{login.bastion.port}"
+    address = f"[{login.bastion.address}]" if ":" in login.bastion.address else login.bastion.address
+    way = f"{login.bastion.user}@{address}:{login.bastion.port}"
     return {"ansible_ssh_common_args": f"-o ProxyJump={shlex.quote(way)}"}
 
 

@@ -17,7 +17,7 @@ def write(folder: Path, cluster: Cluster) -> SshFolder:
     keys = {login.key: "" for login in logins.values() if login.key}
     files = {key: folder / f"{cluster.name}-{number}.key" for number, key in enumerate(keys, 1)}
     made = SshFolder(folder, cluster.name, {name: files[login.key] for name, login in logins.items() if login.key})
-    known = [f"{name}.{cluster.name} {key}\n" for name, login in logins.items() for key in login.host_keys]
+    known = [f"{cluster.alias(login)} {key}\n" for login in logins.values() for key in login.host_keys]
     try:
         private(folder)
         for key, path in files.items():

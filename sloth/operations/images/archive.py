@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import hashlib
 import json
+import lzma
+import posixpath
 import shutil
 import subprocess
 import tarfile
@@ -18,9 +20,11 @@ from typing import Any
 
 from sloth.errors import UsageError
 from sloth.model.kept_image import KeptImage
+from sloth.operations.images.repack import replace_index, to_tar
 
 _ENGINES = ("docker", "podman", "nerdctl")
 _NAME = "io.containerd.image.name"  # annotation of an OCI archive
+_OCI_NAME = "org.opencontainers.image.ref.name"  # a whole name (podman, buildah, skopeo), or only a tag
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -65,14 +69,20 @@ class Archive:
 
 @contextmanager
 def archive(image: str) -> Iterator[Archive]:
-    """The archive at that path, or of that image in this machine's container engine. Raises UsageError."""
-    if Path(image).is_file():
-        yield Archive(path=Path(image), given=image, names=_names(Path(image)))
-        return
+    """The archive or OCI layout at that path, or that image of this machine's container engine. Raises UsageError."""
     with TemporaryDirectory(prefix="sloth-image-") as folder:
-        path = Path(folder) / "image.tar"
-        _save(image, path)
-        yield Archive(path=path, given=image, names=_names(path, image))
+        source, work = Path(image), Path(folder)
+        if source.is_file() or (source / "oci-layout").is_file():
+            path, names = _prepare(source, work)
+            if not names:
+                raise _useless(source, "it contains no image with a name")
+        else:
+            _save(image, work / "saved.tar")
+            path, names = _prepare(work / "saved.tar", work)
+            if not names:
+                summary = f"{image} has no tag, by which pods could name it"
+                raise UsageError("images/not-an-archive", summary, hint=f"fill in `docker tag {image} NAME:TAG`")
+        yield Archive(path=path, given=image, names=names)
 
 
 def _save(image: str, path: Path) -> None:
@@ -96,25 +106,30 @@ def _save(image: str, path: Path) -> None:
         )
 
 
-def _names(path: Path, image: str = "") -> tuple[str, ...]:
-    """Names in the archive. Raises UsageError if there are none."""
+def _prepare(source: Path, work: Path) -> tuple[Path, tuple[str, ...]]:
+    """Return an archive that nodes can import, and the names that its images get there. Raises UsageError."""
     try:
+        path = to_tar(source, work / "plain.tar")
         with tarfile.open(path) as tar:
-            documents = {name: _json(tar, name) for name in ("manifest.json", "index.json") if name in tar.getnames()}
-        tags = [tag for each in documents.get("manifest.json", ()) for tag in each.get("RepoTags") or ()]
-        notes = [each.get("annotations", {}).get(_NAME) for each in documents.get("index.json", {}).get("manifests", ())]
-    except (tarfile.TarError, ValueError, AttributeError, OSError, EOFError, zlib.error) as error:
-        raise _useless(path, str(error)) from None
-    found = dict.fromkeys(full_name(name) for name in (*tags, *notes) if name)
-    if not found and image:
-        raise UsageError(
-            "images/not-an-archive",
-            f"{image} has no tag, by which pods could name it",
-            hint=f"fill in `docker tag {image} NAME:TAG`",
-        )
-    if not found:
-        raise _useless(path, "it contains no image with a name")
-    return tuple(found)
+            members = {posixpath.normpath(name): name for name in tar.getnames()}
+            manifest, index = (_json(tar, members[name]) if name in members else {} for name in ("manifest.json", "index.json"))
+        tags = [full_name(tag) for each in manifest for tag in each.get("RepoTags") or ()]
+        annotations = [each.get("annotations") or {} for each in index.get("manifests", ())]
+        named = [(notes, name) for notes in annotations if (name := _name_in(notes))]
+        # containerd imports a name as it stands, while the kubelet asks for the full one (core/transfer/image/imagestore.go).
+        if any((notes.get(_NAME) or notes[_OCI_NAME]) != name for notes, name in named):
+            for notes, name in named:
+                notes[_NAME] = name
+            path = replace_index(path, index, work / "named.tar")
+    except (tarfile.TarError, ValueError, AttributeError, TypeError, OSError, EOFError, zlib.error, lzma.LZMAError) as error:
+        raise _useless(source, str(error)) from None
+    return path, tuple(dict.fromkeys([*tags, *(name for _, name in named)]))
+
+
+def _name_in(annotations: dict[str, str]) -> str:
+    """The full name of an image of an OCI index; "" if it has none, or only a tag."""
+    name = annotations.get(_NAME) or annotations.get(_OCI_NAME, "")
+    return full_name(name) if annotations.get(_NAME) or set(name) & set("/:@") else ""
 
 
 def _json(tar: tarfile.TarFile, name: str) -> Any:
@@ -130,9 +145,10 @@ def _useless(path: Path, why: str) -> UsageError:
 
 def full_name(name: str) -> str:
     """The name on nodes: with its registry and tag, as Docker completes short names."""
-    first, _, rest = name.partition("/")
-    if not rest:
-        name = f"docker.io/library/{name}"
-    elif not ("." in first or ":" in first or first == "localhost"):
-        name = f"docker.io/{name}"
+    registry, _, path = name.partition("/")
+    if not path or not ("." in registry or ":" in registry or registry == "localhost"):
+        registry, path = "docker.io", name
+    if registry in ("docker.io", "index.docker.io"):
+        registry, path = "docker.io", path if "/" in path else f"library/{path}"
+    name = f"{registry}/{path}"
     return name if ":" in name.rpartition("/")[2] or "@" in name else f"{name}:latest"

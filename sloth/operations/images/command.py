@@ -42,17 +42,18 @@ def register(group: typer.Typer) -> None:
 
 
 def _run(
-    options: Options, verb_name: str, phase: Callable[[Tools], Phase], then: Callable[[KeptImages], None] = lambda _: None
+    options: Options, verb_name: str, phase: Callable[[Tools], Phase], then: Callable[[KeptImages], None] | None = None
 ) -> Cluster:
-    """Run one phase on the running nodes, `then` update the kept archives under the same lock. Raises SlothError."""
+    """Run one phase on the running nodes, `then` update the kept archives; only that needs the lock. Raises SlothError."""
     from sloth.phases.looks import connect_phases
     from sloth.runtime.context import run_context
     from sloth.runtime.kept_images import KeptImages
     from sloth.runtime.spec import data_root, known_spec
 
-    with run_context(options, known_spec(options), verb_name) as context:
+    with run_context(options, known_spec(options), verb_name, lock=then is not None) as context:
         cluster = context.run([*connect_phases(context.tools), phase(context.tools)], context.cluster(as_recorded=True))
-        then(KeptImages(data_root(options), cluster.spec.name))
+        if then:
+            then(KeptImages(data_root(options), cluster.spec.name))
         return cluster
 
 

@@ -5,12 +5,13 @@ from __future__ import annotations
 import shlex
 import sys
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Annotated, Any, Literal
+from typing import TYPE_CHECKING, Annotated, Any, Literal, TextIO
 
 import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
+from sloth.model.words import printable
 from sloth.operations.nodes.command_maintenance import duration
 from sloth.runtime.command import verb
 
@@ -66,7 +67,6 @@ def run_everywhere(
     if _given_input():
         options.user.notify("standard input is not passed on; for one node: sloth ssh NODE -- CMD < FILE")
     with run_context(options, known_spec(options), "nodes-exec") as context:
-        context.adapters.stop.verb = "nodes exec"
         phase = RunCommand(lambda cluster: choose(cluster, *chosen), text, seconds=seconds, width=width)
         cluster = context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))
     rows = [_row(said) for said in phase.said]
@@ -115,11 +115,16 @@ def _row(said: CommandResult) -> dict[str, Any]:
     return {"node": said.node, "exit": said.exit, "stdout": said.out, "stderr": said.err, "error": error}
 
 
+def _for_stream(line: str, stream: TextIO) -> str:
+    """On a terminal, one node's escape codes could overwrite the lines of another. Programs get the output as it is."""
+    return printable(line, lines=True) if stream.isatty() else line
+
+
 def _show(rows: Sequence[dict[str, Any]]) -> None:
     """Print each output with the node's name before every line; stderr stays on stderr."""
     wide = max((len(row["node"]) for row in rows), default=0)
     for row in rows:
         for stream, text in ((sys.stdout, row["stdout"]), (sys.stderr, row["stderr"]), (sys.stderr, row["error"])):
-            stream.writelines(f"{row['node']:<{wide}} | {line}\n" for line in text.splitlines())
+            stream.writelines(f"{row['node']:<{wide}} | {_for_stream(line, stream)}\n" for line in text.splitlines())
         if row["exit"] and not row["error"]:
             sys.stderr.write(f"{row['node']:<{wide}} | exited with {row['exit']}\n")

@@ -93,7 +93,6 @@ def work(options: Options, what: Work) -> Outcome:
     from sloth.runtime.spec import known_spec
 
     with run_context(options, known_spec(options), f"nodes-{what.verb}") as context:
-        context.adapters.stop.verb = f"nodes {what.verb} {' '.join(what.names)}"
         cluster = context.run(what.phases(context.tools), context.cluster(as_recorded=True))
         names = list(dict.fromkeys(what.names))
         data = {

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any
@@ -87,9 +88,12 @@ def _text(rows: Sequence[dict[str, str]]) -> str:
 def _unchecked(rows: Sequence[dict[str, str]]) -> MachinesError | None:
     if not rows:
         return None
+    causes: dict[str, list[str]] = {}
+    for row in rows:  # without a network, all have the same; `--output json` has the addresses
+        causes.setdefault(re.sub(r"^cannot download \S+: ", "", row["error"]), []).append(row["name"])
     return MachinesError(
         "artifacts/releases-unknown",
         f"cannot list the releases for {len(rows)} of the pins",
-        detail="\n".join(f"{row['name']}: {row['error']}" for row in rows),
+        detail="\n".join(f"{', '.join(names)}: {cause}" for cause, names in causes.items()),
         hint="check the connection; if GitHub limits your requests, set GITHUB_TOKEN",
     )

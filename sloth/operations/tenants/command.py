@@ -33,6 +33,9 @@ Operators = Annotated[
 AllowFrom = Annotated[
     list[str] | None, typer.Option("--allow-from", metavar="NAMESPACE", help="Accept connections from it.", show_default=False)
 ]
+Ingress = Annotated[
+    bool | None, typer.Option("--ingress/--no-ingress", help="Accept requests from the Ingress controller.", show_default=False)
+]
 Internet = Annotated[
     bool | None, typer.Option("--internet/--no-internet", help="Let pods connect to the internet.", show_default=False)
 ]
@@ -57,6 +60,7 @@ def register(group: typer.Typer) -> None:
         developer: Developers = None,
         operator: Operators = None,
         allow_from: AllowFrom = None,
+        ingress: Ingress = None,
         internet: Internet = None,
         yes: Yes = False,
     ) -> Outcome:
@@ -64,6 +68,7 @@ def register(group: typer.Typer) -> None:
         flags = {
             "cpu": cpu, "memory": memory, "storage": storage, "pods": pods, "viewers": viewer or None,
             "developers": developer or None, "operators": operator or None, "allowFrom": allow_from or None, "internet": internet,
+            "ingress": ingress,
         }  # fmt: skip
         return create_tenant(options, name, source, flags, yes=yes)
 
@@ -112,8 +117,12 @@ def create_tenant(options: Options, name: str, file: Path | None, flags: Mapping
             confirm(options.user, f"{table.lines(going)}\nChange the tenant {name}?")
         if going:
             client.manifests.apply(plan)
+        missing = [each for each in wanted.spec["allowFrom"] if not live.namespace(client, each)]
+    warnings = tuple(f"allowFrom: namespace {each} not found; for an Ingress controller, use --ingress" for each in missing)
+    for warning in warnings:
+        options.user.warn(warning)
     text = f"{name}: {table.counted(going)}" if going else f"{name}: nothing to change"
-    return Outcome("TenantCreated", data={"name": name, "changes": going}, text=text)
+    return Outcome("TenantCreated", data={"name": name, "changes": going}, text=text, warnings=warnings)
 
 
 def list_tenants(options: Options) -> Outcome:

@@ -14,6 +14,12 @@ ROLES = {"viewer": "viewers", "developer": "developers", "operator": "operators"
 _RBAC = "rbac.authorization.k8s.io"
 # Not the internet: RFC 1918 (pods, services and the mesh are there), RFC 6598, and link-local with the clouds' metadata services.
 _INSIDE = ["10.0.0.0/8", "100.64.0.0/10", "169.254.0.0/16", "172.16.0.0/12", "192.168.0.0/16"]
+# Namespace, label and values of the pods that forward requests: those of sloth's addons, and those that K3s and RKE2 include.
+_INGRESS_PODS = (
+    ("kube-system", "app", ["traefik"]),
+    ("kube-system", "app.kubernetes.io/name", ["rke2-ingress-nginx", "rke2-traefik", "traefik"]),
+    ("envoy-gateway-system", "app.kubernetes.io/name", ["envoy"]),
+)
 Object = dict[str, Any]
 
 
@@ -78,6 +84,12 @@ def _networks(tenant: Tenant) -> Iterator[Object]:
     if tenant.spec["allowFrom"]:
         others = [_space(name) for name in tenant.spec["allowFrom"]]
         yield _policy(tenant, "allow-from", ingress=[{"from": others}], policyTypes=["Ingress"])
+    if tenant.spec["ingress"]:
+        proxies = [
+            {**_space(name), "podSelector": {"matchExpressions": [{"key": label, "operator": "In", "values": values}]}}
+            for name, label, values in _INGRESS_PODS
+        ]
+        yield _policy(tenant, "allow-ingress", ingress=[{"from": proxies}], policyTypes=["Ingress"])
     if tenant.spec["internet"]:
         outside = [{"ipBlock": {"cidr": "0.0.0.0/0", "except": _INSIDE}}]
         yield _policy(tenant, "allow-internet", egress=[{"to": outside}], policyTypes=["Egress"])

@@ -34,6 +34,7 @@ def tenant(name: str, file: Path | None, flags: Mapping[str, Any]) -> Tenant:
     from sloth.config.merge import merge, without_nulls
     from sloth.config.problem import combine, in_order
     from sloth.config.reader import read
+    from sloth.config.rules.amounts import check_amounts
     from sloth.config.tree import Mark, Places, build_tree
     from sloth.config.validator import faults
 
@@ -48,7 +49,7 @@ def tenant(name: str, file: Path | None, flags: Mapping[str, Any]) -> Tenant:
     tree = without_nulls(merge(read(file_bytes(str(file)), str(file)), over) if file else over)
     schema = json.loads(files("sloth.operations.tenants").joinpath("tenant.schema.json").read_text("utf-8"))
     given = _texts(tree.plain())
-    findings = explain_all(faults(schema, given), Places(tree))
+    findings = explain_all(faults(schema, given), Places(tree)) or list(check_amounts(Places(tree)))
     if findings:
         names = [str(file or _FLAGS), _FLAGS]
         raise combine(in_order(findings, names), names[:1])

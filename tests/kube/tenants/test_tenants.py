@@ -8,6 +8,7 @@ from sloth.errors import ConfigError, KubernetesError, UsageError
 from sloth.files.yaml_text import yaml_text
 from sloth.kube import ApiError
 from sloth.model.options import Options
+from sloth.operations.addons.command import show_addon
 from sloth.operations.tenants import live, storage
 from sloth.operations.tenants.command import create_tenant, delete_tenant, list_tenants, show_tenant, storage_class
 
@@ -111,7 +112,7 @@ def test_names_that_no_tenant_can_have(name):
 
 def test_a_wrong_file_is_explained_with_all_its_lines(tmp_path):
     file = tmp_path / "shop.yaml"
-    file.write_text(yaml_text({"cpus": 4, "memory": "lots", "developers": ["a b"], "pods": -1}))
+    file.write_text(yaml_text({"cpus": 4, "memory": "lots", "developers": ["group:"], "pods": -1}))
     with pytest.raises(ConfigError) as caught:
         create("shop", file)
     assert sorted(each.where.rpartition(":")[0].removeprefix(f"{file}:") for each in caught.value.problems) == [
@@ -123,3 +124,35 @@ def test_a_wrong_file_is_explained_with_all_its_lines(tmp_path):
     with pytest.raises(ConfigError) as caught:
         create("shop", cpu="many")
     assert "the command line" in caught.value.where
+
+
+def test_member_names_may_have_blanks(shop):
+    create(shop, developers=["group:Shop Developers", "CN=Ann Lee,O=shop"])
+    assert show_tenant(Options(), shop).data["developers"] == ["group:Shop Developers", "CN=Ann Lee,O=shop"]
+
+
+@pytest.mark.parametrize("member", ["group:", "group: shop", " ann", ""])
+def test_member_without_a_proper_name_is_refused(member):
+    with pytest.raises(ConfigError):
+        create("shop", developers=[member])
+
+
+@pytest.mark.parametrize(
+    ("flags", "hint"),
+    [({"storage": 100}, "100Gi"), ({"container": {"memory": "512m"}}, "512Mi"), ({"cpu": "500M"}, "500m")],
+)
+def test_amount_with_the_wrong_unit_is_refused(flags, hint):
+    with pytest.raises(ConfigError) as refused:
+        create("shop", **flags)
+    assert refused.value.code == "config/amount" and hint in refused.value.hint
+
+
+def test_ingress_admits_the_pods_of_the_addon(shop, client):
+    objects = show_addon(Options(), "traefik", manifests=True).data["objects"]
+    [proxy] = [each for each in objects if each["kind"] == "DaemonSet"]
+    outcome = create_tenant(Options(), shop, None, {"ingress": True, "allowFrom": ["traefik", "default"]}, yes=True)
+    assert [warning.split(";")[0] for warning in outcome.warnings] == ["allowFrom: namespace traefik not found"]
+    peer = client.get("networkpolicies", "allow-ingress", shop)["spec"]["ingress"][0]["from"][0]
+    [label] = peer["podSelector"]["matchExpressions"]
+    assert list(peer["namespaceSelector"]["matchLabels"].values()) == [proxy["metadata"]["namespace"]]
+    assert proxy["spec"]["template"]["metadata"]["labels"][label["key"]] in label["values"]

@@ -2,18 +2,27 @@
 
 import io
 import os
+import shutil
 import subprocess
 import tarfile
+import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from urllib.parse import unquote
 
 import pytest
 
+from sloth.backup.catalogue import upload_settings
 from sloth.backup.cms import NotSealed, decrypt
 from sloth.backup.keys import check_signature, fingerprint
 from sloth.backup.manifest import split
 from sloth.backup.names import MARK
+from sloth.backup.places import place_at
 from sloth.backup.scripts import Origin, program, send_to_folder, send_to_s3
+from sloth.backup.timer import CURL
 from sloth.errors import KubernetesError
 from sloth.model.secret import Secret
+from sloth.model.spec import BackupSpec, ClusterSpec
+from sloth.object_store.url import parse_url
 from tests.unit.backup.material import Site, keys
 
 
@@ -253,3 +262,36 @@ def test_what_is_mounted_right_there_needs_no_mark(tmp_path, mount):
 def test_an_odd_path_is_refused():
     with pytest.raises(ValueError, match="not a valid path"):
         program(Origin(cluster="c", node="n", distribution="d", kubernetes="v", etcd_flags="", paths=["etc/x"]))
+
+
+@pytest.mark.skipif(not shutil.which("curl"), reason="needs curl")
+@pytest.mark.parametrize("prefix", ["shop/a", "{name}", "[1-2]", "our%20backups", "a+b=ü"])
+def test_nodes_and_this_machine_write_to_the_same_key(tmp_path, monkeypatch, prefix):
+    keys_written = []
+
+    class Store(BaseHTTPRequestHandler):
+        def do_PUT(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            keys_written.append(unquote(self.path))
+            self.send_response(200)
+            self.send_header("ETag", '"x"')
+            self.end_headers()
+
+        def log_message(self, *_):
+            pass
+
+    monkeypatch.setenv("AWS_ALLOW_HTTP", "true")
+    monkeypatch.setenv("KEY", "key")
+    with HTTPServer(("127.0.0.1", 0), Store) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        to = f"s3://b/{prefix}?region=eu&endpoint=http://127.0.0.1:{server.server_port}"
+        spec = ClusterSpec(name="shop", backup=BackupSpec(to=to, access_key={"env": "KEY"}, secret_key={"env": "KEY"}))
+        sending = upload_settings(spec)
+        (tmp_path / "curlrc").write_text(sending.curl.reveal())
+        for name in ("shop-1.tar.gz.cms", "shop-1.json"):
+            (tmp_path / name).write_text("x")
+        script = sending.program.replace(CURL, str(tmp_path / "curlrc"))
+        subprocess.run(["sh", "-c", script, "send", "shop-1", tmp_path], check=True, timeout=60)
+        place_at(parse_url(to), {"access_key_id": "a", "secret_access_key": "b"}).write("shop-1.json", b"x")
+        server.shutdown()
+    assert keys_written[1:] == [f"/b/{prefix}/shop-1.json"] * 2

@@ -1,8 +1,11 @@
 """`sloth images`: archives, and what is done with them on nodes."""
 
+import bz2
 import gzip
 import io
 import json
+import lzma
+import subprocess
 import tarfile
 from dataclasses import replace
 from pathlib import Path
@@ -15,6 +18,8 @@ from sloth.model.step import Ask, Do, Result, Upload
 from sloth.operations.images import command
 from sloth.operations.images.archive import Archive, archive, full_name
 from sloth.operations.images.phases import List, Load, Remove, ctr_of
+from sloth.phases import loaded_images
+from tests import tools
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 
 
@@ -147,3 +152,65 @@ def test_truncated_compressed_archive_is_refused(tmp_path):
     (tmp_path / "a.tgz").write_bytes(whole[: len(whole) // 2])
     with pytest.raises(UsageError, match="not an image archive"), archive(str(tmp_path / "a.tgz")):
         pass
+
+
+def oci_archive(path, name):
+    """As podman, buildah and skopeo write it."""
+    return saved(path, index={"manifests": [{"annotations": {"org.opencontainers.image.ref.name": name}}]}, blob=[1])
+
+
+def read_member(found, name):
+    with tarfile.open(found.path, "r:") as tar:
+        return json.load(tar.extractfile(name))
+
+
+def test_oci_archive_with_a_full_name_is_sent_as_it_is(tmp_path):
+    with archive(oci_archive(tmp_path / "a.tar", "localhost/shop:dev")) as found:
+        assert (found.names, found.path) == (("localhost/shop:dev",), tmp_path / "a.tar")
+
+
+@pytest.mark.parametrize("name", ["shop:dev", "docker.io/shop:dev", "index.docker.io/library/shop:dev"])
+def test_short_name_in_an_oci_archive_is_completed_for_the_kubelet(tmp_path, name):
+    with archive(oci_archive(tmp_path / "a.tar", name)) as found:
+        [image] = read_member(found, "index.json")["manifests"]
+        assert found.names == (image["annotations"]["io.containerd.image.name"],) == ("docker.io/library/shop:dev",)
+        assert read_member(found, "blob.json") == [1]
+
+
+def test_tag_alone_is_no_name(tmp_path):
+    with pytest.raises(UsageError, match="no image with a name"), archive(oci_archive(tmp_path / "a.tar", "latest")):
+        pass
+
+
+def test_oci_layout_folder(tmp_path):
+    with tarfile.open(oci_archive(tmp_path / "a.tar", "localhost/shop:dev")) as tar:
+        (tmp_path / "index.json").write_bytes(tar.extractfile("index.json").read())
+    (tmp_path / "oci-layout").write_text("{}")
+    (tmp_path / "blobs").mkdir()
+    with archive(str(tmp_path)) as found:
+        assert found.names == ("localhost/shop:dev",) and read_member(found, "oci-layout") == {}
+
+
+def compress_zstd(data):
+    program = tools.conda("zstd", "1.5.7") / "zstd"
+    return subprocess.run([program], input=data, capture_output=True, check=True).stdout
+
+
+@pytest.mark.parametrize("compress", [lzma.compress, bz2.compress, compress_zstd])
+def test_compressed_archive_goes_to_nodes_as_a_plain_one(tmp_path, compress, monkeypatch):
+    monkeypatch.setenv("PATH", str(tools.conda("zstd", "1.5.7")))
+    plain = Path(oci_archive(tmp_path / "a.tar", "localhost/shop:dev")).read_bytes()
+    (tmp_path / "packed").write_bytes(compress(plain))
+    with archive(str(tmp_path / "packed")) as found:
+        assert found.path.read_bytes() == plain
+    (tmp_path / "packed").write_bytes(compress(plain)[:-20])
+    with pytest.raises(UsageError, match="not an image archive"), archive(str(tmp_path / "packed")):
+        pass
+
+
+def test_failed_import_leaves_no_archive_on_the_node(tmp_path, monkeypatch):
+    monkeypatch.setattr(loaded_images, "_FOLDER", str(tmp_path))
+    upload, step = loaded_images.import_steps("false", "a.tar", "0" * 64, ["shop"])
+    Path(upload.path).touch()
+    assert subprocess.run(["sh", "-ec", step.run], check=False).returncode == 1
+    assert not Path(upload.path).exists()

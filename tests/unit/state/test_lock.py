@@ -132,9 +132,9 @@ def test_a_second_owner_is_refused_with_all_that_helps(state: StateFile) -> None
     try:
         error = refused(lambda: state.lock("down"))
         assert error.code == "state/locked"
-        for word in ("demo", os.uname().nodename, f"pid {run.pid}", "`sloth up`", " 0 s"):
+        for word in ("demo", os.uname().nodename, f"pid {run.pid}", "`sloth up`"):
             assert word in error.summary
-        assert "sloth unlock" in error.hint
+        assert error.hint.startswith("wait for that run")  # `sloth unlock` would be refused
         forced = refused(lambda: state.unlock(force=True))
         assert forced.code == "state/owner-alive"
         assert str(run.pid) in forced.summary

@@ -106,7 +106,7 @@ def test_everything_in_one_table(out):
         "join",
         "",
         "2 to create, 1 to replace, 1 to delete, 1 node to change; 0 unchanged; shared resources: 1 to create "
-        "(9 steps, 8 predicted: they depend on something that does not exist yet)",
+        "(9 steps, 8 predicted: not checked against the cluster)",
     ]
 
 

@@ -1,0 +1,49 @@
+"""Refuses quantities that Kubernetes accepts but nobody means: `memory: 512m` is half a byte, `storage: 100` a hundred bytes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from sloth.config.problem import Finding
+from sloth.config.rules.context import Rule, RuleContext
+from sloth.config.tree import Path, Places, show_path
+from sloth.errors import ConfigError
+
+_QUANTITY = re.compile(r"\+?([0-9]+\.?[0-9]*|\.[0-9]+)([numkMGTPE]|[KMGTPE]i|)")
+_BYTES = re.compile(r"(ephemeral-)?storage|memory|hugepages-.+|containerLogMaxSize|(\w*[mM]emory|\w+fs)\.available")
+_FRACTIONS = {"m": "thousandths", "u": "millionths", "n": "billionths"}
+
+
+def check_amounts(places: Places, below: Path = ()) -> Iterator[Finding]:
+    """Check each field below a path whose name says that it holds bytes or CPUs."""
+    for path, tree in places.trees.items():
+        found = path and path[: len(below)] == below and _QUANTITY.fullmatch(str(tree.value))
+        if found and float(found[1]) and (mistake := _explain(str(path[-1]), found[1], found[2])):
+            meaning, hint = mistake
+            problem = ConfigError("config/amount", f"`{show_path(path)}` is {meaning}", where=str(tree.mark), hint=hint)
+            yield Finding(path=path, problem=problem, mark=tree.mark)
+
+
+def _explain(name: str, number: str, unit: str) -> tuple[str, str] | None:
+    """Return what the amount means and what to write instead, if it is a mistake."""
+    if name == "cpu" and unit and unit not in _FRACTIONS:
+        return f"{number}{unit} CPUs", f"write {number}m for thousandths of a CPU, or {number} for whole ones"
+    if _BYTES.fullmatch(name) and unit in _FRACTIONS:
+        return f"{number} {_FRACTIONS[unit]} of a byte", f"write {number}Mi"
+    if _BYTES.fullmatch(name) and not unit and float(number) < 1 << 20:
+        return f"{number} bytes", f"add a unit: {number}Mi or {number}Gi"
+    return None
+
+
+def node_amounts(context: RuleContext) -> Iterator[Finding]:
+    """Amounts of the kubelet's settings and of autoscaled nodes."""
+    yield from check_amounts(context.places, ("spec", "kubernetes", "kubelet"))
+    for index, pool in enumerate(context.spec.pools):
+        if pool.kubelet:
+            yield from check_amounts(context.places, context.pool_path(index, "kubelet"))
+        if pool.autoscale:
+            yield from check_amounts(context.places, context.pool_path(index, "autoscale", "resources"))
+
+
+RULES: tuple[Rule, ...] = (node_amounts,)

@@ -1,0 +1,43 @@
+"""Escape codes in what nodes and clusters say reach no terminal, whichever view shows the text."""
+
+import sys
+
+import typer
+from rich.table import Table
+from typer.testing import CliRunner
+
+from sloth.model.event import Event
+from sloth.model.options import Options, Outcome
+from sloth.runtime.command import verb
+from sloth.runtime.prompts import say
+from sloth.terminal.console import print_table, stderr
+from sloth.terminal.streams import LogFile, PlainView
+
+TEXT = "broken\x1b[2K\x9b1Awell"
+SHOWN = "broken␛[2K�1Awell"
+
+
+def test_lines_prompts_and_tables(capsys):
+    PlainView(sys.stderr).take(Event(kind="warning", title=TEXT, detail=TEXT))
+    say(TEXT)
+    table = Table("NAME")
+    table.add_row(TEXT)
+    print_table(stderr(Options()), table)
+    printed = capsys.readouterr().err
+    assert printed.count("broken␛") == 4 and "\x1b" not in printed
+
+
+def test_log_file(tmp_path):
+    log = LogFile(tmp_path / "run.log")
+    log.take(Event(kind="note", title=TEXT))
+    log.close()
+    assert SHOWN in log.path.read_text()
+
+
+def test_result_of_a_command():
+    def run(options: Options) -> Outcome:
+        return Outcome("Text", text=TEXT)
+
+    app = typer.Typer()
+    verb(app, "run")(run)
+    assert CliRunner().invoke(app, []).stdout == f"{SHOWN}\n"
