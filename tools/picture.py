@@ -17,12 +17,12 @@ def main() -> None:
     """Run `sloth up` and `sloth status` on a cluster of its own, keep what they show, take the cluster down again."""
     from rich.console import Console
 
-    from sloth.cluster.down_command import take_down
-    from sloth.cluster.up_command import bring_up
+    from sloth.cluster.down_action import take_down
+    from sloth.cluster.up_action import bring_up
     from sloth.model.event import EventListener
     from sloth.model.options import Options
     from sloth.model.user import User
-    from sloth.operations.health.status_command import show_status
+    from sloth.operations.health.actions import show_status
     from sloth.terminal import console as consoles
     from sloth.terminal.rich_view import RichView
 

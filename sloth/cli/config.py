@@ -53,7 +53,7 @@ def show_spec(options: Options, *, show_secrets: bool) -> Outcome:
 
 def migrate_files(options: Options, *, check: bool) -> Outcome:
     """Run the command. Raises UsageError, ConfigError."""
-    from sloth.cluster.plan_command import CHANGES
+    from sloth.cluster.plan_action import CHANGES
     from sloth.cluster.spec_file import write_back
     from sloth.config.load import STDIN, file_names
     from sloth.config.migrate import migrate

@@ -18,8 +18,7 @@ from sloth.cluster import up_command as up
 from sloth.model.options import Options
 from sloth.operations.doctor import command as doctor
 from sloth.operations.export import command as export
-from sloth.operations.health import health_command as health
-from sloth.operations.health import status_command as status
+from sloth.operations.health import command as health
 from sloth.operations.outdated import command as outdated
 from sloth.operations.power import command as power
 from sloth.operations.recover import command as recover
@@ -70,7 +69,7 @@ def _root(
     """One YAML file, one command, one highly available Kubernetes cluster."""
 
 
-for module in (init, validate, plan, up, status, health, recover, ssh, kubeconfig, export, down, doctor, unlock, explain):
+for module in (init, validate, plan, up, health, recover, ssh, kubeconfig, export, down, doctor, unlock, explain):
     module.register(app)
 power.register(app)
 outdated.register(app)

@@ -2,21 +2,12 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated
 
 import typer
 
-from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import SummaryFile, verb
-
-if TYPE_CHECKING:
-    from sloth.cluster.release import CloudResources
-    from sloth.cluster.summary_file import Page
-    from sloth.contracts.cloud import Cloud
-    from sloth.model.secret import Secret
-    from sloth.runtime.context import RunContext
 
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Do not ask for the cluster's name.")]
 Forget = Annotated[
@@ -30,117 +21,7 @@ def register(app: typer.Typer) -> None:
     @verb(app, "down")
     def down(options: Options, yes: Yes = False, forget_backups: Forget = False, summary: SummaryFile = None) -> Outcome:
         """Delete the cluster with all machines, networks and volumes, and report what is left. Backups stay usable."""
+        from sloth.cluster.down_action import take_down
+
         # Scripts may rely on it: without a terminal, existing hosts alone need no --yes.
         return take_down(options, yes=yes, forget_backups=forget_backups, summary=summary, ask_for_hosts=options.user.can_answer)
-
-
-def take_down(
-    options: Options, *, yes: bool, forget_backups: bool = False, summary: Path | None = None, ask_for_hosts: bool = True
-) -> Outcome:
-    """Delete the cluster. `ask_for_hosts`: nodes on existing hosts need a confirmation too. Raises SlothError."""
-    from sloth.cluster.summary import down_lines
-    from sloth.cluster.summary_file import write_summary
-
-    with write_summary(summary, "down") as page:
-        data, backups = _take_down(options, page, yes=yes, forget_backups=forget_backups, ask_for_hosts=ask_for_hosts)
-        page.lines = down_lines(data)
-    what = "billable resources " if data["billed"] else ""
-    left = data["left"]
-    lines = [f"{data['cluster']}: {len(data['deleted'])} deleted, {len(left)} {what}left", *left]
-    lines += [f"data is lost: {each['title']} on {', '.join(each['nodes'])}" for each in data.get("volumes", ())]
-    lines += [*(f"to find them: {command}" for command in data.get("find", ())), *data.get("kubeconfigs", ())]
-    return Outcome("Down", data=data, text="\n".join(lines) + backups)
-
-
-def _take_down(
-    options: Options, page: Page, *, yes: bool, forget_backups: bool, ask_for_hosts: bool
-) -> tuple[dict[str, Any], str]:
-    """Delete everything; return the result's data and the text about backups."""
-    from sloth.backup.catalogue import describe_remaining
-    from sloth.cluster.down import phases
-    from sloth.cluster.volume_loss import find_loss
-    from sloth.model.event import Event
-    from sloth.runtime.confirmation import confirm_deletion
-    from sloth.runtime.context import run_context
-    from sloth.runtime.spec import known_spec
-
-    loaded = known_spec(options)
-    spec = loaded.spec
-    page.cluster = spec.name
-    if spec.protect:
-        raise UsageError(
-            "down/protected",
-            f"{spec.name} is protected",
-            detail="spec.protect is true",
-            hint="set spec.protect to false in the spec, then `sloth down`",
-        )
-    with run_context(options, loaded, "down") as context:
-        going = context.resources()
-        clouds = _clouds(context)
-        made = _made(context, clouds if going else [])
-        going = [*(each for each in going if not made.knows(each)), *made.going]
-        backups = describe_remaining(options, spec, context.record, forget=forget_backups)
-        existing = any(pool.hosts for pool in spec.pools)
-        loss = find_loss(context, [lease.name for lease in context.record.leases] if going or existing else [])
-        hosts = [f"the node on host {lease.name}" for lease in context.record.leases if not lease.ordinal and ask_for_hosts]
-        if (going or hosts or loss.text or (backups and forget_backups)) and not yes:
-            confirm_deletion(
-                options.user, spec.name, [*going, *hosts], "\n".join(filter(None, [loss.text.rstrip(), *made.staying, backups]))
-            )
-        elif loss.text:
-            context.adapters.emit(Event(kind="warning", title=loss.text.rstrip()))
-        kubeconfig = context.record.kubeconfig
-        left = [made]
-        context.run(phases(context.tools, existing=existing, made=made, tell=left.append), context.cluster(as_recorded=True))
-        kubeconfigs = _take_out(options, spec.name, kubeconfig)
-        context.forget(backups=forget_backups)
-    rest = _left(left[-1])
-    data = {"cluster": spec.name, "deleted": [each for each in going if each not in rest], "left": rest, "billed": bool(clouds)}
-    data |= {"find": [cloud.kubernetes["list"] for cloud in clouds if cloud.kubernetes]} if rest else {}
-    data |= {"volumes": [volume.as_dict() for volume in loss.volumes]} if loss.volumes else {}
-    data |= {"kubeconfigs": kubeconfigs} if kubeconfigs else {}
-    return data, f"\n{backups}" if backups else ""
-
-
-def _clouds(context: RunContext) -> list[Cloud]:
-    """The clouds of the spec and the record."""
-    from sloth import registry
-    from sloth.contracts.cloud import Cloud
-    from sloth.phases.survey import providers
-
-    found = [registry.provider(name) for name in providers(context.cluster(as_recorded=True))]
-    return [each for each in found if isinstance(each, Cloud)]
-
-
-def _made(context: RunContext, clouds: list[Cloud]) -> CloudResources:
-    """What Kubernetes made at clouds; without an answer of its API, the machines are deleted all the same."""
-    from sloth.cluster.down import find_resources_phases
-    from sloth.cluster.release import CloudResources
-    from sloth.errors import ManyErrors, SlothError
-
-    found = [CloudResources()]
-    if clouds and context.record.kubeconfig:
-        drivers = tuple(cloud.kubernetes["driver"] for cloud in clouds if cloud.kubernetes)
-        try:
-            context.attempt(find_resources_phases(context.tools, drivers, found.append), context.cluster(as_recorded=True))
-        except (SlothError, ManyErrors) as error:
-            return CloudResources(trouble=str(error))
-    return found[-1]
-
-
-def _left(made: CloudResources) -> list[str]:
-    """What Kubernetes made and nobody deleted."""
-    unknown = f"perhaps load balancers and volumes that Kubernetes made: its API did not answer ({made.trouble})"
-    return [*made.going, *made.staying, *([unknown] if made.trouble else [])]
-
-
-def _take_out(options: Options, name: str, kubeconfig: Secret | None) -> list[str]:
-    """Remove the entries of `sloth kubeconfig --merge` from the user's files, and report it."""
-    from sloth.files.paths import cluster_dir
-    from sloth.runtime.kubeconfig_remove import forget, remembered_files, remove_cluster
-    from sloth.runtime.spec import data_root
-
-    folder = cluster_dir(data_root(options), name)
-    told = remove_cluster(kubeconfig.reveal(), remembered_files(folder)) if kubeconfig else []
-    forget(folder)
-    return told

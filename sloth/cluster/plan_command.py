@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -11,7 +10,6 @@ import typer
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import SummaryFile, Targets, verb
 
-CHANGES = 3  # exit code of --exit-code when there is something to do
 PlanOutput = Annotated[
     str,
     typer.Option(
@@ -37,6 +35,8 @@ def register(app: typer.Typer) -> None:
         summary: SummaryFile = None,
     ) -> Outcome:
         """Preview `sloth up`: machines, mesh, steps on every node, Kubernetes. Changes nothing."""
+        from sloth.cluster.plan_action import show_plan
+
         return show_plan(options, out=out, targets=target or (), exit_code=exit_code, summary=summary)
 
 
@@ -53,40 +53,3 @@ def adapt(values: dict[str, Any]) -> None:
         values.update(out=Path(word), output="text")
     if values["json"]:
         values["output"] = "json"
-
-
-def show_plan(
-    options: Options,
-    *,
-    out: Path | None = None,
-    targets: Sequence[str] = (),
-    exit_code: bool = False,
-    summary: Path | None = None,
-) -> Outcome:
-    """Run the flow of `up` with rehearsing adapters and show the changes. Raises SlothError."""
-    from sloth.cluster.plan_file import check_target, save
-    from sloth.cluster.rehearsal import rehearse, saved
-    from sloth.cluster.summary import plan_lines
-    from sloth.cluster.summary_file import write_summary
-    from sloth.engine.plan_data import changes
-    from sloth.runtime.spec import load
-
-    with write_summary(summary, "plan") as page:
-        if out:
-            check_target(out)
-        loaded = load(options)
-        page.cluster = loaded.spec.name
-        found = rehearse(options, loaded, targets)
-        data: dict[str, Any] = dict(found.data)
-        if out:
-            plan = saved(loaded, revision=found.revision, version=found.version, data=found.data, world=found.world)
-            data["saved"] = {"file": str(out), "digest": save(out, plan)}
-        page.lines = plan_lines(data)
-    code = CHANGES if exit_code and changes(data) else 0
-    return Outcome("Plan", data=data, show=lambda chosen: _show(data, chosen), exit=code)
-
-
-def _show(data: dict[str, Any], options: Options) -> None:
-    from sloth.cluster.plan_table import plan
-
-    plan(data, options)

@@ -241,10 +241,7 @@ class RunContext:
 def run_context(
     options: Options, loaded: Loaded, verb: str, *, rehearse: bool = False, lock: bool = True, quiet: bool = False
 ) -> Iterator[RunContext]:
-    """Open everything a run needs; closes lock, connections, listeners and log at the end. Raises StateError.
-
-    Events go to the log and, unless `quiet`, to the listeners of `options.user`.
-    """
+    """Open everything a run needs; events go to the log and, unless `quiet`, to `options.user`. Raises StateError."""
     from sloth.backup.places import sweep
     from sloth.engine.bus import Bus
     from sloth.engine.journal import Journal

@@ -7,6 +7,7 @@ import signal
 import pytest
 
 from sloth.errors import StateError
+from sloth.operations.nodes import action_add_remove
 from tests.unit.app.world import journal
 
 DRAIN = ("nodes", "drain", "work-1")
@@ -69,10 +70,7 @@ def test_removing_is_asked_about_with_what_it_does_to_the_spec(up, sloth):
 
 @pytest.mark.parametrize("moment", ["marked", "written"])
 def test_a_removal_that_was_cut_off_is_finished_by_the_same_command(up, sloth, monkeypatch, moment):
-    from sloth.cluster import spec_file
-    from sloth.operations.nodes import command_add_remove as nodes_change
-
-    real = spec_file.write_back
+    real = action_add_remove.write_back
 
     def cut(texts, before):
         if moment == "written":
@@ -80,20 +78,17 @@ def test_a_removal_that_was_cut_off_is_finished_by_the_same_command(up, sloth, m
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patched:
-        patched.setattr(spec_file, "write_back", cut)
+        patched.setattr(action_add_remove, "write_back", cut)
         assert sloth("nodes", "remove", "work-1", "--yes").exit_code == 130
     assert up.state.load().node("work-1").leaving
-    assert nodes_change
     assert sloth("nodes", "remove", "work-1", "--yes").exit_code == 0
     assert names(up) == ["cp-1", "work-2"]
     assert counts(up) == {"cp": 1, "work": 1}
 
 
 def test_up_also_finishes_a_removal_that_was_cut_off_before_the_spec_was_written(up, sloth, monkeypatch):
-    from sloth.cluster import spec_file
-
     with monkeypatch.context() as patched:
-        patched.setattr(spec_file, "write_back", lambda *_: (_ for _ in ()).throw(KeyboardInterrupt))
+        patched.setattr(action_add_remove, "write_back", lambda *_: (_ for _ in ()).throw(KeyboardInterrupt))
         sloth("nodes", "remove", "work-1", "--yes")
     assert sloth("up", "--yes").exit_code == 0
     assert "work-1" not in names(up), "the named one went"

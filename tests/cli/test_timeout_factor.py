@@ -21,7 +21,7 @@ def test_option_wins_over_the_variable_and_ends_with_the_command(sloth, monkeypa
     def too_slow(*_args, **_kwargs):
         raise TooSlow("step/timed-out", f"too slow at {factor():g}", hint=with_larger_factor("sloth up"))
 
-    monkeypatch.setattr("sloth.runtime.spec.load", too_slow)
+    monkeypatch.setattr("sloth.operations.certificates.actions.known_spec", too_slow)
     monkeypatch.setenv(VARIABLE, "7")
     done = sloth("certs", "rotate", "--timeout-factor", "1.5", "--yes")
     assert "too slow at 1.5" in done.output

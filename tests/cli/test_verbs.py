@@ -11,12 +11,12 @@ import typer
 
 from sloth import errors
 from sloth.cli.main import app
-from sloth.cluster.plan_command import CHANGES
+from sloth.cluster.plan_action import CHANGES
 from sloth.errors import CredentialsError, MachinesError, SlothError
 from sloth.health.severity import Severity
 from sloth.model.node import Login
 from sloth.model.options import Options, Outcome
-from sloth.operations.doctor import look as doctoring
+from sloth.operations.doctor import actions as doctoring
 from sloth.operations.doctor.look import Finding
 from sloth.runtime.run_command import execute
 from sloth.ssh import session as ssh
@@ -306,7 +306,8 @@ def test_the_documented_exit_codes_are_those_of_the_errors():
     text = (ROOT / "docs" / "reference" / "exit-codes.md").read_text()
     documented = {int(code) for code in re.findall(r"^\| (\d+) \|", text, re.M)}
     kinds = [kind for kind in vars(errors).values() if isinstance(kind, type) and issubclass(kind, SlothError)]
-    told = {CHANGES, Severity.WARNING.exit, Severity.UNKNOWN.exit}  # news of what was looked at, not failures of the verb
+    can_i_denied = 1
+    told = {can_i_denied, CHANGES, Severity.WARNING.exit, Severity.UNKNOWN.exit}  # results, not failures
     assert documented - told == {0} | {kind.exit for kind in kinds}
     assert documented - told == {0} | {code for code, _ in CODES.values()}
     assert CHANGES in documented  # of `plan --exit-code`: no failure
@@ -335,7 +336,7 @@ class Terminal(io.StringIO):
 
 @pytest.mark.parametrize(("typed", "gone"), [("demo\n", True), ("dem\n", False), ("", False), ("yes\n", False)])
 def test_down_on_a_terminal_wants_the_name(world, sloth, monkeypatch, typed, gone):
-    from sloth.cluster.down_command import take_down
+    from sloth.cluster.down_action import take_down
 
     sloth("up")
     monkeypatch.setattr("sys.stdin", Terminal(typed))
@@ -345,7 +346,7 @@ def test_down_on_a_terminal_wants_the_name(world, sloth, monkeypatch, typed, gon
 
 @pytest.mark.parametrize(("typed", "gone"), [("y\n", True), ("YES\n", True), ("n\n", False), ("\n", False)])
 def test_up_on_a_terminal_asks_before_it_removes(world, sloth, monkeypatch, typed, gone):
-    from sloth.cluster.up_command import bring_up
+    from sloth.cluster.up_action import bring_up
 
     sloth("up")
     world.write(workers=1)
@@ -366,7 +367,7 @@ def test_unlock_is_refused_while_the_owner_lives_and_by_name_too(world, sloth, e
 
 def test_ssh_passes_the_command_on_and_ends_with_its_code(world, sloth, envelope, monkeypatch):
     seen = []
-    monkeypatch.setattr(ssh, "interactive", lambda login, command: seen.append((login, command)) or 7)
+    monkeypatch.setattr(ssh, "interactive", lambda login, command, _streams: seen.append((login, command)) or 7)
     assert failing(envelope, "ssh", "work-1") == (2, "usage/unknown-node")
     sloth("up")
     assert failing(envelope, "ssh", "nobody") == (2, "usage/unknown-node")

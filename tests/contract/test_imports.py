@@ -2,6 +2,7 @@
 
 import ast
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -59,15 +60,64 @@ def test_a_planted_violation_is_seen():
     assert not forbidden_imports("x", "from sloth.api import Do\nfrom .docker import Docker\nimport json")
 
 
+# Commands and their views. Everything else must work in a server.
+MAY_USE_STREAMS = re.compile(
+    r"sloth/(cli/|terminal/|runtime/(command|prompts|report|run_command)\.py|(operations|cluster)/.*(command\w*|table)\.py)"
+)
+STREAM_NAMES = re.compile(r"print|input|getpass\.getpass|sys\.(__)?std(in|out|err)(__)?")
+TERMINAL_MODULES = (
+    "typer",
+    "sloth.terminal.console",
+    "sloth.terminal.error_panel",
+    "sloth.runtime.prompts",
+    "sloth.runtime.report.report",
+    "sloth.runtime.run_command",
+    "sys.stdin",
+    "sys.stdout",
+    "sys.stderr",
+    "getpass.getpass",
+)
+STDIN_READERS = {
+    "sloth/config/load.py": "the file name `-`",
+    "sloth/manifests/sources.py": "the file name `-`",
+    "sloth/kube/credentials.py": "tells a kubeconfig's exec plugin whether it has a terminal",
+}
+
+
+def find_stream_uses(text):
+    tree = ast.parse(text)
+    names = {ast.unparse(node) for node in ast.walk(tree) if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name)}
+    names |= {node.id for node in ast.walk(tree) if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load)} & {"print"}
+    names |= {node.func.id for node in ast.walk(tree) if isinstance(node, ast.Call) and isinstance(node.func, ast.Name)}
+    return set(filter(STREAM_NAMES.fullmatch, names)) | {name for name, _ in imported(tree) if within(name, TERMINAL_MODULES)}
+
+
 def test_only_views_print():
-    calls = [
-        f"{path}:{node.lineno}"
-        for path, text in sources("sloth")
-        if not str(path).startswith("sloth/terminal/")
-        for node in ast.walk(ast.parse(text))
-        if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == "print"
-    ]
-    assert calls == []
+    """Nor does anything else write to the standard streams, read from them, or prompt."""
+    found = {
+        str(path): uses
+        for folder in ("sloth", "providers", "distributions")
+        for path, text in sources(folder)
+        if not MAY_USE_STREAMS.match(str(path)) and re.search(r"print\b|input\(|getpass|std|typer|terminal|runtime", text)
+        if (uses := find_stream_uses(text) - ({"sys.stdin"} if str(path) in STDIN_READERS else set()))
+    }
+    assert found == {}
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "run(tell=print)",
+        "input('sure?')",
+        "sys.stderr.write('x')",
+        "from sys import stdout",
+        "import typer",
+        "def ask():\n    from sloth.runtime.prompts import say",
+        "from sloth.terminal.console import stdout",
+    ],
+)
+def test_stream_use_is_found(text):
+    assert find_stream_uses(text)
 
 
 @pytest.mark.parametrize("words", [["--help"], ["up", "--help"], ["kube", "get", "--help"], ["--version"], ["nonsense"]])

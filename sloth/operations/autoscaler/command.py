@@ -33,6 +33,8 @@ def register(group: typer.Typer) -> None:
     @verb(group, "status")
     def status(options: Options) -> Outcome:
         """Show the limits and nodes of autoscaled pools, as recorded."""
+        from sloth.operations.autoscaler.actions import show_status
+
         return show_status(options)
 
 
@@ -69,23 +71,3 @@ def run_server(options: Options, listen: str, env_file: Path | None) -> Outcome:
             worker.step()
             worker.stop.wait(1.0)
     return Outcome("AutoscalerStopped", data={"cluster": name}, text=f"{name}: the autoscaler has stopped")
-
-
-def show_status(options: Options) -> Outcome:
-    """Run the command. Raises SlothError."""
-    from sloth.config.load import from_document
-    from sloth.operations.autoscaler.ledger import Ledger
-    from sloth.operations.autoscaler.recorded import require_record
-    from sloth.runtime.spec import cluster_name, state_of
-
-    name = cluster_name(options)
-    record = require_record(state_of(options, name), name)
-    ledger = Ledger(from_document(record.document).spec, record)
-    rows, lines = [], []
-    for pool in ledger.pools.values():
-        nodes = {one.name: one.state.name.lower() for one in ledger.of(pool.name)}
-        rows.append({"name": pool.name, "provider": pool.provider, "min": pool.count, "max": pool.most, "nodes": nodes})
-        lines.append(f"{pool.name} at {pool.provider}: {ledger.target(pool.name)} (min {pool.count}, max {pool.most})")
-        lines += [f"  {node}  {state}" for node, state in nodes.items()]
-    text = "\n".join(lines) or f"{name} has no autoscaled pool"
-    return Outcome("AutoscalerStatus", data={"cluster": name, "pools": rows}, text=text)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-
 import typer
 
 from sloth.model.options import Options, Outcome
@@ -16,28 +14,6 @@ def register(group: typer.Typer) -> None:
     @verb(group, "list")
     def list_(options: Options) -> Outcome:
         """List the backups. Asks no node."""
+        from sloth.operations.backup.action_list import list_backups
+
         return list_backups(options)
-
-
-def list_backups(options: Options) -> Outcome:
-    """List all backups. Raises SlothError."""
-    from sloth.backup.catalogue import catalogue, place_of
-    from sloth.backup.record import place_used
-    from sloth.model.record import Record
-    from sloth.runtime.spec import known_spec, state_of
-
-    spec = known_spec(options).spec
-    place = place_of(options, spec)
-    record = state_of(options, spec.name).load() or Record(cluster=spec.name)
-    now = time.time()
-    rows = [row.as_dict(now) for row in catalogue(place, spec.name, record)]
-    data = {"cluster": spec.name, "place": place.address, "backups": rows}
-    if place_used(record) not in ("", place.address):
-        data["elsewhere"] = place_used(record)  # of an earlier spec, or another machine's own directory
-
-    def show(chosen: Options) -> None:
-        from sloth.operations.backup.table import backups
-
-        backups(data, chosen)
-
-    return Outcome("Backups", data=data, show=show)

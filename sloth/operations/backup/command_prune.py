@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from typing import Annotated
 
 import typer
@@ -20,45 +19,6 @@ def register(group: typer.Typer) -> None:
     @verb(group, "prune")
     def prune(options: Options, *, yes: Yes = False, dry_run: DryRun = False) -> Outcome:
         """Delete backups that spec.backup.keep does not keep. The newest and the newest verified one always stay."""
+        from sloth.operations.backup.action_prune import prune_backups
+
         return prune_backups(options, yes=yes, dry_run=dry_run)
-
-
-def prune_backups(options: Options, *, yes: bool, dry_run: bool) -> Outcome:
-    """Delete the backups that retention does not keep. Raises SlothError."""
-    from sloth.backup.catalogue import catalogue, nearest, place_of, remove
-    from sloth.backup.record import dated_in_future
-    from sloth.backup.retention import keep, later_than_dated
-    from sloth.model.record import Record
-    from sloth.runtime.confirmation import confirm
-    from sloth.runtime.spec import known_spec, state_of
-
-    spec = known_spec(options).spec
-    place = place_of(options, spec)
-    record = state_of(options, spec.name).load() or Record(cluster=spec.name)
-    rows = catalogue(place, spec.name, record)
-    wanted = {
-        "last": spec.backup.keep.last,
-        "hourly": spec.backup.keep.hourly,
-        "daily": spec.backup.keep.daily,
-        "weekly": spec.backup.keep.weekly,
-    }
-    # What cannot be used counts for nothing: it is neither kept in place of a good one nor deleted unseen.
-    good = {row.name: row.taken for row in rows if not row.problem}
-    wrong = dated_in_future(good, time.time())
-    dated = {name: at for name, at in good.items() if name not in wrong}
-    wrong |= later_than_dated(dated, {row.name: row.manifest.revision if row.manifest else 0 for row in rows})
-    kept = keep(dated, [row.name for row in rows if row.verified and row.name in dated], wanted) | wrong
-    usable = [row.manifest for row in rows if row.manifest]
-    kept |= {nearest(usable, record).name} if usable else set()  # what `restore` would take
-    going = sorted(set(good) - kept)
-    if going and not dry_run:
-        if not yes:
-            confirm(options.user, f"These {len(going)} backups will be deleted: {', '.join(going)}. Continue?")
-        for name in going:
-            remove(place, name)
-    data = {"cluster": spec.name, "place": place.address, "deleted": going, "kept": sorted(kept), "dry_run": dry_run}
-    verb = "would be deleted" if dry_run else "deleted"
-    text = f"{len(going)} {verb}, {len(kept)} kept at {place.address}"
-    if wrong:
-        text += f"\nkept because their time is not reliable: {', '.join(sorted(wrong))}"
-    return Outcome("BackupPrune", data=data, text=text)

@@ -2,18 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
+from typing import Annotated
 
 import typer
 
-from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
-
-if TYPE_CHECKING:
-    from sloth.model.phase import Phase
-    from sloth.phases.tools import Tools
 
 Authorities = Annotated[bool, typer.Option("--ca", help="The certificate authorities; continues an interrupted rotation.")]
 EncryptionKey = Annotated[bool, typer.Option("--encryption-key", help="The key that encrypts Kubernetes Secrets at rest.")]
@@ -30,6 +24,8 @@ def register(group: typer.Typer) -> None:
     @verb(group, "check")
     def check(options: Options) -> Outcome:
         """List all certificates with their remaining days. Changes nothing."""
+        from sloth.operations.certificates.actions import check_certificates
+
         return check_certificates(options)
 
     @verb(group, "rotate")
@@ -45,6 +41,8 @@ def register(group: typer.Typer) -> None:
         yes: Yes = False,
     ) -> Outcome:
         """Renew certificates (without an option: all except authorities) or keys, one node at a time."""
+        from sloth.operations.certificates.actions import rotate_keys
+
         flags = {
             "ca": ca,
             "encryption-key": encryption_key,
@@ -53,136 +51,4 @@ def register(group: typer.Typer) -> None:
             "ssh-key": ssh_key,
             "passphrase": passphrase,
         }
-        return rotate_what(options, [name for name, wanted in flags.items() if wanted], yes=yes)
-
-
-def check_certificates(options: Options) -> Outcome:
-    """Run the command. The exit code is that of the severity. Raises SlothError."""
-    import time
-
-    from sloth.certificates.renew import require_renewal
-    from sloth.health.certificates import certificates, listing
-    from sloth.health.outcome import outcome_of
-    from sloth.health.report import Report
-    from sloth.operations.certificates.table import certs
-    from sloth.phases.health_probe import view_of
-    from sloth.phases.looks import phases
-    from sloth.runtime.context import run_context
-    from sloth.runtime.spec import known_spec
-
-    with run_context(options, known_spec(options), "certs", lock=False) as context:
-        tools = context.tools
-        require_renewal(tools.distribution)
-        cluster = context.run(phases(tools), context.cluster(as_recorded=True))
-    view = view_of(cluster, tools.distribution, time.time())
-    report = Report(findings=tuple(certificates(view)))
-    data: dict[str, Any] = {
-        "cluster": cluster.spec.name,
-        "severity": report.severity.word,
-        "certificates": listing(view),
-        "findings": [finding.as_dict() for finding in report.findings],
-    }
-    return outcome_of("Certificates", data, report, lambda chosen: certs(data, chosen))
-
-
-def rotate_what(options: Options, what: list[str], *, yes: bool) -> Outcome:
-    """Run the command. Raises SlothError."""
-    from sloth.runtime.confirmation import confirm
-    from sloth.runtime.spec import known_spec
-
-    if len(what) > 1:
-        raise UsageError(
-            "usage/not-together", f"--{' and --'.join(what)} cannot be combined", hint=f"sloth certs rotate --{what[0]}"
-        )
-    name = what[0] if what else "certificates"
-    known_spec(options)  # what is wrong with it is said before anything is asked
-    if not yes:
-        confirm(options.user, f"{WORDS[name].asked} Continue?")
-    data = _new_passphrase(options) if name == "passphrase" else _rotate(options, name)
-    return Outcome("Rotated", data=data, text=f"{data['cluster']}: {WORDS[name].done}\nnext: {WORDS[name].next}")
-
-
-def _rotate(options: Options, name: str) -> dict[str, Any]:
-    from sloth.operations.certificates import flow as certs
-    from sloth.operations.certificates.authority import cross_sign, make_authority
-    from sloth.runtime.context import run_context
-    from sloth.runtime.spec import known_spec
-
-    flows: dict[str, Callable[[Tools], list[Phase]]] = {
-        "ca": lambda tools: certs.authorities(tools, make_authority, cross_sign),
-        "certificates": certs.leaves,
-        "encryption-key": certs.encryption_key,
-        "join-tokens": certs.join_tokens,
-        "ssh-key": certs.ssh_key,
-    }
-    with run_context(options, known_spec(options), "certs") as context:
-        names = [lease.name for lease in context.record.leases]
-        phases = certs.mesh_keys(context.tools, names) if name == "mesh-keys" else flows[name](context.tools)
-        cluster = context.run(phases, context.cluster(as_recorded=True))
-        changed = sorted(cluster.changed)
-        return {"cluster": cluster.spec.name, "rotated": name, "changed": changed, "seconds": round(context.elapsed, 1)}
-
-
-def _new_passphrase(options: Options) -> dict[str, Any]:
-    from sloth.runtime.spec import cluster_name, state_of
-    from sloth.state.rekey import reseal
-
-    name = cluster_name(options)
-    record = reseal(lambda: state_of(options, name), name)
-    return {"cluster": name, "rotated": "passphrase", "changed": [], "revision": record.revision}
-
-
-class Words(NamedTuple):
-    """Texts for one kind of rotation."""
-
-    asked: str
-    done: str
-    next: str
-
-
-WORDS = {
-    "certificates": Words(
-        "All control planes restart one after the other. Existing kubeconfigs stay valid until they expire.",
-        "all certificates except authorities are renewed",
-        "sloth kubeconfig --merge",
-    ),
-    "ca": Words(
-        (
-            "All control planes and kubelets restart up to three times, one after the other, and the pods of all "
-            "workloads are rolled. Existing kubeconfigs stop working."
-        ),
-        (
-            "all certificates are signed by new authorities, and the old ones are no longer trusted; older backups "
-            "contain the old ones"
-        ),
-        "sloth kubeconfig --merge",
-    ),
-    "encryption-key": Words(
-        "All API servers restart up to three times, one after the other, and all Secrets are rewritten.",
-        "all Secrets are encrypted with a new key",
-        "sloth health",
-    ),
-    "join-tokens": Words(
-        (
-            "Existing tokens and shared certificates no longer let a node join. With K3s and RKE2, every node's "
-            "service restarts in turn."
-        ),
-        "old tokens no longer let a node join; with K3s and RKE2, older backups contain the old token",
-        "sloth backup create",
-    ),
-    "mesh-keys": Words(
-        "Every node gets a new WireGuard key in turn. Its connections to other nodes pause briefly.",
-        "every node has a new mesh key",
-        "sloth health",
-    ),
-    "ssh-key": Words(
-        "Every machine that sloth created gets a new SSH key and removes the old one.",
-        "the cluster has a new SSH key",
-        "sloth health",
-    ),
-    "passphrase": Words(
-        "The record is encrypted with the new passphrase; older revisions keep the old one.",
-        "the record has a new passphrase: use it from now on",
-        "sloth state list",
-    ),
-}
+        return rotate_keys(options, [name for name, wanted in flags.items() if wanted], yes=yes)

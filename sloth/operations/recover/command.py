@@ -2,23 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import asdict, replace
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated
 
 import typer
 
-from sloth.errors import KubernetesError
 from sloth.model.options import Options, Outcome
-from sloth.model.words import pluralize
 from sloth.runtime.command import LoseVolumes, verb
-
-if TYPE_CHECKING:
-    from sloth.cluster.volume_loss import Loss
-    from sloth.model.cluster import Cluster
-    from sloth.model.volume import Volume
-    from sloth.operations.recover.diagnosis import Problem
-    from sloth.runtime.context import RunContext
 
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Repair without a confirmation. Nodes are recreated only if named.")]
 Replace = Annotated[
@@ -38,139 +27,6 @@ def register(app: typer.Typer) -> None:
         options: Options, *, dry_run: DryRun = False, yes: Yes = False, replace: Replace = None, lose_volumes: LoseVolumes = False
     ) -> Outcome:
         """Find problems of a cluster, show the repairs, and run them after a confirmation."""
+        from sloth.operations.recover.actions import recover_cluster
+
         return recover_cluster(options, dry_run=dry_run, yes=yes, to_replace=replace or (), lose_volumes=lose_volumes)
-
-
-def recover_cluster(
-    options: Options, *, dry_run: bool = False, yes: bool = False, to_replace: Sequence[str] = (), lose_volumes: bool = False
-) -> Outcome:
-    """Run the command. Raises SlothError. Never makes decisions that could destroy data."""
-    from sloth.cluster.volume_loss import find_loss, lost_earlier, with_advice
-    from sloth.phases.volume_guard import refuse_loss
-    from sloth.runtime.confirmation import confirm
-    from sloth.runtime.context import run_context
-    from sloth.runtime.spec import known_spec
-
-    loaded = known_spec(options)
-    with run_context(options, loaded, "recover", lock=not dry_run) as context:
-        found = _diagnosis(context)
-        plan = [problem for problem in found if _doable(problem, to_replace)]
-        if not found or dry_run:
-            return _outcome(context, found, left=found, loss=find_loss(context, _losing_disks(context, found)))
-        if not plan:
-            raise _by_hand(found)
-        before = context.record
-        loss = find_loss(context, _losing_disks(context, plan))  # the API may answer only after the first repairs
-        if not lose_volumes:
-            refuse_loss(loss.volumes)
-        if not yes:
-            confirm(
-                options.user, f"{_listed(found)}\n{loss.text}{len(plan)} of {len(found)} problems can be repaired now. Continue?"
-            )
-        lost = _cure(context, plan, lose_volumes=lose_volumes)
-        lost += lost_earlier(context, before, lost)
-        left = _diagnosis(context)
-        if left:
-            raise _by_hand(left)
-        return with_advice(_outcome(context, found, left=left), lost)
-
-
-def _losing_disks(context: RunContext, problems: Sequence[Problem]) -> list[str]:
-    """Nodes whose machine these repairs delete, or find deleted."""
-    names = [problem.node for problem in problems if problem.cure == "replace" or problem.kind == "machine-lost"]
-    cures = {problem.cure for problem in problems}
-    if "replace" in cures:
-        names += [lease.name for lease in context.cluster().plan.remove]
-    elif cures & {"up", "member"}:
-        names += [lease.name for lease in _as_it_was(context).plan.remove]
-    return list(dict.fromkeys(names))
-
-
-def _doable(problem: Problem, to_replace: Sequence[str]) -> bool:
-    """Whether it can be repaired now. A node that does not answer may have the only copy of data, so it must be named."""
-    return problem.cure in ("services", "certificates", "member", "up") or (
-        problem.cure == "replace" and problem.node in to_replace
-    )
-
-
-def _diagnosis(context: RunContext) -> list[Problem]:
-    from sloth.operations.recover.flow import diagnosis
-
-    found: list[Problem] = []
-    context.run(diagnosis(context.tools, found.extend), context.cluster(as_recorded=True))
-    return found
-
-
-def _cure(context: RunContext, plan: Sequence[Problem], *, lose_volumes: bool) -> list[Volume]:
-    """Run the repairs; return the volumes that were lost with removed nodes."""
-    from sloth.cluster.replace import plan_removal
-    from sloth.cluster.volume_loss import check_loss
-    from sloth.operations.recover import flow as recover
-
-    def of(cure: str) -> list[str]:
-        return [problem.node for problem in plan if problem.cure == cure]
-
-    def up(cluster: Cluster) -> list[Volume]:
-        return list(context.run(recover.again(context.tools), replace(cluster, lose_volumes=lose_volumes)).lost_volumes)
-
-    if of("services"):
-        context.run(recover.services(context.tools, of("services")), context.cluster(as_recorded=True))
-    if of("certificates"):
-        context.run(recover.certificates(context.tools, of("certificates")), context.cluster(as_recorded=True))
-    if of("member"):
-        context.run(recover.members(context.tools, of("member")), context.cluster(as_recorded=True))
-    if of("replace"):
-        check_loss(context, _losing_disks(context, plan), allowed=lose_volumes)
-        return up(plan_removal(context.cluster(), of("replace"))) + up(context.cluster())
-    return up(_as_it_was(context)) if of("up") or of("member") else []
-
-
-def _as_it_was(context: RunContext) -> Cluster:
-    """The recorded nodes without new ones from the spec. Unfinished removals are completed."""
-    from sloth.model.plan import Plan
-
-    record = context.record
-    going = tuple(lease for lease in record.leases if record.node(lease.name).leaving)
-    staying = tuple(lease for lease in record.leases if lease not in going)
-    plan = Plan(leases=staying, keep=tuple(lease.name for lease in staying), remove=going)
-    return replace(context.cluster(as_recorded=True), plan=plan)
-
-
-def _listed(found: Sequence[Problem]) -> str:
-    return "\n".join(f"  {problem.node or 'cluster'}: {problem.cause} -> {_WORDS[problem.cure]}" for problem in found)
-
-
-_WORDS = {
-    "services": "start its services",
-    "certificates": "renew its certificates",
-    "member": "remove the member, move its data aside, and rejoin with a copy of the others' data",
-    "up": "restore it as `sloth up` does",
-    "replace": "delete its machine and recreate it (name it with --replace)",
-    "by-hand": "needs your decision",
-}
-
-
-def _by_hand(found: Sequence[Problem]) -> KubernetesError:
-    return KubernetesError(
-        "recover/needs-decision",
-        f"{pluralize(len(found), 'problem')} cannot be repaired without a decision",
-        detail=_listed(found),
-        where=found[0].node,
-        hint=found[0].command,
-    )
-
-
-def _outcome(context: RunContext, found: Sequence[Problem], *, left: Sequence[Problem], loss: Loss | None = None) -> Outcome:
-    data: dict[str, Any] = {
-        "cluster": context.loaded.spec.name,
-        "found": [asdict(problem) for problem in found],
-        "left": [asdict(problem) for problem in left],
-        "seconds": round(context.elapsed, 1),
-    }
-    if not found:
-        return Outcome("Recovery", data=data, text=f"{data['cluster']}: no problems found\nnext: sloth health")
-    if left:
-        data |= {"volumes": [volume.as_dict() for volume in loss.volumes]} if loss and loss.volumes else {}
-        text = f"{data['cluster']}: found problems\n{_listed(found)}\n{loss.text if loss else ''}next: sloth recover"
-        return Outcome("Recovery", data=data, text=text, exit=3)
-    return Outcome("Recovery", data=data, text=f"{data['cluster']}: recovered\n{_listed(found)}\nnext: sloth health")

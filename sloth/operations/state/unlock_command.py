@@ -14,11 +14,6 @@ def register(app: typer.Typer) -> None:
     @verb(app, "unlock")
     def unlock(options: Options) -> Outcome:
         """Release the lock of a dead run. Refused while its owner is alive."""
-        from sloth.runtime.cloud_engine import unlock_engine
-        from sloth.runtime.spec import cluster_name, data_root, state_of
+        from sloth.operations.state.actions import unlock_cluster
 
-        name = cluster_name(options)
-        state_of(options, name).unlock(force=True)
-        engines = unlock_engine(name, data_root(options), options.state)
-        text = "\n".join([f"{name} is unlocked", *(f"the engine's lock of {who} was taken away" for who in engines)])
-        return Outcome("Unlock", data={"cluster": name, "engines": engines}, text=text)
+        return unlock_cluster(options)

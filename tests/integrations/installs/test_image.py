@@ -10,7 +10,7 @@ import pytest
 
 from sloth import registry
 from sloth.model.options import Options
-from sloth.operations.mirror.command import make_mirror
+from sloth.operations.mirror.actions import make_mirror
 from tests.integrations.installs.conftest import VERSION, run, timed
 from tests.unit.providers.local.conftest import part
 from tools.release.__main__ import ROOT

@@ -3,9 +3,9 @@
 import pytest
 
 from sloth.catalogue import choice, folder
-from sloth.cluster.down_command import take_down
-from sloth.cluster.plan_command import show_plan
-from sloth.cluster.up_command import bring_up
+from sloth.cluster.down_action import take_down
+from sloth.cluster.plan_action import show_plan
+from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, KubernetesError, UsageError
 from sloth.kube import ApiError
 from sloth.operations.addons.command import apply_addons, list_addons, plan_addons, remove_addon, show_addon

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.artifacts.lock import read_lock
 from sloth.catalogue import choice, folder
-from sloth.cluster.down_command import take_down
+from sloth.cluster.down_action import take_down
 from sloth.errors import KubernetesError, StateError, UsageError
 from sloth.kube import Client
 from sloth.operations.addons import command_upgrade as verbs

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from sloth.cluster.up_command import bring_up
-from sloth.operations.nodes.command_add_remove import remove_nodes, replace_nodes
+from sloth.cluster.up_action import bring_up
+from sloth.operations.nodes.action_add_remove import remove_nodes, replace_nodes
 from tests.unit.app.world import World, lost
 
 GOES = "work-1"

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.cluster.up_command import bring_up
-from sloth.operations.recover.command import recover_cluster
+from sloth.cluster.up_action import bring_up
+from sloth.operations.recover.actions import recover_cluster
 from tests.unit.app.restore_flow import ASIDE, DATA, MEMBER, SERVERS, Saving, _halt
 from tests.unit.app.toy import ADMIN
 from tests.unit.app.world import World

@@ -14,10 +14,10 @@ import pytest
 from sloth import registry
 from sloth.backup.record import proof, unfinished_restore, with_keys
 from sloth.backup.scripts import RESTORE
-from sloth.cluster.up_command import bring_up
+from sloth.cluster.up_action import bring_up
 from sloth.etcd.access import EtcdAccess
 from sloth.model.step import Do
-from sloth.operations.backup.command_restore import restore_backup
+from sloth.operations.backup.action_restore import restore_backup
 from sloth.operations.backup.phase_restore import NOTE
 from tests.unit.app.toy import ADMIN, Toy
 from tests.unit.app.world import World

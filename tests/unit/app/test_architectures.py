@@ -8,13 +8,13 @@ import shutil
 import pytest
 
 from sloth.artifacts.upstream import Upstream
-from sloth.cluster.plan_command import show_plan
-from sloth.cluster.up_command import bring_up
+from sloth.cluster.plan_action import show_plan
+from sloth.cluster.up_action import bring_up
 from sloth.errors import MachinesError, UsageError
 from sloth.model.artifact import Need
 from sloth.model.step import Put
-from sloth.operations.mirror.command import make_mirror
-from sloth.operations.upgrade.command import apply_upgrade
+from sloth.operations.mirror.actions import make_mirror
+from sloth.operations.upgrade.actions import apply_upgrade
 from sloth.state import record_json
 from tests.unit.app import toy
 from tests.unit.app.test_placements import Choosing

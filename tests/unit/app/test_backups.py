@@ -22,14 +22,14 @@ from sloth.backup.record import (
     with_restored,
     with_scheduled,
 )
-from sloth.cluster.up_command import _without_schedule
+from sloth.cluster.up_action import _without_schedule
 from sloth.errors import KubernetesError, StateError, StepError, UsageError
 from sloth.model.node import Lease
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.spec import BackupSpec, ClusterSpec, KeepSpec
-from sloth.operations.backup import command_prune
-from sloth.operations.backup.command_restore import _ask, _choose_restore, _save_present, restore_backup
+from sloth.operations.backup import action_prune
+from sloth.operations.backup.action_restore import _ask, _choose_restore, _save_present, restore_backup
 from sloth.operations.backup.fetch import download_backup, open_backup, secret_keys
 from sloth.operations.backup.phase_create import CreatedBackup
 from sloth.runtime.prompts import with_terminal
@@ -328,14 +328,14 @@ def pruned(place, monkeypatch):
             place.write(name + MANIFEST, b"m")
             place.write(name + ARCHIVE, b"a")
         spec = ClusterSpec(name="shop", backup=BackupSpec(keep=KeepSpec(**request)))
-        monkeypatch.setattr("sloth.runtime.spec.known_spec", lambda options: SimpleNamespace(spec=spec))
-        monkeypatch.setattr("sloth.runtime.spec.state_of", lambda options, name: SimpleNamespace(load=lambda: RECORD))
-        monkeypatch.setattr("sloth.backup.catalogue.place_of", lambda options, spec: place)
-        monkeypatch.setattr("sloth.backup.catalogue.catalogue", lambda *_: rows)
+        monkeypatch.setattr(action_prune, "known_spec", lambda options: SimpleNamespace(spec=spec))
+        monkeypatch.setattr(action_prune, "state_of", lambda options, name: SimpleNamespace(load=lambda: RECORD))
+        monkeypatch.setattr(action_prune, "place_of", lambda options, spec: place)
+        monkeypatch.setattr(action_prune, "catalogue", lambda *_: rows)
         monkeypatch.setattr(
-            "sloth.operations.backup.command_prune.time", SimpleNamespace(time=lambda: taken_at("shop-20261201T120000Z"))
+            "sloth.operations.backup.action_prune.time", SimpleNamespace(time=lambda: taken_at("shop-20261201T120000Z"))
         )
-        return lambda **how: command_prune.prune_backups(with_terminal(Options()), **{"yes": True, "dry_run": False, **how})
+        return lambda **how: action_prune.prune_backups(with_terminal(Options()), **{"yes": True, "dry_run": False, **how})
 
     return run
 

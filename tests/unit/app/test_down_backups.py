@@ -8,12 +8,12 @@ from dataclasses import replace
 import pytest
 
 from sloth.backup.record import keyring
-from sloth.cluster.down_command import take_down
-from sloth.cluster.up_command import bring_up
+from sloth.cluster.down_action import take_down
+from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, UsageError
-from sloth.operations.backup.command_list import list_backups
-from sloth.operations.backup.command_restore import restore_backup
-from sloth.operations.state.command import export_record, import_backup_keys, list_clusters, list_versions
+from sloth.operations.backup.action_list import list_backups
+from sloth.operations.backup.action_restore import restore_backup
+from sloth.operations.state.actions import export_record, import_backup_keys, list_clusters, list_versions
 from sloth.runtime.spec import known_clusters
 from tests.unit.app import restore_flow
 from tests.unit.app.restore_flow import DATA

@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.cluster.down_command import take_down
-from sloth.cluster.plan_command import show_plan
-from sloth.cluster.up_command import bring_up
+from sloth.cluster.down_action import take_down
+from sloth.cluster.plan_action import show_plan
+from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, SlothError
 from sloth.model.record import Record
 from sloth.phases.immutable_fields import change_warnings

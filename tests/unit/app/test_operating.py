@@ -5,15 +5,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.cluster.up_command import bring_up
+from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, UsageError
 from sloth.model.options import Options
-from sloth.operations.certificates.command import check_certificates, rotate_what
-from sloth.operations.health.drift_command import show_drift
-from sloth.operations.health.health_command import show_health
-from sloth.operations.health.status_command import show_status
-from sloth.operations.health.status_common import watch_checks
-from sloth.operations.recover.command import recover_cluster
+from sloth.operations.certificates.actions import check_certificates, rotate_keys
+from sloth.operations.health.actions import show_health, show_status
+from sloth.operations.health.command import watch_checks
+from sloth.operations.health.drift_action import show_drift
+from sloth.operations.recover.actions import recover_cluster
 from sloth.runtime.spec import state_of
 from tests.unit.app.world import World
 
@@ -190,21 +189,21 @@ def test_a_silent_node_that_was_named_is_recreated(world):
 
 
 def test_what_a_distribution_cannot_is_said(world):
-    for work in (lambda: check_certificates(world.options), lambda: rotate_what(world.options, [], yes=True)):
+    for work in (lambda: check_certificates(world.options), lambda: rotate_keys(world.options, [], yes=True)):
         with pytest.raises(UsageError) as failure:
             work()
         assert failure.value.code == "certs/not-supported"
     with pytest.raises(UsageError) as failure:
-        rotate_what(world.options, ["ca"], yes=True)
+        rotate_keys(world.options, ["ca"], yes=True)
     assert failure.value.code == "certs/authorities-stay"
     with pytest.raises(UsageError) as failure:
-        rotate_what(world.options, ["encryption-key"], yes=True)
+        rotate_keys(world.options, ["encryption-key"], yes=True)
     assert failure.value.code == "certs/not-supported", "no success is told where nothing was done"
 
 
 def test_two_rotations_at_once_are_refused(world):
     with pytest.raises(UsageError) as failure:
-        rotate_what(world.options, ["ssh-key", "mesh-keys"], yes=True)
+        rotate_keys(world.options, ["ssh-key", "mesh-keys"], yes=True)
     assert failure.value.code == "usage/not-together"
 
 
@@ -212,7 +211,7 @@ def test_a_record_gets_another_passphrase(world, monkeypatch, tmp_path):
     """Sealed with this machine's key until now."""
     before = world.state.load()
     monkeypatch.setenv("SLOTH_NEW_PASSPHRASE", "swordfish and friends")
-    outcome = rotate_what(world.options, ["passphrase"], yes=True)
+    outcome = rotate_keys(world.options, ["passphrase"], yes=True)
     assert outcome.data["revision"] == before.revision + 1
     monkeypatch.delenv("SLOTH_NEW_PASSPHRASE")
     with pytest.raises(Exception, match="passphrase") as failure:
@@ -231,7 +230,7 @@ def test_a_new_passphrase_is_given_exactly_once(world, monkeypatch, both):
         monkeypatch.setenv("SLOTH_NEW_PASSPHRASE", "one")
         monkeypatch.setenv("SLOTH_NEW_PASSPHRASE_FILE", "/two")
     with pytest.raises(UsageError) as failure:
-        rotate_what(world.options, ["passphrase"], yes=True)
+        rotate_keys(world.options, ["passphrase"], yes=True)
     assert failure.value.code == "usage/no-new-passphrase"
 
 

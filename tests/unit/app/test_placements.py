@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from sloth.cluster.down_command import take_down
-from sloth.cluster.plan_command import show_plan
-from sloth.cluster.up_command import bring_up
+from sloth.cluster.down_action import take_down
+from sloth.cluster.plan_action import show_plan
+from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError
 from sloth.testing import FakeMachines
 from tests.unit.app.world import World

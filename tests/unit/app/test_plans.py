@@ -6,8 +6,8 @@ import json
 
 import pytest
 
-from sloth.cluster.plan_command import show_plan
-from sloth.cluster.up_command import bring_up
+from sloth.cluster.plan_action import show_plan
+from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, StateError, UsageError
 from sloth.model.secret import known_values
 from tests.unit.app.world import World, journal

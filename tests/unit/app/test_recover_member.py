@@ -3,8 +3,8 @@
 import pytest
 
 from sloth.errors import KubernetesError
-from sloth.operations.health.health_command import show_health
-from sloth.operations.recover.command import recover_cluster
+from sloth.operations.health.actions import show_health
+from sloth.operations.recover.actions import recover_cluster
 from tests.unit.app import member_flow
 from tests.unit.app.member_flow import DATA, SERVERS
 

@@ -3,7 +3,7 @@
 import contextlib
 import io
 
-from sloth.operations.backup.command_restore import restore_backup
+from sloth.operations.backup.action_restore import restore_backup
 from tests.unit.app.restore_flow import DATA, MEMBER, standing
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.operations.backup.command_restore import restore_backup
+from sloth.operations.backup.action_restore import restore_backup
 from tests.answers import answer_questions
 from tests.unit.app import restore_flow
 from tests.unit.app.test_upgrade import READS

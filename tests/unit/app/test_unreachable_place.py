@@ -4,15 +4,17 @@ import pytest
 
 from sloth.errors import StateError
 from sloth.model.options import Options
-from sloth.operations.backup.command_create import create_backup
-from sloth.operations.backup.command_restore import restore_backup
+from sloth.operations.backup.action_create import create_backup
+from sloth.operations.backup.action_restore import restore_backup
 
 
-@pytest.mark.parametrize("work", [lambda options: restore_backup(options, "", survivor="", yes=True), create_backup])
-def test_before_anything_is_begun(tmp_path, monkeypatch, work):
+@pytest.mark.parametrize(
+    ("operation", "arguments"), [(restore_backup, {"name": "", "survivor": "", "yes": True}), (create_backup, {})]
+)
+def test_before_anything_is_begun(tmp_path, monkeypatch, operation, arguments):
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "x")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "y")
-    monkeypatch.setattr("sloth.runtime.context.run_context", lambda *_, **__: pytest.fail("it was begun"))
+    monkeypatch.setattr(f"{operation.__module__}.run_context", lambda *_, **__: pytest.fail("it was begun"))
     spec = tmp_path / "sloth.yaml"
     spec.write_text(
         "apiVersion: sloth.dev/v1\nkind: Cluster\nmetadata: {name: shop}\nspec:\n"
@@ -20,5 +22,5 @@ def test_before_anything_is_begun(tmp_path, monkeypatch, work):
         "  pools: [{name: control, role: control-plane, count: 1}]\n"
     )
     with pytest.raises(StateError) as caught:
-        work(Options(files=(spec,), state_dir=tmp_path / "data"))
+        operation(Options(files=(spec,), state_dir=tmp_path / "data"), **arguments)
     assert caught.value.code == "state/unreachable"

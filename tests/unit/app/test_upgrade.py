@@ -10,8 +10,8 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.cluster.plan_command import show_plan as plan_up
-from sloth.cluster.up_command import bring_up
+from sloth.cluster.plan_action import show_plan as plan_up
+from sloth.cluster.up_action import bring_up
 from sloth.engine.adapters import Adapters
 from sloth.engine.runner import run_phases
 from sloth.errors import ConfigError, KubernetesError, UsageError
@@ -23,9 +23,9 @@ from sloth.model.plan import Plan
 from sloth.model.record import NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.operations.mirror.command import make_mirror
-from sloth.operations.nodes.command import list_nodes
-from sloth.operations.upgrade.command import apply_upgrade, pace, show_plan
+from sloth.operations.mirror.actions import make_mirror
+from sloth.operations.nodes.action_list import list_nodes
+from sloth.operations.upgrade.actions import apply_upgrade, pace, show_plan
 from sloth.operations.upgrade.flow import Pace, apply
 from sloth.phases.tools import Tools
 from sloth.testing import MemoryState

@@ -10,9 +10,9 @@ import yaml
 
 from sloth import registry
 from sloth.cli.kubeconfig import give_kubeconfig
-from sloth.cluster.down_command import take_down
-from sloth.cluster.plan_command import show_plan
-from sloth.cluster.up_command import bring_up
+from sloth.cluster.down_action import take_down
+from sloth.cluster.plan_action import show_plan
+from sloth.cluster.up_action import bring_up
 from sloth.errors import (
     ConfigError,
     ConnectError,
@@ -27,8 +27,8 @@ from sloth.errors import (
 from sloth.model.options import Options
 from sloth.model.secret import known_values
 from sloth.model.spec import ClusterSpec
-from sloth.operations.health.status_command import show_status
-from sloth.operations.nodes.command import list_nodes
+from sloth.operations.health.actions import show_status
+from sloth.operations.nodes.action_list import list_nodes
 from sloth.runtime.artifacts import version_of
 from sloth.runtime.report import as_failure
 from sloth.runtime.spec import known_spec

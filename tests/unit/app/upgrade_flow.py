@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from sloth.cluster.up_command import bring_up
-from sloth.operations.upgrade.command import apply_upgrade
+from sloth.cluster.up_action import bring_up
+from sloth.operations.upgrade.actions import apply_upgrade
 from tests.unit.app.toy_upgrade import CONTROL, NEW, NODE, UpgradeWorld
 from tests.unit.app.world import lost
 

@@ -4,7 +4,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from sloth.cluster.up_command import bring_up
+from sloth.cluster.up_action import bring_up
 from sloth.operations.autoscaler import worker
 from sloth.operations.autoscaler.server import serving
 from tests.cli.conftest import envelope, sloth, world  # noqa: F401  fixtures

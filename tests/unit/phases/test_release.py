@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.cluster import down_command
+from sloth.cluster import down_action
 from sloth.cluster.down import phases
 from sloth.cluster.release import CloudResources, Disk, FindCloudResources, Release
 from sloth.errors import ConnectError
@@ -51,13 +51,13 @@ def test_down_goes_on_without_an_answer_and_says_so():
     tools = SimpleNamespace(login_for=None)
     record = replace(Record(cluster="c"), kubeconfig=Secret("k", known=False))
     context = SimpleNamespace(record=record, attempt=attempt, tools=tools, cluster=lambda **_: None)
-    made = down_command._made(context, [TOY])
-    assert made.going == [] and "its API did not answer (cp-1: no answer)" in down_command._left(made)[0]
-    assert down_command._made(context, []) == CloudResources(), "without clouds nobody is asked"
+    made = down_action._made(context, [TOY])
+    assert made.going == [] and "its API did not answer (cp-1: no answer)" in down_action._left(made)[0]
+    assert down_action._made(context, []) == CloudResources(), "without clouds nobody is asked"
 
 
 def test_what_is_left_is_listed():
-    assert down_command._left(MADE) == [
+    assert down_action._left(MADE) == [
         "load balancer of service shop/web",
         "volume 7 (csi.toy, 10Gi, claim shop/data)",
         "volume 8 (csi.toy, 10Gi, claim shop/kept): its reclaim policy keeps it",

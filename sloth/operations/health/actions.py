@@ -1,56 +1,58 @@
-"""Shared by `sloth status` and `sloth health`: one check of a cluster, its outcome, and `--watch`."""
+"""The work of `sloth status` and `sloth health`."""
 
 from __future__ import annotations
 
-import sys
 import time
-from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Any
 
-import typer
-
+from sloth.backup.record import summary
+from sloth.catalogue.ingress import has_ingress
+from sloth.contracts.provider import Exposes, Stops
+from sloth.health.etcd import leader, members
+from sloth.health.mesh import pairs
+from sloth.health.nodes import readiness
+from sloth.health.outcome import outcome_of
+from sloth.health.report import Report, assess
+from sloth.health.view import View
 from sloth.hints import with_cluster, with_options
+from sloth.model.node import Lease
 from sloth.model.options import Options, Outcome
-from sloth.runtime.run_command import show_outcome
+from sloth.model.spec import ClusterSpec
+from sloth.phases.health_probe import view_of
+from sloth.phases.looks import phases
+from sloth.runtime.context import RunContext, run_context
+from sloth.runtime.spec import known_spec
 
-if TYPE_CHECKING:
-    from sloth.health.finding import Finding
-    from sloth.health.report import Report
-    from sloth.health.view import View
-    from sloth.model.node import Lease
-    from sloth.model.spec import ClusterSpec
-    from sloth.runtime.context import RunContext
 
-Watch = Annotated[bool, typer.Option("--watch", "-w", help="Repeat until Ctrl-C.")]
-Every = Annotated[float, typer.Option("--every", min=1.0, help="Seconds between repetitions with --watch.")]
-Look = Callable[[], Outcome]
+def show_status(options: Options, *, quiet: bool = False) -> Outcome:
+    """Check the cluster, for the table of its nodes. The exit code is that of the severity. Raises SlothError."""
+    data, report = check_cluster(options, "status", quiet=quiet)
+    return outcome_of("Status", data, report, lambda chosen: _show(data, chosen))
+
+
+def show_health(options: Options, *, quiet: bool = False) -> Outcome:
+    """Check the cluster, for the table of findings. The exit code is that of the severity. Raises SlothError."""
+    from sloth.operations.health.table import findings
+
+    data, report = check_cluster(options, "health", quiet=quiet)
+    return outcome_of("Health", data, report, lambda chosen: findings(data, chosen))
 
 
 def check_cluster(options: Options, verb: str, *, quiet: bool = False) -> tuple[dict[str, Any], Report]:
     """Check the cluster; return the data and the report. Raises SlothError."""
-    from sloth.runtime.context import run_context
-    from sloth.runtime.spec import known_spec
-
     loaded = known_spec(options)
     with run_context(options, loaded, verb, lock=False, quiet=quiet) as context:
-        return look_from(context)
+        return _check(context)
 
 
-def look_from(context: RunContext, more: Sequence[Finding] = ()) -> tuple[dict[str, Any], Report]:
-    """Like `check_cluster`, within a running command. `more` = additional findings."""
-    from sloth.backup.record import summary
-    from sloth.health.etcd import leader, members
-    from sloth.health.mesh import pairs
-    from sloth.health.report import Report, assess
-    from sloth.phases.health_probe import view_of
-    from sloth.phases.looks import phases
-
+def _check(context: RunContext) -> tuple[dict[str, Any], Report]:
+    """Probe the nodes and assess their answers."""
     tools = context.tools
     cluster = context.run(phases(tools), context.cluster(as_recorded=True))
     view = view_of(cluster, tools.distribution, time.time())
     view = replace(view, switched_off=_is_switched_off(context, view))
-    report = assess(view, more)
+    report = assess(view, ())
     report = Report(
         findings=[
             replace(each, hint=with_options(with_cluster(each.hint, cluster.spec.name), context.options))
@@ -75,8 +77,6 @@ def look_from(context: RunContext, more: Sequence[Finding] = ()) -> tuple[dict[s
 
 
 def _is_switched_off(context: RunContext, view: View) -> bool:
-    from sloth.contracts.provider import Stops
-
     startable = (lease.name in view.stopped and isinstance(context.machines(lease.provider), Stops) for lease in view.leases)
     return bool(view.leases) and all(startable)
 
@@ -86,9 +86,6 @@ def _ingress(context: RunContext, spec: ClusterSpec) -> dict[str, str] | None:
 
     None if there is no ingress, or if the nodes have addresses of their own.
     """
-    from sloth.catalogue.ingress import has_ingress
-    from sloth.contracts.provider import Exposes
-
     if not has_ingress(spec):
         return None
     machines = [context.machines(name) for name in sorted({pool.provider for pool in spec.pools})]
@@ -96,8 +93,6 @@ def _ingress(context: RunContext, spec: ClusterSpec) -> dict[str, str] | None:
 
 
 def _row(lease: Lease, view: View, machines: dict[str, str]) -> dict[str, Any]:
-    from sloth.health.nodes import readiness
-
     fact = view.fact(lease.name)
     return {
         "name": lease.name,
@@ -112,18 +107,12 @@ def _row(lease: Lease, view: View, machines: dict[str, str]) -> dict[str, Any]:
     }
 
 
-def watch_checks(options: Options, once: Look, every: float, pause: Callable[[float], None] = time.sleep) -> Outcome:
-    """Repeat the check until Ctrl-C; return the last exit code."""
-    from sloth.errors import Interrupted
+def _show(data: dict[str, Any], options: Options) -> None:
+    from sloth.operations.health.table import ingress, installed, problems, proven
+    from sloth.terminal.tables import nodes
 
-    last = Outcome("")
-    try:
-        while True:
-            last = once()
-            if options.output == "text" and sys.stdout.isatty():
-                sys.stdout.write("\x1b[H\x1b[2J")
-            show_outcome(options, last)
-            sys.stdout.flush()
-            pause(every)
-    except (KeyboardInterrupt, Interrupted):
-        return replace(last, kind="", show=None)
+    nodes(data, options)
+    proven(data, options)
+    installed(data, options)
+    ingress(data, options)
+    problems(data, options)

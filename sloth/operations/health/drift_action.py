@@ -3,21 +3,19 @@
 from __future__ import annotations
 
 from dataclasses import asdict
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from sloth.errors import KubernetesError, ManyErrors
+from sloth.health.severity import Severity, worst
+from sloth.model.drift import Drifted
 from sloth.model.options import Options, Outcome
-
-if TYPE_CHECKING:
-    from sloth.model.drift import Drifted
-    from sloth.runtime.context import RunContext
+from sloth.operations.health.drift_flow import phases
+from sloth.runtime.context import RunContext, run_context
+from sloth.runtime.spec import known_spec
 
 
 def show_drift(options: Options) -> Outcome:
-    """Run the command. Exit 4 if something differs, 5 if something could not be compared."""
-    from sloth.health.severity import Severity, worst
-    from sloth.runtime.context import run_context
-    from sloth.runtime.spec import known_spec
-
+    """Compare the cluster with its spec. Exit 4 if something differs, 5 if something could not be compared."""
     with run_context(options, known_spec(options), "plan", rehearse=True) as context:
         found = find_drift(context)
         name, version = context.loaded.spec.name, context.cluster().version
@@ -33,9 +31,6 @@ def show_drift(options: Options) -> Outcome:
 
 def find_drift(context: RunContext) -> list[Drifted]:
     """Compare by a rehearsal, in the order of the layers."""
-    from sloth.model.drift import Drifted
-    from sloth.operations.health.drift_flow import phases
-
     assert context.rehearsal is not None  # noqa: S101  this is a rehearsal
     cluster = context.cluster()
     leaving: dict[str, list[str]] = {}
@@ -54,9 +49,6 @@ def find_drift(context: RunContext) -> list[Drifted]:
 
 def _failure(found: list[Drifted]) -> Any:
     """Failures are parts that could not be compared; drift itself is a result."""
-    from sloth.errors import KubernetesError, ManyErrors
-    from sloth.health.severity import Severity
-
     errors = []
     for each in found:
         if each.unread:

@@ -1,0 +1,150 @@
+"""Creates or updates a cluster: the work of `sloth up`."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from sloth.backup.record import installed_schedule
+from sloth.cluster.rehearsal import flow, rehearse, same_revision, still_true
+from sloth.cluster.replace import check_quorum_without, plan_removal
+from sloth.cluster.summary_file import write_summary
+from sloth.cluster.up import phases
+from sloth.cluster.versions import refuse_other_version
+from sloth.cluster.volume_loss import check_loss, lost_earlier, with_advice
+from sloth.config.load import Loaded
+from sloth.model.options import Options, Outcome
+from sloth.model.plan import SavedPlan
+from sloth.model.record import Record
+from sloth.model.volume import Volume
+from sloth.model.words import pluralize
+from sloth.phases.plan import with_counts
+from sloth.phases.preflight import Preflight
+from sloth.runtime.confirmation import confirm
+from sloth.runtime.context import RunContext, run_context
+from sloth.runtime.spec import load
+
+
+def bring_up(
+    options: Options,
+    *,
+    yes: bool,
+    lose_volumes: bool = False,
+    plan: Path | None = None,
+    targets: Sequence[str] = (),
+    to_replace: Sequence[str] = (),
+    summary: Path | None = None,
+    loaded: Loaded | None = None,
+    prepare: Callable[[RunContext], Sequence[str]] | None = None,
+) -> Outcome:
+    """Make the cluster match its spec. Raises SlothError.
+
+    `loaded` = a spec that is not in the file (yet). `prepare` is called first under the cluster's lock, and returns the nodes
+    whose removal is confirmed.
+    """
+    with write_summary(summary, "up") as page:
+        then: SavedPlan | None = None
+        loaded = loaded or load(options)
+        page.cluster = loaded.spec.name
+        if plan is not None:
+            from sloth.cluster.plan_file import load as load_plan
+
+            then = load_plan(plan, loaded.spec.name)
+            still_true(then, options, loaded)
+            targets, yes = then.plan["targets"], True
+        elif targets:
+            rehearse(options, loaded, targets)  # refuses what cannot be done safely before anything is touched
+        data, nodes, record, lost = _run(
+            options, loaded, targets, then, to_replace=to_replace, yes=yes, lose_volumes=lose_volumes, prepare=prepare
+        )
+        if summary:  # its tables are slow to import
+            from sloth.cluster.summary import up_lines, volume_lines
+
+            page.lines = [*up_lines(data, nodes), *volume_lines(lost)]
+    changed = data["changed"]
+    what = f"{data['cluster']}: {pluralize(len(nodes), 'node')} Ready, Kubernetes {data['kubernetes']}"
+    news = f"changed: {', '.join(changed)}" if changed else "nothing to change"
+    unscheduled = _without_schedule(loaded, record, nodes, changed)
+    text = "\n".join([f"{what}; {news} ({data['seconds']} s)", *unscheduled, "next: sloth kubeconfig --merge"])
+    return with_advice(Outcome("Up", data=data, text=text, warnings=tuple(unscheduled)), lost)
+
+
+def _without_schedule(loaded: Loaded, record: Record, nodes: Sequence[Mapping[str, str]], changed: Sequence[str]) -> list[str]:
+    """Control-plane nodes without the current backup schedule, which `sloth backup schedule` installs."""
+    backup_spec = loaded.spec.backup
+    servers = [row["node"] for row in nodes if row["role"] == "control-plane"]
+    names = [name for name in servers if name in changed or installed_schedule(record) != (backup_spec.schedule, backup_spec.to)]
+    if not names or not backup_spec.schedule:
+        return []
+    return [f"{', '.join(names)} cannot create the scheduled backups yet: sloth backup schedule"]
+
+
+def _run(
+    options: Options,
+    loaded: Loaded,
+    targets: Sequence[str],
+    then: SavedPlan | None,
+    *,
+    to_replace: Sequence[str],
+    yes: bool,
+    lose_volumes: bool,
+    prepare: Callable[[RunContext], Sequence[str]] | None,
+) -> tuple[dict[str, Any], list[dict[str, str]], Record, list[Volume]]:
+    """Run the flow; return the result's data, a row per node, the record, and the lost volumes."""
+    with run_context(options, loaded, "up") as context:
+        if then is not None:
+            same_revision(then, context.record)
+        before = context.record
+        agreed = set(prepare(context)) if prepare else set()
+        lost = _take_out(context, to_replace, yes=yes, lose_volumes=lose_volumes) if to_replace else []
+        cluster, phases = flow(context.cluster(), context.tools, targets)
+        going = [lease.name for lease in cluster.plan.remove]
+        if not agreed.issuperset(going):
+            loss = check_loss(context, going, allowed=lose_volumes)
+            if not yes:
+                question = f"These nodes are no longer in the spec and will be drained and deleted: {', '.join(going)}."
+                confirm(options.user, f"{loss.text}{question} Continue?")
+        if not context.record.founded:
+            context.remember_document()  # what the cluster is founded with, should this run be cut off
+            cluster = replace(cluster, record=context.record)
+        cluster = context.run(phases, replace(cluster, lose_volumes=lose_volumes))
+        context.remember_document()
+        lost += cluster.lost_volumes
+        lost += lost_earlier(context, before, lost)
+        data = {
+            "cluster": cluster.spec.name,
+            "changed": sorted(cluster.changed),
+            "nodes": [node.name for node in cluster.nodes],
+            "kubernetes": cluster.version,
+            "api": f"https://{cluster.endpoint}",
+            "round_trips": context.transport.round_trips,
+            "seconds": round(context.elapsed, 1),
+        }
+    rows = [
+        {"node": x.name, "role": x.role, "provider": x.lease.provider, "address": x.machine.address, "mesh": x.mesh_address}
+        for x in cluster.nodes
+    ]
+    return data, rows, context.record, lost
+
+
+def _take_out(context: RunContext, names: Sequence[str], *, yes: bool, lose_volumes: bool) -> list[Volume]:
+    """Remove the nodes that will be replaced; return the volumes that are lost with them."""
+    refuse_other_version(context.cluster())
+    sizes = Counter(lease.pool for lease in context.cluster().plan.leases)  # an autoscaled pool would stay smaller
+    context.loaded = replace(context.loaded, spec=with_counts(context.loaded.spec, sizes))
+    coming = context.cluster().plan.add  # an earlier run was cut off between taking out and recreating
+    names = [name for name in names if name not in coming]
+    if not names:
+        return []
+    cluster = plan_removal(context.cluster(), names)
+    context.run([Preflight(), *check_quorum_without(context.tools, names)], context.cluster(as_recorded=True))
+    going = dict.fromkeys([*names, *(lease.name for lease in context.cluster().plan.remove)])
+    loss = check_loss(context, going, allowed=lose_volumes)
+    if not yes:
+        confirm(
+            context.options.user, f"{loss.text}These nodes will be drained, deleted and recreated: {', '.join(names)}. Continue?"
+        )
+    return list(context.run(phases(context.tools), replace(cluster, lose_volumes=lose_volumes)).lost_volumes)

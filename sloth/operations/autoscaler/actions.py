@@ -1,0 +1,24 @@
+"""The work of `sloth autoscaler`."""
+
+from __future__ import annotations
+
+from sloth.config.load import from_document
+from sloth.model.options import Options, Outcome
+from sloth.operations.autoscaler.ledger import Ledger
+from sloth.operations.autoscaler.recorded import require_record
+from sloth.runtime.spec import cluster_name, state_of
+
+
+def show_status(options: Options) -> Outcome:
+    """List the autoscaled pools as recorded. Raises SlothError."""
+    name = cluster_name(options)
+    record = require_record(state_of(options, name), name)
+    ledger = Ledger(from_document(record.document).spec, record)
+    rows, lines = [], []
+    for pool in ledger.pools.values():
+        nodes = {one.name: one.state.name.lower() for one in ledger.of(pool.name)}
+        rows.append({"name": pool.name, "provider": pool.provider, "min": pool.count, "max": pool.most, "nodes": nodes})
+        lines.append(f"{pool.name} at {pool.provider}: {ledger.target(pool.name)} (min {pool.count}, max {pool.most})")
+        lines += [f"  {node}  {state}" for node, state in nodes.items()]
+    text = "\n".join(lines) or f"{name} has no autoscaled pool"
+    return Outcome("AutoscalerStatus", data={"cluster": name, "pools": rows}, text=text)

@@ -1,0 +1,184 @@
+"""The work of `sloth backup restore`."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+from dataclasses import replace
+
+from sloth.backup.catalogue import check_compatible, choose, place_of
+from sloth.backup.keys import make_keys
+from sloth.backup.manifest import Manifest
+from sloth.backup.names import backups_in, taken_at
+from sloth.backup.place import Place
+from sloth.backup.record import Proof, Restoring, unfinished_restore, with_restored
+from sloth.errors import Interrupted, ManyErrors, SlothError, UsageError, flat
+from sloth.model.cluster import Cluster
+from sloth.model.options import Options, Outcome
+from sloth.model.spec import ClusterSpec
+from sloth.model.versions import minor
+from sloth.operations.backup.fetch import download_backup, open_backup, secret_keys
+from sloth.operations.backup.flow import create, restore, survivor
+from sloth.operations.backup.phase_create import CreatedBackup
+from sloth.runtime.artifacts import deliver_versions, resolve_version
+from sloth.runtime.confirmation import confirm_data_loss
+from sloth.runtime.context import RunContext, run_context
+from sloth.runtime.spec import load
+
+
+def restore_backup(options: Options, name: str, *, survivor: str, yes: bool) -> Outcome:
+    """Restore a backup, or continue with one surviving control-plane node. Raises SlothError."""
+    if name and survivor:
+        raise UsageError(
+            "usage/not-together",
+            "a backup's name cannot be combined with --survivor",
+            hint=f"sloth backup restore --survivor {survivor}",
+        )
+    loaded = load(options)
+    spec = loaded.spec
+    _refuse_protected(spec)
+    place = place_of(options, spec)
+    if not survivor:
+        place.names()  # one that does not answer is told before artifacts are fetched or built
+    with run_context(options, loaded, "restore") as context:
+        under_way = unfinished_restore(context.record)
+        manifest, request = _choose_restore(context, place, name, survivor, under_way)
+        going_on = under_way is not None and under_way.id == request.id
+        if request.survivor and not going_on:
+            _count(context, request)
+        if not yes and not going_on:
+            _ask(context, request, manifest)
+        if not going_on and not survivor:
+            _save_present(context, place)
+        younger = _younger(place, manifest) if manifest else None
+        _use(context, _version(context.cluster(), manifest))
+        with open_backup(context, place, manifest) if manifest else nullcontext() as found, _resumed(request):
+            backup = replace(found, encryption=secret_keys(found, context.tools.distribution)) if found else None
+            cluster = context.run(restore(context.tools, request, backup), context.cluster())
+        context.remember_document()
+        proof = Proof(
+            name=request.name,
+            at=int(time.time()),
+            seconds=round(context.elapsed, 1) if not going_on else round(time.time() - request.begun, 1),
+            behind=max(0, request.begun - manifest.taken) if manifest else 0,
+        )
+        context.record = context.adapters.state.save(with_restored(context.record, proof, younger))
+    data = {
+        "cluster": spec.name,
+        "from": request.name,
+        "node": request.node,
+        "nodes": [node.name for node in cluster.nodes],
+        "revision": manifest.revision if manifest else 0,
+        "seconds": proof.seconds,
+        "behind": proof.behind,
+        "api": f"https://{cluster.endpoint}",
+    }
+    text = f"{spec.name}: restored {request.name} ({proof.seconds} s)"
+    return Outcome("BackupRestore", data=data, text=f"{text}\nnext: sloth kubeconfig --merge")
+
+
+def _refuse_protected(spec: ClusterSpec) -> None:
+    if spec.protect:
+        raise UsageError(
+            "usage/protected",
+            f"{spec.name} is protected: its data cannot be replaced",
+            detail="spec.protect is true",
+            hint="set spec.protect to false in the spec, then run the same command again",
+        )
+
+
+@contextmanager
+def _resumed(request: Restoring) -> Iterator[None]:
+    """Replace the hint `sloth up`, which is refused until the restore is finished, with this command."""
+    try:
+        yield
+    except (SlothError, ManyErrors) as error:
+        for each in flat([error]):
+            if each.hint == "sloth up":
+                each.hint = f"sloth backup restore {'--survivor ' if request.survivor else ''}{request.name}"
+        raise
+
+
+def _younger(place: Place, manifest: Manifest) -> list[str]:
+    """Backups that are newer than this one, by the nodes' clocks."""
+    return [name for name in backups_in(place.names(), manifest.cluster) if taken_at(name) > manifest.taken]
+
+
+def _choose_restore(
+    context: RunContext, place: Place, name: str, survivor: str, under_way: Restoring | None
+) -> tuple[Manifest | None, Restoring]:
+    """Choose the backup and target node; resume an unfinished restore."""
+    cluster = context.cluster()
+    servers = [lease.name for lease in cluster.plan.leases if lease.role == "control-plane"]
+    if survivor and survivor not in servers:
+        raise UsageError(
+            "usage/unknown-node",
+            f"{cluster.spec.name} has no control-plane node {survivor}",
+            detail=f"control-plane nodes: {', '.join(servers)}",
+            hint="sloth nodes list",
+        )
+    if survivor:
+        if under_way and under_way.survivor and under_way.node == survivor:
+            return None, under_way
+        return None, Restoring(name=survivor, begun=int(time.time()), node=survivor, survivor=True)
+    if under_way and not under_way.survivor and name in ("", under_way.name):
+        return choose(place, cluster.spec.name, context.record, under_way.name), under_way
+    manifest = choose(place, cluster.spec.name, context.record, name, certain=True)
+    check_compatible(manifest, cluster.spec.kubernetes.distribution, _version(cluster, manifest))
+    return manifest, Restoring(name=manifest.name, begun=int(time.time()), node=servers[0])
+
+
+def _version(cluster: Cluster, manifest: Manifest | None) -> str:
+    """The cluster's version, or the spec's if the backup is newer, because the record was exported before an upgrade."""
+    newer = manifest and minor(manifest.kubernetes) > minor(cluster.version)
+    return resolve_version(cluster.spec, cluster.spec.kubernetes.version) if newer else cluster.version
+
+
+def _use(context: RunContext, version: str) -> None:
+    """Use this version for nodes. The record gets it when the restore starts."""
+    if version != context.cluster().version:
+        context.record = replace(context.record, kubernetes_version=version)
+        context.supplied(deliver_versions(context.loaded, "restore", context.adapters.emit, context.record))
+
+
+def _count(context: RunContext, request: Restoring) -> None:
+    """Show the quorum. Raises KubernetesError if etcd has quorum, because then nothing has to be forced."""
+    context.run(
+        survivor(context.tools, request.node, lambda text: context.options.user.notify(f"etcd: {text}")),
+        context.cluster(as_recorded=True),
+    )
+
+
+def _ask(context: RunContext, request: Restoring, manifest: Manifest | None) -> None:
+    """Show what will be lost, and continue only after the cluster's name was typed. Raises UsageError."""
+    cluster = context.loaded.spec.name
+    others = [x.name for x in context.record.leases if x.role == "control-plane" and x.name != request.node]
+    if manifest is None:
+        text = (
+            f"etcd of {cluster} will continue with {request.node} alone. Data that only {', '.join(others) or 'others'} "
+            "had is lost; their copies are moved aside and they rejoin.\nDo this only if most members are lost for "
+            "good: none may return later with its old data."
+        )
+    else:
+        when = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(manifest.taken))
+        text = (
+            f"All control planes of {cluster} will be stopped, and its data replaced with that of {when} (revision "
+            f"{manifest.revision}, {manifest.keys} keys). Later changes are lost; the current data is backed up if "
+            "readable, and moved aside."
+        )
+    confirm_data_loss(context.options.user, cluster, text)
+
+
+def _save_present(context: RunContext, place: Place) -> None:
+    """Back up the current data if it is readable."""
+    if not any(known.joined for known in context.record.nodes.values()):
+        return
+    made = CreatedBackup()
+    try:
+        cluster = context.attempt(create(context.tools, make_keys, made), context.cluster(as_recorded=True))
+        context.options.user.notify(f"the current data is in {download_backup(context, cluster, made, place).name}")
+    except Interrupted:
+        raise
+    except (SlothError, ManyErrors) as error:
+        context.options.user.notify(f"the current data cannot be backed up and is only moved aside on the nodes: {error}")

@@ -1,0 +1,50 @@
+"""The work of `sloth doctor`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from sloth import registry
+from sloth.config.assemble import DEFAULT_PROVIDER
+from sloth.errors import SlothError
+from sloth.model.options import Options, Outcome
+from sloth.operations.doctor.look import apply_fixes, run_checks
+from sloth.runtime.artifacts import lock_path
+from sloth.runtime.confirmation import ask
+from sloth.runtime.spec import data_root, load
+
+
+def examine(options: Options, *, fix: bool, yes: bool, providers: Sequence[str] = ()) -> Outcome:
+    """Check this machine. Exit 12 if something is still missing. Raises UsageError for unknown providers."""
+    root = data_root(options)
+    names, lock = _names(options, providers)
+    findings = run_checks(root, names, lock)
+    if fix and not all(finding.ok for finding in findings):
+        apply_fixes(findings, root, say=options.user.notify, ask=lambda question: yes or ask(options.user, question))
+        findings = run_checks(root, names, lock)
+    ok = all(finding.ok or not finding.required for finding in findings)
+    data = {"ok": ok, "checks": [finding.as_dict() for finding in findings]}
+    return Outcome("Doctor", data=data, show=lambda chosen: _show(data, chosen), exit=0 if ok else 12)
+
+
+def _names(options: Options, asked: Sequence[str]) -> tuple[tuple[str, ...], Path | None]:
+    """Providers to check (given, else the spec's, else the default), and the path of the spec's pins.
+
+    An invalid spec is ignored unless it was given explicitly.
+    """
+    for name in asked:
+        registry.provider(name)
+    try:
+        loaded = load(options)
+    except SlothError:
+        if options.files and not asked:
+            raise
+        return tuple(dict.fromkeys(asked)) or (DEFAULT_PROVIDER,), None
+    return tuple(dict.fromkeys(asked or [pool.provider for pool in loaded.spec.pools])), lock_path(loaded)
+
+
+def _show(data: dict[str, object], options: Options) -> None:
+    from sloth.terminal.tables import doctor
+
+    doctor(data, options)

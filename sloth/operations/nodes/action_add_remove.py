@@ -1,0 +1,129 @@
+"""The work of `sloth nodes add|remove|replace`: edit the spec, then run `up`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace as changed
+from functools import partial
+
+from sloth.cluster.replace import check_quorum_without
+from sloth.cluster.spec_file import write_back
+from sloth.cluster.up_action import bring_up
+from sloth.cluster.volume_loss import check_loss
+from sloth.config.edit import Edit, edit
+from sloth.config.load import Loaded
+from sloth.errors import UsageError
+from sloth.model.event import Event
+from sloth.model.options import Options, Outcome
+from sloth.model.record import Record
+from sloth.phases.leave_check import MarkLeaving, mark_leaving
+from sloth.phases.plan import plan
+from sloth.runtime.confirmation import confirm
+from sloth.runtime.context import RunContext
+from sloth.runtime.spec import load, state_of
+
+
+def add_nodes(options: Options, name: str, count: int, *, yes: bool, lose_volumes: bool = False) -> Outcome:
+    """Raise a pool's count and create the nodes. Raises SlothError."""
+    loaded = load(options)
+    pool = next((pool for pool in loaded.spec.pools if pool.name == name), None)
+    if pool is None:
+        raise UsageError(
+            "usage/unknown-pool",
+            f"the spec has no pool {name}",
+            detail=f"its pools: {', '.join(pool.name for pool in loaded.spec.pools)}",
+            hint="sloth config show",
+        )
+    if pool.hosts:
+        raise UsageError(
+            "usage/existing-hosts",
+            f"pool {name} consists of existing hosts",
+            hint=f"add the host to `hosts` of pool {name}, then `sloth up`",
+        )
+    change = edit(loaded, {name: pool.count + count})
+    grow = partial(_grow, change=change, lose_volumes=lose_volumes)
+    done = bring_up(options, yes=yes, lose_volumes=lose_volumes, loaded=change.loaded, prepare=grow)
+    return _told(done, change)
+
+
+def remove_nodes(options: Options, names: Sequence[str], *, yes: bool, lose_volumes: bool = False) -> Outcome:
+    """Delete these nodes and lower their pools' counts. Raises SlothError."""
+    loaded = load(options)
+    _refuse_protected(loaded, "removed")
+    record = state_of(options, loaded.spec.name).load() or Record(cluster=loaded.spec.name)
+    change = without(loaded, record, names)
+    leave = partial(_leave, change=change, names=names, yes=yes, lose_volumes=lose_volumes)
+    done = bring_up(options, yes=yes, lose_volumes=lose_volumes, loaded=change.loaded, prepare=leave)
+    return _told(done, change)
+
+
+def replace_nodes(options: Options, names: Sequence[str], *, yes: bool, lose_volumes: bool = False) -> Outcome:
+    """Delete these nodes and create them again. Raises SlothError."""
+    return bring_up(options, yes=yes, lose_volumes=lose_volumes, to_replace=list(dict.fromkeys(names)))
+
+
+def without(loaded: Loaded, record: Record, names: Sequence[str]) -> Edit:
+    """The spec's change for removing these nodes. Raises UsageError, ConfigError.
+
+    A pool whose count is already lower, because an earlier run was interrupted, is not lowered again.
+    """
+    leases = {lease.name: lease for lease in record.leases}
+    unknown = [name for name in names if name not in leases]
+    if unknown:
+        raise UsageError(
+            "usage/unknown-node",
+            f"{loaded.spec.name} has no node {', '.join(unknown)}",
+            detail=f"its nodes: {', '.join(leases) or 'none yet'}",
+            hint="sloth nodes list",
+        )
+    hosts = [(pool.name, host.name) for pool in loaded.spec.pools for host in pool.hosts if f"{pool.name}-{host.name}" in names]
+    counts: dict[str, int] = {}
+    for pool in loaded.spec.pools:
+        stay = sum(x.pool == pool.name and x.name not in names and not record.node(x.name).leaving for x in leases.values())
+        mine = sum(leases[name].pool == pool.name for name in dict.fromkeys(names))
+        if mine and not pool.hosts and pool.count > stay:
+            counts[pool.name] = max(stay, pool.count - mine)
+    return edit(loaded, counts, hosts)
+
+
+def _refuse_protected(loaded: Loaded, what: str) -> None:
+    if loaded.spec.protect:
+        raise UsageError(
+            "usage/protected",
+            f"{loaded.spec.name} is protected: nodes cannot be {what}",
+            detail="spec.protect is true",
+            hint="set spec.protect to false in the spec, then run the same command again",
+        )
+
+
+def _grow(context: RunContext, change: Edit, *, lose_volumes: bool) -> Sequence[str]:
+    """Write the spec, unless an earlier edit of it would lose volumes."""
+    check_loss(context, [lease.name for lease in context.cluster().plan.remove], allowed=lose_volumes)
+    _write(context, change)
+    return ()
+
+
+def _leave(context: RunContext, change: Edit, names: Sequence[str], *, yes: bool, lose_volumes: bool) -> Sequence[str]:
+    """Plan, check quorum and volumes, ask, mark, write: in this order, so that a refusal changes nothing."""
+    going = plan(change.loaded.spec, mark_leaving(context.record, names)).remove
+    context.run(check_quorum_without(context.tools, names), context.cluster(as_recorded=True))
+    loss = check_loss(context, [lease.name for lease in going], allowed=lose_volumes)
+    if not yes:
+        confirm(
+            context.options.user,
+            f"{loss.text}These nodes will be drained and deleted: {', '.join(names)} ({'; '.join(change.notes)}). Continue?",
+        )
+    context.run([MarkLeaving(tuple(names))], context.cluster(as_recorded=True))
+    _write(context, change)
+    return names
+
+
+def _write(context: RunContext, change: Edit) -> None:
+    write_back(change.texts, change.before)
+    for note in change.notes:
+        context.adapters.emit(Event(kind="note", title=note))
+
+
+def _told(done: Outcome, change: Edit) -> Outcome:
+    data: Mapping[str, object] = {**done.data, "spec": list(change.notes)}
+    return changed(done, data=data)

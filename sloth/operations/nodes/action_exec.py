@@ -1,0 +1,52 @@
+"""The work of `sloth nodes exec`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from sloth.errors import UsageError
+from sloth.model.cluster import Cluster
+from sloth.model.node import Node
+from sloth.model.options import Options, Outcome
+from sloth.phases.looks import connect_phases
+from sloth.phases.run_command import CommandResult, RunCommand
+from sloth.phases.server import require_running
+from sloth.runtime.context import run_context
+from sloth.runtime.spec import known_spec
+
+
+def run_everywhere(
+    options: Options, text: str, chosen: tuple[str, Sequence[str], Sequence[str]], *, width: int = 64, seconds: float = 300.0
+) -> Outcome:
+    """Run shell text on nodes. `chosen` = role, pools and nodes; empty ones select all. Raises SlothError."""
+    with run_context(options, known_spec(options), "nodes-exec") as context:
+        phase = RunCommand(lambda cluster: choose(cluster, *chosen), text, seconds=seconds, width=width)
+        cluster = context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))
+    rows = [_row(said) for said in phase.said]
+    worst = max((said.exit for said in phase.said), default=0)
+    data = {"cluster": cluster.spec.name, "nodes": rows, "worst": worst}
+    return Outcome("NodesExec", data=data, exit=worst)
+
+
+def choose(cluster: Cluster, role: str, pools: Sequence[str], names: Sequence[str]) -> list[Node]:
+    """Running nodes that match all filters. Raises UsageError if one of `names` is not running, or none matches."""
+    known = {lease.pool for lease in cluster.record.leases}
+    strange = [pool for pool in pools if pool not in known]
+    if strange:
+        raise UsageError(
+            "usage/unknown-pool",
+            f"{cluster.spec.name} has no nodes in pool {', '.join(strange)}",
+            detail=f"pools with nodes: {', '.join(sorted(known)) or 'none'}",
+            hint="sloth nodes list",
+        )
+    among = require_running(cluster, names) if names else list(cluster.nodes)
+    fit = [node for node in among if (not role or node.role == role) and (not pools or node.lease.pool in pools)]
+    if not fit:
+        raise UsageError("usage/no-node", f"no running node of {cluster.spec.name} matches", hint="sloth nodes list")
+    return fit
+
+
+def _row(said: CommandResult) -> dict[str, Any]:
+    error = said.error.summary if said.error else ""
+    return {"node": said.node, "exit": said.exit, "stdout": said.out, "stderr": said.err, "error": error}

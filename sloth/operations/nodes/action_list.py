@@ -1,0 +1,38 @@
+"""The work of `sloth nodes list`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sloth.model.options import Options, Outcome
+from sloth.phases.survey import Survey
+from sloth.runtime.context import run_context
+from sloth.runtime.spec import known_spec
+
+
+def list_nodes(options: Options) -> Outcome:
+    """List the recorded nodes with the state of their machines. Raises SlothError."""
+    with run_context(options, known_spec(options), "nodes", lock=False) as context:
+        cluster = context.run([Survey()], context.cluster(as_recorded=True))
+    machines = {node.name: node.machine for node in cluster.nodes}
+    rows: list[dict[str, Any]] = [
+        {
+            "name": lease.name,
+            "role": lease.role,
+            "provider": lease.provider,
+            "address": machines[lease.name].address if lease.name in machines else "",
+            "port": machines[lease.name].port if lease.name in machines else 0,
+            "mesh": lease.mesh_address,
+            "pods": lease.pod_cidr,
+            "machine": "running" if lease.name in machines else "stopped" if lease.name in cluster.stopped else "missing",
+        }
+        for lease in cluster.record.leases
+    ]
+    data = {"cluster": cluster.spec.name, "nodes": rows}
+    return Outcome("Nodes", data=data, show=lambda chosen: _show(data, chosen))
+
+
+def _show(data: dict[str, Any], options: Options) -> None:
+    from sloth.terminal.tables import nodes
+
+    nodes(data, options)

@@ -1,0 +1,64 @@
+"""The work of `sloth outdated`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from functools import partial
+from typing import Any
+
+from sloth.artifacts.fetch import Http, Refused
+from sloth.catalogue.choice import with_defaults
+from sloth.engine.fan_out import fan_out
+from sloth.engine.stop import Stop
+from sloth.errors import MachinesError
+from sloth.model.options import Options, Outcome
+from sloth.operations.outdated.pins import Pin, pins
+from sloth.operations.outdated.releases import newer, releases
+from sloth.runtime.artifacts import version_of
+from sloth.runtime.spec import DEFAULT_SPEC, known_spec, mirror_spec, state_of
+
+_CHANGES = 3
+
+
+def list_outdated(options: Options, *, everything: bool, exit_code: bool) -> Outcome:
+    """Compare pins with releases. A server that fails does not hide the answers of the others. Raises SlothError."""
+    jobs = {str(number): partial(_row, pin) for number, pin in enumerate(_pins(options, everything))}
+    answers: dict[str, Any] = fan_out(jobs, title="list releases", stop=Stop("outdated"), width=8)
+    rows = sorted(answers.values(), key=lambda row: (row["kind"], row["name"], row["pinned"]))
+    code = _CHANGES if exit_code and any(row["newest"] for row in rows) else 0
+    failure = _unchecked([row for row in rows if row["error"]])
+
+    return Outcome("Outdated", data={"pins": rows}, exit=failure.exit if failure else code, failure=failure)
+
+
+def _pins(options: Options, everything: bool) -> list[Pin]:
+    given = options.files or options.cluster or DEFAULT_SPEC.is_file()
+    spec = (known_spec(options) if given else mirror_spec()).spec
+    record = state_of(options, spec.name).load() if given else None
+    return pins(with_defaults(spec, record), version_of(spec, record), everything=everything)
+
+
+def _row(pin: Pin) -> dict[str, str]:
+    patch = newest = problem = ""
+    try:
+        patch, newest = newer(pin.version, releases(pin.protocol, pin.project, Http(attempts=1, timeout=20.0)))
+    except MachinesError as error:
+        problem = error.summary
+    except (Refused, ValueError) as error:
+        problem = f"{pin.protocol} {pin.project}: {error}".strip()
+    return {"kind": pin.kind, "name": pin.name, "pinned": pin.version, "patch": patch, "newest": newest, "error": problem}
+
+
+def _unchecked(rows: Sequence[dict[str, str]]) -> MachinesError | None:
+    if not rows:
+        return None
+    causes: dict[str, list[str]] = {}
+    for row in rows:  # without a network, all have the same; `--output json` has the addresses
+        causes.setdefault(re.sub(r"^cannot download \S+: ", "", row["error"]), []).append(row["name"])
+    return MachinesError(
+        "artifacts/releases-unknown",
+        f"cannot list the releases for {len(rows)} of the pins",
+        detail="\n".join(f"{', '.join(names)}: {cause}" for cause, names in causes.items()),
+        hint="check the connection; if GitHub limits your requests, set GITHUB_TOKEN",
+    )

@@ -1,0 +1,196 @@
+"""The work of `sloth upgrade`."""
+
+from __future__ import annotations
+
+import math
+import time
+from dataclasses import replace
+from typing import Any
+
+from sloth import registry
+from sloth.backup.record import summary
+from sloth.config.load import Loaded
+from sloth.errors import UsageError
+from sloth.model.cluster import Cluster
+from sloth.model.durations import parse_duration
+from sloth.model.options import Options, Outcome
+from sloth.model.record import Record
+from sloth.model.versions import allows, minor_text, reachable
+from sloth.operations.upgrade.batches import batches, size
+from sloth.operations.upgrade.flow import Pace, apply, plan_phases
+from sloth.operations.upgrade.phase_begin import check, refuse
+from sloth.operations.upgrade.phase_look import kubectl, names, pools, read_inspection, require_upgrades
+from sloth.operations.upgrade.removed_apis import between
+from sloth.operations.upgrade.target import proposed, target
+from sloth.runtime.architectures import expected_architectures
+from sloth.runtime.artifacts import deliver
+from sloth.runtime.confirmation import confirm, require_answers
+from sloth.runtime.context import RunContext, run_context
+from sloth.runtime.spec import known_spec
+
+BLOCKED = 15  # exit code of `plan` when something stands in the way
+CHANGES = 3  # exit code of `plan --exit-code` when there is an upgrade to be made and nothing stands in the way
+
+
+def show_plan(options: Options, *, to: str = "", exit_code: bool = False) -> Outcome:
+    """Find the versions, blockers and order of an upgrade. Raises SlothError."""
+    loaded = known_spec(options)
+    with run_context(options, loaded, "upgrade-plan", lock=False) as context:
+        data = _plan(
+            context.run(plan_phases(context.tools), _towards(context, _target(context, to) or _proposed(context))), pace(loaded)
+        )
+    blocked = any(each["level"] == "blocks" for each in data["findings"])
+    code = BLOCKED if blocked else CHANGES if exit_code and data["to"] != data["from"] else 0
+    return Outcome("UpgradePlan", data=data, show=lambda chosen: _show(data, chosen), exit=code)
+
+
+def apply_upgrade(options: Options, *, to: str, resume: bool, canary: bool | None, batch: str, yes: bool) -> Outcome:
+    """Upgrade all nodes. Raises SlothError, also if the upgrade stops."""
+    loaded = known_spec(options)
+    how = pace(loaded, canary=canary, batch=batch)
+    size(how.batch, 1)
+    with run_context(options, loaded, "upgrade") as context:
+        wanted, running = _target(context, to, resume=resume), context.record.kubernetes_version
+        if wanted in ("", running):
+            return _nothing_to_do(context)
+        if not yes:
+            _agree(context, wanted, how)
+        _supply(context, wanted)
+        cluster = context.run(apply(context.tools, how), _towards(context, wanted))
+        context.remember_document()
+        data = {
+            "cluster": loaded.spec.name,
+            "from": running,
+            "to": wanted,
+            "changed": sorted(cluster.changed),
+            "nodes": [node.name for node in cluster.nodes],
+            "round_trips": context.transport.round_trips,
+            "seconds": round(context.elapsed, 1),
+        }
+    text = f"{loaded.spec.name}: {len(cluster.nodes)} nodes run {wanted} ({data['seconds']} s)"
+    return Outcome("Upgrade", data=data, text="\n".join([text, *_advice(loaded, wanted)]))
+
+
+def pace(loaded: Loaded, *, canary: bool | None = None, batch: str = "") -> Pace:
+    """`spec.upgrade` with the overrides from the command line."""
+    spec = loaded.spec.upgrade
+    pause = math.ceil(parse_duration(spec.pause))
+    return Pace(batch=batch or spec.batch, canary=spec.canary if canary is None else canary, pause=pause)
+
+
+def _known(context: RunContext, *asked: str) -> list[str]:
+    """Versions known to this sloth, and requested ones that the distribution can install too."""
+    distribution = context.tools.distribution
+    return list(dict.fromkeys([*distribution.versions(), *filter(None, map(distribution.release, asked))]))
+
+
+def _target(context: RunContext, to: str, *, resume: bool = False) -> str:
+    """The target version. Raises UsageError, also if the cluster does not exist or the distribution has no upgrades."""
+    record, spec = context.record, context.loaded.spec
+    require_upgrades(context.tools.distribution)
+    kubectl(context.tools.distribution)
+    if not record.founded:
+        raise UsageError("upgrade/no-cluster", f"cluster {spec.name} does not exist yet: nothing to upgrade", hint="sloth up")
+    under_way = str(record.upgrade.get("to", ""))
+    running, asked = record.kubernetes_version, spec.kubernetes.version
+    known = _known(context, to or under_way or asked)
+    return target(running=running, spec=asked, to=to, under_way=under_way, known=known, resume=resume)
+
+
+def _nothing_to_do(context: RunContext) -> Outcome:
+    name, running = context.loaded.spec.name, context.record.kubernetes_version
+    further = reachable(running, _known(context))
+    more = f"; available with --to: {', '.join(further)}" if further else ""
+    data = {"cluster": name, "from": running, "to": running, "changed": [], "reachable": further}
+    return Outcome("Upgrade", data=data, text=f"{name} already runs {running}{more}")
+
+
+def _proposed(context: RunContext) -> str:
+    return proposed(context.record.kubernetes_version, _known(context))
+
+
+def _towards(context: RunContext, wanted: str) -> Cluster:
+    """The recorded cluster with the target as its version."""
+    return replace(context.cluster(as_recorded=True), version=wanted)
+
+
+def _supply(context: RunContext, wanted: str) -> None:
+    both = (context.record.kubernetes_version, wanted)
+    kinds = expected_architectures(context.loaded.spec, context.record)
+    context.supplied(
+        {wanted: deliver(context.loaded, wanted, context.adapters.emit, fetching=True, beside=both, architectures=kinds)}
+    )
+
+
+def _agree(context: RunContext, wanted: str, how: Pace) -> None:
+    """Check, show the plan, and ask. Raises UsageError after a no, and KubernetesError if something blocks."""
+    question = f"Upgrade {context.loaded.spec.name} from {context.record.kubernetes_version} to {wanted}?"
+    require_answers(context.options.user, question)
+    cluster = context.run(plan_phases(context.tools), _towards(context, wanted))
+    refuse([each for each in check(context.tools.distribution, cluster, time.time()) if each.level == "blocks"], wanted)
+    order = _plan(cluster, how)["order"]
+    context.options.user.notify(
+        "\n".join(["control planes one by one: " + ", ".join(order[0]), *(f"workers: {', '.join(group)}" for group in order[1:])])
+    )
+    confirm(context.options.user, question)
+
+
+def _plan(cluster: Cluster, how: Pace) -> dict[str, Any]:
+    """The data of `plan`; `cluster.version` is the target."""
+    view, record = read_inspection(cluster), cluster.record
+    running = record.kubernetes_version
+    distribution = registry.distribution(cluster.spec.kubernetes.distribution)
+    known = distribution.versions()
+    workers = [lease.name for lease in record.leases if lease.role == "worker"]
+    old = [name for name in workers if name not in view.nodes or view.nodes[name].version != cluster.version]
+    same = cluster.version == running
+    return {
+        "cluster": cluster.spec.name,
+        "from": running,
+        "to": cluster.version,
+        "reachable": reachable(running, known),
+        "under_way": str(record.upgrade.get("to", "")),
+        "findings": [] if same else [each.as_dict() for each in check(distribution, cluster, time.time())],
+        "removed": [] if same else [f"{each.api} {each.resource}" for each in between(running, cluster.version)],
+        "nodes": [_row(cluster, lease.name) for lease in record.leases],
+        "workloads": {"failing": view.failing, "total": len(view.workloads)},
+        "backup": _backup(record),
+        "snapshot": {"seconds": round(time.time() - view.snapshot)} if view.snapshot else None,
+        "order": []
+        if same
+        else [
+            [lease.name for lease in record.leases if lease.role == "control-plane"],
+            *map(list, batches(old, len(workers), how.batch, canary=how.canary, pools=pools(cluster))),
+        ],
+    }
+
+
+def _backup(record: Record) -> dict[str, Any] | None:
+    known = summary(record, time.time())
+    return {"name": known["name"], "seconds": known["age"]} if known and known["age"] is not None else None
+
+
+def _row(cluster: Cluster, name: str) -> dict[str, Any]:
+    view, address = read_inspection(cluster), names(cluster)[name]
+    node = view.nodes.get(name)
+    return {
+        "name": name,
+        "role": "control-plane" if address else "worker",
+        "kubelet": node.version if node else "unknown",
+        "server": (view.servers.get(address) or "unknown") if address else "",
+        "ready": ("Ready" if node.ready else "NotReady") if node else "unknown",
+        "cordoned": bool(node and node.cordoned),
+    }
+
+
+def _advice(loaded: Loaded, wanted: str) -> list[str]:
+    """Remaining task for the user: sloth does not write versions into spec files."""
+    if allows(loaded.spec.kubernetes.version, wanted):
+        return []
+    return [(f'next: set spec.kubernetes.version to "{minor_text(wanted)}" in {loaded.files[0]}; until then sloth up is refused')]
+
+
+def _show(data: dict[str, Any], options: Options) -> None:
+    from sloth.operations.upgrade.table import upgrade_plan
+
+    upgrade_plan(data, options)
