@@ -71,7 +71,7 @@ lint: setup
 	$(BIN)/ruff format --check $(CODE)
 
 types: setup
-	$(BIN)/mypy sloth providers distributions addons
+	$(BIN)/mypy sloth providers distributions addons tools
 
 imports: setup
 	$(BIN)/lint-imports

@@ -37,10 +37,10 @@ def main() -> None:
         spec = Path("sloth.yaml")
         spec.write_text((ROOT / "templates" / "specs" / "demo.yaml").read_text())
         options = Options(files=(spec,), state_dir=Path(folder) / "data")
-        consoles.stdout = lambda chosen: recorder
+        consoles.stdout = lambda options: recorder
         import sloth.terminal.tables as tables
 
-        tables.stdout = lambda chosen: recorder  # type: ignore[attr-defined]
+        tables.stdout = lambda options: recorder  # type: ignore[attr-defined]
         try:
             recorder.print("[bold green]$[/] sloth up")
             recorder.print(bring_up(replace(options, user=Viewer()), yes=True).text, highlight=False)

@@ -9,7 +9,6 @@ for its kubelet's certificate is approved automatically: kubernetes.io, "TLS boo
 from __future__ import annotations
 
 import json
-from typing import cast
 
 from sloth.api import (
     WHY,
@@ -18,7 +17,6 @@ from sloth.api import (
     Do,
     Node,
     Put,
-    Result,
     Retry,
     Rotation,
     Script,
@@ -26,6 +24,7 @@ from sloth.api import (
     Wait,
     published,
     restart_workloads,
+    run_step,
 )
 
 from .certs import restart
@@ -45,7 +44,7 @@ _OWN = "kubectl --kubeconfig /etc/kubernetes/kubelet.conf --cache-dir /run/sloth
 
 def has(node: Node, rotation: Rotation) -> Script[bool]:
     ask = Ask(title="read its authorities", run=f"cat {_NOTE} 2>/dev/null", check=False)
-    return cast(Result, (yield ask)).out.strip() == rotation.mark
+    return (yield from run_step(ask)).out.strip() == rotation.mark
 
 
 def apply(node: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from typing import cast
 
 from sloth.api import (
     API_ANSWERS_EVENTUALLY,
@@ -16,7 +15,6 @@ from sloth.api import (
     KubernetesError,
     Node,
     Put,
-    Result,
     Script,
     Secret,
     Step,
@@ -24,6 +22,8 @@ from sloth.api import (
     TooSlow,
     Wait,
     refuse_reset_if_slow,
+    run_step,
+    run_steps,
     taken_port,
 )
 
@@ -84,7 +84,7 @@ def join_info(node: Node, cluster: Cluster) -> Script[JoinInfo]:
                 hint="sloth status",
             ),
         ]
-    results = cast(list[Result], (yield steps))
+    results = yield from run_steps(steps)
     return _read(node, results[1].out, results[4].out if more_servers else "")
 
 
@@ -125,7 +125,7 @@ def join(node: Node, cluster: Cluster, info: JoinInfo) -> Script[None]:
         yield from explained([*_join(node, cluster, info), member("joined")], node.name)
         return
     unfinished = "started" in seen and f"attempt {info.ca_hash}" in seen
-    if (unfinished and (yield from _continue(node, cluster, info))) or cast(Result, (yield _works(node))).ok:
+    if (unfinished and (yield from _continue(node, cluster, info))) or (yield from run_step(_works(node))).ok:
         yield member("joined")
         return
     yield from refuse_reset_if_slow(node)
@@ -138,7 +138,7 @@ def _continue(node: Node, cluster: Cluster, info: JoinInfo) -> Script[bool]:
     Left out are the checks that refuse a half-joined node, and the start of a kubelet that has its certificate. The other phases
     keep what they find: certificates, manifests and the etcd member.
     """
-    if node.is_control_plane and cast(Result, (yield _ask_removed(node, cluster))).out == "removed":
+    if node.is_control_plane and (yield from run_step(_ask_removed(node, cluster))).out == "removed":
         return False
     skip = f" --skip-phases=preflight,check-etcd$([ ! -s {_KUBELET_CERTIFICATE} ] || echo ,kubelet-start)"
     registered = Wait(

@@ -18,7 +18,6 @@ API_FILES = "/etc/sloth/apiserver"  # mounted into the API server
 ENCRYPTION = f"{API_FILES}/encryption.json"  # keys of Secrets at rest, 0600
 ETCD_PKI = "/etc/kubernetes/pki/etcd"
 ADMIN = Admin(kubeconfig="/etc/kubernetes/admin.conf", port=FRONT.listen)
-AS_ADMIN = ADMIN.flags
 QUICK = ADMIN.quick
 API_ANSWERS = ADMIN.api_answers
 OWN_API_ANSWERS = ADMIN.own_api_answers

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from shlex import quote
 
-from sloth.api import PUT_BACK, SHELL_FACTOR, Ask, Cluster, Do, Node, Put, Result, Script, Step, Wait
+from sloth.api import PUT_BACK, SHELL_FACTOR, Ask, Cluster, Do, Node, Put, Script, Step, Wait, run_step
 
 from .config import init_text
 from .encryption import files
@@ -105,8 +105,9 @@ def force_alone(node: Node, cluster: Cluster) -> Script[None]:
     copy = f"{ASIDE}/etcd-before-alone"
     forced = "pgrep -fx 'etcd .*--force-new-cluster.*' >/dev/null"
     running = f"etcdctl endpoint health {flags} >/dev/null 2>&1 && {only}"
-    result = yield Ask(title="check whether etcd has a single member", run=f"test -s {manifest} && {running}", check=False)
-    assert isinstance(result, Result)  # noqa: S101  one step, one result
+    result = yield from run_step(
+        Ask(title="check whether etcd has a single member", run=f"test -s {manifest} && {running}", check=False)
+    )
     if not result.ok:
         yield [
             Do(
@@ -177,10 +178,11 @@ def belongs(node: Node) -> Script[bool]:
     """Ask the API with the kubelet's own certificate: either side may not trust the other's authority."""
     ask = f"said=$(kubectl get --raw /api {AS_KUBELET} 2>&1) && break"
     refused = "case $said in *x509*|*nauthorized*|*'must be logged in'*) exit 1 ;; esac"
-    result = yield Ask(
-        title="check whether the node is trusted",
-        run=f"for try in $(seq 10); do {ask}; {refused}; sleep 1; done",  # no answer at all says nothing of trust
-        check=False,
+    result = yield from run_step(
+        Ask(
+            title="check whether the node is trusted",
+            run=f"for try in $(seq 10); do {ask}; {refused}; sleep 1; done",  # no answer at all says nothing of trust
+            check=False,
+        )
     )
-    assert isinstance(result, Result)  # noqa: S101  one step, one result
     return result.ok

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from typing import cast
-
-from sloth.api import API_STATE, CONTROL_PLANE_PORTS, Ask, Do, Result, Script, listeners
+from sloth.api import API_STATE, CONTROL_PLANE_PORTS, Ask, Do, Script, listeners, run_step, run_steps
 
 from .layout import ATTEMPT, MEMBER
 
@@ -17,7 +15,7 @@ def read_state() -> Script[list[str]]:
     `member`; `answers` or `slow` (its API server); `left` (incomplete data); `started` (kubeadm got as far as the kubelet);
     `attempt ID` (of an unfinished init or join); `port N NAME`.
     """
-    seen = cast(Result, (yield _look())).out.splitlines()
+    seen = (yield from run_step(_look())).out.splitlines()
     if "member" in seen or "left" not in seen:
         return seen
     # The kubeadm of a killed run may still be at work. A batch with a change waits for it, and then the state is another one.
@@ -27,7 +25,7 @@ def read_state() -> Script[list[str]]:
         run="systemctl start kubelet",
         hint="journalctl -u kubelet -n 100",
     )
-    return cast(list[Result], (yield [start, _look()]))[1].out.splitlines()
+    return (yield from run_steps([start, _look()]))[1].out.splitlines()
 
 
 def _look() -> Ask:

@@ -11,9 +11,8 @@ import hashlib
 import json
 import re
 from collections.abc import Mapping
-from typing import cast
 
-from sloth.api import WHY, Ask, Cluster, Do, Facts, Node, Put, Result, Retry, Script, Step
+from sloth.api import WHY, Ask, Cluster, Do, Facts, Node, Put, Retry, Script, Step, run_step
 
 from . import encryption
 from .certs import running
@@ -67,7 +66,7 @@ def _plain(pod: str, cluster: Cluster) -> list[str]:
 def apply(node: Node, cluster: Cluster) -> Script[None]:
     """Recreate each component with other flags; each must work before the next."""
     look = "; ".join(f"{{ {_in_force(pod, cluster)}; }} || echo {pod}" for pod in _PODS)
-    stale = cast(Result, (yield Ask(title="find components with other settings", run=f"{look}; true"))).out.split()
+    stale = (yield from run_step(Ask(title="find components with other settings", run=f"{look}; true"))).out.split()
     if not stale:
         return
     yield [

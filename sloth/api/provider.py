@@ -18,7 +18,7 @@ from sloth.model.node import Lease, Login, Machine, Node, Profile
 from sloth.model.plan import MachineChange, MachineRequest
 from sloth.model.secret import Secret, mask
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
-from sloth.model.step import Ask, Do, Put, Result, Retry, Script, Step, Upload, Wait
+from sloth.model.step import Ask, Do, Put, Result, Retry, Script, Step, Upload, Wait, run_step, run_steps
 
 __all__ = [
     "SHELL_FACTOR",
@@ -70,6 +70,8 @@ __all__ = [
     "private",
     "reached",
     "resolve_secret",
+    "run_step",
+    "run_steps",
     "stretched",
     "together",
     "with_larger_factor",

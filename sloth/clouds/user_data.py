@@ -105,13 +105,6 @@ def text(name: str) -> str:
     return files("sloth.templates").joinpath("cloud", name).read_text(encoding="utf-8")
 
 
-def volumes_of(options: Mapping[str, Any]) -> tuple[Volume, ...]:
-    return tuple(
-        Volume(name=each["name"], size=int(each["size"].removesuffix("Gi")), mount=each.get("mount", ""))
-        for each in options.get("volumes") or ()
-    )
-
-
 def label(volume: str) -> str:
     """Label of a volume's file system. Its prefix is not used by disks of images."""
     if len(volume) <= _LABEL - len(_MARK):

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from shlex import quote
-from typing import cast
 
 from sloth.etcd.access import SNAPSHOTS, EtcdAccess, addresses
 from sloth.etcd.members import Member, read_members
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Ask, Do, Result, Script, Step, Wait
+from sloth.model.step import Ask, Do, Result, Script, Step, Wait, run_steps
 
 KEPT = 5  # snapshots on a node
 _SNAPSHOT_SECONDS = 180.0  # etcd's default limit of 2 GiB, at 12 MB/s
@@ -49,7 +48,7 @@ def members_of(results: Sequence[Result], access: EtcdAccess, names: Mapping[str
 def query_members(access: EtcdAccess, server: Node, cluster: Cluster) -> Script[list[Member]]:
     """The members as seen by that control-plane node, with the names of known nodes. One round trip."""
     known = addresses(cluster)
-    results = cast(list[Result], (yield ask_members(access, server.mesh_address, known)))
+    results = yield from run_steps(ask_members(access, server.mesh_address, known))
     return members_of(results, access, known)
 
 

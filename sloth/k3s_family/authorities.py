@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from base64 import b64decode
 from hashlib import sha256
-from typing import cast
 
 from sloth.certificates.rotation import Authority, Rotation
 from sloth.certificates.steps import published, restart_workloads
@@ -23,7 +22,7 @@ from sloth.k3s_family.state import ready_condition
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Ask, Do, Put, Result, Script, Step, Wait
+from sloth.model.step import Ask, Do, Put, Script, Step, Wait, run_step
 from sloth.node_setup.admin import WHY
 
 _ETCD = "etcd"  # a folder
@@ -47,8 +46,8 @@ def has(rotation: Rotation, variant: K3sVariant) -> Script[bool]:
     """Whether this node started with this stage's bundle: its agent keeps a copy."""
     if rotation.stage not in _WORK:
         return True
-    seen = yield Ask(title="read its authorities", run=_started(rotation, variant), check=False, expected="")
-    return cast(Result, seen).ok
+    seen = yield from run_step(Ask(title="read its authorities", run=_started(rotation, variant), check=False, expected=""))
+    return seen.ok
 
 
 def apply(node: Node, cluster: Cluster, rotation: Rotation, variant: K3sVariant) -> Script[None]:
@@ -57,7 +56,7 @@ def apply(node: Node, cluster: Cluster, rotation: Rotation, variant: K3sVariant)
         return
     if node.name == cluster.control_plane[0].name:
         look = Ask(title="read the installed authorities", run=_has(rotation, paths(variant, "crt")["server"]), check=False)
-        if not cast(Result, (yield look)).ok:
+        if not (yield from run_step(look)).ok:
             yield _load(rotation, variant)
     token = variant.server_token if node.is_control_plane else variant.agent_token
     yield [_rename(token, rotation.authorities["server"]), _restart(node, variant), _arrived(node, rotation, variant)]

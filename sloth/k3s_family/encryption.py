@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from typing import Any, cast
+from typing import Any
 
 from sloth.errors import KubernetesError
 from sloth.k3s_family.prepare import RESTART
@@ -19,7 +19,7 @@ from sloth.k3s_family.state import wait_working
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Ask, Do, Result, Script, Wait
+from sloth.model.step import Ask, Do, Script, Wait, run_steps
 from sloth.node_setup.admin import WHY
 
 _PATIENCE = 3600.0  # seconds: some five Secrets are rewritten in a second
@@ -44,7 +44,7 @@ def rotate(node: Node, variant: K3sVariant) -> Script[bool]:
     ask = Ask(
         title="read the stage of the key rotation", run=f'echo "$({status})"', expected='{"stage": "start", "hashmatch": true}'
     )
-    said = _read(cast(list[Result], (yield [told, ask]))[1].out, node, variant)
+    said = _read((yield from run_steps([told, ask]))[1].out, node, variant)
     stage = str(said["stage"])
     if stage in _WRITING or not said.get("hashmatch"):
         return stage != "reencrypt_finished"

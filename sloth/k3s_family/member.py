@@ -12,7 +12,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from shlex import quote
-from typing import Any, cast
+from typing import Any
 
 from sloth.contracts.distribution import JoinInfo
 from sloth.errors import KubernetesError
@@ -23,7 +23,7 @@ from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Script, Step, Wait
+from sloth.model.step import Ask, Do, Put, Script, Step, Wait, run_step, run_steps
 from sloth.node_setup.admin import WHY
 from sloth.node_setup.ports import taken_port
 from sloth.node_setup.slow_api import comes_up
@@ -34,7 +34,7 @@ _TOKEN = re.compile(r"^K10([0-9a-f]{64})::server:(\S+)$", re.M)
 def found(node: Node, cluster: Cluster, variant: K3sVariant, word: Mapping[str, Any]) -> Script[None]:
     """Create the cluster here. Skips a finished node, completes one that is coming up, and repeats other interrupted attempts."""
     cni = cluster.spec.network.cni
-    seen = cast(Result, (yield ask_state(node, variant))).out.splitlines()
+    seen = (yield from run_step(ask_state(node, variant))).out.splitlines()
     if "member" in seen:
         yield [revive(node, variant, cni)]
         return
@@ -77,7 +77,7 @@ def join_info(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[JoinI
         Ask(title="read the server token", run=f"cat {full}", secret=True, expected=f"K10{'0' * 64}::server:predicted"),
         Ask(title="read the agent token", run=f"cat {variant.agent_token}", secret=True, expected="predicted"),
     ]
-    _, server, agent = cast(list[Result], (yield steps))
+    _, server, agent = yield from run_steps(steps)
     parts = _TOKEN.search(server.out)
     if not parts or not agent.out.strip():
         raise KubernetesError(
@@ -94,7 +94,7 @@ def join_info(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[JoinI
 def join(node: Node, cluster: Cluster, info: JoinInfo, variant: K3sVariant) -> Script[None]:
     """Join this node. Completes an interrupted attempt if it works, else undoes and repeats it."""
     cni = cluster.spec.network.cni
-    seen = cast(Result, (yield ask_state(node, variant))).out.splitlines()
+    seen = (yield from run_step(ask_state(node, variant))).out.splitlines()
     if "member" in seen:
         yield revive(node, variant, cni)
         return
@@ -109,7 +109,7 @@ def join(node: Node, cluster: Cluster, info: JoinInfo, variant: K3sVariant) -> S
         run=f"test -e {variant.membership} && {ready_condition(node, variant, cni)}",
         check=False,
     )
-    done = cast(Result, (yield ask)).ok or ("started" in seen and (yield from comes_up(node, wait_last_run(node, variant, cni))))
+    done = (yield from run_step(ask)).ok or ("started" in seen and (yield from comes_up(node, wait_last_run(node, variant, cni))))
     yield [note_member("joined", variant)] if done else [reset(node, cluster, variant), *_join(node, info, variant, cni)]
 
 
@@ -153,7 +153,7 @@ def kubeconfig(variant: K3sVariant) -> Script[Secret]:
     import yaml
 
     ask = Ask(title="read the administrator's kubeconfig", run=f"cat {quote(variant.kubeconfig)} | base64 -w0", secret=True)
-    document = yaml.safe_load(base64.b64decode(cast(Result, (yield ask)).out)) or {}
+    document = yaml.safe_load(base64.b64decode((yield from run_step(ask)).out)) or {}
     for user in document.get("users", ()) if isinstance(document, Mapping) else ():
         Secret(str(user["user"].get("client-key-data", "")))  # known to the masker on its own from here on
     return Secret(json.dumps(document))

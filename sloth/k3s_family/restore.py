@@ -20,7 +20,7 @@ from sloth.k3s_family.state import note_member, start, wait_working
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Ask, Do, Put, Result, Script, Step, Wait
+from sloth.model.step import Ask, Do, Put, Script, Step, Wait, run_step
 from sloth.node_setup.admin import WHY
 
 ASIDE = "/var/lib/sloth/aside"  # data of earlier control planes of this node: the last two
@@ -75,8 +75,7 @@ def force_alone(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[Non
     flags = variant.etcd.flags(node.mesh_address)
     alone = f'[ "$(etcdctl member list -w simple {flags} 2>/dev/null | wc -l)" = 1 ] && {variant.admin.own_api_answers}'
     ask = Ask(title="check whether etcd has a single member", run=f"test -s {variant.note} && {alone}", check=False)
-    result = yield ask
-    assert isinstance(result, Result)  # noqa: S101  one step, one result
+    result = yield from run_step(ask)
     if result.ok:
         return
     kept = f"{ASIDE}/{variant.name}-before-alone"
@@ -122,8 +121,7 @@ def revive(node: Node, variant: K3sVariant, cni: str) -> Script[None]:
 def belongs(info: JoinInfo, variant: K3sVariant) -> Script[bool]:
     """Compare the agent's token, which names the servers' authority and contains the agents' password."""
     ask = Ask(title="check whether its token is valid", run=f"sha256sum {variant.agent_token}", check=False)
-    result = yield ask
-    assert isinstance(result, Result)  # noqa: S101  one step, one result
+    result = yield from run_step(ask)
     return result.out.split()[:1] == [hashlib.sha256(agent_token(info).reveal().encode()).hexdigest()]
 
 

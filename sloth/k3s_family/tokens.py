@@ -11,7 +11,6 @@ ReconcileBootstrapData).
 from __future__ import annotations
 
 import re
-from typing import cast
 
 from sloth.errors import KubernetesError
 from sloth.k3s_family.prepare import RESTART, TEXTS
@@ -21,7 +20,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.join_tokens import JoinTokens
 from sloth.model.node import Node
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Script, Step
+from sloth.model.step import Ask, Do, Put, Script, Step, run_steps
 
 _TOKEN = re.compile(r"^(K10[0-9a-f]{64})::server:\S+$")
 
@@ -51,7 +50,7 @@ def renew(node: Node, cluster: Cluster, tokens: JoinTokens, variant: K3sVariant)
         *_restarted(node, tokens, variant),
         Ask(title="read the servers' token", run=f"cat {full}", secret=True, expected=f"K10{'0' * 64}::server:predicted"),
     ]
-    said = cast(list[Result], (yield steps))[-1].out.strip()
+    said = (yield from run_steps(steps))[-1].out.strip()
     if not _TOKEN.match(said):
         raise KubernetesError(
             "kubernetes/no-join-token",

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Generator, Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
-from typing import TypeAlias, TypeVar
+from typing import TypeAlias, TypeVar, cast
 
 from sloth.model.secret import Secret
 
@@ -151,6 +151,16 @@ class Result:
 
 # What a script on one node is: it yields a step (and receives its Result) or a list of steps (and receives the list of Results).
 Script: TypeAlias = Generator[Step | list[Step], "Result | list[Result]", T]
+
+
+def run_step(step: Step) -> Script[Result]:
+    """Yield one step and return its result. Unlike that of a plain `yield`, the result has a type."""
+    return cast(Result, (yield step))
+
+
+def run_steps(steps: list[Step]) -> Script[list[Result]]:
+    """The same for several steps in one round trip."""
+    return cast(list[Result], (yield steps))
 
 
 def once(steps: Step | list[Step]) -> Script[None]:

@@ -7,11 +7,10 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from shlex import quote
-from typing import cast
 
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Ask, Do, Result, Retry, Script, Step, Wait
+from sloth.model.step import Ask, Do, Retry, Script, Step, Wait, run_steps
 from sloth.node_setup.admin import WHY, Admin
 from sloth.node_setup.nodes import CONTROL_PLANE_TAINT, labels, taint_text, taints
 from sloth.node_setup.restarted import until_reported
@@ -48,7 +47,7 @@ class Settling:
 
     def settle(self, cluster: Cluster) -> Script[None]:
         """Update labels, taints and DNS replicas; then wait until every node and service is ready."""
-        results = cast(list[Result], (yield self._questions(cluster)))
+        results = yield from run_steps(self._questions(cluster))
         seen = read(results[1].out)
         replicas = results[2].out if self.dns else ""
         changes = [*self._dns(cluster, replicas), *self.changes(cluster, seen)]

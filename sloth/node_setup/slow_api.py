@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from typing import cast
-
 from sloth.errors import StepError, TooSlow
 from sloth.model.limits import with_larger_factor
 from sloth.model.node import Node
-from sloth.model.step import Ask, Result, Script, Wait
+from sloth.model.step import Ask, Script, Wait, run_step
 from sloth.node_setup.balancer import API_PORT
 
 _READYZ = f"https://127.0.0.1:{API_PORT}/readyz"
@@ -26,7 +24,7 @@ def refuse_reset_if_slow(node: Node) -> Script[None]:
     if not node.is_control_plane:
         return
     ask = Ask(title="check whether the API server is slow", run=f"curl -sk -m 60 {_READYZ}", check=False, timeout=90.0)
-    if cast(Result, (yield ask)).exit in (_CURL_TIMEOUT, 124):
+    if (yield from run_step(ask)).exit in (_CURL_TIMEOUT, 124):
         raise TooSlow(
             "step/timed-out",
             f"{node.name}: the machine is too slow: its API server runs, but does not answer in time",

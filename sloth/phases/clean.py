@@ -18,7 +18,7 @@ from sloth.model.node import Lease, Login, Machine, Node
 from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord, UseLogins
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Ask, Result, Script
+from sloth.model.step import Ask, Script, run_step, run_steps
 from sloth.node_setup.inventory import UNINSTALL, undo_step
 from sloth.phases.host_use import is_ours, other_owner, use_question
 from sloth.phases.inventory import mesh_notes, mesh_stop, prepare_notes
@@ -42,8 +42,7 @@ class CleanHosts:
 
 def _clean(distribution: Distribution, node: Node, cluster: Cluster) -> Script[list[str]]:
     """Undo what the host's inventory has. Returns what the user must know."""
-    answer = yield Ask(title="ask whose the host is", run=use_question(node, cluster), check=False)
-    assert isinstance(answer, Result)  # noqa: S101  one step, one result
+    answer = yield from run_step(Ask(title="ask whose the host is", run=use_question(node, cluster), check=False))
     fact = Facts.parse(answer.out)
     if not is_ours(node, fact, cluster):
         return [f"it belongs to {other}, and was left as it is"] if (other := other_owner(node, fact, cluster)) else []
@@ -52,8 +51,7 @@ def _clean(distribution: Distribution, node: Node, cluster: Cluster) -> Script[l
     yield [*mesh_notes(node, cluster), *(prepare_notes(distribution, node, cluster, ()) if fact.get("host.prepared") else ())]
     if fact.get("host.prepared"):
         yield from distribution.remove(node, cluster)
-    results = yield [remove_timer(), *mesh_stop(cluster), undo_step()]
-    assert isinstance(results, list)  # noqa: S101  a list was yielded
+    results = yield from run_steps([remove_timer(), *mesh_stop(cluster), undo_step()])
     return results[-1].out.splitlines()
 
 

@@ -16,7 +16,7 @@ from sloth.model.node import Login, Node
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.phase import UseLogins as Use
 from sloth.model.record import NodeRecord, Record
-from sloth.model.step import Ask, Do, Result, Script
+from sloth.model.step import Ask, Do, Result, Script, run_step, run_steps
 
 LoginFor = Callable[[Node, Record], Login]
 STAGE = "/var/lib/sloth/host-keys"  # new keys; only their public halves stay there once they are in force
@@ -90,11 +90,12 @@ def accepted_host_keys(known: NodeRecord) -> tuple[str, ...]:
 def _make(node: Node) -> Script[tuple[str, ...]]:
     """The host's new public keys; generates them if necessary."""
     expected = "\n".join(f"{kind} predicted" for kind in _TYPES.values())
-    results = yield [
-        Do(title="generate host keys", run=_MAKE, unless=f"[ -d {STAGE} ]", timeout=60.0),
-        Ask(title="read the new host keys", run=_READ, expected=expected),
-    ]
-    assert isinstance(results, list)  # noqa: S101  two steps, two results
+    results = yield from run_steps(
+        [
+            Do(title="generate host keys", run=_MAKE, unless=f"[ -d {STAGE} ]", timeout=60.0),
+            Ask(title="read the new host keys", run=_READ, expected=expected),
+        ]
+    )
     keys = tuple(" ".join(line.split()[:2]) for line in results[1].out.splitlines() if len(line.split()) > 1)
     if len(keys) != len(_TYPES):
         raise ConnectError(
@@ -117,8 +118,7 @@ def _activate() -> Script[None]:
 
 
 def _look() -> Script[Result]:
-    result = yield Ask(title="read the host's own keys", run="test -d /etc/ssh")
-    assert isinstance(result, Result)  # noqa: S101  one step, one result
+    result = yield from run_step(Ask(title="read the host's own keys", run="test -d /etc/ssh"))
     return result
 
 

@@ -23,7 +23,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Ask, Result, Script
+from sloth.model.step import Ask, Result, Script, run_steps
 from sloth.node_setup.nodes import kubelet_settings
 from sloth.phases.inspect import parse, question
 
@@ -64,8 +64,7 @@ class HealthProbe:
         asks = self._questions(node, cluster)
         own = certificates.question(files_of(self.distribution), control_plane=node.is_control_plane)
         text = question(node, cluster, self.distribution.probe(), more=f"{PROBE}{own}")
-        results = yield [*asks.values(), Ask(title="inspect the node", run=text, timeout=_PATIENCE)]
-        assert isinstance(results, list)  # noqa: S101  a list was yielded
+        results = yield from run_steps([*asks.values(), Ask(title="inspect the node", run=text, timeout=_PATIENCE)])
         said = {key: result.out for key, result in zip(asks, results, strict=False) if _of_use(key, result)}
         facts = parse(results[-1], self.now())
         return replace(facts, values={**facts.values, **said})

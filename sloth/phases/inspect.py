@@ -16,7 +16,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, Say
-from sloth.model.step import Ask, Result, Script
+from sloth.model.step import Ask, Result, Script, run_step
 from sloth.phases.architectures import ensure_artifacts
 from sloth.phases.host_requirements import PORTS, problems
 from sloth.phases.host_use import conflicts, use_question
@@ -50,8 +50,7 @@ class Inspect:
         return (yield from ensure_artifacts(with_mtu(replace(cluster, facts=facts)), seen))
 
     def _ask(self, node: Node, cluster: Cluster) -> Script[Facts]:
-        result = yield Ask(title="inspect the node", run=question(node, cluster, self.distribution.probe()))
-        assert isinstance(result, Result)  # noqa: S101  one step, one result
+        result = yield from run_step(Ask(title="inspect the node", run=question(node, cluster, self.distribution.probe())))
         # The node reads its clock last, so that neither connecting nor a slow answer counts as an offset.
         return parse(result, self.now())
 

@@ -14,7 +14,7 @@ from sloth.mesh.layout import layout_of
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, Say
-from sloth.model.step import Ask, Do, Result, Script, Step, once
+from sloth.model.step import Ask, Do, Result, Script, Step, once, run_step
 from sloth.node_setup.balancer import BALANCER_CONFIG, BALANCER_UNIT
 from sloth.node_setup.host import HOST_FILES
 from sloth.node_setup.inventory import note_steps, written_paths
@@ -93,8 +93,9 @@ def _paths(distribution: Distribution, node: Node, cluster: Cluster, steps: Sequ
 
 def _files_among(paths: Sequence[str]) -> Script[list[str]]:
     words = " ".join(map(quote, sorted(set(paths))))
-    result = yield Ask(title="look for files in the way", run=f'for path in {words}; do [ ! -f "$path" ] || echo "$path"; done')
-    assert isinstance(result, Result)  # noqa: S101  one step, one result
+    result = yield from run_step(
+        Ask(title="look for files in the way", run=f'for path in {words}; do [ ! -f "$path" ] || echo "$path"; done')
+    )
     return result.out.splitlines()
 
 

@@ -15,7 +15,7 @@ from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, Say
-from sloth.model.step import Ask, Result, Script
+from sloth.model.step import Ask, Script, run_step
 
 NOTICED = 10.0  # milliseconds: from there on every write to the API is felt to be slower; within one region it is less
 ELECTION = 1000.0  # milliseconds; etcd's default
@@ -58,13 +58,14 @@ def _milliseconds(cluster: Cluster, flag: str, default: float) -> float:
 def _ask(node: Node, peers: Sequence[Node]) -> Script[Mapping[str, float] | None]:
     """Average round trips by peer; None in a rehearsal."""
     words = " ".join(quote(f"{peer.name}={peer.mesh_address}") for peer in peers)
-    result = yield Ask(
-        title="ping control-plane nodes",
-        run=f"for peer in {words}; do "
-        'echo "${peer%%=*} $(ping -n -q -c 3 -i 0.2 -w 5 "${peer#*=}" | tail -n 1)" & done; wait',
-        check=False,
+    result = yield from run_step(
+        Ask(
+            title="ping control-plane nodes",
+            run=f"for peer in {words}; do "
+            'echo "${peer%%=*} $(ping -n -q -c 3 -i 0.2 -w 5 "${peer#*=}" | tail -n 1)" & done; wait',
+            check=False,
+        )
     )
-    assert isinstance(result, Result)  # noqa: S101  one step, one result
     return None if result.predicted else parse(result.out)
 
 

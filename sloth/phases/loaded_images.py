@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from shlex import quote
-from typing import cast
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasContainerd
 from sloth.model.cluster import Cluster
 from sloth.model.kept_image import KeptImage
 from sloth.model.phase import Each, PhaseRun, Say
-from sloth.model.step import Ask, Do, Result, Script, Step, Upload, once
+from sloth.model.step import Ask, Do, Script, Step, Upload, once, run_step
 
 LABEL = "sloth.dev/loaded"  # of an image on a node: the start of its archive's digest
 _FOLDER = "/var/lib/sloth/images"
@@ -53,7 +52,7 @@ class LoadedImages:
     def _marks(self, ctr: str, new: bool) -> Script[Marks | None]:
         """None if containerd does not answer. In a plan, the images of a node to come are named once."""
         expected = "REF" if new and not self.joined else ""
-        result = cast(Result, (yield Ask(title="list images", run=f"{ctr} images ls", check=False, expected=expected)))
+        result = yield from run_step(Ask(title="list images", run=f"{ctr} images ls", check=False, expected=expected))
         return read_marks(result.out) if result.ok else None
 
 

@@ -15,7 +15,7 @@ from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.secret import Secret
-from sloth.model.step import Do, Script
+from sloth.model.step import Do, Script, run_step, run_steps
 from sloth.phases.inventory import take_inventory
 from sloth.phases.mesh_check import check
 from sloth.phases.outbound import update_outbound
@@ -92,8 +92,8 @@ def _with_keys(record: Record, keys: Mapping[str, str]) -> Record:
 
 
 def _set_up(name: str, steps: list[Any]) -> Script[str]:
-    results = yield steps
-    return str(results[-1].out).strip()  # type: ignore[index]  # a list was yielded
+    results = yield from run_steps(steps)
+    return results[-1].out.strip()
 
 
 def is_mesh_current(node: Node, view: MeshView, fact: Facts) -> bool:
@@ -108,7 +108,7 @@ def update_peers(node: Node, view: MeshView, fact: Facts) -> Script[bool]:
     if not fact.get("mesh.files"):
         yield all_peers(lambda: peer_files(node, view), view.layout)
         return True
-    result = yield read_peers(view.layout)
-    steps = changed_peers(peer_files(node, view), parse_peers(result.out), view.layout)  # type: ignore[union-attr]
+    result = yield from run_step(read_peers(view.layout))
+    steps = changed_peers(peer_files(node, view), parse_peers(result.out), view.layout)
     yield steps
     return not all(isinstance(step, Do) for step in steps)

@@ -18,7 +18,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.limits import SHELL_FACTOR
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, Result, Script
+from sloth.model.step import Do, Script, run_step
 
 PATIENCE = 20  # seconds for a pair to answer; 15 more once it has shaken hands (templates/mesh/sloth-mesh)
 AGAIN = 8  # seconds, when both ends try once more to find the cause
@@ -51,13 +51,14 @@ def check(cluster: Cluster, view: MeshView, grown: frozenset[str], matters: Call
 def _try(node: str, names: Iterable[str], nodes: int, patience: int) -> Script[Report]:
     waves = nodes // _WAVE + 1
     words = " ".join(quote(name) for name in sorted(names))
-    result = yield Do(
-        title="test mesh peers",
-        run=f"PATIENCE=$(({patience} * {SHELL_FACTOR})) {SCRIPT} check {words}".strip(),
-        timeout=waves * (patience + 30.0) + 15.0,
-        hint=f"sloth ssh {node} -- {SCRIPT} check",
+    result = yield from run_step(
+        Do(
+            title="test mesh peers",
+            run=f"PATIENCE=$(({patience} * {SHELL_FACTOR})) {SCRIPT} check {words}".strip(),
+            timeout=waves * (patience + 30.0) + 15.0,
+            hint=f"sloth ssh {node} -- {SCRIPT} check",
+        )
     )
-    assert isinstance(result, Result)  # noqa: S101  one step, one result
     report = parse(result.out)
     if not report.whole and not result.predicted:
         raise StepError(

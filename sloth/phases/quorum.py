@@ -6,7 +6,7 @@ Used by every phase that removes a member for good (`guard`) or temporarily (`gu
 from __future__ import annotations
 
 from collections.abc import Generator, Sequence
-from typing import Any, cast
+from typing import Any
 
 from sloth.contracts.lifecycle import HasEtcd
 from sloth.etcd.access import EtcdAccess, addresses
@@ -16,7 +16,7 @@ from sloth.etcd.steps import query_members, remove_member, snapshot
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, Say
-from sloth.model.step import Do, Result, Script, once
+from sloth.model.step import Do, Script, once, run_step
 
 Guard = Generator[Order, Any, Sequence[Member]]
 _SPARE = 3  # voting members from which on one may be away without the others stopping
@@ -153,7 +153,7 @@ def save_snapshot(access: EtcdAccess, server: Node, why: str) -> Generator[Order
 
 
 def _saved(step: Do) -> Script[str]:
-    return cast(Result, (yield step)).out
+    return (yield from run_step(step)).out
 
 
 def _snapshot(access: EtcdAccess, server: Node) -> Each:

@@ -6,13 +6,12 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from shlex import quote
-from typing import cast
 
 from sloth.errors import InternalError, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, Result, Script
+from sloth.model.step import Do, Result, Script, run_step
 
 _END = re.compile(r"\n?sloth-exit (\d+)\Z")
 
@@ -49,7 +48,7 @@ class RunCommand:
     def _script(self) -> Script[Result]:
         # In a shell of its own, so that `exit` and a syntax error are its own; its status is told in place of this step's.
         run = f"(eval {quote(self.command)})\ncode=$?\nprintf '\\nsloth-exit %s\\n' $code"
-        return cast(Result, (yield Do(title="run a command", run=run, timeout=self.seconds, exact=True)))
+        return (yield from run_step(Do(title="run a command", run=run, timeout=self.seconds, exact=True)))
 
 
 def _said(name: str, answer: Result | Exception) -> CommandResult:

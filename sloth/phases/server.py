@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass, replace
-from typing import cast
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasKubectl
@@ -13,7 +12,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Ask, Result, Script
+from sloth.model.step import Ask, Script, run_step
 from sloth.phases.inspect import parse
 
 
@@ -35,7 +34,7 @@ class FindServer:
         return cluster
 
     def _ask(self) -> Script[Facts]:
-        result = cast(Result, (yield Ask(title="read the Kubernetes state", run=self.distribution.probe())))
+        result = yield from run_step(Ask(title="read the Kubernetes state", run=self.distribution.probe()))
         return parse(result, 0.0)
 
 

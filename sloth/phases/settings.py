@@ -7,14 +7,13 @@ member is replaced before another one restarts.
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import cast
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import Reconfigures
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, PhaseRun, Say
-from sloth.model.step import Ask, Result, Script
+from sloth.model.step import Ask, Script, run_step
 from sloth.phases.inspect import parse
 from sloth.phases.quorum import guard_restart, other_server
 
@@ -48,5 +47,5 @@ class Settings:
         return cluster
 
     def _ask(self) -> Script[Facts]:
-        result = cast(Result, (yield Ask(title="read the Kubernetes state", run=self.distribution.probe())))
+        result = yield from run_step(Ask(title="read the Kubernetes state", run=self.distribution.probe()))
         return parse(result, 0.0)

@@ -46,24 +46,6 @@ def new_pair(comment: str = "") -> KeyPair:
     return KeyPair(private=Secret(private.decode()), public=f"{public.decode()} {comment}".strip())
 
 
-def public_line(private: Secret) -> str:
-    """Public line of an unencrypted private key in OpenSSH format. Raises ConfigError."""
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives import serialization
-
-    try:
-        key = serialization.load_ssh_private_key(private.reveal().encode(), password=None)
-        public = key.public_key().public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
-    except (ValueError, TypeError, UnsupportedAlgorithm) as cause:
-        raise ConfigError(
-            "ssh/key-unreadable",
-            "cannot read a private SSH key",
-            detail=str(cause),
-            hint="use an unencrypted key in OpenSSH format (ssh-keygen -t ed25519), or load it into an SSH agent",
-        ) from cause
-    return public.decode()
-
-
 def bare(line: str) -> str:
     """A public key without its comment, for comparisons: `type base64`."""
     return " ".join(line.split()[:2])

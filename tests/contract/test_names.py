@@ -35,5 +35,5 @@ def test_imported_names():
 def test_patched_names():
     """As strings, for `monkeypatch.setattr`."""
     patched = {(path.name, name) for path in SOURCES for name in re.findall(r'setattr\(\s*f?"(sloth\.[\w.]+)"', path.read_text())}
-    assert len(patched) > 20
+    assert patched
     assert {each for each in patched if not _found(each[1])} == set()

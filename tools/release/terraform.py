@@ -22,7 +22,7 @@ def why_not() -> str:
 def build(source: Path, out: Path, facts: Facts) -> None:
     for system, arch in PLATFORMS:
         with tempfile.TemporaryDirectory() as folder:
-            command = [source / "integrations/terraform/install.sh", folder]
+            command = [str(source / "integrations/terraform/install.sh"), folder]
             subprocess.run(command, env={**os.environ, "GOOS": system, "GOARCH": arch}, check=True, stdout=subprocess.DEVNULL)
             [program] = Path(folder).rglob("terraform-provider-*")
             entry = zipfile.ZipInfo.from_file(program, program.name)

@@ -7,11 +7,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import cast
 
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
-from sloth.model.step import Ask, Result, Script, Step, Wait
+from sloth.model.step import Ask, Result, Script, Step, Wait, run_steps
 
 KUBELET_PORT = 10250
 PATIENT = "--request-timeout=60s"  # for requests that may take longer: evictions pass admission webhooks
@@ -73,7 +72,7 @@ def check_node_alive(name: str, cluster: Cluster, kubectl: str, *, ready: bool) 
 
     Without `ready`, a NotReady node whose kubelet answers counts as alive: its pods may still run.
     """
-    results = cast(list[Result], (yield [wait_api(kubectl), *ask_alive(name, cluster, kubectl)]))
+    results = yield from run_steps([wait_api(kubectl), *ask_alive(name, cluster, kubectl)])
     return alive(results[1:], ready=ready)
 
 

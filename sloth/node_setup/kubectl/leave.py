@@ -5,8 +5,6 @@ The same for every distribution that has an administrator's kubectl (`api.py`) a
 
 from __future__ import annotations
 
-from typing import cast
-
 from sloth.errors import KubernetesError
 from sloth.etcd.access import EtcdAccess, addresses
 from sloth.etcd.members import Member, find_member
@@ -14,7 +12,7 @@ from sloth.etcd.quorum import check_removal, refusal
 from sloth.etcd.steps import ask_members, members_of, remove_member
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Do, Result, Retry, Script, Step
+from sloth.model.step import Do, Retry, Script, Step, run_steps
 from sloth.node_setup.kubectl.api import PATIENT, addresses_of, ask_node, wait_api
 
 # A control-plane node of K3s or RKE2 is gone when one of their controllers has taken its etcd member out (its finalizer is
@@ -55,5 +53,5 @@ def _look(server: Node, name: str, cluster: Cluster, kubectl: str, etcd: EtcdAcc
     if known.keys().isdisjoint(addresses_of(name, cluster)):  # a worker
         etcd = None
     asked = ask_members(etcd, server.mesh_address, known) if etcd else []
-    _, *rest, node = cast(list[Result], (yield [wait_api(kubectl), *asked, ask_node(name, kubectl)]))
+    _, *rest, node = yield from run_steps([wait_api(kubectl), *asked, ask_node(name, kubectl)])
     return bool(node.out.strip()), members_of(rest, etcd, known) if etcd else []

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
-from typing import cast
 
 from sloth.backup.names import MANIFEST, cluster_of
 from sloth.backup.record import Keys, keys_of, with_keys
@@ -17,7 +16,7 @@ from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
-from sloth.model.step import Ask, Do, Put, Result, Script, Step
+from sloth.model.step import Ask, Do, Put, Script, Step, run_step, run_steps
 from sloth.phases.server import server_of
 
 MakeKeys = Callable[[str], Keys]  # cluster -> new keys
@@ -60,13 +59,13 @@ class MakeBackup:
             expected=f"{cluster.spec.name}-20000101T000000Z",
             hint=f"sloth ssh {node.name} -- df -h /var/lib",
         )
-        made = cast(list[Result], (yield [*files(node, cluster, self.distribution), make]))[-1]
+        made = (yield from run_steps([*files(node, cluster, self.distribution), make]))[-1]
         name = made.out.splitlines()[-1] if made.out else ""
         if cluster_of(name) != cluster.spec.name:
             raise KubernetesError(
                 "backup/not-made", f"{node.name} created no backup", detail=made.out, where=node.name, hint="sloth status"
             )
-        read = cast(Result, (yield Ask(title="read the backup's manifest", run=f"cat {SPOOL}/{name}{MANIFEST}")))
+        read = yield from run_step(Ask(title="read the backup's manifest", run=f"cat {SPOOL}/{name}{MANIFEST}"))
         return name, f"{read.out}\n".encode()
 
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Generator, Sequence
 from dataclasses import dataclass, replace
 from shlex import quote
-from typing import Any, cast
+from typing import Any
 
 from sloth.backup.record import Restoring, unfinished_restore, with_restoring
 from sloth.backup.scripts import RESTORE, RUN
@@ -22,7 +22,7 @@ from sloth.model.encryption import over, parse
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.step import Ask, Do, Result, Retry, Script
+from sloth.model.step import Ask, Do, Retry, Script, run_step
 from sloth.operations.backup.phase_verify import DecryptedBackup, unpack
 
 NOTE = f"{RUN}/restored"
@@ -141,7 +141,7 @@ class FinishRestore:
 
 def _look(restore: Restoring) -> Script[bool]:
     ask = Ask(title="check whether the data is restored", run=f"cat {NOTE} 2>/dev/null", check=False)
-    return cast(Result, (yield ask)).out.strip() == restore.id
+    return (yield from run_step(ask)).out.strip() == restore.id
 
 
 def _forget(distribution: Distribution, workers: Sequence[Node], cluster: Cluster) -> PhaseRun:

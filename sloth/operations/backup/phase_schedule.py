@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Any, cast
+from typing import Any
 
 from sloth.backup.scripts import RUN, Sending, service, timer
 from sloth.backup.timer import CURL, SEND, UNIT, UNITS, remove_timer
@@ -11,7 +11,7 @@ from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Ask, Do, Put, Result, Script, Step
+from sloth.model.step import Ask, Do, Put, Script, Step, run_steps
 from sloth.operations.backup.phase_create import files
 
 # The times of a timer are printed as dates, empty or `n/a` where there is none (systemctl(1), show).
@@ -40,7 +40,7 @@ class Schedule:
 
     def _script(self, node: Node, cluster: Cluster) -> Script[dict[str, Any]]:
         steps = self._on(node, cluster, self.sending) if self.on_calendar and self.sending else [remove_timer()]
-        results = cast(list[Result], (yield [*steps, *_questions()]))
+        results = yield from run_steps([*steps, *_questions()])
         return read_timer(results[-1].out)
 
     def _on(self, node: Node, cluster: Cluster, sending: Sending) -> list[Step]:

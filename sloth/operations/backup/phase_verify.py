@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from shlex import quote
-from typing import cast
 
 from sloth.backup.manifest import Manifest
 from sloth.backup.scripts import RESTORE, verification
@@ -15,7 +14,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.encryption import Encryption
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, Result, Script, Step, Upload
+from sloth.model.step import Do, Script, Step, Upload, run_steps
 from sloth.phases.server import server_of
 
 
@@ -55,7 +54,7 @@ class Verify:
             expected=expected,
             hint=f"sloth ssh {node.name} -- df -h /var/lib",
         )
-        result = cast(list[Result], (yield [*unpack(self.backup, folder), check]))[-1]
+        result = (yield from run_steps([*unpack(self.backup, folder), check]))[-1]
         found = dict(word.partition("=")[::2] for word in result.out.split())
         differs = [
             f"{key}: {found.get(key, 'missing')}, expected {value}"

@@ -10,7 +10,7 @@ from collections.abc import Callable, Generator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from shlex import quote
-from typing import Any, cast
+from typing import Any
 
 from sloth.certificates.abilities import CrossSigns, RotatesAuthorities
 from sloth.certificates.renew import refuse_absent, refuse_silent
@@ -21,7 +21,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Result, Script
+from sloth.model.step import Ask, Script, run_steps
 from sloth.phases.quorum import guard_restart, other_server
 from sloth.phases.server import working_server
 
@@ -126,7 +126,7 @@ def _read(paths: list[str]) -> Script[list[str]]:
     """The first certificate in each of these files, PEM."""
     first = "/-----BEGIN CERTIFICATE-----/ {on = 1} on {print} /-----END CERTIFICATE-----/ {exit}"
     asks = [Ask(title=f"read {path}", run=f"awk {quote(first)} {path}") for path in paths]
-    results = cast(list[Result], (yield list(asks)))
+    results = yield from run_steps(list(asks))
     return [f"{result.out.strip()}\n" for result in results]
 
 
@@ -135,7 +135,7 @@ def _read_pairs(paths: Mapping[str, str], keys: Mapping[str, str]) -> Script[dic
     asks = [Ask(title=f"read {path}", run=f"cat {path}") for path in paths.values()]
     first = "{print} /-----END/ {exit}"
     asks += [Ask(title=f"read {keys[name]}", run=f"awk {quote(first)} {keys[name]}", secret=True) for name in paths]
-    results = cast(list[Result], (yield list(asks)))
+    results = yield from run_steps(list(asks))
     texts, secrets = results[: len(paths)], results[len(paths) :]
     return {name: (f"{text.out.strip()}\n", Secret(key.out)) for name, text, key in zip(paths, texts, secrets, strict=True)}
 

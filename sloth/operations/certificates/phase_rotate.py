@@ -15,7 +15,7 @@ from sloth.model.facts import Facts
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, UpdateRecord, UseLogins
 from sloth.model.record import Record
-from sloth.model.step import Ask, Do, Script, once
+from sloth.model.step import Ask, Do, Script, once, run_steps
 from sloth.phases.connect import LoginFor, accepted_host_keys
 from sloth.phases.leases import MakeKey
 from sloth.phases.mesh import Mesh
@@ -70,15 +70,16 @@ class RotateMeshKey:
 
 def _new_key(name: str, layout: Layout) -> Script[str]:
     private, public = layout.private_key, layout.public_key
-    results = yield [
-        Do(
-            title="generate a new mesh key",
-            run=f"umask 077; wg genkey >{private}.new && wg pubkey <{private}.new >{public}.new && "
-            f"mv -fT {private}.new {private} && mv -fT {public}.new {public}",
-        ),
-        read_key(name, layout),
-    ]
-    assert isinstance(results, list)  # noqa: S101  a list was yielded
+    results = yield from run_steps(
+        [
+            Do(
+                title="generate a new mesh key",
+                run=f"umask 077; wg genkey >{private}.new && wg pubkey <{private}.new >{public}.new && "
+                f"mv -fT {private}.new {private} && mv -fT {public}.new {public}",
+            ),
+            read_key(name, layout),
+        ]
+    )
     return results[-1].out.strip()
 
 

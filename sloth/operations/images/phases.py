@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from shlex import quote
-from typing import cast
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasContainerd
@@ -13,7 +12,7 @@ from sloth.errors import UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Ask, Do, Result, Script, once
+from sloth.model.step import Ask, Do, Script, once, run_step
 from sloth.operations.images.archive import Archive
 from sloth.phases.loaded_images import LABEL, import_steps, mark, read_marks
 from sloth.phases.server import require_running
@@ -52,7 +51,7 @@ class Load:
         for archive in self.archives:
             label = f"{LABEL}={mark(archive.sha256)}"
             there = " && ".join(f"{ctr} images ls name=={quote(name)} | grep -qF {label}" for name in archive.names)
-            known = cast(Result, (yield Ask(title="look for the images", run=there, check=False)))
+            known = yield from run_step(Ask(title="look for the images", run=there, check=False))
             if not known.ok:
                 yield import_steps(ctr, str(archive.path), archive.sha256, archive.names)
 
@@ -75,7 +74,7 @@ class List:
 
     def _script(self) -> Script[list[str]]:
         command = f"{ctr_of(self.distribution)} images ls | grep -F {LABEL}= || true"
-        answer = cast(Result, (yield Ask(title="list images", run=command)))
+        answer = yield from run_step(Ask(title="list images", run=command))
         return list(read_marks(answer.out))
 
 

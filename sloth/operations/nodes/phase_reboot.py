@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Generator
 from dataclasses import dataclass, field, replace
-from typing import Any, cast
+from typing import Any
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd
@@ -14,7 +14,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Login, Machine, Node
 from sloth.model.phase import Each, MakeMachines, Order, PhaseRun, Say, SurveyMachines, Together, UseLogins
 from sloth.model.record import Record
-from sloth.model.step import Ask, Do, Result, Script, Step, Wait
+from sloth.model.step import Ask, Do, Script, Step, Wait, run_steps
 from sloth.node_setup.kubectl.api import KUBELET_PORT, unknown, wait_api, wait_ready
 from sloth.node_setup.kubectl.cordon import release
 from sloth.node_setup.restarted import until_reported
@@ -116,7 +116,7 @@ class Reboot:
 def _begin() -> Script[tuple[str, str]]:
     """Reboot a second later, so that the answer still arrives. Returns the boot id and the node's time before it."""
     questions: list[Step] = [Ask(title="read the boot id", run=_BOOT), Ask(title="read the clock", run="date -u +%FT%TZ")]
-    boot, time = (result.out for result in cast(list[Result], (yield questions)))
+    boot, time = (result.out for result in (yield from run_steps(questions)))
     # A batch whose connection was lost is sent again: by then the node may have done it.
     yield Do(title="reboot", unless=f"[ \"$({_BOOT})\" != '{boot}' ]", run=_GO, hint="systemctl reboot")
     return boot, time
@@ -132,7 +132,7 @@ def _booted(node: Node, before: str, unit: str) -> Script[str]:
         diagnose=f"uptime; systemctl --failed --no-pager; journalctl -u {unit} -n 20 --no-pager -o cat",
         hint="check the machine's console, then run the same command again",
     )
-    _, boot = cast(list[Result], (yield [wait, Ask(title="read the boot id", run="cat /proc/sys/kernel/random/boot_id")]))
+    _, boot = yield from run_steps([wait, Ask(title="read the boot id", run="cat /proc/sys/kernel/random/boot_id")])
     return boot.out
 
 

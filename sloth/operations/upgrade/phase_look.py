@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import cast
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasKubectl, Upgrades
@@ -14,7 +13,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Ask, Result, Script, Wait
+from sloth.model.step import Ask, Script, Wait, run_steps
 from sloth.operations.upgrade.batches import Pool, most
 from sloth.operations.upgrade.finding import Finding, warns
 from sloth.operations.upgrade.look import Inspection, parse, question
@@ -57,12 +56,14 @@ def ask(distribution: Distribution, cluster: Cluster) -> Script[str]:
     """The question for a control-plane node. Returns the raw answer."""
     command = kubectl(distribution)
     addresses = [node.mesh_address for node in cluster.control_plane]
-    results = yield [
-        # A run that was cut off may have left an API server that is just starting.
-        Wait(title="wait for the Kubernetes API", until=f"{command} get --raw /readyz >/dev/null 2>&1", hint="sloth status"),
-        Ask(title="read versions and workloads", run=question(command, addresses, SNAPSHOTS), timeout=120.0),
-    ]
-    return cast(list[Result], results)[1].out
+    results = yield from run_steps(
+        [
+            # A run that was cut off may have left an API server that is just starting.
+            Wait(title="wait for the Kubernetes API", until=f"{command} get --raw /readyz >/dev/null 2>&1", hint="sloth status"),
+            Ask(title="read versions and workloads", run=question(command, addresses, SNAPSHOTS), timeout=120.0),
+        ]
+    )
+    return results[1].out
 
 
 def read_inspection(cluster: Cluster) -> Inspection:

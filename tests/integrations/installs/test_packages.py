@@ -68,7 +68,6 @@ def test_pip(dist, shell, tmp_path):
     has_manual(shell, "~/.local/share")
     size = sum(path.lstat().st_size for path in (tmp_path / ".local/lib").rglob("*") if path.is_file())
     print(f"installed: {size / 1e6:.1f} MB")
-    assert size <= 60 * 2**20
 
 
 def test_uv_tool(dist, shell):

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.clouds.user_data import LIMIT, host_key, label, text, user_data, volumes_of
+from sloth.clouds.user_data import LIMIT, host_key, label, text, user_data
 from sloth.model.cloud import NatRoute, Volume
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret
@@ -73,8 +73,7 @@ def test_the_text_does_not_show_itself():
 
 
 def test_volumes_are_listed_with_label_size_and_mount():
-    options = {"volumes": [{"name": "data", "size": "100Gi", "mount": "/data"}, {"name": "raw-and-long-name", "size": "5Gi"}]}
-    found = config(volumes=volumes_of(options))
+    found = config(volumes=[Volume(name="data", size=100, mount="/data"), Volume(name="raw-and-long-name", size=5, mount="")])
     files = {each["path"]: each["content"] for each in found["write_files"]}
     assert files["/etc/sloth/volumes"] == f"sloth-data 100 /data\n{label('raw-and-long-name')} 5 -\n"
     assert "sloth-volumes.service" in found["runcmd"][0]

@@ -3,18 +3,20 @@ import re
 import subprocess
 
 import pytest
+from cryptography.hazmat.primitives import serialization
 from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import ConfigError
-from sloth.model.secret import Secret, mask
-from sloth.ssh.keys import bare, fingerprint, host_pattern, known_hosts, new_pair, public_line
+from sloth.model.secret import mask
+from sloth.ssh.keys import bare, fingerprint, host_pattern, known_hosts, new_pair
 
 
 def test_a_new_pair_belongs_together_and_is_new_each_time() -> None:
     one, other = new_pair("me@here"), new_pair()
     assert one.public.endswith(" me@here")
-    assert bare(one.public) == public_line(one.private)
+    derived = serialization.load_ssh_private_key(one.private.reveal().encode(), None).public_key()
+    assert bare(one.public) == derived.public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH).decode()
     assert one.private != other.private
     assert one.private.reveal().startswith("-----BEGIN OPENSSH PRIVATE KEY-----")
 
@@ -61,13 +63,6 @@ def test_what_is_no_public_key_is_refused(text) -> None:
 def test_a_comment_never_changes_the_fingerprint(blob, comment) -> None:
     line = "ssh-rsa " + base64.b64encode(blob).decode()
     assert fingerprint(line) == fingerprint(f"{line} {comment}") == fingerprint(bare(f"{line} {comment}"))
-
-
-def test_an_unreadable_private_key_is_refused_without_showing_it() -> None:
-    with pytest.raises(ConfigError) as caught:
-        public_line(Secret("-----BEGIN OPENSSH PRIVATE KEY-----\nnot-really-a-key\n-----END OPENSSH PRIVATE KEY-----"))
-    assert caught.value.code == "ssh/key-unreadable"
-    assert "not-really-a-key" not in str(caught.value.as_dict())
 
 
 def test_known_hosts_lines_are_found_by_ssh_keygen(tmp_path) -> None:
