@@ -84,7 +84,7 @@ class Http:
         self.check(url)
         rules = Rules(
             timeout=stretched(self.timeout),
-            plain_http="always" if "http" in self.schemes else "never",
+            plain_http=True,  # if `check` has allowed it
             redirects=5,
             context=self.context or (_context() if url.startswith("https:") else None),
         )

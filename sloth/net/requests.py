@@ -11,12 +11,10 @@ import urllib.request
 from collections.abc import Mapping
 from dataclasses import dataclass
 from ssl import SSLContext
-from typing import Any, Literal
+from typing import Any
 from urllib.parse import urlsplit
 
 from sloth.net.no_proxy import bypasses_proxy, is_loopback
-
-PlainHttp = Literal["never", "loopback", "always"]
 
 
 class InsecureUrl(ValueError):
@@ -32,21 +30,21 @@ class Rules:
     """How a request may travel."""
 
     timeout: float = 30.0  # seconds without a byte
-    plain_http: PlainHttp = "loopback"
+    plain_http: bool = False  # to other machines too
     redirects: int = 0  # how many are followed; never from https to http
     context: SSLContext | None = None
     https_proxy: str = ""  # in place of the environment's
     unix_socket: str = ""  # receives the first request, whatever host its URL names
 
 
-def is_allowed(url: str, plain_http: PlainHttp = "loopback") -> bool:
-    """Whether a URL is https, or http where that is allowed."""
+def is_allowed(url: str, *, plain_http: bool = False) -> bool:
+    """Whether a URL is https, or http to this machine; with `plain_http`, to any."""
     try:
         parts = urlsplit(url)
     except ValueError:
         return False
     if parts.scheme == "http":
-        return plain_http == "always" or (plain_http == "loopback" and is_loopback(parts.hostname or ""))
+        return plain_http or is_loopback(parts.hostname or "")
     return parts.scheme == "https"
 
 
@@ -54,7 +52,7 @@ def open_url(
     url: str, rules: Rules, headers: Mapping[str, str] | None = None, body: bytes | None = None, method: str | None = None
 ) -> http.client.HTTPResponse:
     """Send a request and return the response, to be closed. Raises InsecureUrl, HTTPError (close it), OSError, HTTPException."""
-    if not is_allowed(url, rules.plain_http):
+    if not is_allowed(url, plain_http=rules.plain_http):
         raise InsecureUrl(url)
     request = urllib.request.Request(url, body, dict(headers or {}), method=method)  # noqa: S310  the scheme was checked
     handlers: list[urllib.request.BaseHandler] = [
@@ -87,14 +85,14 @@ class _Redirects(urllib.request.HTTPRedirectHandler):
         if not self._left:
             return None  # the redirect becomes an HTTPError
         self._left -= 1
-        old = urlsplit(req.full_url)
-        if not is_allowed(newurl, "never" if old.scheme == "https" else self._plain_http):
+        old, new = urlsplit(req.full_url), urlsplit(newurl)
+        if (old.scheme, new.scheme) == ("https", "http") or not is_allowed(newurl, plain_http=self._plain_http):
             fp.close()
             raise InsecureUrl(newurl, req.full_url, code)
         request = super().redirect_request(req, fp, code, msg, headers, newurl)
         if request:
             request.remove_header("Proxy-authorization")  # the next server may be reached without the proxy
-            if urlsplit(newurl).netloc != old.netloc:
+            if new.netloc != old.netloc:
                 request.remove_header("Authorization")
         return request
 

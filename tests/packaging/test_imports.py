@@ -64,4 +64,5 @@ def test_a_planted_violation_is_caught(tree, file, line, contract):
     assert code == 1, output
     _, package, _, name = line.split()
     assert f"{contract} BROKEN" in output
-    assert f"{file.removesuffix('.py').replace('/', '.')} -> {package}.{name}" in output
+    if contract != CYCLES:  # its report names any one import of the cycle
+        assert f"{file.removesuffix('.py').replace('/', '.')} -> {package}.{name}" in output

@@ -11,7 +11,7 @@ import pytest
 from sloth.artifacts.fetch import Http
 from sloth.net.requests import InsecureUrl, Rules, read_url
 
-ANYWHERE = Rules(plain_http="always", redirects=2)
+ANYWHERE = Rules(plain_http=True, redirects=2)
 MIRROR = "192.0.2.7"  # `network` leads it to the loopback
 
 
