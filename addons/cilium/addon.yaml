@@ -23,7 +23,10 @@ chart:
   enableIPv4Masquerade: false  # the unit sloth-pod-network does that
   cni: {chainingMode: portmap}  # hostPort beside kube-proxy
   hubble: {enabled: false}  # the chart would generate new certificates in every run
+  # Their metrics would listen on every address of a node, without authentication.
+  envoy: {prometheus: {enabled: false}}
   operator:
+    prometheus: {enabled: false}
     replicas: ${values.replicas}
 values:
   type: object

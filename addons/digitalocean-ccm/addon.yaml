@@ -7,7 +7,7 @@ provides: [load-balancer]
 versions:
   - {version: v0.1.68, kubernetes: ["1.35", "1.36"]}
 images:
-  - {name: digitalocean-ccm, ref: "docker.io/digitalocean/digitalocean-cloud-controller-manager:{version}"}
+  - {name: digitalocean-ccm, ref: "docker.io/digitalocean/digitalocean-cloud-controller-manager:{version}", architectures: [amd64]}
 values:
   type: object
   additionalProperties: false

@@ -6,7 +6,7 @@ tested: rendered
 versions:
   - {version: v4.16.0, kubernetes: ["1.35", "1.36"]}
 images:
-  - {name: digitalocean-csi, ref: "docker.io/digitalocean/do-csi-plugin:{version}"}
+  - {name: digitalocean-csi, ref: "docker.io/digitalocean/do-csi-plugin:{version}", architectures: [amd64]}
   - {name: sig-storage-provisioner, ref: "registry.k8s.io/sig-storage/csi-provisioner:{version}", version: v6.2.0}
   - {name: sig-storage-attacher, ref: "registry.k8s.io/sig-storage/csi-attacher:{version}", version: v4.11.0}
   - {name: sig-storage-resizer, ref: "registry.k8s.io/sig-storage/csi-resizer:{version}", version: v2.1.0}

@@ -9,6 +9,17 @@ versions:
 host:
   packages: {iscsiadm: open-iscsi, mount.nfs: nfs-common, cryptsetup: cryptsetup-bin, dmsetup: dmsetup}
   services: [iscsid]
+  files:
+    # Ubuntu Server runs multipathd, which would claim the volumes' devices, so that mounts fail as busy.
+    - path: /etc/multipath/conf.d/longhorn.conf
+      reload: multipathd
+      content: |
+        blacklist {
+            device {
+                vendor "IET"
+                product "VIRTUAL-DISK"
+            }
+        }
 images:
   - {name: longhorn-manager, ref: "docker.io/longhornio/longhorn-manager:{version}"}
   - {name: longhorn-engine, ref: "docker.io/longhornio/longhorn-engine:{version}"}

@@ -8,7 +8,7 @@ versions:
   - {version: v3.1.2, kubernetes: ["1.33", "1.36"]}
 images:
   - {name: registry, ref: "ghcr.io/distribution/distribution:{number}"}
-  - {name: registry-proxy, ref: "docker.io/library/haproxy:{version}", version: 3.0.8-alpine}
+  - {name: registry-proxy, ref: "docker.io/library/haproxy:{version}", version: 3.0.26-alpine, earlier: [3.0.8-alpine]}
 values:
   type: object
   additionalProperties: false

@@ -46,6 +46,15 @@ values:
       type: boolean
       description: Whether every HTTP request is redirected to HTTPS.
       default: false
+    loadBalancer:
+      type: boolean
+      description: Whether it gets a Service of type LoadBalancer, whose address Ingresses then have.
+      default: false
+    address:
+      type: string
+      description: IP address or DNS name for the status of Ingresses and Gateways, such as that of a load balancer of yours.
+      pattern: ^[a-z0-9.:-]*$
+      default: ""
     nodes:
       type: object
       description: 'Labels of the nodes that run it, such as `sloth.dev/pool: edge`. Without them, all workers do.'

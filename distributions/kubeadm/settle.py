@@ -6,4 +6,10 @@ from sloth.api import Settling
 
 from .layout import ADMIN
 
-SETTLING = Settling(admin=ADMIN, rollouts=("daemonset/kube-proxy", "deployment/coredns"), dns="coredns", static_pods=True)
+SETTLING = Settling(
+    admin=ADMIN,
+    rollouts=("daemonset/kube-proxy", "deployment/coredns"),
+    dns="coredns",
+    static_pods=True,
+    excludes_control_plane=True,
+)

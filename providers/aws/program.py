@@ -123,7 +123,8 @@ def _rules(plan: CloudPlan) -> list[Any]:
         sources = rule.v4 if rule.protocol == "icmp" else rule.sources  # ICMP of IPv6 is another protocol
         rules[rule.name] = _rule(rule.text, rule.protocol, sources, rule.port or -1, itself=rule.name == "api")
     services = [{**_rule("NodePorts", "tcp", [plan.network], 30000), "to_port": 32767}] if plan.ccm else []
-    return [rules[name] for name in ("mesh", "icmp", "ssh", "jump", "api") if name in rules] + services
+    order = ("mesh", "icmp", "ssh", "jump", "api", *(rule.name for rule in plan.port_rules()))
+    return [rules[name] for name in order if name in rules] + services
 
 
 def _rule(what: str, protocol: str, sources: Sequence[str], port: int, *, itself: bool = False) -> dict[str, Any]:

@@ -130,6 +130,7 @@ def _rules(plan: CloudPlan) -> list[dict[str, Any]]:
         # Only a Service's packets get this far: they keep its load balancer's address (floating IP). A node's public address
         # is translated to its private one before any rule applies (Microsoft Learn, "Network security groups").
         ("services", "*", "*", ["*"] if plan.ccm else []),
+        *((rule.name, rule.protocol.capitalize(), rule.port, rule.sources) for rule in plan.port_rules()),
     ]
     last, targets = {"deny": 4000, "services": 4010}, {"deny": plan.network} if plan.ccm else {}
     return [

@@ -110,7 +110,7 @@ def _inbound(plan: CloudPlan, mark: Any) -> list[do.FirewallInboundRuleArgs]:
     }
     if plan.private:  # private Droplets are reached through a public one
         rules["jump"] = _inbound_rule("tcp", "22", source_tags=[mark])
-    order = ("mesh", "icmp", "ssh", "jump", "api")
+    order = ("mesh", "icmp", "ssh", "jump", "api", *(rule.name for rule in plan.port_rules()))
     return [rules[name] for name in order if name in rules]
 
 

@@ -60,7 +60,7 @@ def ensure(
     """
     lock = read_lock(lock_path)
     work = _Work(
-        needs=required_needs(needs, lock, update),
+        needs=required_needs(needs, lock, update, arch=arch),
         lock=lock.without(_every([need for need in needs if need.name in update], [arch])),
         pinned_origin=_pinned_origin(lock, needs, arch),
         store=Store(cache),
@@ -92,10 +92,17 @@ def ensure_each(architectures: Sequence[str], needs: Sequence[Need], *, source: 
     return tuple(found)
 
 
-def required_needs(needs: Sequence[Need], lock: Lock, update: Collection[str] = ()) -> tuple[Need, ...]:
-    """The needs without the optional ones that this lock was made without: its cluster stays as it is."""
+def required_needs(needs: Sequence[Need], lock: Lock, update: Collection[str] = (), *, arch: str = ARCH) -> tuple[Need, ...]:
+    """The needs of an architecture, without the optional ones that this lock was made without: its cluster stays as it is."""
     pinned = {variant.need for variant in _every(needs, ARCHITECTURES) if lock.pin(variant)}
+    needs = [need for need in needs if not need.architectures or arch in need.architectures]
     return tuple(need for need in needs if not need.optional or not pinned or need in pinned or need.name in update)
+
+
+def keep_pinned_version(need: Need, lock: Lock) -> Need:
+    """The need in an earlier version, if the lock pins that: its cluster may have only a mirror, which lacks the new one."""
+    earlier = (replace(need, version=version) for version in need.earlier)
+    return next((each for each in earlier if any(map(lock.pin, _every([each], ARCHITECTURES)))), need)
 
 
 def _pinned_origin(lock: Lock, needs: Sequence[Need], arch: str) -> str:
@@ -117,7 +124,7 @@ def find_complete(
     """The result of `ensure` if nothing has to be downloaded or built, else None."""
     lock = read_lock(lock_path)
     work = _Work(
-        needs=required_needs(needs, lock),
+        needs=required_needs(needs, lock, arch=arch),
         lock=lock,
         pinned_origin=_pinned_origin(lock, needs, arch),
         store=Store(cache),

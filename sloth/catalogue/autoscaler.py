@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from sloth.model.secret import MASK
 from sloth.model.spec import AddonSpec, ClusterSpec
 
 NAME = "autoscaler"
 SERVICE = "sloth.autoscaler.svc:8086"
+_EVICTABLE = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
 
 
 def find_autoscaler_spec(spec: ClusterSpec) -> AddonSpec | None:
@@ -37,3 +40,17 @@ def connection(addon_spec: AddonSpec, seed: str) -> dict[str, str]:
         "autoscaler.certificate": own.certificate if own else MASK,
         "autoscaler.key": own.key.reveal() if own else MASK,
     }
+
+
+def allow_eviction(item: dict[str, Any]) -> dict[str, Any]:
+    """Mark the `emptyDir` volumes of a workload as scratch space: else cluster-autoscaler never removes the node of its pod.
+
+    Only for clusters with an autoscaled pool, because the annotation restarts the pods.
+    """
+    template = item["spec"]["template"] if item["kind"] in ("Deployment", "StatefulSet") else {}
+    names = [volume["name"] for volume in template.get("spec", {}).get("volumes") or () if "emptyDir" in volume]
+    if not names:
+        return item
+    meta = template.get("metadata") or {}
+    meta = {**meta, "annotations": {_EVICTABLE: ",".join(names), **(meta.get("annotations") or {})}}
+    return {**item, "spec": {**item["spec"], "template": {**template, "metadata": meta}}}

@@ -10,10 +10,12 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from sloth.catalogue.autoscaler import connection
+from sloth.catalogue.autoscaler import allow_eviction, connection
 from sloth.catalogue.clouds import cloud_facts, with_one_default
 from sloth.catalogue.folder import STAGES, Addon, Release, addon, addon_of, catalogue
+from sloth.catalogue.ingress import ingress_facts
 from sloth.catalogue.live import SPACE, Installation
+from sloth.catalogue.own_images import find_own_images
 from sloth.catalogue.render import Scope, filled, in_namespace, labelled, render, restarting, scope_of, with_images
 from sloth.contracts.secret_ref import resolve
 from sloth.errors import KubernetesError
@@ -56,7 +58,7 @@ class Chosen:
 
     def at(self, cluster: Cluster) -> Chosen:
         """With what depends on the cluster's machines and on its other addons."""
-        known = {**self.cluster, **cloud_facts(self.spec, cluster)}
+        known = {**self.cluster, **cloud_facts(self.spec, cluster), **ingress_facts(self.spec, cluster)}
         return replace(self, spec=with_one_default(self.spec, cluster.spec), cluster=known)
 
     def objects(
@@ -74,9 +76,10 @@ class Chosen:
         cluster = {**cloud_facts(self.spec), **self.cluster, **connection(self.spec, key if secrets else "")}
         scope = scope_of(self.addon, self.release, {**self.spec.values, **hidden}, images, cluster)
         upstream = _unique(item for file in self._files(delivery) for item in self._upstream(file, scope, chart))
-        theirs = [value for value in self.spec.values.values() if isinstance(value, str)]
+        theirs = find_own_images(self.spec.values, upstream)
         strict = not self.spec.values.get("chart")  # these values can switch on sub-charts, whose images nodes then pull
         found = with_images([*upstream, *render(self.addon, scope)], images, self.name, theirs, strict=strict)
+        found = [allow_eviction(each) for each in found] if cluster.get("autoscaled") else found
         patches = (*filled(list(self.addon.patches), scope), *self.spec.patches)
         whole = bool(upstream and chart) or not self.addon.files
         return restarting(patched(found, replace(self.spec, patches=patches), whole=whole), key)
@@ -157,6 +160,8 @@ def facts(spec: ClusterSpec) -> Mapping[str, Any]:
         "services": network.services,
         "domain": network.dns_domain,
         "mesh": spec.mesh.cidr,
+        "autoscaled": any(pool.autoscale for pool in spec.pools),
+        **dict.fromkeys(("ingress.ip", "ingress.hostname", "ingress.service"), ""),  # known only with the nodes
     }
 
 

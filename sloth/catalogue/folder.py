@@ -105,6 +105,8 @@ class Addon:
             package=image.get("package", ""),
             tags=image.get("tags", ""),
             packages=tuple(image.get("packages", ())),
+            architectures=tuple(image.get("architectures", ())),
+            earlier=tuple(image.get("earlier", ())),
             ldflags=image.get("ldflags", "").replace("{version}", version),
         )
 

@@ -1,9 +1,14 @@
-"""Whether a cluster has an ingress controller."""
+"""Whether a cluster has an ingress controller, and at which address it is reached."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from ipaddress import ip_address
+
 from sloth.catalogue.folder import addon_of, catalogue
-from sloth.model.spec import ClusterSpec
+from sloth.model.cluster import Cluster
+from sloth.model.node import Node
+from sloth.model.spec import AddonSpec, ClusterSpec
 
 INGRESS = "ingress"  # the capability
 _CONTROLLERS = ("traefik", "ingress-nginx")  # how the names of those that distributions include end
@@ -18,3 +23,28 @@ def has_ingress(spec: ClusterSpec) -> bool:
     if any(name.endswith(_CONTROLLERS) for name in spec.kubernetes.options.get("disable", ())):
         return False
     return any(INGRESS in each.provides and distribution in each.included for each in catalogue())
+
+
+def ingress_facts(addon_spec: AddonSpec, cluster: Cluster) -> dict[str, str]:
+    """`${cluster.ingress.NAME}` in manifests: one of `ip`, `hostname` and `service` says what the status of Ingresses gets."""
+    addon, values = addon_of(addon_spec), addon_spec.values
+    if INGRESS not in addon.provides:
+        return {}
+    if values.get("loadBalancer") and not values.get("address"):
+        return {"ingress.service": f"{addon.namespace}/{addon.name}"}
+    address = values.get("address") or _first_address(cluster, values.get("nodes", {}))
+    try:
+        return {"ingress.ip": str(ip_address(address))}
+    except ValueError:
+        return {"ingress.hostname": address.lower()}
+
+
+def _first_address(cluster: Cluster, selector: Mapping[str, str]) -> str:
+    """Of the nodes that run the controller, one that is public, has no taint and is not autoscaled, as far as there is one."""
+
+    def rank(node: Node) -> tuple[bool, ...]:
+        selected = selector.items() <= {**node.labels, "sloth.dev/pool": node.lease.pool}.items()
+        scaled = any(pool.autoscale for pool in cluster.spec.pools if pool.name == node.lease.pool)
+        return not selected, node.is_control_plane, bool(node.taints), bool(node.machine.jump), scaled
+
+    return min(cluster.nodes, key=rank).machine.address if cluster.nodes else ""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from sloth.errors import SlothError
 from sloth.model.record import Record
@@ -18,7 +19,7 @@ def access_of(spec: ClusterSpec, resolve: Callable[[], str]) -> AccessSpec:
     def each(words: tuple[str, ...]) -> tuple[str, ...]:
         return tuple(dict.fromkeys(here if word == AUTO else word for word in words))
 
-    return AccessSpec(ssh=each(spec.access.ssh), api=each(spec.access.api))
+    return replace(spec.access, ssh=each(spec.access.ssh), api=each(spec.access.api))
 
 
 def explain_firewall(error: SlothError, record: Record) -> None:

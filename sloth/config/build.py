@@ -25,6 +25,7 @@ from sloth.model.spec import (
     KubernetesSpec,
     MeshSpec,
     NetworkSpec,
+    OpenPort,
     PoolSpec,
     ProxySpec,
     RegistryLogin,
@@ -45,7 +46,7 @@ def build(document: Schema, given: Mapping[str, Any]) -> ClusterSpec:
         kubernetes=_kubernetes(spec["kubernetes"]),
         providers=copy.deepcopy(spec["providers"]),
         pools=tuple(_pool(document, pool) for pool in spec["pools"]),
-        access=AccessSpec(ssh=tuple(spec["access"]["ssh"]), api=tuple(spec["access"]["api"])),
+        access=_access(spec["access"]),
         mesh=_mesh(spec["mesh"]),
         network=_network(spec["network"]),
         artifacts=ArtifactsSpec(source=spec["artifacts"]["source"], mirror=spec["artifacts"].get("mirror", "")),
@@ -159,3 +160,9 @@ def _backup(given: Mapping[str, Any]) -> BackupSpec:
         access_key=copy.deepcopy(given.get("accessKey", {})),
         secret_key=copy.deepcopy(given.get("secretKey", {})),
     )
+
+
+def _access(given: Mapping[str, Any]) -> AccessSpec:
+    entries = [each if isinstance(each, dict) else {"port": each, "protocol": "tcp"} for each in given.get("ports", ())]
+    ports = [OpenPort(port=each["port"], protocol=each["protocol"], sources=tuple(each.get("from", ()))) for each in entries]
+    return AccessSpec(ssh=tuple(given["ssh"]), api=tuple(given["api"]), ports=tuple(ports))

@@ -45,6 +45,8 @@ class Need:
     ldflags: str = "-s -w"  # Go linker flags
     packages: tuple[str, ...] = ()  # image from source: Debian packages whose programs it needs beside its own
     roles: tuple[str, ...] = ("control-plane", "worker")  # which nodes want it
+    architectures: tuple[str, ...] = ()  # those that it exists for; empty = all
+    earlier: tuple[str, ...] = ()  # versions that former releases of sloth had here: a lock that pins one keeps it
     system: str = "linux"  # `darwin` only for programs that run on this machine
     optional: bool = False  # only upstream has it; builds from source, and locks and mirrors that lack it, do without
 

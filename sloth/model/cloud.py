@@ -9,6 +9,7 @@ from typing import Any, Literal
 
 from sloth.model.node import Machine
 from sloth.model.secret import Secret
+from sloth.model.spec import OpenPort
 
 EMPTY: Mapping[str, Any] = MappingProxyType({})
 CLUSTER_TAG, NODE_TAG = "sloth:cluster", "sloth:node"
@@ -56,7 +57,7 @@ ANYWHERE = ("0.0.0.0/0", "::/0")
 class FirewallRule:
     """Incoming traffic that the firewall allows."""
 
-    name: str  # `mesh`, `icmp`, `ssh`, `api`: a part of a resource's name
+    name: str  # `mesh`, `icmp`, `ssh`, `api`, `tcp-443`: a part of a resource's name
     text: str  # for people
     protocol: str  # `udp`, `icmp`, `tcp`
     sources: tuple[str, ...]  # CIDRs; never empty
@@ -85,6 +86,7 @@ class CloudPlan:
     ssh_public_key: str = ""
     access_ssh: tuple[str, ...] = ()  # CIDRs that may reach port 22
     access_api: tuple[str, ...] = ()  # CIDRs that may reach port 6443
+    open_ports: tuple[OpenPort, ...] = ()  # `spec.access.ports`
     mesh_port: int = 51820  # UDP
     balance: tuple[str, ...] = ()  # names of the servers that an API load balancer shall serve; () = none
     labels: Mapping[str, str] = field(default_factory=lambda: EMPTY)  # `metadata.labels`, copied to every resource
@@ -116,7 +118,20 @@ class CloudPlan:
             FirewallRule(name="ssh", text="SSH", protocol="tcp", sources=self.access_ssh, port=22),
             FirewallRule(name="api", text="Kubernetes API", protocol="tcp", sources=self.access_api, port=6443),
         ]
-        return [rule for rule in rules if rule.sources]
+        return [*(rule for rule in rules if rule.sources), *self.port_rules()]
+
+    def port_rules(self) -> list[FirewallRule]:
+        """The part of `firewall_rules` that `spec.access.ports` adds."""
+        return [
+            FirewallRule(
+                name=f"{each.protocol}-{each.port}",
+                text=f"{each.protocol.upper()} port {each.port}",
+                protocol=each.protocol,
+                sources=each.sources or ANYWHERE,
+                port=each.port,
+            )
+            for each in self.open_ports
+        ]
 
     def internal_rules(self) -> list[FirewallRule]:
         """Allowed traffic from inside the network, if the cloud's firewall filters that too."""

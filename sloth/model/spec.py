@@ -136,11 +136,21 @@ class NetworkSpec:
 
 
 @dataclass(frozen=True, kw_only=True)
+class OpenPort:
+    """One entry of `spec.access.ports`."""
+
+    port: int
+    protocol: Literal["tcp", "udp"] = "tcp"
+    sources: tuple[str, ...] = ()  # CIDRs; empty = everybody
+
+
+@dataclass(frozen=True, kw_only=True)
 class AccessSpec:
     """`spec.access`: who may reach machines at clouds. CIDRs, or `auto` = this machine's public address."""
 
     ssh: tuple[str, ...] = ("auto",)
     api: tuple[str, ...] = ("auto",)
+    ports: tuple[OpenPort, ...] = ()
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -13,6 +13,7 @@ from sloth.node_setup.text import merged
 
 ROLE_LABEL = "node-role.kubernetes.io/control-plane"
 CONTROL_PLANE_TAINT = {"key": ROLE_LABEL, "effect": "NoSchedule"}
+NO_BALANCERS_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers"
 RESOLVER = "/run/sloth/resolv.conf"  # made by sloth-pod-dns: which resolver pods get for names outside the cluster
 
 
@@ -56,8 +57,12 @@ def taint_text(each: Mapping[str, str]) -> str:
 def taints(node: Node, cluster: Cluster) -> list[dict[str, str]]:
     """Taints of this node. Without workers, control-plane nodes accept ordinary pods too."""
     own = [taint(each) for each in node.taints]
-    workers = cluster.workers or any(pool.autoscale for pool in cluster.spec.pools)  # these come when a pod needs them
-    return [*own, dict(CONTROL_PLANE_TAINT)] if node.is_control_plane and workers else own
+    return [*own, dict(CONTROL_PLANE_TAINT)] if node.is_control_plane and has_workers(cluster) else own
+
+
+def has_workers(cluster: Cluster) -> bool:
+    """Those of an autoscaled pool count: they come when a pod needs them."""
+    return bool(cluster.workers) or any(pool.autoscale for pool in cluster.spec.pools)
 
 
 def labels(node: Node, *, role: bool = True) -> dict[str, str]:

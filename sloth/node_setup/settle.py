@@ -12,7 +12,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Ask, Do, Retry, Script, Step, Wait, run_steps
 from sloth.node_setup.admin import WHY, Admin
-from sloth.node_setup.nodes import CONTROL_PLANE_TAINT, labels, taint_text, taints
+from sloth.node_setup.nodes import CONTROL_PLANE_TAINT, NO_BALANCERS_LABEL, has_workers, labels, taint_text, taints
 from sloth.node_setup.restarted import until_reported
 
 # Kubernetes, "Create static Pods": a mirror pod is named after its manifest's pod and its node.
@@ -44,6 +44,7 @@ class Settling:
     dns: str = ""  # the deployment of DNS servers whose number sloth sets; "" = the distribution sets it
     role: bool = True  # sloth gives control-plane nodes their role label; false = the distribution does
     static_pods: bool = False  # control-plane components are static pods: those have come up at the end, too
+    excludes_control_plane: bool = False  # the distribution keeps load balancers away from control-plane nodes by a label
 
     def settle(self, cluster: Cluster) -> Script[None]:
         """Update labels, taints and DNS replicas; then wait until every node and service is ready."""
@@ -109,6 +110,12 @@ class Settling:
         ours = {each.partition(":")[2] for each in seen.owned | owned if each.startswith("taint:")} | {CONTROL_PLANE_TAINT["key"]}
         taint = sorted(wanted_taints - seen.taints)
         untaint = sorted(f"{each}-" for each in seen.taints - wanted_taints if _key(each) in ours and not _replaced(each, taint))
+        if self.excludes_control_plane and node.is_control_plane and NO_BALANCERS_LABEL not in wanted:
+            # It follows the taint: without workers, a load balancer has no other node. In between it is the user's.
+            if not has_workers(cluster):
+                gone |= {NO_BALANCERS_LABEL} & set(seen.labels)
+            elif taint_text(CONTROL_PLANE_TAINT) in taint and NO_BALANCERS_LABEL not in seen.labels:
+                label.append(f"{NO_BALANCERS_LABEL}=")
         found = {
             "label": sorted(label) + sorted(f"{key}-" for key in gone),
             "taint": taint + untaint,

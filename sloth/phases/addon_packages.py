@@ -1,14 +1,16 @@
-"""Phase: install the packages that addons need on hosts."""
+"""Phase: install the packages and files that addons need on hosts."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 from sloth.catalogue.choice import chosen
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, once
+from sloth.model.step import Do, Put, once
 from sloth.node_setup.host import host_packages
+from sloth.node_setup.inventory import note_steps
 from sloth.phases.stamp import digest, with_stamp
 
 _STAMP = "addons"
@@ -21,17 +23,27 @@ class AddonPackages:
     title: str = "Packages for addons"
 
     def run(self, cluster: Cluster) -> PhaseRun:
+        """Files are noted on existing hosts, so that `down` removes them. Packages stay."""
         hosts = [each.addon.host for each in chosen(cluster.spec, cluster.version) if each.addon.host]
         packages = {command: package for host in hosts for command, package in host["packages"].items()}
         units = [unit for host in hosts for unit in host.get("services", ())]
         starts = [
             Do(title=f"start {unit}", run=f"systemctl enable -q --now {unit}", hint=f"journalctl -u {unit}") for unit in units
         ]
+        files = [_put(file) for host in hosts for file in host.get("files", ())]
+        paths = [file.path for file in files]
         scripts = {}
         for node in cluster.nodes if hosts else ():
-            steps = [*host_packages(node, packages), *starts]
+            notes = note_steps(_STAMP, node, cluster, paths, ()) if files else []
+            steps = [*notes, *host_packages(node, packages), *files, *starts]
             if not cluster.fact(node.name).stamped(_STAMP, digest(steps)):
-                scripts[node.name] = once(with_stamp(_STAMP, steps, []))
+                scripts[node.name] = once(with_stamp(_STAMP, steps, paths))
         if scripts:
             yield Each(title="install packages for addons", scripts=scripts)
         return cluster
+
+
+def _put(file: Mapping[str, str]) -> Put:
+    unit = file.get("reload")
+    reload = f"! systemctl is-active -q {unit} || systemctl reload {unit}" if unit else ""
+    return Put(path=file["path"], content=file["content"], then=reload)

@@ -11,6 +11,7 @@ from sloth.model.node import Node
 from sloth.model.phase import Each, Phase, PhaseRun
 from sloth.model.step import Do, Script
 from sloth.node_setup.network import pod_cidr_steps
+from sloth.node_setup.nodes import has_workers
 from sloth.phases.server import kubectl_of, working_server
 from sloth.phases.stamp import digest, with_stamp
 
@@ -46,7 +47,8 @@ class ClusterServices:
 def wanted(cluster: Cluster) -> Do:
     """A step that changes nothing but contains everything that settling depends on: its digest is the stamp."""
     nodes = {node.name: [dict(node.labels), list(node.taints), *_known(node)] for node in cluster.nodes}
-    return Do(title="settled", run=f": {digest_text(json.dumps([cluster.version, nodes], sort_keys=True))}")
+    alone = [] if has_workers(cluster) else ["no workers"]  # control-plane nodes then take pods and load balancers
+    return Do(title="settled", run=f": {digest_text(json.dumps([cluster.version, nodes, *alone], sort_keys=True))}")
 
 
 def _known(node: Node) -> list[str]:

@@ -93,6 +93,7 @@ def plans(
         ssh_public_key=ssh_public_key,
         access_ssh=access.ssh,
         access_api=access.api,
+        open_ports=access.ports,
         mesh_port=spec.mesh.port,
         labels=spec.labels,
         ccm=cloud.name in providers_with(spec, BALANCERS),

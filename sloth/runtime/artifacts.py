@@ -91,7 +91,8 @@ def deliver(
     base = mirror if mirror.startswith(("http://", "https://")) else ""
     files = tuple(each for each in artifacts if each.kind == "file" and each.architecture == kinds[0])
     nodes = {kind: tuple(each for each in artifacts if each.kind != "file" and each.architecture == kind) for kind in kinds}
-    return Delivery(artifacts=nodes[kinds[0]], by_architecture=nodes, files=files, base=base, store=str(mirror_dir()))
+    most = max(nodes.values(), key=len)  # manifests name every image, also one that only some architectures have
+    return Delivery(artifacts=most, by_architecture=nodes, files=files, base=base, store=str(mirror_dir()))
 
 
 def mirror_dir() -> Path:
@@ -141,7 +142,7 @@ def fetch(
     try:
         exactly = version or version_of(spec)
         older = older or any(minor(other) < minor(exactly) for other in beside)
-        needs = _needs(loaded, exactly, older=older)
+        needs = _needs(loaded, exactly, older=older, update=update)
         artifacts = ensure_each(
             architectures,
             needs,
@@ -207,7 +208,10 @@ def _pin_addons(loaded: Loaded, version: str, artifacts: Sequence[Artifact]) -> 
 
     files = {(each.name, each.kind): each.file for each in artifacts}
     pins = {
-        each.name: {"version": each.release.version, "artifacts": [files[need.name, need.kind] for need in each.needs()]}
+        each.name: {
+            "version": each.release.version,
+            "artifacts": [file for need in each.needs() if (file := files.get((need.name, need.kind)))],
+        }
         for each in chosen(loaded.spec, version)
         if not each.spec.external
     }
@@ -240,7 +244,7 @@ def known(loaded: Loaded, version: str = "", arch: str = AMD64) -> tuple[Artifac
         return found
     needs = [
         need
-        for need in required_needs(needs, read_lock(lock_path(loaded)))
+        for need in required_needs(needs, read_lock(lock_path(loaded)), arch=arch)
         if not need.optional or spec.artifacts.source != "build"
     ]
     blank = [Artifact(name=n.name, version=n.version, kind=n.kind, sha256="", size=0, file="", roles=n.roles) for n in needs]
@@ -251,8 +255,9 @@ def known(loaded: Loaded, version: str = "", arch: str = AMD64) -> tuple[Artifac
     )
 
 
-def _needs(loaded: Loaded, version: str, *, older: bool = False) -> list[Need]:
+def _needs(loaded: Loaded, version: str, *, older: bool = False, update: Sequence[str] = ()) -> list[Need]:
     """All needs. Those of older clusters are included if the lock pins them."""
+    from sloth.artifacts.ensure import keep_pinned_version
     from sloth.artifacts.layout import Variant
     from sloth.artifacts.lock import read_lock
 
@@ -262,7 +267,11 @@ def _needs(loaded: Loaded, version: str, *, older: bool = False) -> list[Need]:
     pinned = lock and any(
         all(lock.pin(Variant(need=need, origin="upstream", arch=arch)) for need in more) for arch in ARCHITECTURES
     )
-    return [*_own_needs(loaded.spec, version), *(more if older or pinned else ())]
+    own = [
+        keep_pinned_version(need, read_lock(lock_path(loaded))) if need.earlier and not {need.name, "all"} & {*update} else need
+        for need in _own_needs(loaded.spec, version)
+    ]
+    return [*own, *(more if older or pinned else ())]
 
 
 def _own_needs(spec: ClusterSpec, version: str) -> list[Need]:

@@ -8,7 +8,7 @@ from typing import cast
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import CloudPlan, ServerPlan, Volume
 from sloth.model.secret import Secret
-from sloth.model.spec import ClusterSpec, PoolSpec, Role
+from sloth.model.spec import ClusterSpec, OpenPort, PoolSpec, Role
 
 NAMES = ("single", "ha", "pools", "private", "balanced")
 USER_DATA = "#cloud-config\nusers: [{name: sloth}]\n"
@@ -33,7 +33,9 @@ def whole(cloud: Cloud) -> CloudPlan:
     hidden = replace(server(cloud, "hidden", 1), public=not cloud.abilities.private)
     data = replace(server(cloud, "data", 1), volumes=disks if cloud.abilities.volumes else (), spot=cloud.abilities.spot)
     members = ("control-1", "control-2") if cloud.abilities.balancer else ()
-    return replace(balanced, servers=(*balanced.servers, hidden, data), private=cloud.abilities.private, balance=members)
+    ports = (OpenPort(port=443), OpenPort(port=3478, protocol="udp", sources=("198.51.100.0/24",)))
+    servers = (*balanced.servers, hidden, data)
+    return replace(balanced, servers=servers, private=cloud.abilities.private, balance=members, open_ports=ports)
 
 
 def spec(cloud: Cloud, plan: CloudPlan) -> ClusterSpec:

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from sloth.model.secret import Secret
-from sloth.model.spec import ClusterSpec
+from sloth.model.spec import ClusterSpec, OpenPort
 from sloth.pulumi.program import Answers, program
 from sloth.pulumi.settle import Word
 from sloth.pulumi.stack import camel
@@ -256,3 +256,23 @@ def test_every_cloud_says_how_a_server_is_switched_on(name):
     command = CLOUDS[name].power_on.format(id=Word("projects/p/zones/z/instances/shop-work-1"), region="r")
     assert "shop-work-1" in command
     assert "{" not in command
+
+
+@pytest.mark.parametrize("name", CLOUDS)
+def test_open_ports_change_only_the_firewall(name):
+    ports = (OpenPort(port=8443), OpenPort(port=3478, protocol="udp", sources=("203.0.113.0/24",)))
+    before = standard(name, "single").resources
+    after = graph(CLOUDS[name], replace(specs.plan(CLOUDS[name], "single"), open_ports=ports)).resources
+    changed = {key: made for key, made in after.items() if made != before.get(key)}
+    assert before.keys() <= after.keys()
+    assert all(re.search("(?i)firewall|sec(urity)?group", key.split(" ")[0]) for key in changed)
+    for key, made in changed.items():
+        kind = sdk.resource(key.split(" ")[0])
+        assert sdk.properties(kind.inputs, kind.required, _refs_unknown(made["inputs"]), key) == []
+    # A rule is a resource, or an item in a list of one.
+    inputs = [made["inputs"] for made in changed.values()]
+    lists = [value for each in inputs for field, value in each.items() if isinstance(value, list) and field != "allows"]
+    rules = [str(rule).lower() for rule in (*(item for each in lists for item in each if isinstance(item, dict)), *inputs)]
+    web, stun = (next(rule for rule in rules if port in rule and "v6'" not in rule) for port in ("8443", "3478"))
+    assert "'tcp'" in web and re.search(r"'0\.0\.0\.0", web)
+    assert "'udp'" in stun and "203.0.113.0" in stun and not re.search(r"'0\.0\.0\.0", stun)

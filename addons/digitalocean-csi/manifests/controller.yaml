@@ -28,6 +28,7 @@ spec:
           args:
             - --endpoint=unix:///csi/csi.sock
             - --token=$(DO_ACCESS_TOKEN)  # the driver has no other way
+            - --default-volumes-page-size=200  # fewer requests count against the token's rate limit
           envFrom: [{secretRef: {name: credentials}}]
           resources: {requests: {cpu: 10m, memory: 32Mi}}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
@@ -55,6 +56,7 @@ spec:
             - --leader-election-namespace=digitalocean-csi
             - --timeout=250s
             - --default-fstype=ext4
+            - --reconcile-sync=30m  # each time, it lists all volumes of the region
           resources: {requests: {cpu: 10m, memory: 32Mi}}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
           volumeMounts:

@@ -35,6 +35,16 @@ spec:
             - --providers.kubernetesIngressNGINX=${values.nginx}
             - --providers.kubernetesCRD=true
             - --providers.kubernetesGateway=true
+            # The address for the status. Of each provider's settings, only one is not empty.
+            - --providers.kubernetesIngress.ingressEndpoint.ip=${cluster.ingress.ip}
+            - --providers.kubernetesIngress.ingressEndpoint.hostname=${cluster.ingress.hostname}
+            - --providers.kubernetesIngress.ingressEndpoint.publishedService=${cluster.ingress.service}
+            - --providers.kubernetesIngressNGINX.publishStatusAddress=${cluster.ingress.ip}${cluster.ingress.hostname}
+            - --providers.kubernetesIngressNGINX.publishService=${cluster.ingress.service}
+            - --providers.kubernetesGateway.statusAddress.ip=${cluster.ingress.ip}
+            - --providers.kubernetesGateway.statusAddress.hostname=${cluster.ingress.hostname}
+            - --providers.kubernetesGateway.statusAddress.service.namespace=kube-system
+            - --providers.kubernetesGateway.statusAddress.service.name=traefik
             - --ping=true
             - --metrics.prometheus=true
             - --log.level=${values.logLevel}

@@ -10,6 +10,7 @@ from sloth.config.assemble import DEFAULT_PROVIDER
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.rules.pools import HOSTS_PROVIDER
+from sloth.config.tree import Path
 from sloth.contracts.cloud import Cloud
 from sloth.model.spec import PoolSpec
 
@@ -19,18 +20,37 @@ _BEATS = 5  # etcd does not start when fewer heartbeats fit into the election ti
 
 def access(context: RuleContext) -> Iterator[Finding]:
     """Entries of `spec.access` must be networks."""
-    for field, words in (("ssh", context.spec.access.ssh), ("api", context.spec.access.api)):
+    given = context.spec.access
+    lists: dict[Path, tuple[str, ...]] = {("ssh",): given.ssh, ("api",): given.api}
+    lists |= {("ports", index, "from"): each.sources for index, each in enumerate(given.ports)}
+    for path, words in lists.items():
         for index, word in enumerate(words):
             fault = _fault(word) if word != "auto" else ""
             if fault:
                 yield context.find(
                     "config/access-network",
-                    ("spec", "access", field, index),
+                    ("spec", "access", *path, index),
                     f"`{word}` is not a network",
                     fault,
                     rule="a CIDR whose bits after the prefix are zero, or `auto`",
                     value=word,
                 )
+
+
+def open_ports(context: RuleContext) -> Iterator[Finding]:
+    """Each port has one rule: clouds refuse a second one, or it would widen the first in silence."""
+    taken = {("tcp", 22): "access.ssh", ("tcp", 6443): "access.api", ("udp", context.spec.mesh.port): "mesh.port"}
+    for index, each in enumerate(context.spec.access.ports):
+        own = f"access.ports[{index}]"
+        if (owner := taken.setdefault((each.protocol, each.port), own)) != own:
+            summary = f"{each.protocol.upper()} port {each.port} is opened by spec.{owner} already"
+            yield context.find(
+                "config/duplicate",
+                ("spec", "access", "ports", index),
+                summary,
+                "remove this entry",
+                rule="one entry for each port",
+            )
 
 
 def _fault(word: str) -> str:
@@ -193,4 +213,4 @@ def etcd(context: RuleContext) -> Iterator[Finding]:
         )
 
 
-RULES: tuple[Rule, ...] = (access, spot, way_in, balancer, closed, name, etcd)
+RULES: tuple[Rule, ...] = (access, open_ports, spot, way_in, balancer, closed, name, etcd)

@@ -13,6 +13,11 @@ chart:
     chainingMode: portmap
   hubble:
     enabled: false
+  envoy:
+    prometheus:
+      enabled: false
   operator:
+    prometheus:
+      enabled: false
     replicas: 1
 patches: []

@@ -229,6 +229,7 @@ spec:
         args:
         - --endpoint=unix:///csi/csi.sock
         - --token=$(DO_ACCESS_TOKEN)
+        - --default-volumes-page-size=200
         envFrom:
         - secretRef:
             name: credentials
@@ -276,6 +277,7 @@ spec:
         - --leader-election-namespace=digitalocean-csi
         - --timeout=250s
         - --default-fstype=ext4
+        - --reconcile-sync=30m
         resources:
           requests:
             cpu: 10m

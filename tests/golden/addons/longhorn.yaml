@@ -1,6 +1,30 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
+  name: instance-manager-iscsi
+  namespace: longhorn-system
+  labels:
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: longhorn
+spec:
+  podSelector:
+    matchLabels:
+      longhorn.io/component: instance-manager
+  policyTypes:
+  - Ingress
+  ingress:
+  - from:
+    - ipBlock:
+        cidr: 0.0.0.0/0
+        except:
+        - 10.42.0.0/16
+    ports:
+    - protocol: TCP
+      port: 3260
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
   name: longhorn-ui-closed
   namespace: longhorn-system
   labels:

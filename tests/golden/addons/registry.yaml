@@ -79,7 +79,7 @@ spec:
       - operator: Exists
       containers:
       - name: proxy
-        image: docker.io/library/haproxy:3.0.8-alpine
+        image: docker.io/library/haproxy:3.0.26-alpine
         command:
         - haproxy
         - -W

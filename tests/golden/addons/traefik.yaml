@@ -152,6 +152,15 @@ spec:
         - --providers.kubernetesIngressNGINX=false
         - --providers.kubernetesCRD=true
         - --providers.kubernetesGateway=true
+        - --providers.kubernetesIngress.ingressEndpoint.ip=
+        - --providers.kubernetesIngress.ingressEndpoint.hostname=
+        - --providers.kubernetesIngress.ingressEndpoint.publishedService=
+        - --providers.kubernetesIngressNGINX.publishStatusAddress=
+        - --providers.kubernetesIngressNGINX.publishService=
+        - --providers.kubernetesGateway.statusAddress.ip=
+        - --providers.kubernetesGateway.statusAddress.hostname=
+        - --providers.kubernetesGateway.statusAddress.service.namespace=kube-system
+        - --providers.kubernetesGateway.statusAddress.service.name=traefik
         - --ping=true
         - --metrics.prometheus=true
         - --log.level=INFO

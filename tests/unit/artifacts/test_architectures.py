@@ -8,9 +8,10 @@ import pytest
 
 from sloth import registry
 from sloth.artifacts import oci
-from sloth.artifacts.ensure import ensure, ensure_each
+from sloth.artifacts.ensure import ensure, ensure_each, keep_pinned_version
 from sloth.artifacts.fetch import Http
 from sloth.artifacts.layout import Variant
+from sloth.artifacts.lock import read_lock
 from sloth.artifacts.registry_pull import pull
 from sloth.artifacts.upstream import Upstream
 from sloth.errors import ConfigError, MachinesError
@@ -79,3 +80,17 @@ def test_the_engine_on_a_mac_is_for_a_mac(monkeypatch, go, where):
     for system in ("linux", "darwin"):
         ensure([replace(TOOL, system=system)], source="build", arch="arm64", **where)
     assert [env["GOOS"] for _, _, env in go.calls("build")] == ["linux", "darwin"]
+
+
+def test_need_of_one_architecture_is_not_fetched_for_another(go, where, tmp_path):
+    needs = [TOOL, replace(TOOL, name="other", architectures=("amd64",))]
+    found = ensure_each(["amd64", "arm64"], needs, source="build", lock_path=tmp_path / "sloth.lock", **where)
+    assert [each.architecture for each in found if each.name == "other"] == ["amd64"]
+    assert read_lock(tmp_path / "sloth.lock").pin(Variant(need=needs[1], origin="source"))
+
+
+def test_lock_keeps_an_earlier_version(go, where, tmp_path):
+    newer = replace(TOOL, version="v9.9.9", earlier=(TOOL.version,))
+    assert keep_pinned_version(newer, read_lock(tmp_path / "sloth.lock")) == newer
+    ensure([TOOL], source="build", lock_path=tmp_path / "sloth.lock", **where)
+    assert keep_pinned_version(newer, read_lock(tmp_path / "sloth.lock")).version == TOOL.version

@@ -1,9 +1,11 @@
-"""Values that are well-formed but not what they seem: amounts in the wrong unit, one address in two spellings."""
+"""Values that can be written in several ways: amounts with their units, addresses, ports."""
 
 import pytest
 
+from sloth.clouds.access import access_of
 from sloth.config.load import load
 from sloth.errors import ConfigError
+from sloth.model.spec import OpenPort
 
 HEAD = "apiVersion: sloth.dev/v1\nkind: Cluster\nmetadata: {name: rack}\nspec:\n"
 POOL = "  pools: [{name: cp, role: control-plane, provider: ssh, hosts: [%s]}]\n"
@@ -36,3 +38,22 @@ def test_one_host_in_two_spellings_is_refused(pair):
     with pytest.raises(ConfigError) as refused:
         check(POOL % ", ".join(hosts))
     assert refused.value.code == "config/duplicate-address"
+
+
+def with_ports(ports):
+    return check(POOL % "{name: a, address: 192.0.2.1}" + f"  access: {{ports: {ports}}}\n").spec
+
+
+def test_port_is_a_number_or_a_map():
+    spec = with_ports("[80, {port: 443}, {port: 80, protocol: udp, from: [192.0.2.0/24]}]")
+    assert access_of(spec, lambda: "192.0.2.7/32").ports == (
+        OpenPort(port=80),
+        OpenPort(port=443),
+        OpenPort(port=80, protocol="udp", sources=("192.0.2.0/24",)),
+    )
+
+
+@pytest.mark.parametrize("ports", ["[80, {port: 80}]", "[22]", "[0]", "[http]", "[{port: 80, from: [192.0.2.7/24]}]", "[{}]"])
+def test_invalid_ports_are_refused(ports):
+    with pytest.raises(ConfigError):
+        with_ports(ports)

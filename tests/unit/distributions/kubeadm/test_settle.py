@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 
 from sloth.model.cluster import Cluster
 from sloth.model.step import Do
+from sloth.node_setup.nodes import NO_BALANCERS_LABEL
 
 from .clusters import KUBEADM, cluster
 from .run import run
@@ -97,6 +98,7 @@ def test_what_the_spec_gives_is_given_and_what_it_drops_is_taken_back(
     world.settle(second)
     for node in second.nodes:
         mine = {"node-role.kubernetes.io/control-plane": ""} if node.is_control_plane else {}
+        mine |= {NO_BALANCERS_LABEL: ""} if node.is_control_plane and workers else {}
         assert world.labels[node.name] == {"kubernetes.io/os": "linux", "sloth.dev/pool": node.lease.pool, **after, **mine}
         control = {"node-role.kubernetes.io/control-plane:NoSchedule"} if node.is_control_plane and workers else set()
         assert world.taints[node.name] == {"node.kubernetes.io/unreachable:NoExecute", *new} | control
@@ -139,3 +141,15 @@ def test_dns_servers_grow_with_the_cluster_and_are_never_taken_away() -> None:
     assert scaled(2, "1") == ["scale DNS to 2 replicas"]
     assert scaled(2, "2") == scaled(2, "7") == scaled(2, "") == []
     assert scaled(250, "2") == ["scale DNS to 4 replicas"]
+
+
+def test_load_balancers_use_the_control_plane_only_without_workers() -> None:
+    alone, with_worker = asked({}, (), workers=0), asked({}, ())
+    world = World(with_worker)
+    name = alone.nodes[0].name
+    world.labels[name][NO_BALANCERS_LABEL] = ""  # as kubeadm leaves it
+    for of, excluded in ((with_worker, True), (alone, False), (with_worker, True)):
+        world.settle(of)
+        assert (NO_BALANCERS_LABEL in world.labels[name]) is excluded
+    del world.labels[name][NO_BALANCERS_LABEL]  # by the user
+    assert world.settle(with_worker) == []
