@@ -4,12 +4,8 @@ from __future__ import annotations
 
 import gc
 import json
-import logging
 import os
-import re
 import shutil
-import sys
-import warnings
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -20,6 +16,7 @@ from sloth.contracts.cloud import Cloud
 from sloth.errors import Interrupted, MachinesError, StateError
 from sloth.files.folders import private
 from sloth.model.secret import Secret
+from sloth.pulumi.cleanup import Hush, ignore_log_errors
 from sloth.pulumi.command import Command
 from sloth.pulumi.events import Change, Emit, Progress, Report, name_of
 from sloth.pulumi.faults import translate
@@ -30,7 +27,6 @@ from sloth.pulumi.supervise import Pulse
 if TYPE_CHECKING:
     from pulumi.automation import Stack as _Stack
 
-_log = logging.getLogger(__name__)
 Program = Callable[[], Awaitable[None] | None]
 SCRATCH = "scratch"
 SCRATCH_KEY = Secret("scratch", known=False)  # nothing is kept there
@@ -103,7 +99,9 @@ class EngineStack:
         """Preview `up`. Changes nothing and creates no stack. Raises SlothError."""
         how = self._how()
         try:
-            return self._run("plan", lambda stack, take: stack.preview(program=program, on_event=take, **how), make=False)
+            return self._run(
+                "plan", lambda stack, take: stack.preview(program=ignore_log_errors(program), on_event=take, **how), make=False
+            )
         except _NoStack:
             return EngineStack(self.engine.scratch(), SCRATCH).of_nothing(program)
 
@@ -113,13 +111,17 @@ class EngineStack:
         Raises SlothError.
         """
         try:
-            return self._run("plan", lambda stack, take: stack.preview(program=program, on_event=take, **self._how()))
+            return self._run(
+                "plan", lambda stack, take: stack.preview(program=ignore_log_errors(program), on_event=take, **self._how())
+            )
         except StateError as error:
             if error.code == "engine/locked":
                 raise
             shutil.rmtree(self.engine.work, ignore_errors=True)
             private(Path(self.engine.backend.removeprefix("file://")))
-            return self._run("plan", lambda stack, take: stack.preview(program=program, on_event=take, **self._how()))
+            return self._run(
+                "plan", lambda stack, take: stack.preview(program=ignore_log_errors(program), on_event=take, **self._how())
+            )
 
     def up(self, program: Program, *, total: int = 0) -> Report:
         """Apply the program. `total`: number of changes in the plan; 0 = unknown.
@@ -129,7 +131,7 @@ class EngineStack:
         progress = Progress(self.engine.emit, self.name, total)
 
         def act(stack: _Stack, take: Callable[[Any], None]) -> None:
-            stack.up(program=program, on_event=_both(take, progress.take), **self._how())
+            stack.up(program=ignore_log_errors(program), on_event=_both(take, progress.take), **self._how())
 
         report = self._run("change", act)
         progress.end()
@@ -301,7 +303,7 @@ class EngineStack:
         from pulumi.automation.errors import CommandError
 
         report = Report()
-        _Hush.install()
+        Hush.install()
 
         def take(event: Any) -> None:
             self.engine.pulse.beat()
@@ -354,33 +356,6 @@ def prepare(engine: Engine) -> None:
     text = f"name: {engine.project}\ndescription: machines of one sloth cluster at {engine.cloud}\n"
     if not project.is_file() or project.read_text(encoding="utf-8") != text:
         project.write_text(text, encoding="utf-8")
-
-
-class _Hush:
-    """Suppresses warnings about the program's coroutine and event loop, which the SDK leaves behind after a failed operation.
-
-    Installed once, before the first operation; everything else is passed on.
-    """
-
-    _LITTER = re.compile(r"unclosed event loop|unclosed <socket\.socket .*family=1")
-    _NOISE = ("Error in event stream", "coroutine '.*' was never awaited")  # each failure is told by its own error
-
-    def __init__(self) -> None:
-        self._before = sys.unraisablehook
-
-    @classmethod
-    def install(cls) -> None:
-        if not isinstance(getattr(sys.unraisablehook, "__self__", None), cls):
-            sys.unraisablehook = cls()._hear
-        for text in cls._NOISE:
-            warnings.filterwarnings("ignore", text)
-
-    def _hear(self, what: Any) -> None:
-        code = getattr(what.object, "cr_code", None)
-        if (code and "/pulumi/" in code.co_filename) or self._LITTER.search(f"{what.object!r} {what.exc_value}"):
-            _log.debug("the engine's program was cut off: %s", what.exc_value)
-        else:
-            self._before(what)
 
 
 def _both(*takers: Callable[[Any], None]) -> Callable[[Any], None]:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import gc
 import json
+import logging
 import shutil
 import socket
 import subprocess
@@ -13,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import Interrupted
-from sloth.pulumi import holders, supervise
+from sloth.pulumi import holders, program, supervise
 from tests.clouds.adapter.world import PASSPHRASE, TOKEN, USER_DATA, aside, failing, until
 
 
@@ -88,6 +90,33 @@ def test_a_killed_engine_leaves_nothing_that_the_next_run_makes_again(world, nam
     assert error.exit == 12
     world.settled()
     no_server_twice(world)
+
+
+def test_program_of_killed_engine_does_not_fail_next_plan(world, monkeypatch, caplog):
+    """Its coroutines must end with it: the garbage collector would run their `finally` blocks inside another program."""
+    caplog.set_level(logging.CRITICAL, "grpc._server")  # a captured traceback would keep them alive
+
+    def kill_at_worker(name, created):
+        if created and name == "work-1":
+            world.kill()
+
+    world.on_create = kill_at_worker
+    failing(world.up)
+    world.settled()
+    wait_for_resources = program._settled
+
+    def collect_and_wait():
+        gc.collect()
+        return wait_for_resources()
+
+    monkeypatch.setattr(program, "_settled", collect_and_wait)
+    gc.disable()
+    try:
+        machines = world.machines()
+        changes = machines.preview(world.requests(machines), ())
+    finally:
+        gc.enable()
+    assert "work-1" in {change.node for change in changes}
 
 
 def test_an_engine_that_is_killed_while_it_deletes(world):
