@@ -87,7 +87,7 @@ def distribution(name: str, inputs: tuple[str, ...]) -> Suite:
 CHECKS = (
     ("ruff", "check", *CODE),
     ("ruff", "format", "--check", *CODE),
-    ("mypy", "sloth", "providers", "distributions", "addons"),
+    ("mypy", "sloth", "providers", "distributions", "addons", "tools"),
     ("lint-imports",),
 )
 PACKAGES = modules("packaging", "client_wheel flake imports release wheel")
