@@ -47,6 +47,7 @@ from sloth.runtime.artifacts import NEEDING, deliver, lock_path, pin_images, pin
 from sloth.runtime.cloud_engine import cloud_machines, forget_engine
 from sloth.runtime.kept_images import KeptImages
 from sloth.runtime.logins import login_for, make_key, make_seed
+from sloth.runtime.logs import rotate_logs
 from sloth.runtime.spec import data_root, state_of
 
 if TYPE_CHECKING:
@@ -55,7 +56,6 @@ if TYPE_CHECKING:
     from sloth.config.load import Loaded
     from sloth.contracts.state import StoredState
 
-LOGS_KEPT = 50  # of each cluster
 _PREPARING = ("up", "upgrade", "restore", "recover", "autoscaler")  # verbs that write the spec's settings to nodes
 
 _log = logging.getLogger(__name__)
@@ -261,7 +261,7 @@ def run_context(
         record = state.load() or Record(cluster=spec.name)
         distribution = registry.distribution(spec.kubernetes.distribution)
         refuse_changes(record, loaded.raw, distribution, verb)
-        log = LogFile(_log_path(data_root(options) / "logs" / spec.name, verb))
+        log = LogFile(rotate_logs(data_root(options), spec.name, verb, changes=lock))
         bus = stack.enter_context(Bus([log, *([] if quiet else options.user.make_listeners())]))
         if log.trouble:
             bus.emit(Event(kind="warning", title=log.trouble))
@@ -325,10 +325,3 @@ def _news(state: StoredState, journal: Path) -> list[str]:
 
     cut = find_interrupted_run(journal)
     return [text for text in (state.note, f"{cut.text()}; resuming" if cut else "") if text]
-
-
-def _log_path(folder: Path, verb: str) -> Path:
-    """Path of a new log; deletes the oldest logs beyond LOGS_KEPT."""
-    for old in sorted(folder.glob("*.log"))[: -LOGS_KEPT + 1]:
-        old.unlink(missing_ok=True)
-    return folder / f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{verb}.log"

@@ -14,9 +14,9 @@ from shlex import quote
 
 from sloth import __version__
 from sloth.phases.run_command import CommandResult
+from sloth.runtime.logs import find_recent_logs
 
 _SECTION = re.compile(r"^=== (\S+)\n(.*?)(?=^=== \S+\n|\Z)", re.MULTILINE | re.DOTALL)
-_LOGS = 5  # the newest ones of this machine
 
 
 def script(kubectl: str, lines: int) -> str:
@@ -37,10 +37,10 @@ def of_nodes(answers: Sequence[CommandResult]) -> Iterator[tuple[str, str]]:
 
 
 def of_this_machine(spec: str, root: Path, cluster: str) -> Iterator[tuple[str, str]]:
-    """Versions, spec, journal and logs."""
+    """Versions, spec, journal, and the newest log of each command."""
     yield "versions.txt", f"sloth {__version__}\nPython {sys.version}\n{platform.platform()}\n"
     yield "spec.yaml", spec
     journal = root / "clusters" / cluster / "journal.jsonl"
-    for path in [journal, *sorted((root / "logs" / cluster).glob("*.log"))[-_LOGS:]]:
+    for path in [journal, *find_recent_logs(root, cluster)]:
         if path.is_file():
             yield f"sloth/{path.name}", path.read_text("utf-8", "replace")[-1_000_000:]
