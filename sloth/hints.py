@@ -13,10 +13,12 @@ from collections.abc import Iterator
 from functools import cache
 
 from sloth.model import limits
+from sloth.model.commands import GROUPS
 from sloth.model.options import Options
 
-_GROUPS = "nodes|volumes|state|certs|backup|upgrade|providers|mirror|config|audit|tenants"
-_VERB = re.compile(rf"sloth (?!kube\b|init\b|doctor\b)(?:(?:{_GROUPS}) )?[a-z]+(?= |\Z)")
+_GROUP = "|".join(GROUPS)
+# The whole name of a command that takes the common options. A group without its verb takes none.
+_VERB = re.compile(rf"sloth (?:(?:{_GROUP}) |(?!(?:{_GROUP}|kube|init|doctor)\b))[a-z][a-z-]*(?= |\Z)")
 _NAMED = re.compile(r" (-f|--file|-c|--cluster|--context|--state) ")
 # What is typed on a node; the rest is typed here, or is a sentence.
 _PROGRAMS = "apt-get|cat|df|getent|ip|journalctl|k3s|kubeadm|ls|mount|nft|rke2|ss|sysctl|systemctl|tail|wg"
@@ -28,9 +30,9 @@ def with_options(hint: str, options: Options) -> str:
     if hint.startswith(f"sloth up {limits.OPTION} ") and _is_repeatable(options.command):
         return _with_factor(options.command, hint.rpartition(" ")[2])
     found = _VERB.match(hint)
-    if not found or _NAMED.search(f"{hint} "):
+    if not found:
         return hint
-    return " ".join([found[0], *_asked(options, hint)]) + hint[found.end() :]
+    return " ".join([found[0], *_missing_options(options, hint)]) + hint[found.end() :]
 
 
 def continue_command(options: Options) -> str:
@@ -88,19 +90,21 @@ def _program(called: str) -> str:
     return shlex.quote(called)
 
 
-def _asked(options: Options, hint: str) -> Iterator[str]:
-    """The options as typed. Environment variables still apply to the next command."""
-    for path in options.files:
-        yield from ("-f", shlex.quote(str(path)))
-    pairs = (
+def _missing_options(options: Options, hint: str) -> Iterator[str]:
+    """The options as typed, except those that the hint has. Environment variables still apply to the next command."""
+    own = hint.partition(" -- ")[0] + " "
+    selection = [
+        *(("-f", str(path), "") for path in options.files),
         ("--env", options.env, ""),
         ("--cluster", options.cluster, ""),
+    ]
+    for name, value, variable in (
+        *(() if _NAMED.search(own) else selection),
         ("--state-dir", str(options.state_dir or ""), "SLOTH_DATA_DIR"),
         ("--state", options.state, "SLOTH_STATE"),
-        (limits.OPTION, "" if f" {limits.OPTION} " in hint else options.timeout_factor, limits.VARIABLE),
-    )
-    for name, value, variable in pairs:
-        if value and value != os.environ.get(variable):
+        (limits.OPTION, options.timeout_factor, limits.VARIABLE),
+    ):
+        if value and value != os.environ.get(variable) and f" {name} " not in own:
             yield from (name, shlex.quote(value))
 
 

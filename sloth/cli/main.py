@@ -15,6 +15,7 @@ from sloth.cli.lazy_groups import add_group
 from sloth.cluster import down_command as down
 from sloth.cluster import plan_command as plan
 from sloth.cluster import up_command as up
+from sloth.model.commands import GROUPS
 from sloth.model.options import Options
 from sloth.operations.doctor import command as doctor
 from sloth.operations.export import command as export
@@ -24,25 +25,6 @@ from sloth.operations.power import command as power
 from sloth.operations.recover import command as recover
 from sloth.operations.state import unlock_command as unlock
 from sloth.runtime.run_command import configure_streams, output_lost
-
-# The command groups, in the order of `sloth --help`: where each is registered, and its line there.
-GROUPS = {
-    "addons": ("sloth.operations.addons.command", "Install, compare and remove software in the cluster: metrics and more."),
-    "tenants": ("sloth.operations.tenants.command", "Give teams namespaces of their own: quotas, roles, closed networks."),
-    "nodes": ("sloth.operations.nodes.command", "List, add, remove, replace, drain and reboot nodes."),
-    "volumes": ("sloth.operations.volumes.command", "List the volumes on the disks of nodes, and replace lost ones."),
-    "autoscaler": ("sloth.operations.autoscaler.command", "Add and remove workers for Kubernetes' cluster-autoscaler."),
-    "state": ("sloth.operations.state.command", "Manage cluster records: list, show, export, import, roll back."),
-    "certs": ("sloth.operations.certificates.command", "Check and rotate certificates and keys."),
-    "backup": ("sloth.operations.backup.command", "Create, verify and restore encrypted backups of the control plane."),
-    "upgrade": ("sloth.operations.upgrade.command", "Upgrade the cluster to a newer Kubernetes version."),
-    "providers": ("sloth.cli.providers", "Show the providers of machines: clouds, this machine, existing hosts."),
-    "images": ("sloth.operations.images.command", "Copy images of your own to the nodes, without a registry."),
-    "support": ("sloth.operations.support.command", "Collect logs and state for somebody who helps, encrypted."),
-    "mirror": ("sloth.operations.mirror.command", "Create and serve a mirror of the binaries and images that nodes need."),
-    "config": ("sloth.cli.config", "Show the cluster spec or its schema, or migrate the spec."),
-    "audit": ("sloth.operations.audit.command", "Show and verify the log of changes made with `sloth kube`."),
-}
 
 app = typer.Typer(
     name="sloth",

@@ -5,12 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from shlex import quote
 from typing import Any
 
 from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from sloth.hints import for_shell, with_options
 from sloth.model.options import Options
 from sloth.model.plan import SERVER, title_of
 from sloth.model.words import pluralize
@@ -40,11 +42,11 @@ class Row:
 
 def plan(data: dict[str, Any], options: Options) -> None:
     """Print a plan."""
-    show_plan(data, stdout(options), full=options.debug)
+    show_plan(data, stdout(options), full=options.debug, up=for_shell(with_options("sloth up", options)))
 
 
-def show_plan(data: dict[str, Any], console: Console, *, full: bool = False) -> None:
-    """Same on this console. `full` lists every step."""
+def show_plan(data: dict[str, Any], console: Console, *, full: bool = False, up: str = "sloth up") -> None:
+    """Same on this console. `full` lists every step; `up` is the command that applies a saved plan."""
     found = sections(data, full=full)
     if not found:
         console.print(f"{data['cluster']}: nothing to change")
@@ -57,7 +59,7 @@ def show_plan(data: dict[str, Any], console: Console, *, full: bool = False) -> 
         console.print(Text(f"data is lost: `sloth up` needs{flag}", style="bold red"), soft_wrap=True)
     if data.get("saved"):
         console.print(Text(f"saved in {data['saved']['file']}, {data['saved']['digest']}"), soft_wrap=True)
-        console.print(Text(f"next: sloth up {data['saved']['file']}{flag}"), soft_wrap=True)
+        console.print(Text(f"next: {up} {quote(data['saved']['file'])}{flag}"), soft_wrap=True)
 
 
 def needs_flag(data: dict[str, Any]) -> bool:

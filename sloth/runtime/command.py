@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import functools
 import inspect
+import re
 from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import replace
@@ -18,6 +19,7 @@ from typer._click.exceptions import UsageError
 from typer.core import TyperCommand
 
 from sloth.model import limits
+from sloth.model.commands import WITHOUT_CLUSTER_OPTION
 from sloth.model.options import Options, Outcome
 from sloth.model.words import printable
 from sloth.runtime.prompts import with_terminal
@@ -172,6 +174,17 @@ class Verb(TyperCommand):
         try:
             return super().parse_args(ctx, args)
         except UsageError as error:
-            if "unexpected extra argument" in error.message:
-                error.message += ". Name the cluster with --cluster NAME"
+            if extra := re.search(r"unexpected extra argument\S* \((\S+)\)\Z", error.message):
+                error.message += self._advise_on_extra(ctx, extra[1])
             raise
+
+    def _advise_on_extra(self, ctx: Any, word: str) -> str:
+        """Name the option for a single extra word, if that can only be meant to select the cluster."""
+        selected = any(ctx.params.get(name) for name in ("cluster", "files"))
+        if selected or any(parameter.param_type_name == "argument" for parameter in self.params):
+            return ""
+        if word.endswith((".yaml", ".yml")):
+            return f". Name the spec with --file {word}"
+        if f"{' '.join(_words_of(ctx))} ".startswith(tuple(f"{name} " for name in WITHOUT_CLUSTER_OPTION)):
+            return ""
+        return f". Name the cluster with --cluster {word}"

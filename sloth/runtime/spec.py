@@ -30,6 +30,13 @@ def load(options: Options) -> Loaded:
     from sloth.config.load import load as load_files
 
     loaded = load_files(spec_files(options), env=options.env or None)
+    if options.cluster not in ("", loaded.spec.name):
+        raise UsageError(
+            "usage/other-cluster",
+            f"--cluster names {options.cluster}, but this command works from the spec file, which is of {loaded.spec.name}",
+            where=str(loaded.files[0]),
+            hint=f"use --file with the spec of {options.cluster} in place of --cluster",
+        )
     for text in loaded.warnings:
         options.user.warn(text)
     return loaded

@@ -4,6 +4,7 @@ import ast
 import os
 import re
 import shlex
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -18,6 +19,7 @@ from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app
 from sloth.hints import on_node, with_cluster, with_options
 from sloth.model.options import Options
+from tools.release.manual import list_commands
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = (
@@ -123,10 +125,31 @@ PROD = Options(files=(Path("my spec.yaml"),), env="prod")
         ("sloth init > sloth.yaml", PROD, "sloth init > sloth.yaml"),
         ("put quotes around the value", PROD, "put quotes around the value"),
         ("sloth up", Options(), "sloth up"),
+        ("sloth backup --help", PROD, "sloth backup --help"),
+        ("sloth ssh n-1 -- tail -f log", Options(cluster="shop"), "sloth ssh --cluster shop n-1 -- tail -f log"),
+        ("sloth certs rotate --cluster a", replace(PROD, state="s3://b"), "sloth certs rotate --state s3://b --cluster a"),
     ],
 )
 def test_the_same_cluster_is_meant(hint, options, typed):
     assert with_options(hint, options) == typed
+
+
+COMMANDS = {
+    name: command for name, command in list_commands(get_command(app), "sloth") if name not in ("sloth init", "sloth doctor")
+}
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_options_follow_the_whole_name_of_every_command(name):
+    assert {"-f", "--cluster"} <= {option for parameter in COMMANDS[name].params for option in parameter.opts}
+    assert with_options(name, Options(files=(Path("prod.yaml"),))) == f"{name} -f prod.yaml"
+    assert with_options(f"{name} word", Options(cluster="shop")) == f"{name} --cluster shop word"
+
+
+def test_options_are_added_once():
+    options = replace(PROD, state_dir=Path("data"), timeout_factor="2")
+    once = with_options("sloth up", options)
+    assert with_options(once, options) == once
 
 
 def test_a_nodes_own_commands_are_typed_here():
