@@ -44,7 +44,7 @@ def open_shell(options: Options, name: str, command: list[str]) -> Outcome:
                 "usage/unknown-node",
                 f"{cluster.spec.name} has no running node `{name}`",
                 detail=f"running: {', '.join(names) or 'none'}",
-                hint="sloth nodes list",
+                hint="sloth start" if context.is_switched_off() else "sloth nodes list",
             )
         login = context.login(cluster.node(name))
         text = shlex.join(command) if len(command) > 1 else "".join(command)

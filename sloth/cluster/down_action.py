@@ -13,16 +13,20 @@ from sloth.cluster.summary import down_lines
 from sloth.cluster.summary_file import Page, write_summary
 from sloth.cluster.volume_loss import find_loss
 from sloth.contracts.cloud import Cloud
-from sloth.errors import ManyErrors, SlothError, UsageError
+from sloth.errors import Interrupted, ManyErrors, SlothError, UsageError
 from sloth.files.paths import cluster_dir
 from sloth.model.event import Event
 from sloth.model.options import Options, Outcome
 from sloth.model.secret import Secret
+from sloth.phases.clean import FindPackages
+from sloth.phases.looks import connect_phases
 from sloth.phases.survey import providers
 from sloth.runtime.confirmation import confirm_deletion
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.kubeconfig_remove import forget, remembered_files, remove_cluster
 from sloth.runtime.spec import data_root, known_spec
+
+_PACKAGES = "These packages, which sloth installed, will be removed from the hosts unless they are in use:"
 
 
 def take_down(
@@ -64,9 +68,8 @@ def _take_down(
         loss = find_loss(context, [lease.name for lease in context.record.leases] if going or existing else [])
         hosts = [f"the node on host {lease.name}" for lease in context.record.leases if not lease.ordinal and ask_for_hosts]
         if (going or hosts or loss.text or (backups and forget_backups)) and not yes:
-            confirm_deletion(
-                options.user, spec.name, [*going, *hosts], "\n".join(filter(None, [loss.text.rstrip(), *made.staying, backups]))
-            )
+            more = [loss.text.rstrip(), _describe_packages(context) if existing else "", *made.staying, backups]
+            confirm_deletion(options.user, spec.name, [*going, *hosts], "\n".join(filter(None, more)))
         elif loss.text:
             context.adapters.emit(Event(kind="warning", title=loss.text.rstrip()))
         kubeconfig = context.record.kubeconfig
@@ -80,6 +83,22 @@ def _take_down(
     data |= {"volumes": [volume.as_dict() for volume in loss.volumes]} if loss.volumes else {}
     data |= {"kubeconfigs": kubeconfigs} if kubeconfigs else {}
     return data, f"\n{backups}" if backups else ""
+
+
+def _describe_packages(context: RunContext) -> str:
+    """The packages that go from existing hosts; hosts with the same ones share a line."""
+    found: dict[str, list[str] | None] = {}
+    try:
+        context.attempt([*connect_phases(context.tools), FindPackages(found.update)], context.cluster(as_recorded=True))
+    except Interrupted:
+        raise
+    except (SlothError, ManyErrors):  # the deletion itself will report it
+        return f"{_PACKAGES} unknown"
+    hosts: dict[str, list[str]] = {}
+    for name, packages in found.items():
+        hosts.setdefault("unknown, no answer" if packages is None else " ".join(packages), []).append(name)
+    lines = [f"  {', '.join(names)}: {packages}" for packages, names in hosts.items() if packages]
+    return "\n".join([_PACKAGES, *lines]) if lines else ""
 
 
 def _clouds(context: RunContext) -> list[Cloud]:

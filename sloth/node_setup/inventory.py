@@ -11,7 +11,7 @@ from shlex import quote
 
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Do, Put, Step, Upload
+from sloth.model.step import Ask, Do, Put, Step, Upload
 from sloth.node_setup.text import HOSTING
 
 FOLDER = "/var/lib/sloth/inventory"
@@ -57,6 +57,16 @@ def note_steps(stage: str, node: Node, cluster: Cluster, paths: Iterable[str], s
 
 def written_paths(steps: Iterable[Step]) -> list[str]:
     return [step.path for step in steps if isinstance(step, (Put, Upload))]
+
+
+def ask_packages(node: Node, cluster: Cluster) -> Ask:
+    """Prints the packages that `undo_step` removes unless they are in use; nothing on a host of another cluster."""
+    is_ours = f"grep -qxF {quote(owner(node, cluster))} {FOLDER}/owner"
+    return Ask(
+        title="list the packages that sloth installed",
+        run=f"{is_ours} && sed -En 's/^(package|reinstalled) //p' {LIST}",
+        check=False,
+    )
 
 
 def undo_step() -> Do:

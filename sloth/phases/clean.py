@@ -19,7 +19,7 @@ from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord, UseLogin
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Ask, Script, run_step, run_steps
-from sloth.node_setup.inventory import UNINSTALL, undo_step
+from sloth.node_setup.inventory import UNINSTALL, ask_packages, undo_step
 from sloth.phases.host_use import is_ours, other_owner, use_question
 from sloth.phases.inventory import mesh_notes, mesh_stop, prepare_notes
 
@@ -38,6 +38,25 @@ class CleanHosts:
             scripts = {node.name: _clean(self.distribution, node, cluster) for node in group if node.machine.existing}
             yield from _report((yield Each(title=self.title, scripts=scripts)))
         return cluster
+
+
+@dataclass(frozen=True)
+class FindPackages:
+    """Pass the packages that `CleanHosts` would remove to `report`, by host; None for one that does not answer."""
+
+    report: Callable[[Mapping[str, list[str] | None]], None]
+    title: str = "Find packages on existing hosts"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        scripts = {node.name: _list_packages(node, cluster) for node in cluster.nodes if node.machine.existing}
+        answers = yield Each(title=self.title, scripts=scripts, gather=True)
+        self.report({name: None if isinstance(answer, Exception) else answer for name, answer in answers.items()})
+        return cluster
+
+
+def _list_packages(node: Node, cluster: Cluster) -> Script[list[str]]:
+    answer = yield from run_step(ask_packages(node, cluster))
+    return sorted(answer.out.split())
 
 
 def _clean(distribution: Distribution, node: Node, cluster: Cluster) -> Script[list[str]]:

@@ -19,7 +19,7 @@ from sloth.backup.record import record_after_delete
 from sloth.catalogue.choice import defaults
 from sloth.clouds.access import explain_firewall
 from sloth.contracts.cloud import Cloud
-from sloth.contracts.provider import Ends, Machines, MakesMachines, Provider
+from sloth.contracts.provider import Ends, Machines, MakesMachines, Provider, Stops
 from sloth.contracts.transport import Session, Transport
 from sloth.engine.adapters import Adapters
 from sloth.engine.rehearse import Rehearsal, wrap_for_rehearsal
@@ -57,6 +57,7 @@ if TYPE_CHECKING:
     from sloth.contracts.state import StoredState
 
 _PREPARING = ("up", "upgrade", "restore", "recover", "autoscaler")  # verbs that write the spec's settings to nodes
+_NOT_RUNNING = ("kubernetes/no-server", "kube/no-way", "usage/no-node", "usage/not-running")  # errors of a stopped cluster
 
 _log = logging.getLogger(__name__)
 
@@ -223,6 +224,15 @@ class RunContext:
         login = login_for(node, self.record, self.loaded.spec)
         return replace(login, host_keys=accepted_host_keys(self.record.node(node.name)) or login.host_keys)
 
+    def is_switched_off(self) -> bool:
+        """Whether all nodes are stopped and `sloth start` can start them. Asks only providers that this run has used."""
+        try:
+            stoppable = [machines for machines in self._made.values() if isinstance(machines, Stops)]
+            stopped = {machine.name for machines in stoppable for machine in machines.survey() if not machine.running}
+        except SlothError:
+            return False
+        return bool(self.record.leases) and all(lease.name in stopped for lease in self.record.leases)
+
     def end(self) -> None:
         """Stop all background work, and forget what providers have listed."""
         for machines in self._made.values():
@@ -295,15 +305,17 @@ def run_context(
             if not isinstance(error, (SlothError, ManyErrors)):
                 _log.error("%s ended with %s", verb, type(error).__name__, exc_info=error)
             for each in flat([error]):
-                _complete(each, record)
+                _complete(each, context)
             error.log_path = "" if log.trouble else str(log.path)  # type: ignore[union-attr]
             raise
 
 
-def _complete(error: SlothError, record: Record) -> None:
+def _complete(error: SlothError, context: RunContext) -> None:
     """Add what only the run knows to an error."""
-    explain_firewall(error, record)
-    error.hint = with_cluster(error.hint, record.cluster)
+    explain_firewall(error, context.record)
+    if error.code in _NOT_RUNNING and context.is_switched_off():
+        error.detail, error.hint = f"{context.record.cluster} is stopped", "sloth start"
+    error.hint = with_cluster(error.hint, context.record.cluster)
 
 
 def _read_references(loaded: Loaded, verb: str) -> None:

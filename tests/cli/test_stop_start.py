@@ -4,8 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.errors import MachinesError
+from sloth.errors import MachinesError, UsageError
 from sloth.model.plan import MachineRequest
+from sloth.runtime.api_access import ways_in
 
 
 @pytest.fixture
@@ -38,6 +39,19 @@ def test_stop_status_start(stoppable, sloth, envelope):
     code, document = envelope("start")
     assert code == 0 and document["data"]["started"] == document["data"]["nodes"] == ["cp-1", "work-1", "work-2"]
     assert "already running" in sloth("start").stdout
+
+
+def test_commands_that_need_a_stopped_cluster_say_start(stoppable, sloth, envelope):
+    lines = ["plan", "status --drift", "ssh cp-1", "nodes exec uptime", "nodes drain work-1", "nodes remove work-1 -y"]
+    lines += ["volumes list", "backup create", "images list"]
+    sloth("stop")
+    assert {line: envelope(*line.split())[1]["errors"][0]["hint"] for line in lines} == dict.fromkeys(lines, "sloth start")
+    with pytest.raises(UsageError) as caught:
+        ways_in(stoppable.options)  # of `sloth kube` and `sloth tenants`
+    assert caught.value.hint == "sloth start"
+    sloth("start")
+    stoppable.machines.stop("cp-1")
+    assert envelope("volumes", "list")[1]["errors"][0]["hint"] == "sloth status"
 
 
 def test_start_names_a_deleted_machine(stoppable, sloth, envelope):

@@ -8,7 +8,7 @@ from typing import Any
 
 from sloth.backup.record import summary
 from sloth.catalogue.ingress import has_ingress
-from sloth.contracts.provider import Exposes, Stops
+from sloth.contracts.provider import Exposes
 from sloth.health.etcd import leader, members
 from sloth.health.mesh import pairs
 from sloth.health.nodes import readiness
@@ -51,7 +51,7 @@ def _check(context: RunContext) -> tuple[dict[str, Any], Report]:
     tools = context.tools
     cluster = context.run(phases(tools), context.cluster(as_recorded=True))
     view = view_of(cluster, tools.distribution, time.time())
-    view = replace(view, switched_off=_is_switched_off(context, view))
+    view = replace(view, switched_off=not view.running and context.is_switched_off())
     report = assess(view, ())
     report = Report(
         findings=[
@@ -74,11 +74,6 @@ def _check(context: RunContext) -> tuple[dict[str, Any], Report]:
         "backup": summary(cluster.record, time.time()),
     }
     return data, report
-
-
-def _is_switched_off(context: RunContext, view: View) -> bool:
-    startable = (lease.name in view.stopped and isinstance(context.machines(lease.provider), Stops) for lease in view.leases)
-    return bool(view.leases) and all(startable)
 
 
 def _ingress(context: RunContext, spec: ClusterSpec) -> dict[str, str] | None:

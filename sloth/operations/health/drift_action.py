@@ -7,6 +7,7 @@ from typing import Any
 
 from sloth.errors import KubernetesError, ManyErrors
 from sloth.health.severity import Severity, worst
+from sloth.hints import with_options
 from sloth.model.drift import Drifted
 from sloth.model.options import Options, Outcome
 from sloth.operations.health.drift_flow import phases
@@ -19,6 +20,7 @@ def show_drift(options: Options) -> Outcome:
     with run_context(options, known_spec(options), "plan", rehearse=True) as context:
         found = find_drift(context)
         name, version = context.loaded.spec.name, context.cluster().version
+        hint = "sloth start" if any(each.unread for each in found) and context.is_switched_off() else "sloth health"
     severity = worst([Severity.HEALTHY, *(Severity.UNKNOWN if each.unread else Severity.WARNING for each in found)])
     data = {
         "cluster": name,
@@ -26,7 +28,13 @@ def show_drift(options: Options) -> Outcome:
         "severity": severity.word,
         "drift": [asdict(each) for each in found],
     }
-    return Outcome("Drift", data=data, show=lambda chosen: _show(data, chosen), exit=severity.exit, failure=_failure(found))
+    return Outcome(
+        "Drift",
+        data=data,
+        show=lambda chosen: _show(data, chosen),
+        exit=severity.exit,
+        failure=_failure(found, with_options(hint, options)),
+    )
 
 
 def find_drift(context: RunContext) -> list[Drifted]:
@@ -47,14 +55,12 @@ def find_drift(context: RunContext) -> list[Drifted]:
     return [*machines, *found]
 
 
-def _failure(found: list[Drifted]) -> Any:
+def _failure(found: list[Drifted], hint: str) -> Any:
     """Failures are parts that could not be compared; drift itself is a result."""
     errors = []
     for each in found:
         if each.unread:
-            error = KubernetesError(
-                "health/unknown", f"{each.layer} {each.node}: {each.what}", where=each.node, hint="sloth health"
-            )
+            error = KubernetesError("health/unknown", f"{each.layer} {each.node}: {each.what}", where=each.node, hint=hint)
             error.exit = Severity.UNKNOWN.exit
             errors.append(error)
     return errors[0] if len(errors) == 1 else ManyErrors("not everything could be compared", errors) if errors else None

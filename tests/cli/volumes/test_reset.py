@@ -42,6 +42,19 @@ def test_lost_claim_is_critical_and_its_hint_clears_it(storage, sloth, envelope,
     assert (storage.names("pv"), storage.names("pods"), findings(envelope)) == ([], ["other"], [])
 
 
+@pytest.mark.parametrize(("node", "evidence"), [("work-1", "orders on work-1 is gone"), ("work-9", "its node work-9 is gone")])
+def test_list_marks_lost_volumes(storage, sloth, envelope, node, evidence):
+    storage.local("intact", "work-2")
+    storage.local("orders", node)
+    (storage.folder / "orders").rmdir()
+    rows = envelope("volumes", "list")[1]["data"]["volumes"]
+    assert {row["claim"]: row["lost"] for row in rows} == {"default/intact": False, "default/orders": True}
+    lines = sloth("volumes", "list").stdout.splitlines()
+    (lost,) = [line for line in lines if line.startswith("LOST: ")]
+    assert "default/orders" in lost and lost.endswith(evidence)
+    assert lines[-1] == "next: sloth volumes reset default/orders"
+
+
 def test_retained_volume_is_a_warning(storage, sloth, envelope):
     storage.local("old", "work-9", phase="Released", policy="Retain")
     ((severity, _, hint),) = findings(envelope)
