@@ -108,7 +108,7 @@ def test_every_verb_has_help_and_the_shared_options(sloth, words):
 def test_a_group_alone_shows_its_verbs(sloth, words):
     done = sloth(*words)
     assert done.exit_code in (0, 2)
-    assert "Commands" in done.output
+    assert ("Commands" if words else "Daily use") in done.output
 
 
 def test_the_version_is_told(sloth):
