@@ -62,6 +62,17 @@ def test_a_merge_key(demo, place):
     demo.follow("config/merge-key")
 
 
+def test_masked_password(demo, place):
+    spec = (place / SPEC).read_text()
+    (place / "chart").mkdir()
+    (place / SPEC).write_text(
+        spec.replace("spec:\n", "spec:\n  addons: [{name: shop, path: chart, values: {password: '***'}}]\n")
+    )
+    demo.fails("sloth validate", "config/masked-value")
+    (place / SPEC).write_text(spec)
+    demo.follow("config/masked-value")
+
+
 def test_a_value_that_breaks_a_rule(demo, monkeypatch):
     pool = {"type": "object", "properties": {"disk": {}, "spot": {}}, "not": {"required": ["disk", "spot"]}}
     monkeypatch.setattr(ToyProvider, "options_schema", lambda _: {"provider": {"type": "object", "properties": {}}, "pool": pool})

@@ -11,6 +11,7 @@ from sloth.kube.streams import pod_requests
 from sloth.kube.streams.copying import split
 from sloth.kube.streams.listener import Mapping, mapping
 from sloth.kube.wire import Answer
+from sloth.kube.workloads.listing import default_container
 from tests.kube.played import Played
 
 
@@ -103,11 +104,11 @@ def test_selectors_in_words(rule, words):
 
 def test_the_container_that_is_meant():
     item = {"metadata": {}, "spec": {"containers": [{"name": "a"}, {"name": "b"}]}}
-    assert pod_requests.default_container(item) == "a"
+    assert default_container(item) == "a"
     item["metadata"]["annotations"] = {"kubectl.kubernetes.io/default-container": "b"}
-    assert pod_requests.default_container(item) == "b"
+    assert default_container(item) == "b"
     item["metadata"]["annotations"] = {"kubectl.kubernetes.io/default-container": "gone"}
-    assert pod_requests.default_container(item) == "a"
+    assert default_container(item) == "a"
 
 
 def test_ports_by_number_by_name_and_behind_a_service():
