@@ -25,7 +25,7 @@ from sloth.files.go_yaml import NotReadable, decoded, documents
 from sloth.model.artifact import Need
 
 _OCI = "oci://"
-_CHART_LAYER = "application/vnd.cncf.helm.chart.content.v1.tar+gzip"  # helm.sh/docs/topics/registries
+CHART_LAYER = "application/vnd.cncf.helm.chart.content.v1.tar+gzip"  # helm.sh/docs/topics/registries
 _LIMIT = 100 << 20  # bytes of a download, and of an unpacked chart
 
 
@@ -77,7 +77,7 @@ def _download(url: str, variant: Variant, store: Store, http: Http, registries: 
         if not url.startswith(_OCI):
             return http.read(url, limit=_LIMIT)
         with store.scratch() as folder:
-            pull_layer(url.removeprefix(_OCI), _CHART_LAYER, folder / "chart", http=http, registries=registries)
+            pull_layer(url.removeprefix(_OCI), CHART_LAYER, folder / "chart", http=http, registries=registries)
             return (folder / "chart").read_bytes()
     except Refused as error:
         raise _unavailable("artifacts/not-upstream", url, variant, str(error)) from None

@@ -5,12 +5,14 @@ from __future__ import annotations
 import hashlib
 import json
 import re
+import shutil
 import tarfile
 import tempfile
+import zlib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import Any
 from urllib.parse import urljoin
 
@@ -22,6 +24,8 @@ from sloth.errors import MachinesError
 _INDEXES = (oci.INDEX, "application/vnd.docker.distribution.manifest.list.v2+json")
 _MANIFESTS = (oci.MANIFEST, "application/vnd.docker.distribution.manifest.v2+json")
 _NEXT = re.compile(r'<([^>]+)>\s*;\s*rel="?next')
+_TITLE = "org.opencontainers.image.title"  # `oras push` makes each file a layer, and notes its name so
+_NO_FILES = ("application/vnd.oci.empty.v1+json", "application/vnd.cncf.helm.chart.provenance.v1.prov")
 _PAGES = 500  # of tags; some registries send 100 on each
 
 
@@ -31,16 +35,17 @@ class Name:
 
     host: str
     repository: str
-    tag: str
+    tag: str  # or the digest, if the reference has one
 
 
 def parse(ref: str) -> Name:
-    """Parse a reference such as `registry.k8s.io/coredns/coredns:v1`. Raises ValueError without a host or tag."""
-    host, slash, rest = ref.partition("/")
-    repository, colon, tag = rest.rpartition(":")
-    if not slash or not colon or not repository or not ("." in host or ":" in host or host == "localhost"):
+    """Parse a reference such as `registry.k8s.io/coredns/coredns:v1`, also with `@DIGEST`. Raises ValueError."""
+    name, _, digest = ref.partition("@")
+    host, slash, rest = name.partition("/")
+    repository, _, tag = rest.partition(":")
+    if not slash or not (tag or digest) or not repository or not ("." in host or ":" in host or host == "localhost"):
         raise ValueError(f"{ref!r} must be HOST/NAME:TAG")
-    return Name(host=host, repository=repository, tag=tag)
+    return Name(host=host, repository=repository, tag=digest or tag)
 
 
 def pull(
@@ -71,9 +76,18 @@ def _from_first(ref: str, http: Http, registries: Registries | None, work: Calla
     return work(_Pull(ref, own_endpoint(host, http), registries))
 
 
-def pull_folder(ref: str, target: Path, *, http: Http) -> None:
-    """Unpack an artifact whose layers are archives of files, as Flux and `oras` push them. Raises Refused or MachinesError."""
-    _direct(ref, http).unpack(target)
+def pull_folder(ref: str, target: Path, *, http: Http, registries: Registries | None = None) -> None:
+    """Unpack an artifact of files or archives, as Flux and `oras` push them. Raises Refused or MachinesError."""
+    _from_first(ref, http, registries, lambda source: source.unpack(target))
+
+
+def unpack_archive(archive: Path, target: Path, ref: str) -> None:
+    """Nothing outside of the folder, no devices. Raises MachinesError."""
+    try:
+        with tarfile.open(archive) as files:
+            files.extractall(target, filter="data")
+    except (tarfile.TarError, EOFError, zlib.error) as error:
+        raise _damaged(ref, archive.name, f"not an archive of files: {error}") from None
 
 
 def pull_layer(ref: str, media_type: str, target: Path, *, http: Http, registries: Registries | None = None) -> None:
@@ -111,18 +125,24 @@ class _Pull:
             oci.write_archive(target, self.ref, config=config, layers=layers, manifest=raw)
 
     def unpack(self, target: Path) -> None:
+        shutil.rmtree(target, ignore_errors=True)  # what a mirror has delivered before it failed
         target.mkdir()
         manifest = self._manifest(parse(self.ref).tag)
         if "layers" not in manifest:
             raise self._damaged(parse(self.ref).tag, "this is an index of images")
         for number, layer in enumerate(manifest["layers"]):
+            if layer.get("mediaType") in _NO_FILES:
+                continue
             path = target.with_name(f"{target.name}-{number}")
             self._blob(layer, path)
-            try:
-                with tarfile.open(path) as archive:
-                    archive.extractall(target, filter="data")  # nothing outside of the folder, no devices
-            except tarfile.TarError as error:
-                raise self._damaged(str(layer["digest"]), f"not an archive of files: {error}") from None
+            title = PurePosixPath((layer.get("annotations") or {}).get(_TITLE, ""))
+            if not title.name or tarfile.is_tarfile(path):
+                unpack_archive(path, target, self.ref)
+            elif title.is_absolute() or not (target / title).resolve().is_relative_to(target.resolve()):
+                raise self._damaged(str(layer["digest"]), f"the file {title} is outside of the artifact")
+            else:
+                (target / title).parent.mkdir(parents=True, exist_ok=True)
+                path.replace(target / title)
 
     def write_layer(self, media_type: str, target: Path) -> None:
         tag = parse(self.ref).tag
@@ -192,12 +212,16 @@ class _Pull:
             return request(self.token)
 
     def _damaged(self, what: str, why: str = "wrong digest") -> MachinesError:
-        return MachinesError(
-            "artifacts/image-damaged",
-            f"the registry sent damaged data for {self.ref}: {what}",
-            detail=why,
-            hint="run the command again; if the error persists, do not trust that registry",
-        )
+        return _damaged(self.ref, what, why)
+
+
+def _damaged(ref: str, what: str, why: str) -> MachinesError:
+    return MachinesError(
+        "artifacts/image-damaged",
+        f"the registry sent damaged data for {ref}: {what}",
+        detail=why,
+        hint="run the command again; if the error persists, do not trust that registry",
+    )
 
 
 def _choose(ref: str, index: Mapping[str, Any], arch: str) -> str:

@@ -3,22 +3,22 @@
 from __future__ import annotations
 
 import json
-import shutil
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from sloth.catalogue.apply_set import SPACE
 from sloth.catalogue.autoscaler import allow_eviction, connection
 from sloth.catalogue.clouds import cloud_facts, with_one_default
-from sloth.catalogue.folder import STAGES, Addon, Release, addon, addon_of, catalogue
+from sloth.catalogue.folder import CNI, STAGES, UNVERSIONED, Addon, Release, addon, addon_of, catalogue
 from sloth.catalogue.ingress import ingress_facts
-from sloth.catalogue.live import SPACE, Installation
+from sloth.catalogue.installation import ExternalInstallation, Installation, has_written_secrets
 from sloth.catalogue.own_images import find_own_images
 from sloth.catalogue.render import Scope, filled, in_namespace, labelled, render, restarting, scope_of, with_images
+from sloth.catalogue.source import Fetcher
 from sloth.contracts.secret_ref import resolve
-from sloth.errors import KubernetesError
 from sloth.mesh.wireguard import DEFAULT_MTU
 from sloth.model.artifact import Delivery, Need
 from sloth.model.cluster import Cluster
@@ -29,10 +29,13 @@ from sloth.model.spec import AddonSpec, ClusterSpec
 if TYPE_CHECKING:
     from sloth.kube import Client
 
-RenderExternal: TypeAlias = "Callable[[AddonSpec, Client], Sequence[dict[str, Any]]]"
-"""Gives the objects of an addon that is not in the catalogue, for one cluster."""
 Chart: TypeAlias = Callable[[AddonSpec], Sequence[dict[str, Any]]]
+Reveal: TypeAlias = Callable[[Mapping[str, Any]], str]
 BUILT_IN = frozenset({"network", "dns"})  # capabilities of every cluster
+
+
+def _reveal(reference: Mapping[str, Any]) -> str:
+    return resolve(reference).reveal()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,7 +54,7 @@ class Chosen:
     @property
     def title(self) -> str:
         """Name and version."""
-        return f"{self.addon.name} {self.release.version}"
+        return self.name if self.release.version == UNVERSIONED else f"{self.name} {self.release.version}"
 
     def needs(self) -> list[Need]:
         return self.addon.needs(self.release)
@@ -62,17 +65,17 @@ class Chosen:
         return replace(self, spec=with_one_default(self.spec, cluster.spec), cluster=known)
 
     def objects(
-        self, delivery: Delivery, *, key: str = "", secrets: bool = False, chart: Chart | None = None
+        self, delivery: Delivery, *, key: str = "", secrets: bool = False, chart: Chart | None = None, reveal: Reveal = _reveal
     ) -> list[dict[str, Any]]:
         """Its Kubernetes objects. `delivery` has the images as they are on the nodes, and upstream's files.
 
-        `secrets`: resolve references to secrets, else they are `***`. `key`: for digests of them. `chart` renders upstream's
+        `secrets`: `reveal` references to secrets, else they are `***`. `key`: for digests of them. `chart` renders upstream's
         chart; without it, its objects are left out. Raises ConfigError, CredentialsError.
         """
         from sloth.catalogue.patches import patched  # loads sloth.kube, which `sloth validate` does without
 
         images = {each.name: each.ref for each in delivery.artifacts if each.kind == "image"}
-        hidden = {name: self._secret(name, reveal=secrets) for name in self.addon.secrets()}
+        hidden = {name: self._secret(name, reveal if secrets else lambda _: MASK) for name in self.addon.secrets()}
         cluster = {**cloud_facts(self.spec), **self.cluster, **connection(self.spec, key if secrets else "")}
         scope = scope_of(self.addon, self.release, {**self.spec.values, **hidden}, images, cluster)
         upstream = _unique(item for file in self._files(delivery) for item in self._upstream(file, scope, chart))
@@ -84,30 +87,41 @@ class Chosen:
         whole = bool(upstream and chart) or not self.addon.files
         return restarting(patched(found, replace(self.spec, patches=patches), whole=whole), key)
 
-    def installation(self, delivery: Delivery, key: str, render_external: RenderExternal) -> Installation:
+    def installation(self, delivery: Delivery, key: str, fetcher: Fetcher) -> Installation | ExternalInstallation:
         """For a cluster. Secrets, charts and repositories are read when it is installed or compared."""
+        version = self.release.version
+        if self.spec.external:
+            return ExternalInstallation(spec=self.spec, version=version, fetcher=fetcher, key=key)
+        customized = bool(self.spec.values.get("chart"))
 
         @cache
         def objects(client: Client) -> Sequence[dict[str, Any]]:
-            from sloth.catalogue.patches import patched  # loads sloth.kube, which `sloth validate` does without
+            def chart(spec: AddonSpec) -> Sequence[dict[str, Any]]:
+                from sloth.catalogue.upstream_chart import render_upstream  # no default addon has a chart
 
-            if not self.spec.external:
-                return self.objects(delivery, key=key, secrets=True, chart=lambda addon_spec: render_external(addon_spec, client))
-            own = [labelled(item, self.name) for item in render_external(self.spec, client)]
-            return restarting(patched(own, self.spec), key)
+                return render_upstream(spec, fetcher=fetcher, client=client, customized=customized)
+
+            return self.objects(delivery, key=key, secrets=True, chart=chart, reveal=fetcher.secret)
 
         return Installation(
-            name=self.name, objects=objects, version=self.release.version, probes=[*map(self.addon.probe, self.addon.ready)]
+            name=self.name,
+            objects=objects,
+            version=version,
+            probes=[*map(self.addon.probe, self.addon.ready)],
+            key="" if customized else key,
+            confidential=any(map(self.spec.values.get, self.addon.secrets())) or has_written_secrets(self.spec),
         )
 
-    def _secret(self, name: str, *, reveal: bool) -> str:
-        ref = self.spec.values.get(name)
-        if not ref:
-            return ""
-        return resolve(ref).reveal() if reveal else MASK
+    def has_files(self, delivery: Delivery) -> bool:
+        """Whether this machine has upstream's files. A comparison without them would take their objects for deleted."""
+        return {file["name"] for file in self.addon.files} <= {each.name for each in delivery.files if each.file}
+
+    def _secret(self, name: str, reveal: Reveal) -> str:
+        reference = self.spec.values.get(name)
+        return reveal(reference) if reference else ""
 
     def _files(self, delivery: Delivery) -> list[Any]:
-        """Content of upstream's files. None where this machine does not have them: a comparison then leaves them out."""
+        """Content of upstream's files. None where this machine does not have them."""
         names = {file["name"] for file in self.addon.files}
         found = [Path(delivery.store, each.file) for each in delivery.files if each.name in names and each.file]
         return [json.loads(path.read_text(encoding="utf-8")) for path in found]
@@ -194,8 +208,8 @@ def defaults(distribution: str) -> tuple[str, ...]:
 
 
 def in_order(found: Sequence[Chosen]) -> list[Chosen]:
-    """By stage, and within a stage what others require first."""
-    left = sorted(found, key=lambda each: (STAGES.index(each.addon.stage), each.name))
+    """By stage, and within a stage what others require first. Other software comes last, in the order of the spec."""
+    left = sorted(found, key=_turn)
     ordered: list[Chosen] = []
     while left:
         coming = {capability for each in left for capability in each.addon.provides}
@@ -203,6 +217,11 @@ def in_order(found: Sequence[Chosen]) -> list[Chosen]:
         ordered.append(ready)
         left.remove(ready)
     return ordered
+
+
+def _turn(each: Chosen) -> tuple[int, bool, str]:
+    last = each.spec.external and each.name != CNI
+    return STAGES.index(each.addon.stage), last, "" if last else each.name
 
 
 def waves(ordered: Iterable[Chosen]) -> list[list[Chosen]]:
@@ -221,12 +240,6 @@ def missing(each: Addon, others: Collection[Addon]) -> list[str]:
     return [capability for capability in each.requires if capability not in there]
 
 
-def require_helm(wanted: Iterable[Chosen]) -> None:
-    """For a new cluster, before machines are paid for. Raises KubernetesError."""
-    names = [each.name for each in wanted if each.addon.chart or each.spec.chart]
-    if names and not shutil.which("helm"):
-        raise KubernetesError(
-            "kube/no-tool",
-            f"helm is not installed, but it renders {', '.join(names)}",
-            hint="install it from https://helm.sh, then run `sloth up`",
-        )
+def uses_helm(wanted: Iterable[Chosen]) -> bool:
+    """Whether the spec alone says that one of these is a chart."""
+    return any(each.addon.chart or each.spec.chart for each in wanted)

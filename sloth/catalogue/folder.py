@@ -15,6 +15,7 @@ from sloth.model.spec import AddonSpec, ClusterSpec
 
 STAGES = ("network", "cloud", "storage", "platform", "apps")  # installed in this order, removed in the other one
 CNI = "cni"  # the capability of a pod network, and the name of an external one
+UNVERSIONED = "folder"  # in place of the version of an external addon that has none
 SOURCE = "source"  # folder next to the addons: Go modules that build their images
 
 
@@ -159,7 +160,7 @@ def addon_of(addon_spec: AddonSpec) -> Addon:
     """The addon of an entry in the spec; an external one has no more than a name and a version."""
     if not addon_spec.external:
         return addon(addon_spec.name)
-    release = Release(version=addon_spec.version or addon_spec.ref or "folder", kubernetes=("1.0", "1.999"))
+    release = Release(version=addon_spec.version or addon_spec.ref or UNVERSIONED, kubernetes=("1.0", "1.999"))
     found = Addon(name=addon_spec.name, summary="From the spec", folder=Path(), stage="apps", releases=(release,))
     return replace(found, stage="network", provides=(CNI,)) if addon_spec.name == CNI else found
 

@@ -2,10 +2,21 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.live import INSISTING, SPACE, Say, await_ready, set_name
+from sloth.catalogue import live
+from sloth.catalogue.apply_set import SPACE, set_name
+from sloth.catalogue.folder import in_catalogue
+from sloth.catalogue.hooks import run_hooks
+from sloth.catalogue.readiness import await_ready
+from sloth.catalogue.releases import Releases
+from sloth.catalogue.source import Say
 from sloth.errors import UsageError
+from sloth.kube.applying.history import chosen_one, objects
+from sloth.kube.applying.inventory import Entry
+from sloth.kube.applying.plan import ApplySet
+from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -25,19 +36,31 @@ def previous(name: str, installed: str, client: Client, _say: Say) -> dict[str, 
     return {"number": found.number, "version": found.note.why or installed, "when": found.note.when}
 
 
-def go_back(name: str, version: str, number: int, seal: Seal, client: Client, _say: Say) -> bool:
+def go_back(name: str, version: str, number: int, client: Client, say: Say, *, seal: Seal, key: str) -> bool:
     """Apply that state again and wait until it is ready. Definitions of custom kinds stay: their objects need them.
 
-    Raises KubernetesError, ApiError.
+    A chart gets a new revision that repeats the one of that time, with its rollback hooks. Raises KubernetesError, ApiError.
     """
-    from dataclasses import replace
-
-    from sloth.kube.applying.history import chosen_one, objects
-    from sloth.kube.applying.plan import ApplySet
-
     chosen = ApplySet(set_name(name), SPACE)
-    kept = chosen_one(client.manifests.history(chosen.name, SPACE), chosen, number)
+    history = client.manifests.history(chosen.name, SPACE)
+    kept = chosen_one(history, chosen, number)
     wanted = [each for each in objects(kept, chosen, seal) if each.object["kind"] != "CustomResourceDefinition"]
-    plan = client.manifests.plan(*wanted, set_name=chosen.name, namespace=SPACE, prune=True, force=True)
-    await_ready(client.manifests.apply(replace(plan, why=version), seal=seal), INSISTING, client)
+
+    def apply() -> list[Entry]:
+        plan = client.manifests.plan(*wanted, set_name=chosen.name, namespace=SPACE, prune=True, force=True)
+        return client.manifests.apply(replace(plan, why=version), seal=seal)
+
+    releases = Releases(name, key, client)
+    stored = [] if in_catalogue(name) else releases.read()
+    then = next((x for x in reversed(stored) if x.succeeded and x.state and x.state.first_apply <= number), None)
+    if then is None or then.state is None or then is stored[-1]:
+        entries = apply()
+    else:
+        release = replace(then, revision=stored[-1].revision + 1, state=replace(then.state, first_apply=history[0].number + 1))
+        with releases.deploying(release, "rollback"):
+            run_hooks(name, "pre-rollback", release.hooks, client, say)
+            entries = apply()
+            run_hooks(name, "post-rollback", release.hooks, client, say)
+        releases.complete(release, stored)
+    await_ready(entries, stretched(live.INSISTING), client)
     return True

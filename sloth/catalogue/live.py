@@ -1,191 +1,139 @@
-"""Addons in a cluster: each is a set of `client.manifests`, compared with what runs, and applied with a history to go back to."""
+"""Addons in a cluster: compares them with what runs, and installs them.
+
+Those of the catalogue go side by side. Others follow one by one in the order of the spec, so each can build on those before it.
+"""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Sequence
+from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from sloth.catalogue.probes import answers
-from sloth.catalogue.render import LABEL
-from sloth.catalogue.strategy import strategy_refused, with_strategy_type
-from sloth.errors import KubernetesError, ManyErrors, SlothError, flat, raise_all
+from sloth.catalogue.apply_set import plan_set, refuse_foreign, retry_until_admitted
+from sloth.catalogue.comparison import Comparison, describe_changes, keyed_digest
+from sloth.catalogue.installation import Earlier, ExternalInstallation, Installation
+from sloth.catalogue.readiness import await_object, await_probe
+from sloth.catalogue.source import Say
+from sloth.errors import KubernetesError, SlothError, raise_all
+from sloth.kube.threads import outcomes
+from sloth.model.addon_plan import AddonPlan
 from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
+    from sloth.catalogue.external import ExternalAddon
     from sloth.kube import Client
     from sloth.kube.applying.inventory import Entry
-    from sloth.kube.applying.proposal import Proposal
     from sloth.kube.applying.redact_secrets import Seal
 
-SPACE = "kube-system"  # has the lists of members and the histories
 PATIENCE, INSISTING = 45.0, 300.0  # seconds that addons may take to become ready
-_EVERY = 1.0  # seconds between two looks at webhooks and probes
+_EVERY = 1.0  # seconds between two looks for a kind
 _SLOW = ("kube/not-healthy", "kube/not-so", "addons/not-ready")  # of `client.wait`, and of probes
-_SETTLING = ("Deployment", "DaemonSet", "StatefulSet", "Job", "CustomResourceDefinition")
-_CONDITIONS = {"APIService": "Available"}  # kinds that are ready with a condition of their own
-_SHARED = ("Namespace",)  # kinds that others may have created
-Say = Callable[[str], None]
+Wanted = Sequence[Installation | ExternalInstallation]
 
 
-@dataclass(frozen=True, kw_only=True)
-class Installation:
-    """An addon as a cluster is to have it. `objects` may ask the cluster: a chart depends on its version and kinds."""
-
-    name: str
-    objects: Callable[[Client], Sequence[dict[str, Any]]]
-    version: str = ""
-    probes: Sequence[Mapping[str, Any]] = ()
-
-
-def set_name(addon: str) -> str:
-    """Name of the set with its objects."""
-    return f"addon-{addon}"
-
-
-def compare(wanted: Sequence[Installation], client: Client, say: Say) -> dict[str, Proposal]:
-    """What installing these would change, all side by side. `say` names who changed fields that go back.
+def compare(wanted: Wanted, client: Client, say: Say) -> dict[str, Comparison]:
+    """What installing these in this order would change. `say` names who changed fields that go back.
 
     Raises KubernetesError if someone else has installed an addon, ApiError, ManyErrors.
     """
-    from sloth.kube.threads import together
-
-    plans = together([partial(_compared, each, client, say) for each in wanted])
-    return {each.name: plan for each, plan in zip(wanted, plans, strict=True)}
-
-
-def _compared(wanted: Installation, client: Client, say: Say) -> Proposal:
-    from sloth.kube.applying.manifests import Manifest
-
-    objects = list(wanted.objects(client))
-    items = [Manifest(item, f"{wanted.name}: {item['kind']} {item['metadata']['name']}") for item in objects]
-    plan = partial(client.manifests.plan, *items, set_name=set_name(wanted.name), namespace=SPACE, prune=True)
-    try:
-        found = plan()
-    except (SlothError, ManyErrors) as error:
-        problems = flat([error])
-        _refuse_lost_versions(wanted, problems)
-        if strategy_refused(problems) and (typed := [with_strategy_type(each) for each in objects]) != objects:
-            return _compared(replace(wanted, objects=lambda _: typed), client, say)
-        if any(each.code != "kube/owned" for each in problems):
-            raise
-        found = plan(force=True)
-        _refuse_foreign(wanted.name, found, client)
-        for each in problems:
-            say(f"{wanted.name}: others changed these fields, which go back:\n{each.detail}")
-    _refuse_foreign(wanted.name, found, client)
-    return replace(found, why=wanted.version)
+    # First all side by side: in most runs nothing changes, so no addon depends on what another one does.
+    results = outcomes([partial(_compare, each, client, say, Earlier()) for each in wanted], Exception)
+    found: dict[str, Comparison] = {}
+    for each, result in zip(wanted, results, strict=True):
+        changing = [other for other in found.values() if not other.settled]
+        definitions = [item for other in changing for item in other.new_definitions()]
+        if isinstance(each, ExternalInstallation) and (definitions or (changing and isinstance(result, Exception))):
+            found[each.name] = _compare(each, client, say, Earlier(changing=True, definitions=definitions))
+        elif isinstance(result, Exception):
+            raise result
+        else:
+            found[each.name] = result
+    return found
 
 
-def _refuse_lost_versions(wanted: Installation, problems: Sequence[SlothError]) -> None:
-    """Explain the API server's refusal. The usual way out, to recreate the definition, would delete its objects."""
-    if said := [text for each in problems if "status.storedVersions" in (text := f"{each.summary}\n{each.detail}".strip())]:
-        raise KubernetesError(
-            "addons/stored-version",
-            f"{wanted.name} {wanted.version} drops an API version in which objects may still be stored: migrate them first",
-            detail="\n".join(said),
-            hint=f"sloth kube get customresourcedefinitions -l {LABEL}={wanted.name} "
-            "-o custom-columns=name:.metadata.name,stored:.status.storedVersions",
-        )
+def _compare(wanted: Installation | ExternalInstallation, client: Client, say: Say, earlier: Earlier) -> Comparison:
+    if isinstance(wanted, ExternalInstallation):
+        return _load_external(wanted, client, earlier).compare(say)
+    objects = wanted.objects(client)
+    proposal = plan_set(wanted.name, wanted.version, objects, client, say)
+    refuse_foreign(wanted.name, proposal, client)
+    changing = any(each.action not in ("same", "keep") for each in proposal.changes)
+    digest = keyed_digest(wanted.key, objects) if changing and wanted.key else ""
+    described = describe_changes(proposal.changes, confidential=wanted.confidential)
+    plan = AddonPlan(name=wanted.name, version=wanted.version, objects=tuple(described), digest=digest)
+    return Comparison(proposal=proposal, plan=plan)
 
 
-def _refuse_foreign(name: str, plan: Proposal, client: Client) -> None:
-    """Nothing that someone else has installed is taken over. What a removal has kept is still the addon's."""
-    if plan.plan.before:
-        return
-    there = [each.entry for each in plan.changes if each.action != "create" and each.entry.kind not in _SHARED]
-    found = client.look_up([(client.resource(each.resource), each.namespace, each.name) for each in there])
-    strange = [
-        each
-        for each, item in zip(there, found, strict=True)
-        if item and (item["metadata"].get("labels") or {}).get(LABEL) != name
-    ]
-    if strange:
-        raise KubernetesError(
-            "addons/installed-by-others",
-            f"{name} is installed already, but not by sloth",
-            detail="\n".join(f"{each.kind} {each.name}" for each in strange),
-            hint=f"remove `{name}` from spec.addons, or delete these objects and run `sloth up`",
-        )
+def _load_external(wanted: ExternalInstallation, client: Client, earlier: Earlier) -> ExternalAddon:
+    from sloth.catalogue.external import ExternalAddon  # most clusters have none, and every run compares
+
+    return ExternalAddon(wanted, client, earlier)
 
 
-def settled(plan: Proposal | None) -> bool:
-    """Whether everything is as it should be; not if nothing was compared."""
-    return plan is not None and all(each.settled or each.action == "keep" for each in plan.changes)
+@dataclass
+class Installer:
+    """Installs addons. `applied` has what it did to each."""
 
+    seal: Seal | None  # for Secrets in histories; None = no histories
+    insist: bool = False  # fail if they do not become ready; else a slow one is a note
+    applied: dict[str, AddonPlan] = field(default_factory=dict)
 
-def start(wanted: Sequence[Installation], seal: Seal | None, client: Client, say: Say) -> bool:
-    """Apply these side by side, without waiting. Raises what `compare` does."""
-    return bool(_all_applied(wanted, seal, client, say))
+    @property
+    def _seconds(self) -> float:
+        return stretched(INSISTING if self.insist else PATIENCE)
 
+    def start(self, wanted: Wanted, client: Client, say: Say) -> bool:
+        """Apply these without waiting for them. Raises what `compare` does."""
+        return bool(self._apply_all(wanted, client, say))
 
-def _all_applied(wanted: Sequence[Installation], seal: Seal | None, client: Client, say: Say) -> list[Entry]:
-    from sloth.kube.threads import outcomes
+    def install(self, wanted: Wanted, client: Client, say: Say) -> bool:
+        """Apply these and wait until they are ready. Raises what `compare` does, and KubernetesError."""
+        waits = [partial(await_object, entry, self._seconds, client) for entry in self._apply_all(wanted, client, say)]
+        probes = [(each.name, probe) for each in wanted if isinstance(each, Installation) for probe in each.probes]
+        waits += [partial(await_probe, name, probe, self._seconds, client) for name, probe in probes]
+        for error in outcomes(waits, KubernetesError):
+            if isinstance(error, KubernetesError):
+                if self.insist or error.code not in _SLOW:
+                    raise error
+                say(f"{error.summary}\n{error.detail}\nthey go on: sloth health")
+        return True
 
-    plans = compare(wanted, client, say)
-    works = [partial(_applied, each, plans[each.name], seal, client, say) for each in wanted]
-    done = outcomes(works, Exception)
-    raise_all("not every addon could be installed", [each for each in done if isinstance(each, Exception)])
-    return [entry for each in done if not isinstance(each, Exception) for entry in each]
+    def _apply_all(self, wanted: Wanted, client: Client, say: Say) -> list[Entry]:
+        own = [each for each in wanted if isinstance(each, Installation)]
+        found = compare(own, client, say)
+        done = outcomes([partial(self._apply, each, found[each.name], client, say) for each in own], Exception)
+        raise_all("not every addon could be installed", [each for each in done if isinstance(each, Exception)])
+        entries = [entry for each in done if not isinstance(each, Exception) for entry in each]
+        for each in wanted:
+            if isinstance(each, ExternalInstallation):
+                entries += self._apply_external(each, client, say)
+        return entries
 
+    def _apply(self, wanted: Installation, comparison: Comparison, client: Client, say: Say) -> list[Entry]:
+        def attempt(first: bool) -> list[Entry]:
+            now = comparison if first else _compare(wanted, client, say, Earlier())  # what was done so far is no longer new
+            return client.manifests.apply(now.proposal, seal=self.seal)
 
-def install(wanted: Sequence[Installation], seal: Seal | None, insist: bool, client: Client, say: Say) -> bool:
-    """Apply these side by side and wait until they are ready.
+        entries = retry_until_admitted(attempt)
+        self.applied[wanted.name] = comparison.plan
+        return entries
 
-    Raises what `compare` does; and KubernetesError if they do not become ready, without `insist` only said.
-    """
-    from sloth.kube.threads import outcomes
+    def _apply_external(self, wanted: ExternalInstallation, client: Client, say: Say) -> list[Entry]:
+        addon, comparison = retry_until_admitted(lambda _: self._compare_when_served(wanted, client, say))
+        entries = addon.install(comparison, self.seal, say)
+        self.applied[wanted.name] = comparison.plan
+        return entries
 
-    seconds = stretched(INSISTING if insist else PATIENCE)
-    entries = _all_applied(wanted, seal, client, say)
-    waits = [partial(_ready, entry, seconds, client) for entry in entries]
-    waits += [partial(_probed, each.name, probe, seconds, client) for each in wanted for probe in each.probes]
-    for error in outcomes(waits, KubernetesError):
-        if isinstance(error, KubernetesError):
-            if insist or error.code not in _SLOW:
-                raise error
-            say(f"{error.summary}\n{error.detail}\nthey go on: sloth health")
-    return True
-
-
-def _applied(wanted: Installation, plan: Proposal | None, seal: Seal | None, client: Client, say: Say) -> Sequence[Entry]:
-    """Apply. Objects that the addon's own webhooks check have to wait until its pods run."""
-    end = time.monotonic() + stretched(INSISTING)
-    while True:
-        try:
-            return client.manifests.apply(plan or _compared(wanted, client, say), seal=seal)
-        except (SlothError, ManyErrors) as error:
-            if time.monotonic() > end or not all(_calls_webhook(each) for each in flat([error])):
-                raise
-        plan = None  # what was done so far is no longer new
-        time.sleep(_EVERY)
-
-
-def _calls_webhook(error: SlothError) -> bool:
-    """As the API server says it: apiserver/pkg/admission/plugin/webhook/errors, "failed calling webhook"."""
-    return "failed calling webhook" in f"{error.summary} {error.detail}"
-
-
-def await_ready(entries: Sequence[Entry], seconds: float, client: Client) -> None:
-    """Wait until all of these are ready. Raises KubernetesError."""
-    from sloth.kube.threads import together
-
-    together([partial(_ready, entry, seconds, client) for entry in entries])
-
-
-def _ready(entry: Entry, seconds: float, client: Client) -> None:
-    condition = _CONDITIONS.get(entry.kind, "")
-    if condition or entry.kind in _SETTLING:
-        client.wait(entry.resource, entry.name, entry.namespace or None, until=condition, seconds=seconds)
-
-
-def _probed(name: str, probe: Mapping[str, Any], seconds: float, client: Client) -> None:
-    end = time.monotonic() + seconds
-    while why := answers(probe, client):
-        if time.monotonic() > end:
-            raise KubernetesError(
-                "addons/not-ready", f"{name} does not work after {seconds:g} s", detail=why, hint="sloth health"
-            )
-        time.sleep(_EVERY)
+    def _compare_when_served(self, wanted: ExternalInstallation, client: Client, say: Say) -> tuple[ExternalAddon, Comparison]:
+        """An operator that was just installed may define its kinds only when it runs."""
+        end = time.monotonic() + (self._seconds if self.applied else 0)
+        while True:
+            try:
+                addon = _load_external(wanted, client, Earlier())
+                return addon, addon.compare(say)
+            except SlothError as error:
+                if error.code != "kube/unknown-kind" or time.monotonic() >= end:
+                    raise
+            time.sleep(_EVERY)

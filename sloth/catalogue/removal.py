@@ -5,8 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.live import SPACE, Say, set_name
+from sloth.catalogue.apply_set import SPACE, delete_object, set_name
+from sloth.catalogue.hooks import run_hooks
+from sloth.catalogue.releases import Releases
 from sloth.catalogue.render import LABEL
+from sloth.catalogue.source import Say
 from sloth.errors import KubernetesError, UsageError
 from sloth.model.limits import stretched
 
@@ -16,9 +19,29 @@ if TYPE_CHECKING:
 
 _CALLED = ("APIService", "ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
 _WEBHOOKS = ("validatingwebhookconfigurations", "mutatingwebhookconfigurations")
+_NEVER_DELETED = ("Namespace", "CustomResourceDefinition")
+_UNINSTALLING = "uninstalling"  # status of a release, as in Helm
 _KINDS = "customresourcedefinitions"
 _GONE = 300.0  # seconds that custom resources may take to be deleted: their controller may clean up elsewhere
 _FINALIZED = 60.0  # seconds for one of the addon's own
+
+
+def remove_release(name: str, kinds: Collection[str], key: str, client: Client, say: Say, *, hooks: bool = True) -> bool:
+    """`remove` for an addon that may be a chart: with its delete hooks, and with Helm's record of it. Raises the same."""
+    releases = Releases(name, key, client)
+    stored = releases.read()
+    latest = stored[-1] if stored and hooks else None
+    if latest and latest.state is None:
+        say(f"{name}: sloth did not write revision {latest.revision}, so its delete hooks do not run")
+    # The pre-delete hooks of an interrupted removal have run, and what they need may be gone.
+    if latest and latest.status != _UNINSTALLING:
+        _own_kinds(name, kinds, client)
+        run_hooks(name, "pre-delete", latest.hooks, client, say)
+        releases.set_status(latest, _UNINSTALLING)
+    remove(name, kinds, client, say)
+    run_hooks(name, "post-delete", latest.hooks if latest else (), client, say)
+    releases.delete(stored)
+    return True
 
 
 def remove(name: str, kinds: Collection[str], client: Client, say: Say) -> bool:
@@ -35,14 +58,16 @@ def remove(name: str, kinds: Collection[str], client: Client, say: Say) -> bool:
     called = [each for each in going if each.kind in _CALLED]
     kept = [part["metadata"]["name"] for apply in client.manifests.history(set_name(name), SPACE) for part in apply.parts]
     _name_staying(name, staying, client, say)
+    if marked := [each.entry for each in plan.changes if each.action == "keep" and each.entry.kind not in _NEVER_DELETED]:
+        say(f"these objects are kept: {', '.join(f'{each.kind} {each.name}' for each in marked)}")
     for entry in called:
-        _delete(client, entry.resource, entry.name, None)
+        delete_object(client, entry.resource, entry.name, None)
     services = {(each.namespace, each.name) for each in going if each.kind == "Service"}
     _delete_webhooks(services, client)
     client.manifests.apply(plan)
     _delete_webhooks(services, client)  # its pods may have registered them again
     for each in (*kept, set_name(name)):
-        _delete(client, "configmaps", each, SPACE)
+        delete_object(client, "configmaps", each, SPACE)
     return True
 
 
@@ -52,11 +77,11 @@ def _delete_webhooks(services: Collection[tuple[str, str]], client: Client) -> N
         for item in client.list(kind):
             called = [hook["clientConfig"].get("service", {}) for hook in item.get("webhooks") or ()]
             if called and all((each.get("namespace"), each.get("name")) in services for each in called):
-                _delete(client, kind, item["metadata"]["name"], None)
+                delete_object(client, kind, item["metadata"]["name"], None)
 
 
-def _delete_kinds(name: str, kinds: Collection[str], client: Client, say: Say) -> dict[str, Any]:
-    """Returns the definitions of its other kinds."""
+def _own_kinds(name: str, kinds: Collection[str], client: Client) -> dict[str, Any]:
+    """The addon's definitions by name. Raises UsageError if one of `kinds` is somebody else's."""
     own = {item["metadata"]["name"]: item for item in client.list(_KINDS, labels=f"{LABEL}={name}")}
     others = sorted(set(kinds) - own.keys())
     found = client.look_up([(client.resource(_KINDS), "", each) for each in others])
@@ -68,10 +93,16 @@ def _delete_kinds(name: str, kinds: Collection[str], client: Client, say: Say) -
             detail=f"its kinds: {', '.join(sorted(own)) or 'none'}",
             hint=f"sloth kube get {_KINDS} -l {LABEL}={name}",
         )
-    if others:  # an interrupted removal may have deleted them
+    return own
+
+
+def _delete_kinds(name: str, kinds: Collection[str], client: Client, say: Say) -> dict[str, Any]:
+    """Returns the definitions of its other kinds."""
+    own = _own_kinds(name, kinds, client)
+    if others := sorted(set(kinds) - own.keys()):  # an interrupted removal may have deleted them
         say(f"not found, so not deleted: {', '.join(others)}")
     for each in kinds:
-        _delete(client, _KINDS, each, None)
+        delete_object(client, _KINDS, each, None)
     if kinds:
         client.wait(_KINDS, list(kinds), until="delete", seconds=stretched(_GONE))
     return {each: item for each, item in own.items() if each not in kinds}
@@ -83,7 +114,7 @@ def _delete_finalized(entries: Collection[Entry], client: Client, say: Say) -> N
     for each, item in zip(entries, found, strict=True):
         if item and item["metadata"].get("finalizers"):
             try:
-                _delete(client, each.resource, each.name, each.namespace or None)
+                delete_object(client, each.resource, each.name, each.namespace or None)
                 client.wait(each.resource, each.name, each.namespace or None, until="delete", seconds=stretched(_FINALIZED))
             except KubernetesError as error:
                 say(f"{each.kind} {each.name} stays until its finalizers are removed: {error.summary}")
@@ -103,13 +134,3 @@ def _count(definition: dict[str, Any], client: Client) -> int:
     version = next(each["name"] for each in spec["versions"] if each["served"])
     page = client.page(f"{spec['group']}/{version}/{spec['names']['kind']}", "*", limit=1)
     return len(page.items) + page.left
-
-
-def _delete(client: Client, kind: str, name: str, namespace: str | None) -> None:
-    from sloth.kube import ApiError
-
-    try:
-        client.delete(kind, name, namespace)
-    except ApiError as error:
-        if error.status != 404:
-            raise

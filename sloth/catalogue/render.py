@@ -18,6 +18,7 @@ from sloth.catalogue.folder import Addon, Release
 from sloth.errors import ConfigError
 
 LABEL = "sloth.dev/addon"
+MANAGED_BY = "app.kubernetes.io/managed-by"
 IF = "sloth.dev/if"
 KEEP = "sloth.dev/keep"  # as `sloth.kube` reads it: pruning leaves the object
 CONFIG = "sloth.dev/config"  # annotation of pods: digest of their ConfigMaps and Secrets
@@ -120,7 +121,7 @@ def _text(value: Any) -> str:
 def labelled(item: dict[str, Any], addon: str) -> dict[str, Any]:
     """The object with the labels by which `health` and a removal find it. Volumes have data, which a removal keeps."""
     meta = dict(item["metadata"])
-    meta["labels"] = {**(meta.get("labels") or {}), "app.kubernetes.io/managed-by": "sloth", LABEL: addon}
+    meta["labels"] = {**(meta.get("labels") or {}), MANAGED_BY: "sloth", LABEL: addon}
     if item["kind"] == "PersistentVolumeClaim":
         meta["annotations"] = {**(meta.get("annotations") or {}), KEEP: "true"}
     return {**item, "metadata": meta}

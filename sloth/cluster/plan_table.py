@@ -12,6 +12,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from sloth.catalogue.folder import UNVERSIONED
 from sloth.hints import for_shell, with_options
 from sloth.model.options import Options
 from sloth.model.plan import SERVER, title_of
@@ -21,9 +22,11 @@ from sloth.terminal.named import summarize_names
 
 STEPS_IN_FULL = 60  # lines; of a longer plan only the number of steps is shown
 _EACH = 10  # new nodes whose addresses are shown one by one
+_FIELDS = 3  # of an object that are named
+_INSTALLING = ("Addons", "Start addons", "Cluster services")  # phases that install addons
 _MARKS = {
     "create": ("+", "green"), "import": ("+", "green"), "start": ("~", "yellow"), "update": ("~", "yellow"),
-    "change": ("~", "yellow"), "replace": ("±", "bold red"), "delete": ("-", "bold red"),
+    "change": ("~", "yellow"), "run": ("»", "yellow"), "replace": ("±", "bold red"), "delete": ("-", "bold red"),
 }  # fmt: skip
 _BOOKKEEPING = re.compile(r"(begin|stamp) \S+|settled")  # steps that only write stamps
 _KUBERNETES = ("Remove nodes", "Control plane", "Workers", "Cluster services", "Kubeconfig")  # phases
@@ -53,7 +56,7 @@ def show_plan(data: dict[str, Any], console: Console, *, full: bool = False, up:
     else:
         print_table(console, _table(found), shrink="WHAT")
         console.print()
-        console.print(Text.assemble((in_short(data["summary"]), "bold"), (_guesses(data["steps"]), "dim")), soft_wrap=True)
+        console.print(Text.assemble((in_short(data["summary"]), "bold"), (_guesses(data), "dim")), soft_wrap=True)
     flag = " --lose-volumes" if needs_flag(data) else ""
     if flag:
         console.print(Text(f"data is lost: `sloth up` needs{flag}", style="bold red"), soft_wrap=True)
@@ -69,9 +72,10 @@ def needs_flag(data: dict[str, Any]) -> bool:
 
 def sections(data: dict[str, Any], *, full: bool = False) -> dict[str, list[Row]]:
     """Title -> lines, without empty sections. Also used for the Markdown summary."""
-    told = {(x["node"], title_of(x["action"], x["kind"], x["name"])) for x in data["machines"]}
-    steps = [step for step in data["steps"] if (step["node"], step["title"]) not in told]
+    shown = {(x["node"], title_of(x["action"], x["kind"], x["name"])) for x in data["machines"]}
+    steps = [step for step in data["steps"] if (step["node"], step["title"]) not in shown and not _has_rows(step, data)]
     groups = _groups(steps, [lease["node"] for lease in data["leases"]])
+    every_object = full
     full = full or sum(len(titles) for _, titles, _ in groups) <= STEPS_IN_FULL
     mine = {title: [group for group in groups if _section(group[0]) == title] for title in ("Mesh", "Hosts", "Kubernetes")}
     found = {
@@ -80,6 +84,7 @@ def sections(data: dict[str, Any], *, full: bool = False) -> dict[str, list[Row]
         "Mesh": [*_peers(data), *_steps(mine["Mesh"], full)],
         "Hosts": list(_steps(mine["Hosts"], full)),
         "Kubernetes": [*_objects(data["objects"]), *_steps(mine["Kubernetes"], full)],
+        "Addons": _addons(data.get("addons", ()), full=every_object),
         "Secrets": [Row("change", f"store {x['value']}", x["addon"], f"from {x['source']}") for x in data.get("secrets", ())],
     }
     return {title: rows for title, rows in found.items() if rows}
@@ -90,13 +95,52 @@ def in_short(summary: dict[str, Any]) -> str:
     changing = f"{pluralize(summary['change'], 'node')} to change"
     rare = [f"{summary[word]} to {word}" for word in ("import", "start") if summary[word]]
     words = [f"{summary['create']} to create", *rare, *(f"{summary[word]} to {word}" for word in ("replace", "delete")), changing]
-    shared = ", ".join(f"{count} to {action}" for action, count in summary["resources"].items())
-    return f"{', '.join(words)}; {summary['unchanged']} unchanged" + (f"; shared resources: {shared}" if shared else "")
+    if summary.get("addons") and not any(summary[word] for word in ("create", "import", "start", "replace", "delete")):
+        words = [changing]  # "0 to delete" would be about machines only
+    parts = [", ".join(words), f"{summary['unchanged']} unchanged"]
+    for key, title in (("resources", "shared resources"), ("addons", "objects of addons")):
+        if summary.get(key):
+            parts.append(f"{title}: {', '.join(f'{count} to {action}' for action, count in summary[key].items())}")
+    return "; ".join(parts)
 
 
-def _guesses(steps: Sequence[dict[str, Any]]) -> str:
-    guessed = sum(step["predicted"] for step in steps)
-    return f" ({pluralize(len(steps), 'step')}, {guessed} predicted: not checked against the cluster)" if guessed else ""
+def _guesses(data: dict[str, Any]) -> str:
+    guessed = sum(step["predicted"] and not _has_rows(step, data) for step in data["steps"])
+    steps = pluralize(len(data["steps"]), "step")
+    return f" ({steps}, {guessed} predicted: not checked against the cluster)" if guessed else ""
+
+
+def _has_rows(step: dict[str, Any], data: dict[str, Any]) -> bool:
+    """Whether the step installs addons, which have a section of their own."""
+    verb, _, titles = step["title"].partition(" ")
+    names = {title.partition(" ")[0] for title in titles.split(", ")}
+    addons = {each["name"] for each in data.get("addons", ())}
+    return step["phase"] in _INSTALLING and verb in ("install", "start") and names <= addons
+
+
+def _addons(addons: Iterable[dict[str, Any]], *, full: bool) -> list[Row]:
+    """Deletions first. Of an addon of the catalogue that could not be compared, only `full` lists the objects."""
+    rows = []
+    for addon in addons:
+        name, guessed, objects = addon["name"], addon["predicted"], addon["objects"]
+        if objects and (full or addon["digest"] or not guessed):
+            rows += [_addon_object(name, each, predicted=guessed) for each in objects]
+        elif guessed:
+            action = objects[0]["action"] if objects else "change"
+            rows.append(Row(action, f"install {name}", "", "" if addon["version"] == UNVERSIONED else addon["version"], True))
+        else:
+            rows.append(Row("change", "take over fields, without changing them", name))
+    return sorted(rows, key=lambda row: row.action not in ("delete", "replace"))
+
+
+def _addon_object(addon: str, change: dict[str, Any], *, predicted: bool) -> Row:
+    fields = [each for each in change["fields"] if each not in change["random"]]
+    more = [f"{len(fields) - _FIELDS} more"] if len(fields) > _FIELDS else []
+    details = [f"{change['hook']} hook" if change["hook"] else "", ", ".join([*fields[:_FIELDS], *more])]
+    details += [f"new random value: {', '.join(change['random'])}" if change["random"] else ""]
+    what = f"{change['action']} {change['kind']} {'/'.join(filter(None, (change['namespace'], change['name'])))}"
+    action = "replace" if change["action"] == "recreate" else change["action"]
+    return Row(action, what, addon, "; ".join(filter(None, details)), predicted)
 
 
 def _section(phase: str) -> str:

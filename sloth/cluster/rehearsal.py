@@ -10,12 +10,13 @@ from typing import TYPE_CHECKING, Any
 from sloth import __version__
 from sloth.catalogue.choice import chosen
 from sloth.catalogue.disclosure import stored_secrets
+from sloth.cluster.addon_preview import preview_addons
 from sloth.cluster.target_filter import narrow, only, refuse_spread
 from sloth.cluster.up import phases
 from sloth.cluster.versions import refuse_other_version
 from sloth.cluster.volume_loss import find_loss
-from sloth.engine.moved import changed_inputs, describe_changes
-from sloth.engine.plan_data import plan_data
+from sloth.engine.moved import changed_addons, changed_inputs, describe_changes
+from sloth.engine.plan_data import plan_data, with_addons
 from sloth.errors import ManyErrors, SlothError, StateError
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options
@@ -30,6 +31,7 @@ from sloth.runtime.context import run_context
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
+    from sloth.manifests.external_addon import ExternalAddons
 
 World = Mapping[str, Mapping[str, Mapping[str, Any]]]  # provider -> node -> id and whether it runs
 
@@ -45,6 +47,8 @@ class Rehearsed:
     version: str  # Kubernetes
     data: dict[str, Any]  # sloth.engine.plan_data
     world: World
+    fetcher: ExternalAddons  # has the sources of addons as they were read
+    saved: SavedPlan | None = None  # the plan that it has confirmed
 
 
 def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = ()) -> Rehearsed:
@@ -56,7 +60,7 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = ()) -> R
         for lease in cluster.plan.remove:
             leaving.setdefault(lease.provider, []).append(lease.name)
         context.rehearsal.leaving = leaving
-        lost = context.run(order, replace(cluster, lose_volumes=True)).lost_volumes
+        after = context.run(order, replace(cluster, lose_volumes=True))
         if targets:
             refuse_spread([(x.phase, x.node, x.title) for x in context.rehearsal.changes], cluster, targets)
         world = {
@@ -66,11 +70,13 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = ()) -> R
         data = plan_data(cluster, context.rehearsal, mesh=Mesh.title, targets=targets)
         context.record = cluster.record  # without what the rehearsal predicted
         recreated = [x["node"] for x in data["machines"] if x["kind"] == SERVER and x["action"] in ("create", "replace")]
-        data["volumes"] = [volume.as_dict() for volume in (*lost, *find_loss(context, recreated).volumes)]
-        titles = " ".join(change.title for change in context.rehearsal.changes)
-        if secrets := stored_secrets(each for each in chosen(cluster.spec, cluster.version) if each.title in titles):
+        data["volumes"] = [volume.as_dict() for volume in (*after.lost_volumes, *find_loss(context, recreated).volumes)]
+        fetcher = context.fetcher
+        data = with_addons(data, preview_addons(after, cluster, fetcher, context.warn))
+        if secrets := stored_secrets(each for each in chosen(after.spec, after.version) if each.name in after.addon_plans):
             data["secrets"] = secrets
-    return Rehearsed(loaded=loaded, revision=cluster.record.revision, version=cluster.version, data=data, world=world)
+    revision = cluster.record.revision
+    return Rehearsed(loaded=loaded, revision=revision, version=cluster.version, data=data, world=world, fetcher=fetcher)
 
 
 def flow(cluster: Cluster, tools: Tools, targets: Sequence[str]) -> tuple[Cluster, list[Phase]]:
@@ -118,15 +124,17 @@ def still_true(then: SavedPlan, options: Options, loaded: Loaded) -> Rehearsed:
     found = describe_changes(
         then, saved(loaded, revision=again.revision, version=again.version, data=again.data, world=again.world)
     )
+    external = {each.name for each in loaded.spec.addons if each.external}
+    found += changed_addons(then.plan.get("addons"), again.data["addons"], external)
     if found:
         raise has_moved(found, then)
-    return again
+    return replace(again, saved=then)
 
 
-def same_revision(then: SavedPlan, record: Record) -> None:
+def same_revision(checked: Rehearsed, record: Record) -> None:
     """Last comparison, under the lock: another run since `still_true` has changed the revision. Raises StateError."""
-    if record.revision != then.revision:
-        raise has_moved([f"record: planned with revision {then.revision}, now {record.revision}"], then)
+    if checked.saved and record.revision != checked.revision:
+        raise has_moved([f"record: planned with revision {checked.revision}, now {record.revision}"], checked.saved)
 
 
 def has_moved(found: Sequence[str], then: SavedPlan) -> StateError:

@@ -42,6 +42,9 @@ def plan_lines(data: dict[str, Any]) -> list[str]:
     marks = [grave.get(row.action, row.action) for group in found.values() for row in group if row.action]
     cells = [(mark, *map(plain, row)) for mark, row in zip(marks, rows, strict=True)]
     lines = [f"**{plain(in_short(data['summary']))}**", "", *_table(("", "part", "what", "on", "detail"), cells)]
+    if hidden := [row.what for group in found.values() for row in group if row.action][_ROWS:]:
+        deleted = [what for what in hidden if what.startswith("delete ")]
+        lines += ["", f"Of those, these are deletions: {plain(', '.join(deleted))}."] if deleted else []
     if needs_flag(data):
         lines += ["", f"**Data is lost.** Applying this needs {code('--lose-volumes')}."]
     if data.get("saved"):
@@ -51,15 +54,23 @@ def plan_lines(data: dict[str, Any]) -> list[str]:
 
 def up_lines(data: dict[str, Any], nodes: Sequence[dict[str, str]]) -> list[str]:
     """Completed changes, and the current nodes."""
-    changed = set(data["changed"])
+    addons = [f"addon {each['name']}" for each in data.get("addons", ())]
+    changed = set(data["changed"]).difference(addons)
     count = pluralize(len(nodes), "node")
     gone = sorted(changed - {row["node"] for row in nodes})
-    news = f"{plain(summarize_names(sorted(changed)))}" if changed else "nothing"
+    news = plain(", ".join(filter(None, (summarize_names(sorted(changed)), *addons)))) or "nothing"
     lines = [f"{count} Ready, Kubernetes {plain(data['kubernetes'])}, API {code(data['api'])}. Changed: {news}.", ""]
     if gone:
         lines += [f"Removed: {plain(summarize_names(gone))}.", ""]
     rows = [(*(plain(str(value)) for value in row.values()), "yes" if row["node"] in changed else "") for row in nodes]
-    return lines + _table((*(nodes[0] if nodes else ()), "changed"), rows)
+    lines += _table((*(nodes[0] if nodes else ()), "changed"), rows)
+    objects = [
+        (each["action"], plain(addon["name"]), plain(each["kind"]), plain(each["namespace"]), plain(each["name"]))
+        for addon in data.get("addons", ())
+        for each in addon["objects"]
+    ]
+    objects.sort(key=lambda row: row[0] != "delete")
+    return [*lines, "", *_table(("", "addon", "kind", "namespace", "name"), objects)] if objects else lines
 
 
 def volume_lines(lost: Sequence[Volume]) -> list[str]:

@@ -57,5 +57,5 @@ def phases(tools: Tools) -> list[Phase]:
         Kubeconfig(tools.distribution),
         StartAddons(tools),
         ClusterServices(tools.distribution, network=PodNetwork(tools)),
-        Addons(tools.seal, tools.render_external),
+        Addons(tools.seal, tools.fetcher),
     ]

@@ -9,15 +9,15 @@ from pathlib import Path
 from typing import Any
 
 from sloth.backup.record import installed_schedule
-from sloth.cluster.rehearsal import flow, rehearse, same_revision, still_true
+from sloth.cluster.rehearsal import Rehearsed, flow, rehearse, same_revision, still_true
 from sloth.cluster.replace import check_quorum_without, plan_removal
 from sloth.cluster.summary_file import write_summary
 from sloth.cluster.up import phases
 from sloth.cluster.versions import refuse_other_version
 from sloth.cluster.volume_loss import check_loss, lost_earlier, with_advice
 from sloth.config.load import Loaded
+from sloth.model.addon_plan import result_lines
 from sloth.model.options import Options, Outcome
-from sloth.model.plan import SavedPlan
 from sloth.model.record import Record
 from sloth.model.volume import Volume
 from sloth.model.words import pluralize
@@ -46,19 +46,19 @@ def bring_up(
     whose removal is confirmed.
     """
     with write_summary(summary, "up") as page:
-        then: SavedPlan | None = None
+        checked: Rehearsed | None = None
         loaded = loaded or load(options)
         page.cluster = loaded.spec.name
         if plan is not None:
             from sloth.cluster.plan_file import load as load_plan
 
             then = load_plan(plan, loaded.spec.name)
-            still_true(then, options, loaded)
+            checked = still_true(then, options, loaded)
             targets, yes = then.plan["targets"], True
         elif targets:
             rehearse(options, loaded, targets)  # refuses what cannot be done safely before anything is touched
         data, nodes, record, lost = _run(
-            options, loaded, targets, then, to_replace=to_replace, yes=yes, lose_volumes=lose_volumes, prepare=prepare
+            options, loaded, targets, checked, to_replace=to_replace, yes=yes, lose_volumes=lose_volumes, prepare=prepare
         )
         if summary:  # its tables are slow to import
             from sloth.cluster.summary import up_lines, volume_lines
@@ -68,7 +68,8 @@ def bring_up(
     what = f"{data['cluster']}: {pluralize(len(nodes), 'node')} Ready, Kubernetes {data['kubernetes']}"
     news = f"changed: {', '.join(changed)}" if changed else "nothing to change"
     unscheduled = _without_schedule(loaded, record, nodes, changed)
-    text = "\n".join([f"{what}; {news} ({data['seconds']} s)", *unscheduled, "next: sloth kubeconfig --merge"])
+    objects = [line for each in data["addons"] if f"addon {each['name']}" in changed for line in result_lines(each)]
+    text = "\n".join([*objects, f"{what}; {news} ({data['seconds']} s)", *unscheduled, "next: sloth kubeconfig --merge"])
     return with_advice(Outcome("Up", data=data, text=text, warnings=tuple(unscheduled)), lost)
 
 
@@ -86,7 +87,7 @@ def _run(
     options: Options,
     loaded: Loaded,
     targets: Sequence[str],
-    then: SavedPlan | None,
+    checked: Rehearsed | None,
     *,
     to_replace: Sequence[str],
     yes: bool,
@@ -95,8 +96,9 @@ def _run(
 ) -> tuple[dict[str, Any], list[dict[str, str]], Record, list[Volume]]:
     """Run the flow; return the result's data, a row per node, the record, and the lost volumes."""
     with run_context(options, loaded, "up") as context:
-        if then is not None:
-            same_revision(then, context.record)
+        if checked is not None:
+            same_revision(checked, context.record)
+            context.fetcher.require(checked.fetcher)
         before = context.record
         agreed = set(prepare(context)) if prepare else set()
         lost = _take_out(context, to_replace, yes=yes, lose_volumes=lose_volumes) if to_replace else []
@@ -114,9 +116,12 @@ def _run(
         context.remember_document()
         lost += cluster.lost_volumes
         lost += lost_earlier(context, before, lost)
+        addons = [each for each in cluster.addon_plans.values() if each.changes]
         data = {
             "cluster": cluster.spec.name,
-            "changed": sorted(cluster.changed),
+            # Everything in a new cluster is new, and its nodes say so.
+            "changed": [*sorted(cluster.changed), *(f"addon {each.name}" for each in addons if before.founded)],
+            "addons": [each.as_result() for each in addons],
             "nodes": [node.name for node in cluster.nodes],
             "kubernetes": cluster.version,
             "api": f"https://{cluster.endpoint}",

@@ -10,6 +10,7 @@ from dataclasses import replace
 from sloth.config.tree import Path, Tree
 
 _BY_NAME: tuple[Path, ...] = (("spec", "pools"),)
+_SOURCES = frozenset({"chart", "path", "git", "oci"})  # keys of an addon that may be a chart
 
 
 def merge(base: Tree, over: Tree, path: Path = ()) -> Tree:
@@ -46,7 +47,7 @@ def _name(tree: Tree) -> object:
 def without_nulls(tree: Tree) -> Tree:
     """The tree without keys whose value is `null`, except where `null` is for others: in patches and in values of charts."""
     if isinstance(tree.value, dict):
-        theirs = {"patch", "values"} if "chart" in tree.value else {"patch"}
+        theirs = {"patch", "values", "chart"} if _SOURCES.intersection(tree.value) else {"patch"}
         kept = {
             name: child if name in theirs else without_nulls(child)
             for name, child in tree.value.items()

@@ -18,8 +18,20 @@ FORMS = "{env: NAME}, {file: PATH}, {command: [PROGRAM, ARGUMENT]}, {vault: PATH
 _SOPS_KEY = r"""[\w-]+(\.[\w-]+)*|(\[("[^"\]]+"|\d+)\])+"""  # db.password, or as `sops` itself writes it: ["db"]["password"]
 
 
-def resolve(ref: Mapping[str, Any]) -> Secret:
-    """The secret for a reference in one of the `FORMS`. Raises CredentialsError."""
+def resolve(ref: Mapping[str, Any], *, exact: bool = False) -> Secret:
+    """The secret for a reference in one of the `FORMS`. Raises CredentialsError.
+
+    A single line of a file or command loses its newline. Unless `exact`, a variable also loses blanks at both ends, and a text of
+    several lines ends with one newline, as keys need it.
+    """
+    text = _read(ref)
+    lines = text.rstrip("\r\n")
+    if "env" in ref:
+        return Secret(text if exact else text.strip())
+    return Secret(lines if "\n" not in lines else text if exact else f"{lines}\n")
+
+
+def _read(ref: Mapping[str, Any]) -> str:
     if len(ref) == 1:
         ((kind, value),) = ref.items()
         if kind == "env" and isinstance(value, str):
@@ -29,7 +41,7 @@ def resolve(ref: Mapping[str, Any]) -> Secret:
         if kind == "vault" and isinstance(value, str):
             from sloth.contracts.vault_ref import read
 
-            return _kept(read(value), f"`{value}` in Vault")
+            return _require_text(read(value), f"`{value}` in Vault")
         if kind == "sops" and isinstance(value, str):
             return _from_sops(value)
         if kind == "command" and isinstance(value, (list, tuple)) and value and all(isinstance(word, str) for word in value):
@@ -41,16 +53,16 @@ def resolve(ref: Mapping[str, Any]) -> Secret:
     )
 
 
-def _from_env(name: str) -> Secret:
-    value = os.environ.get(name, "").strip()
-    if not value:
+def _from_env(name: str) -> str:
+    value = os.environ.get(name, "")
+    if not value.strip():
         raise CredentialsError(
             "credentials/env", f"the environment variable {name} is not set", hint=f"read -rs {name} && export {name}"
         )
-    return Secret(value)
+    return value
 
 
-def _from_file(name: str) -> Secret:
+def _from_file(name: str) -> str:
     try:
         path = Path(name).expanduser()
         with path.open("rb") as stream:
@@ -62,10 +74,10 @@ def _from_file(name: str) -> Secret:
     except (ValueError, RuntimeError):
         # Not UTF-8, a NUL in the path, or `~name` of nobody.
         raise CredentialsError("credentials/file", f"the secret's file {name} is not text", hint=f"file {name}") from None
-    return _kept(text, f"the secret's file {name}")
+    return _require_text(text, f"the secret's file {name}")
 
 
-def _from_sops(place: str) -> Secret:
+def _from_sops(place: str) -> str:
     """A value of a file encrypted with SOPS, by the program `sops`. `#db.password`: `password` inside of `db`.
 
     How `--extract` names a value: cmd/sops/main.go of getsops/sops, help of that option.
@@ -79,7 +91,7 @@ def _from_sops(place: str) -> Secret:
     return _from_command(["sops", "--decrypt", "--extract", steps, str(Path(file).expanduser().absolute())])
 
 
-def _from_command(words: Sequence[str]) -> Secret:
+def _from_command(words: Sequence[str]) -> str:
     try:
         done = subprocess.run(list(words), stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT, check=False)
         text = done.stdout.decode()
@@ -92,17 +104,15 @@ def _from_command(words: Sequence[str]) -> Secret:
     if done.returncode != 0:
         evidence = done.stderr.decode(errors="replace").strip().splitlines()[-5:]
         raise _failed(words, f"failed with exit code {done.returncode}", "\n".join(evidence))
-    return _kept(text, f"the output of `{words[0]}`")
+    return _require_text(text, f"the output of `{words[0]}`")
 
 
-def _kept(text: str, whence: str) -> Secret:
-    """Remove the newline after a single line. Keys with several lines need theirs."""
+def _require_text(text: str, whence: str) -> str:
     if not text.strip():
         raise CredentialsError(
             "credentials/empty", f"{whence} is empty", hint="add the secret, or correct the reference in the spec"
         )
-    lines = text.rstrip("\r\n")
-    return Secret(lines if "\n" not in lines else f"{lines}\n")
+    return text
 
 
 def _failed(words: Sequence[str], why: str, detail: str = "") -> CredentialsError:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from sloth.model.plan import SavedPlan, title_of
 
 _NAMED = 3  # nodes of a line that are named
+Addon = Mapping[str, Any]  # `AddonPlan.as_dict`
 Survey = Mapping[str, Mapping[str, Mapping[str, Any]]]  # provider -> node -> id, running
 
 
@@ -67,6 +68,40 @@ def moved_plan(then: Mapping[str, Any], now: Mapping[str, Any]) -> list[str]:
                 nodes.setdefault(thing, []).append(node)
         found += [f"{thing}{_on(names)}: {how}" for thing, names in nodes.items()]
     return found
+
+
+def changed_addons(then: Sequence[Addon] | None, now: Sequence[Addon], external: Collection[str]) -> list[str]:
+    """What addons would apply that the plan has not shown. `external`: those whose sources the spec's digests do not cover.
+
+    `then` is None in a plan of an earlier sloth, which has no objects of addons.
+    """
+    if then is None:
+        return [f"addon {each['name']}: the plan does not have its objects" for each in now if each["name"] in external]
+    before, after = ({each["name"]: each for each in plans} for plans in (then, now))
+    found = []
+    for name in {**before, **after}:
+        was, is_ = before.get(name, {}), after.get(name, {})
+        lines = [f"{line}: needed now, not in the plan" for line in _object_lines(is_) - _object_lines(was)]
+        lines += [f"{line}: in the plan, not needed now" for line in _object_lines(was) - _object_lines(is_)]
+        if was and is_:
+            if name in external and not was["digest"]:
+                lines.append("its source could not be read for the plan")
+            elif was["digest"] != is_["digest"]:
+                lines.append("its files, values or secrets have changed")
+            elif was["secrets_digest"] not in ("", is_["secrets_digest"]):
+                lines.append("its secrets have changed")
+        found += [f"addon {name}: {line}" for line in lines]
+    return found
+
+
+def _object_lines(addon: Addon) -> Counter[str]:
+    """Predicted objects are left out: they follow from the digests, and may have random names."""
+    objects = [] if addon.get("predicted", True) else addon["objects"]
+    return Counter(
+        f"{each['action']} {each['kind']} {'/'.join(filter(None, (each['namespace'], each['name'])))}"
+        + (f" ({', '.join(sorted(each['fields']))})" if each["fields"] else "")
+        for each in objects
+    )
 
 
 def _on(nodes: Sequence[str]) -> str:

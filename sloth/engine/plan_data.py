@@ -8,6 +8,7 @@ from dataclasses import asdict
 from typing import Any
 
 from sloth.engine.rehearse import Planned, Rehearsal
+from sloth.model.addon_plan import AddonPlan
 from sloth.model.cluster import Cluster
 from sloth.model.plan import SERVER, Action, MachineChange
 
@@ -39,6 +40,13 @@ def plan_data(cluster: Cluster, rehearsal: Rehearsal, *, mesh: str, targets: Col
         "steps": [{"phase": x.phase, "node": x.node, "title": x.title, "predicted": x.predicted} for x in steps],
         "summary": _summary(cluster, machines, steps),
     }
+
+
+def with_addons(data: dict[str, Any], plans: Sequence[AddonPlan]) -> dict[str, Any]:
+    """The plan with the objects of addons, which its summary counts by action."""
+    count = Counter(change.action for plan in plans for change in plan.changes)
+    summary = {**data["summary"], "addons": dict(sorted(count.items()))} if count else data["summary"]
+    return {**data, "addons": [each.as_dict() for each in plans], "summary": summary}
 
 
 def _peers(cluster: Cluster, steps: Iterable[Planned], mesh: str, new: Collection[str]) -> list[str]:

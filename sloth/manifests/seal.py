@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import hmac
+from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 from sloth.errors import KubernetesError
+from sloth.model.secret import Secret
 
 
 class KeySeal:
@@ -38,3 +42,35 @@ class KeySeal:
                 detail="they were encrypted with another passphrase or key" if other else str(error),
                 hint="set SLOTH_PASSPHRASE to that of the user who applied it, or apply from the files",
             ) from error
+
+
+class RecordSeal(KeySeal):
+    """For histories of addons: by a `seed` in the cluster's record, so that they outlive a change of the passphrase.
+
+    It also opens what was sealed with the user's key, as earlier versions did.
+    """
+
+    def __init__(self, root: Path, seed: Callable[[], Secret | None]) -> None:
+        super().__init__(root)
+        self._seed = seed
+
+    def _key(self) -> Secret | None:
+        from sloth.state.passphrase import KEY_PREFIX
+
+        seed = self._seed()
+        return seed and Secret(KEY_PREFIX + hmac.digest(seed.reveal().encode(), b"addon histories", "sha256").hex(), known=False)
+
+    def close(self, plain: bytes, about: str) -> bytes:
+        from sloth.state.crypt import seal
+
+        key = self._key()
+        return seal(plain, key, {"what": about}) if key else super().close(plain, about)
+
+    def open(self, sealed: bytes, about: str) -> bytes:
+        from sloth.state.crypt import Unsealable, split, unseal
+
+        with suppress(Unsealable):
+            taken = split(sealed)
+            if taken.generated and taken.header.get("what") == about and (key := self._key()):
+                return unseal(taken, key)
+        return super().open(sealed, about)

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 _RELEASE = re.compile(r"v?\d+\.\d+\.\d+([-+]\S+)?")  # branches, ranges and tags such as `v3` are meant to move
-_LOGIN = re.compile(r"(?<=://)[^/]*@|\?\S*")  # parts of a URL that can hold a token
+_LOGIN = re.compile(r"(?<=://)[^/\s]*@|\?\S*")  # parts of a URL that can hold a token
 _WRITING = threading.Lock()  # addons are rendered side by side
 
 
@@ -26,12 +26,17 @@ class SourcePins:
 
         if self.path is None or not _RELEASE.fullmatch(version):
             return
-        source, digest = f"{_LOGIN.sub('', address)} {version}", _digest(folder)
+        source, digest = f"{without_login(address)} {version}", _digest(folder)
         with _WRITING:
             lock = read_lock(self.path)
             lock.check_source(source, digest)
             if self.write:
                 lock.pin_source(source, digest)
+
+
+def without_login(text: str) -> str:
+    """The text without the parts of its URLs that can hold a token."""
+    return _LOGIN.sub("", text)
 
 
 def _digest(folder: Path) -> str:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from types import MappingProxyType
 from typing import Any
 
+from sloth.model.addon_plan import AddonPlan
 from sloth.model.architecture import ARCHITECTURES
 from sloth.model.artifact import Delivery
 from sloth.model.facts import Facts
@@ -35,6 +36,7 @@ class Cluster:
     auto_mtu: bool = False  # `spec.mesh.mtu` was resolved from the nodes seen so far, and changes with further ones
     endpoint: str = ""  # `host:port` under which this machine reaches the API
     changed: frozenset[str] = frozenset()  # nodes on which this run changed something
+    addon_plans: Mapping[str, AddonPlan] = field(default_factory=lambda: EMPTY)  # of the addons that this run installs
     lose_volumes: bool = False  # nodes may leave with the only copy of a volume
     lost_volumes: tuple[Volume, ...] = ()  # of the nodes that leave in this run
     # While an upgrade is half done: what each further version needs, and the version of each node that has not `version`

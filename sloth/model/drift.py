@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal
 
-Layer = Literal["machines", "mesh", "host", "kubernetes"]
+Layer = Literal["machines", "mesh", "host", "kubernetes", "addons"]
 
 
 @dataclass(frozen=True, kw_only=True)

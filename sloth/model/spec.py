@@ -215,6 +215,13 @@ class AddonSpec:
         """Whether it is not from the catalogue."""
         return bool(self.chart or self.path or self.git or self.oci)
 
+    @property
+    def values_files(self) -> list[str]:
+        """Files with values of its chart: `file` in `values` is one path, or a list of them."""
+        given = self.values.get("file") if self.external else None
+        paths: list[Any] = given if isinstance(given, list) else [given]
+        return paths if all(isinstance(each, str) for each in paths) else []
+
 
 @dataclass(frozen=True, kw_only=True)
 class ClusterSpec:

@@ -7,8 +7,9 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.choice import Chosen, RenderExternal, chosen, waves
-from sloth.catalogue.live import compare, install, settled, start
+from sloth.catalogue.choice import Chosen, chosen, waves
+from sloth.catalogue.source import Fetcher
+from sloth.model.addon_plan import AddonPlan
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Api, PhaseRun, Say, UpdateRecord
@@ -22,42 +23,45 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Addons:
-    """One comparison with the cluster for all addons; then those that differ, side by side."""
+    """One comparison with the cluster for all addons; then those that differ are installed."""
 
     seal: Seal | None
-    render_external: RenderExternal
+    fetcher: Fetcher
     only: Collection[str] = ()  # of these addons; empty = of all
     insist: bool = False  # wait until they are ready, and fail otherwise; else a slow one is a note
     title: str = "Addons"
     wait: bool = True  # false: only create their objects
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Nothing is removed: `sloth addons remove` does that."""
+        """No addon is removed: `sloth addons remove` does that."""
         wanted = [each for each in chosen(cluster.spec, cluster.version) if not self.only or each.name in self.only]
         server = working_server(cluster)
         if not self.only:
             yield from _name_leftovers(cluster, wanted)
         if server is None or not wanted:
-            return cluster
+            return _with_plans(cluster, map(_not_compared, wanted))
+        from sloth.catalogue.live import Installer, compare  # slow to import for commands that install nothing
+
         for each in wanted:
             each.addon.refuse_leap(each.release, cluster.record.addons.get(each.name, ""))
         key = digest_key(cluster.record)
-        made = {each.name: each.at(cluster).installation(cluster.delivery, key, self.render_external) for each in wanted}
-        plans = {}
+        made = {each.name: each.at(cluster).installation(cluster.delivery, key, self.fetcher) for each in wanted}
+        found = {}
         if _answers(server, cluster):
-            plans = yield _order(
-                "compare addons with the cluster", server, cluster, partial(compare, list(made.values())), changes=False
-            )
+            work = partial(compare, [made[each.name] for each in wanted if each.has_files(cluster.delivery)])
+            found = yield api_order("compare addons with the cluster", server, cluster, work, changes=False)
         yield from AddonPackages().run(cluster)
+        installer = Installer(self.seal, self.insist)
+        plans: dict[str, AddonPlan] = {}
         for group in waves(wanted):
-            changing = [each for each in group if self.insist or not settled(plans.get(each.name))]
-            if changing:
+            if changing := [each for each in group if self.insist or each.name not in found or not found[each.name].settled]:
                 # Saved first: the next run completes an interrupted upgrade, and a failed installation can be removed.
                 yield UpdateRecord(change=partial(_installed, changing))
                 title = f"{'install' if self.wait else 'start'} {', '.join(each.title for each in changing)}"
-                some = [made[each.name] for each in changing]
-                work = partial(install, some, self.seal, self.insist) if self.wait else partial(start, some, self.seal)
-                yield _order(title, server, cluster, work, awaits=True)
+                install = partial(installer.install if self.wait else installer.start, [made[each.name] for each in changing])
+                yield api_order(title, server, cluster, install, awaits=True)
+                plans |= {each.name: found[each.name].plan if each.name in found else _not_compared(each) for each in changing}
+        cluster = _with_plans(cluster, (plans | installer.applied).values())  # a rehearsal has applied nothing
         return replace(cluster, record=(yield UpdateRecord(change=partial(_installed, wanted))))
 
 
@@ -66,7 +70,8 @@ def digest_key(record: Record) -> str:
     return record.mesh_seed.reveal() if record.mesh_seed else ""
 
 
-def _order(title: str, server: Node, cluster: Cluster, work: object, *, changes: bool = True, awaits: bool = False) -> Api:
+def api_order(title: str, server: Node, cluster: Cluster, work: object, *, changes: bool = True, awaits: bool = False) -> Api:
+    """Work with the API through that node, or through another member if it fails."""
     others = [node for node in cluster.control_plane if node.name != server.name and cluster.record.node(node.name).joined]
     return Api(title=title, node=server.name, servers=(server, *others), work=work, changes=changes, awaits=awaits)  # type: ignore[arg-type]
 
@@ -75,6 +80,16 @@ def _answers(server: Node, cluster: Cluster) -> bool:
     """Whether there was an API before this run: a rehearsal can ask no other."""
     kubeconfig = cluster.record.kubeconfig
     return server.name not in cluster.fresh and kubeconfig is not None and "clusters" in kubeconfig.reveal()
+
+
+def _not_compared(addon: Chosen) -> AddonPlan:
+    return AddonPlan(name=addon.name, version=addon.release.version, predicted=True)
+
+
+def _with_plans(cluster: Cluster, plans: Iterable[AddonPlan]) -> Cluster:
+    """An earlier phase may have installed some already; then this one had nothing left to do for them."""
+    new = {each.name: each for each in plans if each.changes or each.name not in cluster.addon_plans}
+    return replace(cluster, addon_plans={**cluster.addon_plans, **new})
 
 
 def _name_leftovers(cluster: Cluster, wanted: Iterable[Chosen]) -> PhaseRun:

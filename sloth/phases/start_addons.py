@@ -33,7 +33,7 @@ class StartAddons:
         server = working_server(cluster)
         if server and isinstance(tools.distribution, HasKubectl):
             yield Each(title=self.title, scripts={server.name: once([_until_proxies(tools.distribution.kubectl())])})
-        return (yield from Addons(tools.seal, tools.render_external, names, wait=False).run(cluster))
+        return (yield from Addons(tools.seal, tools.fetcher, names, wait=False).run(cluster))
 
 
 def _until_proxies(kubectl: str) -> Ask:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from sloth.catalogue.choice import RenderExternal
+from sloth.catalogue.source import Fetcher
 from sloth.contracts.distribution import Distribution
 from sloth.model.kept_image import KeptImage
 from sloth.model.node import Login, Node
@@ -17,10 +17,6 @@ if TYPE_CHECKING:
     from sloth.kube.applying.redact_secrets import Seal
 
 
-def _nothing(_addon_spec: object, _client: object) -> list[dict[str, Any]]:
-    return []
-
-
 @dataclass(frozen=True, kw_only=True)
 class Tools:
     """External parts for phases: a distribution, a source of keys, and logins."""
@@ -29,7 +25,7 @@ class Tools:
     make_key: MakeKey
     make_seed: MakeSeed
     login_for: Callable[[Node, Record], Login]
+    fetcher: Fetcher  # of charts, of addons that are not in the catalogue, and of their secrets
     newest_backup: Callable[[], str] = str  # its name, "" for none that can be used
     kept_images: Callable[[], Sequence[KeptImage]] = tuple
     seal: Seal | None = None  # encrypts Secrets in the histories of addons; None = no histories
-    render_external: RenderExternal = _nothing  # objects of addons that are not in the catalogue

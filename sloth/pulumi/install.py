@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import os
-import secrets
-import shutil
 from collections.abc import Sequence
 from pathlib import Path
 
-from sloth.artifacts.ensure import ensure
 from sloth.artifacts.layout import Variant
+from sloth.artifacts.local_program import MIRROR, fetch_program, install_program, quiet
 from sloth.artifacts.lock import share
 from sloth.contracts.cloud import Sdk
 from sloth.contracts.provider import Emit
@@ -17,17 +14,9 @@ from sloth.errors import MachinesError
 from sloth.files.folders import private
 from sloth.files.paths import cache_dir, data_dir
 from sloth.model.architecture import this_machine
-from sloth.model.artifact import Need
-from sloth.model.event import Event
 from sloth.pulumi import plugins, tool
 
-MIRROR = "SLOTH_ENGINE_MIRROR"  # a URL or folder in the layout of `sloth mirror`, for machines without a way out
-
 LOCK = "sloth.lock"  # in the data directory: what this machine pins, whichever spec is at hand
-
-
-def quiet(event: Event) -> None:
-    """Ignore events."""
 
 
 def engine_home() -> Path:
@@ -37,19 +26,7 @@ def engine_home() -> Path:
 
 def install_tool(emit: Emit = quiet) -> Path:
     """Install the pinned command line from a mirror, its release, or its Go module. Raises MachinesError."""
-    target = tool.pinned(cache_dir())
-    if target.is_file():
-        return target
-    binary = _had(tool.need(), emit)
-    private(target.parent)
-    aside = target.with_name(f".{target.name}.{secrets.token_hex(4)}")
-    try:
-        shutil.copyfile(binary, aside)
-        aside.chmod(0o755)
-        aside.replace(target)
-    finally:
-        aside.unlink(missing_ok=True)
-    return target
+    return install_program(tool.need(), tool.pinned(cache_dir()), emit, sources=tool.SOURCE)
 
 
 def install_plugin(sdk: Sdk, emit: Emit = quiet, *, locks: Sequence[Path] = ()) -> Path:
@@ -63,7 +40,7 @@ def install_plugin(sdk: Sdk, emit: Emit = quiet, *, locks: Sequence[Path] = ()) 
     private(locks[0].parent)
     share(variant, locks)
     try:
-        binary = _had(need, emit, locks[0])
+        binary = fetch_program(need, emit, sources=tool.SOURCE, lock=locks[0])
         share(variant, locks)
         return plugins.place(engine_home(), sdk, binary)
     except MachinesError as error:
@@ -73,20 +50,3 @@ def install_plugin(sdk: Sdk, emit: Emit = quiet, *, locks: Sequence[Path] = ()) 
             detail=error.detail,
             hint=f"fill in `export {MIRROR}=URL`",
         ) from None
-
-
-def _had(need: Need, emit: Emit, lock: Path | None = None) -> Path:
-    """The verified file in the store. Without a Go module here, it comes from its release or a mirror."""
-    mirror = os.environ.get(MIRROR, "")
-    artifacts = ensure(
-        [need],
-        source="auto" if need.source or mirror else "upstream",
-        mirror=mirror,
-        cache=cache_dir(),
-        source_dirs=tool.SOURCE,
-        emit=emit,
-        directory=cache_dir() / "engine" / "mirror",
-        lock_path=lock,
-        arch=this_machine()[1],
-    )
-    return cache_dir() / "engine" / "mirror" / artifacts[0].file

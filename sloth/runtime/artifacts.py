@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth import registry
-from sloth.catalogue.choice import chosen, require_helm, with_defaults
+from sloth.catalogue.choice import chosen, uses_helm, with_defaults
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.provider import Emit, Provider, WorksAhead
 from sloth.errors import ConfigError, MachinesError, StateError, UsageError
@@ -68,8 +68,10 @@ def deliver_versions(loaded: Loaded, verb: str, emit: Emit, record: Record | Non
     if record:
         refuse_unsupported_engines(loaded.spec, record, verb)
     wanted = [version_of(loaded.spec, record), *([str(record.upgrade["to"])] if record and record.upgrade else [])]
-    if verb == "up" and not (record and record.founded):
-        require_helm(chosen(loaded.spec, wanted[0]))
+    if verb == "up" and not (record and record.founded) and uses_helm(chosen(loaded.spec, wanted[0])):
+        from sloth.manifests.helm import find_helm
+
+        find_helm()  # before machines are paid for
     kinds = expected_architectures(loaded.spec, record)
     if not kinds and record and verb in ("up", "plan", "restore"):  # these ask the hosts first
         return dict.fromkeys(wanted, Delivery(by_architecture={}))

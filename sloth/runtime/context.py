@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 from sloth import registry
@@ -28,7 +28,7 @@ from sloth.engine.stop import Stop
 from sloth.errors import InternalError, ManyErrors, SlothError, flat
 from sloth.hints import with_cluster
 from sloth.manifests.external_addon import ExternalAddons
-from sloth.manifests.seal import KeySeal
+from sloth.manifests.seal import RecordSeal
 from sloth.manifests.source_pins import SourcePins
 from sloth.model.artifact import Delivery
 from sloth.model.cluster import Cluster
@@ -38,6 +38,7 @@ from sloth.model.options import Options
 from sloth.model.phase import Phase
 from sloth.model.plan import Plan
 from sloth.model.record import Record
+from sloth.model.secret import Secret
 from sloth.phases.connect import accepted_host_keys
 from sloth.phases.dns import published_names
 from sloth.phases.immutable_fields import change_warnings, refuse_changes
@@ -108,7 +109,6 @@ class RunContext:
     def tools(self) -> Tools:
         """The adapters for phases."""
         spec = self.loaded.spec
-        pins = SourcePins(lock_path(self.loaded), write=self.rehearsal is None and self.adapters.verb != "plan")
         return Tools(
             distribution=registry.distribution(spec.kubernetes.distribution),
             make_key=make_key,
@@ -116,9 +116,22 @@ class RunContext:
             login_for=lambda node, record: login_for(node, record, spec),
             newest_backup=self._newest_backup,
             kept_images=KeptImages(data_root(self.options), spec.name).read,
-            seal=KeySeal(data_root(self.options)),
-            render_external=ExternalAddons(spec_folder(self.loaded), pins),
+            seal=RecordSeal(data_root(self.options), self._seed),
+            fetcher=self.fetcher,
         )
+
+    @cached_property
+    def fetcher(self) -> ExternalAddons:
+        """Reads the sources of addons, once for the run."""
+        pins = SourcePins(lock_path(self.loaded), write=self.rehearsal is None and self.adapters.verb != "plan")
+        return ExternalAddons(spec_folder(self.loaded), pins, self.loaded.spec, self.warn)
+
+    def warn(self, text: str) -> None:
+        self.adapters.emit(Event(kind="warning", title=text))
+
+    def _seed(self) -> Secret | None:
+        """A new cluster gets it during the run."""
+        return self.record.mesh_seed or (self.adapters.state.load() or self.record).mesh_seed
 
     def _newest_backup(self) -> str:
         from sloth.backup.catalogue import newest_usable
@@ -239,6 +252,8 @@ class RunContext:
             if isinstance(machines, Ends):
                 machines.end()
         self._made.clear()
+        if fetcher := self.__dict__.pop("fetcher", None):
+            fetcher.close()
 
     def forget(self, *, backups: bool = False) -> None:
         """Delete all stored data of the cluster; the keys of its `backups` only if requested."""

@@ -1,4 +1,4 @@
-# Your own hosts, one of them with NVIDIA GPUs. Install the NVIDIA driver and Container Toolkit on it first, and helm on this machine.
+# Your own hosts, one of them with NVIDIA GPUs. Install the NVIDIA driver and Container Toolkit on it first.
 # A pod gets a GPU with `runtimeClassName: nvidia`, the limit `nvidia.com/gpu: 1` and a toleration of the taint below.
 apiVersion: sloth.dev/v1
 kind: Cluster

@@ -1,5 +1,6 @@
 """Fixtures: one contract suite, once on the fake and once on the real API server."""
 
+import os
 import re
 import secrets
 import shutil
@@ -10,6 +11,7 @@ import pytest
 from sloth.kube import Client
 from sloth.kube.retry import Policy
 from sloth.testing.kube import FakeKube
+from tests.kube.addons.helm import helm
 from tests.kube.real import RealKube, archive, mirror
 
 OLDEST_KUBECTL = 36  # minor version with the words that are compared
@@ -66,6 +68,12 @@ def fake_client(fake):
     """A client of this test's own fake server."""
     with Client(fake.connection, policy=QUICK) as made:
         yield made
+
+
+@pytest.fixture
+def real_helm(monkeypatch):
+    """Puts it first in PATH."""
+    monkeypatch.setenv("PATH", f"{helm()}{os.pathsep}{os.environ['PATH']}")
 
 
 @pytest.fixture(scope="session")

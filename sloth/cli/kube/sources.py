@@ -28,7 +28,7 @@ class ManifestOptions(msgspec.Struct, OptionGroup, frozen=True):
     kustomize: Annotated[
         _MANY, Option("--kustomize", "-k", metavar="FOLDER", help="Kustomize folder; needs kustomize or kubectl.")
     ] = None
-    chart: Annotated[str, Option("--helm", metavar="CHART", help="Folder, archive, oci:// URL or REPO/NAME; needs helm.")] = ""
+    chart: Annotated[str, Option("--helm", metavar="CHART", help="Folder, archive, oci:// URL or REPO/NAME.")] = ""
     release: Annotated[str, Option("--helm-name", metavar="NAME", help="Release name. Default: the name of the set.")] = ""
     version: Annotated[str, Option("--helm-version", metavar="VERSION", help="Chart version.")] = ""
     values: Annotated[_MANY, Option("--helm-values", metavar="FILE", help="Values file for the chart; repeatable.")] = None
@@ -55,7 +55,7 @@ class ManifestOptions(msgspec.Struct, OptionGroup, frozen=True):
 def manifests(target: KubeTarget, sources: Sources) -> list[Manifest]:
     """All objects of the sources, which are read once for all clusters. Raises UsageError, KubernetesError.
 
-    Charts are rendered for each cluster: they depend on its version and kinds.
+    Charts are rendered for each cluster: they depend on its version, kinds and objects.
     """
     from sloth.kube.applying.manifests import read
 
@@ -63,11 +63,8 @@ def manifests(target: KubeTarget, sources: Sources) -> list[Manifest]:
         return read(target.shared("texts", sources.read))
     from dataclasses import replace
 
-    from sloth.manifests.rendered import capabilities
-
     with target.client() as client:
-        cluster = capabilities(client)
-    return read(replace(sources, charts=[replace(chart, cluster=cluster) for chart in sources.charts]).read())
+        return read(replace(sources, charts=[replace(chart, client=client) for chart in sources.charts]).read())
 
 
 def named_in(

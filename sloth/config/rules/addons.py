@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from sloth.catalogue.choice import missing
@@ -11,6 +12,9 @@ from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.tree import Path
 
 _PATH: Path = ("spec", "addons")
+_PINNED = re.compile(r"\.tgz(\?|$)|^oci://[^/]+/.*(@sha256:[0-9a-f]{64}|:[\w.+-]+)$")  # charts whose address has their version
+_KEY = r"(\\.|[^.\[\\])+(\[\d+\])*"
+_VALUE_PATH = re.compile(rf"{_KEY}(\.{_KEY})*")
 
 
 def versions(context: RuleContext) -> Iterator[Finding]:
@@ -72,9 +76,9 @@ def sources(context: RuleContext) -> Iterator[Finding]:
         if not addon_spec.external:
             continue
         given = [name for name in ("chart", "git", "oci") if getattr(addon_spec, name)]
-        if addon_spec.path and not addon_spec.git:
+        if addon_spec.path and not (addon_spec.git or addon_spec.oci):
             given.append("path")
-        remote = addon_spec.chart.startswith(("oci://", "https://")) and not addon_spec.chart.endswith(".tgz")
+        remote = addon_spec.chart.startswith(("oci://", "https://")) and not _PINNED.search(addon_spec.chart)
         if len(given) > 1:
             why, advice = f"{addon_spec.name} has several sources: {', '.join(given)}", f"delete `{given[-1]}`"
         elif in_catalogue(addon_spec.name):
@@ -86,6 +90,35 @@ def sources(context: RuleContext) -> Iterator[Finding]:
         else:
             continue
         yield context.find("config/addon-source", (*_PATH, index), why, advice, rule="one source, and its version")
+
+
+def unused_fields(context: RuleContext) -> Iterator[Finding]:
+    """Nothing in an entry is ignored."""
+    for index, addon_spec in enumerate(context.spec.addons):
+        unused = {"ref": "delete `ref`, or name its repository in `git`"} if not addon_spec.git else {}
+        if not addon_spec.external:
+            unused["secrets"] = f"delete `secrets`; its secrets are among its values: sloth addons show {addon_spec.name}"
+            if addon_spec.namespace != (own := addon_of(addon_spec).namespace):
+                unused["namespace"] = f"delete `namespace`: {addon_spec.name} is always in {own}"
+        for name, advice in unused.items():
+            if getattr(addon_spec, name):
+                why = f"`{name}` has no effect for {addon_spec.name}"
+                yield context.find("config/addon-source", (*_PATH, index, name), why, advice, rule="no unused fields", key=True)
+
+
+def secret_paths(context: RuleContext) -> Iterator[Finding]:
+    """Paths in `secrets` are those of Helm's `--set`."""
+    for index, addon_spec in enumerate(context.spec.addons):
+        for path in addon_spec.secrets:
+            if not _VALUE_PATH.fullmatch(path):
+                yield context.find(
+                    "config/addon-source",
+                    (*_PATH, index, "secrets", path),
+                    f"`{path}` is not a path in the values of {addon_spec.name}",
+                    "write it as for Helm's --set: `auth.password`, `env[0].value`, `grafana\\.ini.smtp.password`",
+                    rule="keys with `.` between them, `[N]` for an item of a list, `\\.` for a dot in a key",
+                    key=True,
+                )
 
 
 def pod_network(context: RuleContext) -> Iterator[Finding]:
@@ -110,4 +143,4 @@ def pod_network(context: RuleContext) -> Iterator[Finding]:
         yield context.find("config/addon-requires", (*_PATH, index), why, advice, rule="one pod network", depends=(field,))
 
 
-RULES: tuple[Rule, ...] = (pod_network, versions, capabilities, sources)
+RULES: tuple[Rule, ...] = (pod_network, versions, capabilities, sources, unused_fields, secret_paths)

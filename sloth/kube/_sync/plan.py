@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from sloth.errors import SlothError, UsageError, raise_all
 from sloth.kube.applying.difference import difference, fingerprint
 from sloth.kube.applying.handover import former, left, others, patch, staying
-from sloth.kube.applying.inventory import KEEP, PART_OF, Entry, members, set_id
+from sloth.kube.applying.inventory import KEEP, PART_OF, Entry, asks_to_be_kept, members, set_id
 from sloth.kube.applying.live import groups, on_page, page_request
 from sloth.kube.applying.manifests import Manifest
 from sloth.kube.applying.plan import GUARDED, ApplySet, Change, Plan, entry_of, stage
@@ -125,7 +125,7 @@ def _pruned(client: Core, before: Sequence[Entry], now: set[tuple[str, str, str,
             continue  # gone, or still a member: a list may name one without its namespace
         meta = live["metadata"]
         ours = (meta.get("labels") or {}).get(PART_OF) == label and entry.uid in ("", meta["uid"])
-        kept = (meta.get("annotations") or {}).get(KEEP) == "true" or (entry.kind in GUARDED and not chosen.guarded)
+        kept = asks_to_be_kept(live) or (entry.kind in GUARDED and not chosen.guarded)
         if ours:
             found.append(Change("keep" if kept else "delete", entry_of(live, live), mark=fingerprint(live, live)))
     return found

@@ -131,10 +131,21 @@ def chosen_one(known: Sequence[Kept], chosen: ApplySet, number: int = 0) -> Kept
 
 def objects(kept: Kept, chosen: ApplySet, seal: Seal) -> list[Manifest]:
     """What was applied then. Raises KubernetesError: damaged (`kube/history-damaged`), or sealed with another key."""
+    bare_ones, where, sealed = _unpack(kept, chosen)
+    taken = opened(base64.b64decode(sealed), seal, _about(chosen, kept.number)) if sealed else {}
+    return [Manifest(item, f"apply {kept.number}, {at}") for item, at in zip(whole(bare_ones, taken), where, strict=True)]
+
+
+def public_objects(kept: Kept, chosen: ApplySet) -> list[Object]:
+    """The same without the values of Secrets, which needs no key. Raises KubernetesError (`kube/history-damaged`)."""
+    return _unpack(kept, chosen)[0]
+
+
+def _unpack(kept: Kept, chosen: ApplySet) -> tuple[list[Object], list[str], str]:
     try:
         packed = b"".join(base64.b64decode(part["binaryData"]["objects"]) for part in kept.parts)
         content: dict[str, Any] = json.loads(gzip.decompress(packed))
-        bare_ones, where, sealed = content["objects"], content["where"], content["sealed"]
+        return content["objects"], content["where"], content["sealed"]
     except (OSError, EOFError, KeyError, TypeError, ValueError) as error:
         raise KubernetesError(
             "kube/history-damaged",
@@ -142,5 +153,3 @@ def objects(kept: Kept, chosen: ApplySet, seal: Seal) -> list[Manifest]:
             detail=str(error),
             hint=f"sloth kube history {chosen.name}",
         ) from error
-    taken = opened(base64.b64decode(sealed), seal, _about(chosen, kept.number)) if sealed else {}
-    return [Manifest(item, f"apply {kept.number}, {at}") for item, at in zip(whole(bare_ones, taken), where, strict=True)]

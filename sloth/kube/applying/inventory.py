@@ -40,6 +40,12 @@ class Entry:
         return f"{self.group}/{self.version}/{self.kind}" if self.group else f"{self.version}/{self.kind}"
 
 
+def asks_to_be_kept(item: Object) -> bool:
+    """Whether pruning leaves it: by sloth's annotation, or by Helm's (helm/helm, pkg/action/resource_policy.go)."""
+    annotations = item["metadata"].get("annotations") or {}
+    return annotations.get(KEEP) == "true" or annotations.get("helm.sh/resource-policy", "").strip().lower() == "keep"
+
+
 def set_id(name: str, namespace: str) -> str:
     """The id of a set whose parent is this ConfigMap (KEP-3659: SHA-256 of name, namespace, kind and group, base64url)."""
     digest = hashlib.sha256(f"{name}.{namespace}.ConfigMap.".encode()).digest()

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from sloth.errors import UsageError
+from sloth.model.addon_plan import AddonPlan, result_lines
 from sloth.model.options import Options, Outcome
 from sloth.operations.addons import command_upgrade
 from sloth.operations.addons.target import known, load_with_addons
@@ -17,13 +18,13 @@ from sloth.runtime.command import verb
 if TYPE_CHECKING:
     from sloth.catalogue.folder import Addon
     from sloth.config.load import Loaded
-    from sloth.kube.applying.proposal import Proposal
     from sloth.model.record import Record
     from sloth.model.spec import AddonSpec
 
 Name = Annotated[str, typer.Argument(metavar="NAME", help="An addon from `sloth addons list`.")]
 Names = Annotated[list[str] | None, typer.Argument(metavar="[NAME]...", help="Addons of the spec. Default: all.")]
 Manifests = Annotated[bool, typer.Option("--manifests", help="Print its Kubernetes objects as YAML, with the spec's values.")]
+NoHooks = Annotated[bool, typer.Option("--no-hooks", help="Do not run the delete hooks of a chart.")]
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Do not ask for confirmation.")]
 
 
@@ -57,9 +58,11 @@ def register(group: typer.Typer) -> None:
         return apply_addons(options, names or ())
 
     @verb(group, "remove")
-    def remove(options: Options, name: Name, *, delete_kind: Kinds = None, yes: Yes = False) -> Outcome:
+    def remove(
+        options: Options, name: Name, *, delete_kind: Kinds = None, no_hooks: NoHooks = False, yes: Yes = False
+    ) -> Outcome:
         """Delete an addon that is no longer in the spec from the cluster. Custom resources and volumes stay."""
-        return remove_addon(options, name, kinds=delete_kind or (), yes=yes)
+        return remove_addon(options, name, kinds=delete_kind or (), hooks=not no_hooks, yes=yes)
 
     command_upgrade.register(group)
 
@@ -131,7 +134,7 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
         **_row(each, loaded, record),
         "provides": list(each.provides),
         "requires": list(each.requires),
-        "versions": [f"{x.version} (Kubernetes {' to '.join(x.kubernetes)})" for x in each.releases],
+        "versions": [f"{x.version} (Kubernetes {' to '.join(x.kubernetes)})" for x in each.releases if not addon_spec.external],
         "images": [image.ref for image in images],
         "files": files,
         "patches": _patches([addon_spec]),
@@ -162,28 +165,26 @@ def plan_addons(options: Options, names: Sequence[str]) -> Outcome:
     from sloth.operations.addons.flow import compare
     from sloth.runtime.context import run_context
 
-    rows: list[dict[str, Any]] = []
+    plans: list[AddonPlan] = []
     loaded = load_with_addons(options, names)
     with run_context(options, loaded, "plan", lock=False) as context:
-        context.run(compare(context.tools, names, lambda name, plan: rows.extend(_changes(name, plan))), context.cluster())
+        context.run(compare(context.tools, names, plans.append), context.cluster())
     addon_specs = [
         addon_spec for addon_spec in loaded.spec.addons if addon_spec.enabled and (not names or addon_spec.name in names)
     ]
-    data = {"cluster": loaded.spec.name, "changes": rows, "patches": _patches(addon_specs)}
+    data: dict[str, Any] = {
+        "cluster": loaded.spec.name,
+        "changes": [row for plan in plans for row in _changes(plan)],
+        "patches": _patches(addon_specs),
+    }
+    data["not_compared"] = [each.name for each in plans if each.predicted]
     return Outcome("AddonsPlan", data=data, show=lambda chosen: table.changes(data, chosen))
 
 
-def _changes(name: str, plan: Proposal) -> list[dict[str, Any]]:
+def _changes(plan: AddonPlan) -> list[dict[str, Any]]:
     return [
-        {
-            "addon": name,
-            "action": each.action,
-            "kind": each.entry.kind,
-            "namespace": each.entry.namespace,
-            "name": each.entry.name,
-            "fields": [{"path": x.path, "before": x.before, "after": x.after} for x in each.fields],
-        }
-        for each in plan.changes
+        {"addon": plan.name, **each.as_dict(), "fields": [{"path": x, "before": a, "after": b} for x, a, b in each.fields]}
+        for each in plan.objects
     ]
 
 
@@ -197,12 +198,20 @@ def apply_addons(options: Options, names: Sequence[str]) -> Outcome:
         cluster = context.run(apply(context.tools, names), context.cluster())
         context.remember_document()
     installed = {name: version for name, version in cluster.record.addons.items() if not names or name in names}
-    data = {"cluster": cluster.spec.name, "addons": installed, "seconds": round(context.elapsed, 1)}
-    text = ", ".join(f"{name} {version}" for name, version in installed.items())
-    return Outcome("AddonsApplied", data=data, text=f"{cluster.spec.name}: {text or 'the spec has no addons'}")
+    results = [each.as_result() for each in cluster.addon_plans.values() if each.changes]
+    data = {"cluster": cluster.spec.name, "addons": installed, "changes": results, "seconds": round(context.elapsed, 1)}
+    text = ", ".join(_title(name, version) for name, version in installed.items()) or "the spec has no addons"
+    lines = [*(line for each in results for line in result_lines(each)), f"{cluster.spec.name}: {text}"]
+    return Outcome("AddonsApplied", data=data, text="\n".join(lines))
 
 
-def remove_addon(options: Options, name: str, *, kinds: Sequence[str] = (), yes: bool) -> Outcome:
+def _title(name: str, version: str) -> str:
+    from sloth.catalogue.folder import UNVERSIONED
+
+    return name if version == UNVERSIONED else f"{name} {version}"
+
+
+def remove_addon(options: Options, name: str, *, kinds: Sequence[str] = (), hooks: bool = True, yes: bool) -> Outcome:
     """Run the command. Raises SlothError."""
     from sloth.operations.addons.flow import remove
     from sloth.runtime.confirmation import confirm
@@ -225,5 +234,5 @@ def remove_addon(options: Options, name: str, *, kinds: Sequence[str] = (), yes:
         if not yes:
             more = f", and all {', '.join(kinds)} of all users" if kinds else ""
             confirm(options.user, f"Delete {name} and its objects from {loaded.spec.name}{more}?")
-        context.run(remove(context.tools, name, kinds), context.cluster(as_recorded=True))
+        context.run(remove(context.tools, name, kinds, hooks=hooks), context.cluster(as_recorded=True))
     return Outcome("AddonRemoved", data={"cluster": loaded.spec.name, "addon": name}, text=f"{loaded.spec.name}: {name} removed")

@@ -159,4 +159,7 @@ def roll_back(options: Options, name: str, *, yes: bool) -> Outcome:
     with run_context(options, _at(loaded, name, version), "addons") as context:
         context.run(rollback(context.tools, name, version, number), context.cluster())
     data = {"cluster": loaded.spec.name, "addon": name, "to": version}
-    return Outcome("AddonRolledBack", data=data, text=f"{loaded.spec.name}: {name} is as it was on {found['when']}")
+    undone = _find_addon_spec(loaded, name).external
+    warnings = (f"`sloth up` undoes this unless you also put back the source and values of {name}",) if undone else ()
+    text = "\n".join([f"{loaded.spec.name}: {name} is as it was on {found['when']}", *warnings])
+    return Outcome("AddonRolledBack", data=data, text=text, warnings=warnings)

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from sloth.model.addon_plan import AddonPlan
 from sloth.model.phase import Phase
 from sloth.operations.addons.phase_compare import CompareAddons
 from sloth.operations.addons.phase_remove import RemoveAddon
@@ -17,19 +18,16 @@ from sloth.phases.prepare import Prepare
 from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 
-if TYPE_CHECKING:
-    from sloth.kube.applying.proposal import Proposal
 
-
-def compare(tools: Tools, names: Collection[str], tell: Callable[[str, Proposal], None]) -> list[Phase]:
+def compare(tools: Tools, names: Collection[str], tell: Callable[[AddonPlan], None]) -> list[Phase]:
     """Compare addons with the cluster; each plan goes to `tell`. Changes nothing."""
     # The pod network's MTU depends on the links of all nodes.
-    return [*connect_phases(tools), Inspect(tools.distribution, lenient=True), CompareAddons(names, tell, tools.render_external)]
+    return [*connect_phases(tools), Inspect(tools.distribution, lenient=True), CompareAddons(names, tell, tools.fetcher)]
 
 
 def apply(tools: Tools, names: Collection[str]) -> list[Phase]:
     """Bring the images to all nodes, then install."""
-    return [*_prepared(tools), Addons(tools.seal, tools.render_external, names, insist=True)]
+    return [*_prepared(tools), Addons(tools.seal, tools.fetcher, names, insist=True)]
 
 
 def _prepared(tools: Tools) -> list[Phase]:
@@ -48,6 +46,6 @@ def rollback(tools: Tools, name: str, version: str, number: int) -> list[Phase]:
     return [*_prepared(tools), RollBack(name, version, number, tools.seal)]
 
 
-def remove(tools: Tools, name: str, kinds: Collection[str]) -> list[Phase]:
+def remove(tools: Tools, name: str, kinds: Collection[str], *, hooks: bool = True) -> list[Phase]:
     """Delete an addon's objects, and these custom kinds with all of theirs."""
-    return [*find_server_phases(tools), RemoveAddon(name, kinds)]
+    return [*find_server_phases(tools), RemoveAddon(name, kinds, hooks)]

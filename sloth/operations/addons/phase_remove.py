@@ -6,10 +6,12 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 from functools import partial
 
-from sloth.catalogue.removal import remove
+from sloth.catalogue.folder import in_catalogue
+from sloth.catalogue.removal import remove, remove_release
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Api, PhaseRun, UpdateRecord
 from sloth.model.record import Record
+from sloth.phases.addons import digest_key
 from sloth.phases.server import api_servers
 
 
@@ -19,11 +21,14 @@ class RemoveAddon:
 
     name: str
     kinds: Collection[str] = ()  # custom kinds to delete with all their objects
+    hooks: bool = True  # run the delete hooks of a chart
     title: str = "Remove the addon"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         servers = api_servers(cluster)
         work = partial(remove, self.name, self.kinds)
+        if not in_catalogue(self.name):
+            work = partial(remove_release, self.name, self.kinds, digest_key(cluster.record), hooks=self.hooks)
         yield Api(title=f"remove {self.name}", node=servers[0].name, servers=servers, work=work, awaits=True)
         return replace(cluster, record=(yield UpdateRecord(change=self._forgotten)))
 

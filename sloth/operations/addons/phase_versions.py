@@ -11,6 +11,7 @@ from sloth.catalogue.history import go_back, previous
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Api, PhaseRun, UpdateRecord
 from sloth.model.record import Record
+from sloth.phases.addons import digest_key
 from sloth.phases.server import api_servers
 
 if TYPE_CHECKING:
@@ -44,7 +45,7 @@ class RollBack:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         servers = api_servers(cluster)
-        work = partial(go_back, self.name, self.version, self.number, self.seal)
+        work = partial(go_back, self.name, self.version, self.number, seal=self.seal, key=digest_key(cluster.record))
         yield Api(title=f"install {self.name} {self.version}", node=servers[0].name, servers=servers, work=work, awaits=True)
         return replace(cluster, record=(yield UpdateRecord(change=partial(_noted, self.name, self.version))))
 

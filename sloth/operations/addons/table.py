@@ -12,7 +12,7 @@ from sloth.model.options import Options
 from sloth.model.words import pluralize
 from sloth.terminal.console import print_table, stdout
 
-_ACTIONS = {"create": "green", "change": "yellow", "recreate": "red", "delete": "red"}
+_ACTIONS = {"create": "green", "change": "yellow", "recreate": "red", "delete": "red", "run": "yellow"}
 
 
 def addons(data: dict[str, Any], options: Options) -> None:
@@ -65,8 +65,12 @@ def changes(data: dict[str, Any], options: Options) -> None:
     rows = [row for row in data["changes"] if row["action"] in _ACTIONS]
     for row in rows:
         head = (row["action"], _ACTIONS[row["action"]])
-        console.print(Text.assemble(f"{row['addon']}: ", head, f" {row['kind']} {row['name']}"), soft_wrap=True)
+        hook = f" ({row['hook']} hook)" if row["hook"] else ""
+        console.print(Text.assemble(f"{row['addon']}: ", head, f" {row['kind']} {row['name']}{hook}"), soft_wrap=True)
+        for path in row["random"]:
+            console.print(Text(f"    {path} gets a new random value"), soft_wrap=True)
         for field in row["fields"]:
             console.print(Text(f"    {field['path']}: {field['before'] or '-'} -> {field['after'] or '-'}"), soft_wrap=True)
     _patches(data, options)
-    console.print(f"{pluralize(len(rows), 'object')} to change" if rows else "nothing to change")
+    rest = f"; not compared: {', '.join(data['not_compared'])}" if data["not_compared"] else ""
+    console.print((f"{pluralize(len(rows), 'object')} to change" if rows else "nothing to change") + rest)

@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import replace
+from typing import Any
 
 from sloth.backup.catalogue import check_compatible, choose, place_of
 from sloth.backup.keys import make_keys
@@ -14,12 +15,13 @@ from sloth.backup.names import backups_in, taken_at
 from sloth.backup.place import Place
 from sloth.backup.record import Proof, Restoring, unfinished_restore, with_restored
 from sloth.errors import Interrupted, ManyErrors, SlothError, UsageError, flat
+from sloth.model.addon_plan import result_lines
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options, Outcome
 from sloth.model.spec import ClusterSpec
 from sloth.model.versions import minor
 from sloth.operations.backup.fetch import download_backup, open_backup, secret_keys
-from sloth.operations.backup.flow import create, restore, survivor
+from sloth.operations.backup.flow import create, restore, restore_addons, survivor
 from sloth.operations.backup.phase_create import CreatedBackup
 from sloth.runtime.artifacts import deliver_versions, resolve_version
 from sloth.runtime.confirmation import confirm_data_loss
@@ -64,6 +66,7 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool) -> 
             behind=max(0, request.begun - manifest.taken) if manifest else 0,
         )
         context.record = context.adapters.state.save(with_restored(context.record, proof, younger))
+        addons, warnings = _restore_addons(context)
     data = {
         "cluster": spec.name,
         "from": request.name,
@@ -73,9 +76,25 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool) -> 
         "seconds": proof.seconds,
         "behind": proof.behind,
         "api": f"https://{cluster.endpoint}",
+        "addons": addons,
     }
     text = f"{spec.name}: restored {request.name} ({proof.seconds} s)"
-    return Outcome("BackupRestore", data=data, text=f"{text}\nnext: sloth kubeconfig --merge")
+    lines = [*(line for each in addons for line in result_lines(each)), text, *warnings]
+    lines.append(f"next: {'sloth up' if warnings else 'sloth kubeconfig --merge'}")
+    return Outcome("BackupRestore", data=data, text="\n".join(lines), warnings=warnings)
+
+
+def _restore_addons(context: RunContext) -> tuple[list[dict[str, Any]], tuple[str, ...]]:
+    """What was done to addons, and warnings. The data is back even if a chart's server or a webhook does not answer."""
+    if not (context.loaded.spec.addons or context.record.addons):
+        return [], ()
+    try:
+        cluster = context.attempt(restore_addons(context.tools), context.cluster())
+    except Interrupted:
+        raise
+    except (SlothError, ManyErrors) as error:
+        return [], (f"addons may still be as in the backup: {flat([error])[0].summary}",)
+    return [each.as_result() for each in cluster.addon_plans.values() if each.changes], ()
 
 
 def _refuse_protected(spec: ClusterSpec) -> None:

@@ -6,11 +6,13 @@ from collections.abc import Callable
 
 from sloth.backup.record import Restoring
 from sloth.model.phase import Phase
+from sloth.operations.backup.phase_addons import RecordRestoredAddons
 from sloth.operations.backup.phase_create import BackupKeys, CreatedBackup, MakeBackup, MakeKeys
 from sloth.operations.backup.phase_restore import BeginRestore, FinishRestore, RejoinWorkers, RestoreData
 from sloth.operations.backup.phase_schedule import Schedule
 from sloth.operations.backup.phase_single_member import CountSurvivor
 from sloth.operations.backup.phase_verify import DecryptedBackup, Verify
+from sloth.phases.addons import Addons
 from sloth.phases.connect import Connect
 from sloth.phases.control_plane import ControlPlane
 from sloth.phases.encryption import EncryptSecrets
@@ -72,6 +74,12 @@ def restore(tools: Tools, request: Restoring, backup: DecryptedBackup | None) ->
         Kubeconfig(tools.distribution),
         FinishRestore(),
     ]
+
+
+def restore_addons(tools: Tools) -> list[Phase]:
+    """After a restore, which has brought back the addons of the backup's time: those of the spec."""
+    found: list[Phase] = [Survey(), Connect(tools.login_for, rotate=False), Inspect(tools.distribution)]
+    return [*found, RecordRestoredAddons(), Addons(tools.seal, tools.fetcher)]
 
 
 def _found(tools: Tools) -> list[Phase]:

@@ -1,4 +1,4 @@
-"""The flow of `sloth status --drift`: compares machines, mesh, hosts and Kubernetes with the spec.
+"""The flow of `sloth status --drift`: compares machines, mesh, hosts, Kubernetes and addons with the spec.
 
 It runs with rehearsing adapters. Unlike `sloth plan`, it continues if a node does not answer, and ignores stamps.
 """
@@ -6,6 +6,7 @@ It runs with rehearsing adapters. Unlike `sloth plan`, it continues if a node do
 from __future__ import annotations
 
 from sloth.model.phase import Phase
+from sloth.operations.health.phase_addon_drift import AddonDrift
 from sloth.operations.health.phase_drift import HostDrift, KubernetesDrift, MachineDrift, MeshDrift, Tell
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
@@ -27,4 +28,5 @@ def phases(tools: Tools, tell: Tell) -> list[Phase]:
         MeshDrift(tell),
         HostDrift(tools.distribution, tell),
         KubernetesDrift(tools.distribution, tell),
+        AddonDrift(tools.fetcher, tell),
     ]

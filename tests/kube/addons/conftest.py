@@ -1,8 +1,14 @@
 """Fixtures: a toy cluster, and a catalogue with one addon."""
 
+import base64
+import json
+import os
+import subprocess
+
 import pytest
 
 from sloth.catalogue import folder
+from sloth.kube import Client, threads
 from tests.kube.addons.toy import AddonWorld, only_hello
 
 
@@ -17,3 +23,49 @@ def hello(tmp_path, monkeypatch):
 @pytest.fixture
 def world(tmp_path, monkeypatch, fake, hello):
     return AddonWorld(tmp_path).install(monkeypatch).served(fake, monkeypatch)
+
+
+@pytest.fixture
+def real_world(tmp_path, monkeypatch, real_server, real_helm, hello):
+    """A toy cluster with the real API server and the real Helm."""
+    clock = threads.time
+    made = AddonWorld(tmp_path).install(monkeypatch).served(real_server, monkeypatch)
+    monkeypatch.setattr(threads, "time", clock)  # hooks wait for something real
+    return made
+
+
+@pytest.fixture
+def admin(real_server):
+    """A client of the real API server."""
+    with Client(real_server.connection) as made:
+        yield made
+
+
+@pytest.fixture
+def run_helm(real_server, real_helm, tmp_path):
+    """`run_helm(WORD, …)`: the output of the real Helm, as the administrator of the real API server."""
+    connection = real_server.connection
+    cluster = {
+        "server": connection.server,
+        "certificate-authority-data": base64.b64encode(connection.ca).decode(),
+        "tls-server-name": connection.tls_server_name,
+    }
+    config = {
+        "apiVersion": "v1",
+        "kind": "Config",
+        "current-context": "real",
+        "clusters": [{"name": "real", "cluster": cluster}],
+        "users": [{"name": "real", "user": {"token": connection.token.reveal()}}],
+        "contexts": [{"name": "real", "context": {"cluster": "real", "user": "real"}}],
+    }
+    path = tmp_path / "helm.kubeconfig"
+    path.touch(mode=0o600)
+    path.write_text(json.dumps(config))
+
+    def run(*words):
+        env = {**os.environ, "KUBECONFIG": str(path), "KUBECACHEDIR": str(tmp_path / "helm-cache")}
+        done = subprocess.run(["helm", *map(str, words)], env=env, capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    return run

@@ -62,13 +62,13 @@ def holds(name, minor, client, folder, values, *, all_kinds):
     shared = [
         each["metadata"]["name"] for each in objects if each["kind"] == KIND and "gateway.networking" in each["spec"]["group"]
     ]
-    plan = compare([wanted], client, pytest.fail)[name]
+    plan = compare([wanted], client, pytest.fail)[name].proposal
     assert plan.changes
     try:
         client.manifests.apply(plan)
         again, _ = installation(name, minor, folder / "second", values)  # a chart may have random values
         again = again if all_kinds else without_unused_kinds(again, client)
-        changes = compare([again], client, pytest.fail)[name].changes
+        changes = compare([again], client, pytest.fail)[name].proposal.changes
         assert [(each.entry, each.fields) for each in changes if not each.settled] == []
     finally:
         remove(name, shared, client, print)  # its webhooks would refuse the next one

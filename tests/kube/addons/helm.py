@@ -1,12 +1,9 @@
-"""Helm for tests: this machine's own, or the build of conda-forge."""
+"""The real Helm for tests: conda-forge's build of the version that sloth pins."""
 
-import shutil
-from pathlib import Path
-
+from sloth.manifests.helm import VERSION
 from tests.tools import conda
 
 
 def helm() -> str:
     """The folder of the program."""
-    found = shutil.which("helm")
-    return str(Path(found).parent if found else conda("kubernetes-helm", "4.2.0"))
+    return str(conda("kubernetes-helm", VERSION.removeprefix("v")))

@@ -11,9 +11,11 @@ from jsonschema import Draft202012Validator
 
 from sloth import registry
 from sloth.artifacts.layout import Variant
+from sloth.catalogue.apply_set import set_name
 from sloth.catalogue.choice import Chosen, facts
 from sloth.catalogue.folder import addon, catalogue, sources
-from sloth.catalogue.live import Installation, compare, set_name, settled
+from sloth.catalogue.installation import Installation
+from sloth.catalogue.live import compare
 from sloth.catalogue.reference import markdown, origin
 from sloth.catalogue.removal import remove
 from sloth.catalogue.render import filled, scope_of
@@ -141,11 +143,11 @@ def test_a_second_apply_changes_nothing_and_removal_leaves_nothing(name, fake_cl
     objects = [*definitions(objects), *objects]
     said = []
     wanted = [Installation(name=name, objects=lambda _: objects)]
-    plan = compare(wanted, client, said.append)[name]
+    plan = compare(wanted, client, said.append)[name].proposal
     assert {each.action for each in plan.changes} == {"create"}
     client.manifests.apply(plan)
     try:
-        assert settled(compare(wanted, client, said.append)[name])
+        assert compare(wanted, client, said.append)[name].settled
         assert said == []
     finally:
         remove(name, [], client, said.append)

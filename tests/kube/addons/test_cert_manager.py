@@ -7,7 +7,8 @@ import pytest
 import yaml
 from cryptography import x509
 
-from sloth.catalogue.live import Installation, compare
+from sloth.catalogue.installation import Installation
+from sloth.catalogue.live import compare
 from sloth.catalogue.probes import answers
 from sloth.kube import ApiError, Client
 from tests.kube.addons.programs import Programs
@@ -48,7 +49,7 @@ def configured(programs, objects, name, **changes):
 
 
 def compared(objects, client, said=print):
-    return compare([Installation(name=SPACE, objects=lambda _: objects)], client, said)[SPACE]
+    return compare([Installation(name=SPACE, objects=lambda _: objects)], client, said)[SPACE].proposal
 
 
 @pytest.fixture(scope="module")

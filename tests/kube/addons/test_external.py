@@ -1,10 +1,7 @@
 """Software that is not in the catalogue: from folders, repositories and charts, rendered for this cluster, with patches."""
 
 import json
-import os
 import subprocess
-import sys
-import textwrap
 import threading
 from contextlib import ExitStack
 from functools import partial
@@ -17,7 +14,6 @@ from sloth.manifests.source_pins import SourcePins
 from sloth.operations.addons.command import list_addons, plan_addons, remove_addon, show_addon
 from sloth.operations.addons.command_upgrade import roll_back, upgrade_addon
 from sloth.runtime.spec import load
-from tests.kube.addons.helm import helm
 from tests.kube.addons.test_verbs import up
 
 CONFIG = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: shop}\ndata: {text: %s, more: x}\n"
@@ -88,9 +84,7 @@ def test_a_commit_of_a_repository(world, deploy, fake_client):
     assert world.state.load().addons == {"shop": "v2"}
 
 
-def test_a_chart_that_is_published_again_with_other_content_is_refused(world, fake_client, monkeypatch, tmp_path):
-    """With the real Helm."""
-    monkeypatch.setenv("PATH", f"{helm()}:{os.environ['PATH']}")
+def test_a_chart_that_is_published_again_with_other_content_is_refused(world, fake_client, real_helm, tmp_path):
     chart, lock = tmp_path / "shop", world.directory / "sloth.lock"
     (chart / "templates").mkdir(parents=True)
     (chart / "Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 1.4.2\n")
@@ -123,50 +117,6 @@ def test_only_full_versions_are_pinned_and_no_login(deploy, tmp_path):
     for version in ("main", "v3", "1.x", "v2.1.0"):
         pins.check("https://me:token@git.example.com/shop.git", version, deploy)
     assert list(json.loads(pins.path.read_text())["sources"]) == ["https://git.example.com/shop.git v2.1.0"]
-
-
-# The flags are those of `helm pull --help` and `helm template --help`, Helm 4.
-HELM = """
-import json, pathlib
-options = dict(zip(words, words[1:]))
-if words[:4] == ["pull", "oci://registry.example.com/charts/db", "--version", "1.4.2"]:
-    chart = pathlib.Path(options["--untardir"], "db")
-    chart.mkdir(parents=True)
-    sys.exit((chart / "Chart.yaml").touch())
-values = json.loads(pathlib.Path(options["--values"]).read_text())
-pathlib.Path({said!r}).write_text(json.dumps({{"words": words, "values": values}}))
-print('''apiVersion: v1
-kind: ConfigMap
-metadata: {{name: shop}}
-data: {{text: "''' + options["--kube-version"] + '''"}}
----
-apiVersion: batch/v1
-kind: Job
-metadata: {{name: before, annotations: {{helm.sh/hook: pre-install}}}}''')
-"""
-
-
-def test_a_chart_is_rendered_for_the_cluster_and_gets_secrets_in_a_file(world, fake_client, monkeypatch):
-    folder, said = world.directory / "bin", world.directory / "said"
-    folder.mkdir()
-    program = textwrap.dedent(HELM.format(said=str(said)))
-    (folder / "helm").write_text(f"#!{sys.executable}\nimport sys\nwords = sys.argv[1:]\n{program}")
-    (folder / "helm").chmod(0o755)
-    monkeypatch.setenv("PATH", str(folder))
-    monkeypatch.setenv("DB_PASSWORD", "correct-horse")
-    world.addons(
-        "[{name: shop, chart: 'oci://registry.example.com/charts/db', version: 1.4.2, values: {auth: {user: me}},"
-        " secrets: {auth.password: {env: DB_PASSWORD}}}]"
-    )
-    up(world)
-    told = json.loads(said.read_text())
-    assert told["values"] == {"auth": {"user": "me", "password": "correct-horse"}}
-    assert "correct-horse" not in " ".join(told["words"])
-    assert told["words"][2].endswith("/db")
-    kinds = told["words"][told["words"].index("--api-versions") + 1].split(",")
-    assert {"apps/v1", "apps/v1/Deployment", "v1"} <= set(kinds)
-    assert data(fake_client)["text"].startswith("v1.")
-    assert fake_client.list("jobs") == []
 
 
 def test_patches_change_objects_and_need_one(world, hello, fake_client):

@@ -5,7 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from sloth.catalogue import removal
-from sloth.catalogue.live import Installation, compare
+from sloth.catalogue.installation import Installation
+from sloth.catalogue.live import compare
 from sloth.catalogue.render import labelled
 from tests.kube.addons.test_catalogue import definition
 
@@ -20,7 +21,7 @@ OBJECTS = [
 @pytest.fixture
 def client(fake_client):
     wanted = Installation(name="sync", objects=lambda _: [labelled(each, "sync") for each in OBJECTS])
-    fake_client.manifests.apply(compare([wanted], fake_client, print)["sync"])
+    fake_client.manifests.apply(compare([wanted], fake_client, print)["sync"].proposal)
     finalize(fake_client, ["example.com/clean"])
     return fake_client
 

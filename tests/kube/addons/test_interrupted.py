@@ -4,7 +4,8 @@ from functools import partial
 
 import pytest
 
-from sloth.catalogue.live import Installation, compare, install, settled
+from sloth.catalogue.installation import Installation
+from sloth.catalogue.live import Installer, compare
 from sloth.catalogue.removal import remove
 from sloth.catalogue.render import labelled
 from sloth.errors import UsageError
@@ -58,7 +59,7 @@ def made(objects):
 
 
 def put(client):
-    return install([made(OBJECTS)], None, True, client, [].append)
+    return Installer(None, insist=True).install([made(OBJECTS)], client, [].append)
 
 
 def take(client):
@@ -75,7 +76,7 @@ def test_an_installation(fake):
         while cut_off(fake.connection, changes, put):
             changes += 1
             put(client)
-            assert settled(compare([made(OBJECTS)], client, [].append)[NAME])
+            assert compare([made(OBJECTS)], client, [].append)[NAME].settled
             take(client)
             assert is_gone(client)
     assert changes > len(OBJECTS)
@@ -97,7 +98,7 @@ def test_an_upgrade(fake):
     newer = made([{**OBJECTS[1], "data": {"a": "c"}}, {**OBJECTS[2], "metadata": {"name": "hello-2"}}])
 
     def upgrade(client):
-        install([newer], None, True, client, [].append)
+        Installer(None, insist=True).install([newer], client, [].append)
 
     changes = 0
     with Client(fake.connection) as client:
@@ -116,7 +117,7 @@ def test_an_upgrade(fake):
 def test_a_removal_that_has_deleted_its_kind_already(fake, fake_client):
     own, foreign = (definition("example.com", "v1", kind, namespaced=True) for kind in ("Source", "Other"))
     fake_client.create(foreign)
-    fake_client.manifests.apply(compare([made([*OBJECTS, labelled(own, NAME)])], fake_client, print)[NAME])
+    fake_client.manifests.apply(compare([made([*OBJECTS, labelled(own, NAME)])], fake_client, print)[NAME].proposal)
     for wrong in ("others.example.com", "sources"):
         with pytest.raises(UsageError, match="has no custom kind"):
             remove(NAME, [wrong], fake_client, print)
@@ -132,4 +133,4 @@ def test_a_namespace_may_exist_already(fake_client, others):
     space = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kube-system-2"}}
     if others:
         fake_client.create(space)
-    assert install([made([space])], None, True, fake_client, [].append)
+    assert Installer(None, insist=True).install([made([space])], fake_client, [].append)

@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.catalogue.live import Installation, compare, install, start
+from sloth.catalogue.installation import Installation
+from sloth.catalogue.live import Installer, compare
 from sloth.catalogue.removal import remove
 from sloth.errors import KubernetesError
 from sloth.kube import Client
@@ -48,7 +49,7 @@ def test_a_version_that_is_still_stored_is_not_dropped(real_server):
         return [Installation(name="stored", objects=lambda _: [definition("stored.test", version, "Thing", True)])]
 
     with Client(real_server.connection) as client:
-        install(at("v1"), None, True, client, print)
+        Installer(None, insist=True).install(at("v1"), client, print)
         with pytest.raises(KubernetesError) as caught:
             compare(at("v2"), client, print)
     assert caught.value.code == "addons/stored-version"
@@ -67,9 +68,9 @@ def test_strategy_that_was_changed_by_hand_goes_back(real_server, kind, field, o
     item = {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": name, "namespace": "kube-system"}, "spec": spec}
     wanted, said = [Installation(name=name, objects=lambda _: [item])], []
     with Client(real_server.connection) as client:
-        start(wanted, None, client, print)
+        Installer(None).start(wanted, client, print)
         client.patch(resource, name, {"spec": {field: {"type": other, "rollingUpdate": None}}}, "kube-system")
-        start(wanted, None, client, said.append)
+        Installer(None).start(wanted, client, said.append)
         strategy = client.get(resource, name, "kube-system")["spec"][field]
         remove(name, [], client, print)
     assert strategy["type"] == "RollingUpdate" and rolling.items() <= strategy["rollingUpdate"].items()
@@ -78,8 +79,8 @@ def test_strategy_that_was_changed_by_hand_goes_back(real_server, kind, field, o
 
 def test_a_removal_deletes_webhooks_that_would_call_its_service_in_vain(client, space):
     service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "own", "namespace": space}}
-    install(
-        [Installation(name=space, objects=lambda _: [{**service, "spec": {"ports": [{"port": 443}]}}])], None, True, client, print
+    Installer(None, insist=True).install(
+        [Installation(name=space, objects=lambda _: [{**service, "spec": {"ports": [{"port": 443}]}}])], client, print
     )
     for name in ("own", "other"):
         hook = {"name": "a.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"]}

@@ -122,6 +122,7 @@ def test_a_missing_helm_is_reported_before_machines_exist(tmp_path, monkeypatch)
     world = AddonWorld(tmp_path).install(monkeypatch)
     world.addons("[]\n  network: {cni: cilium}")
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(KubernetesError, match="it renders cilium"):
+    monkeypatch.setenv("SLOTH_ENGINE_MIRROR", str(tmp_path))
+    with pytest.raises(KubernetesError, match="charts need Helm"):
         up(world)
     assert not world.machines.survey()

@@ -58,7 +58,7 @@ def test_a_changed_value_is_planned_and_applied_alone(world, fake_client):
     assert apply_addons(world.options, ["hello"]).data["addons"] == {"hello": "v1.2.0"}
     assert (text(fake_client), text(fake_client, "again")) == ("good day", "good day")
     world.addons("[{name: hello, values: {text: good day}}]")
-    assert up(world)["changed"] == []  # nodes
+    assert up(world)["changed"] == ["addon hello"]
     with pytest.raises(ApiError):
         text(fake_client, "again")
 

@@ -65,7 +65,7 @@ def test_an_upgrade_that_does_not_become_ready_goes_back(newer, fake_client, mon
             raise KubernetesError("kube/not-healthy", "its pods crash", hint="sloth health")
         return real(client, *words, **settings)
 
-    monkeypatch.setattr("sloth.catalogue.live._SETTLING", ("ConfigMap",))
+    monkeypatch.setattr("sloth.catalogue.readiness._SETTLING", ("ConfigMap",))
     monkeypatch.setattr(Client, "wait", wait)
     with pytest.raises(KubernetesError):
         verbs.upgrade_addon(newer.options, "hello", to="", back=True)
@@ -97,7 +97,7 @@ def test_an_interrupted_upgrade_is_completed_by_the_next_run(newer, fake_client,
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patch:
-        patch.setattr("sloth.phases.addons.install", killed)
+        patch.setattr("sloth.catalogue.live.Installer.install", killed)
         with pytest.raises(BaseException):  # noqa: B017  however the engine tells it
             verbs.upgrade_addon(newer.options, "hello", to="", back=False)
     up(newer)
@@ -144,7 +144,7 @@ def refused(*_words):
 
 @pytest.mark.parametrize(("answer", "after"), [("y", "v1.2.0"), ("", "v1.3.0")])
 def test_a_failed_upgrade_asks_on_a_terminal(newer, monkeypatch, capsys, answer, after):
-    monkeypatch.setattr("sloth.phases.addons.install", refused)
+    monkeypatch.setattr("sloth.catalogue.live.Installer.install", refused)
     monkeypatch.setattr("sys.stdin", SimpleNamespace(isatty=lambda: True, readline=lambda: answer))
     with pytest.raises(KubernetesError):
         verbs.upgrade_addon(newer.options, "hello", to="", back=False)
@@ -155,7 +155,7 @@ def test_a_failed_upgrade_asks_on_a_terminal(newer, monkeypatch, capsys, answer,
 def test_an_upgrade_that_is_refused_beforehand_rolls_nothing_back(newer, fake_client, monkeypatch):
     newer.addons("[{name: hello, values: {text: two}}]")
     up(newer)
-    monkeypatch.setattr("sloth.phases.addons.compare", refused)
+    monkeypatch.setattr("sloth.catalogue.live.compare", refused)
     with pytest.raises(KubernetesError):
         verbs.upgrade_addon(newer.options, "hello", to="", back=True)
     assert (newer.state.load().addons, text(fake_client)) == ({"hello": "v1.2.0"}, "two")

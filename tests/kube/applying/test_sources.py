@@ -15,6 +15,7 @@ from sloth.kube.applying.manifests import read
 from sloth.manifests.download import LIMIT, download
 from sloth.manifests.rendered import Chart, helm, kustomize
 from sloth.manifests.sources import Sources
+from tests.kube.addons.helm import helm as helm_folder
 
 TEXT = b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n"
 
@@ -147,29 +148,47 @@ def test_kubectl_serves_where_there_is_no_kustomize(tool):
     assert kustomize("overlay")[1] == b"kind: B\n"
 
 
-def test_helm_renders_a_chart_without_its_hooks(tool):
-    wanted = [
-        "template", "web", "./chart", "--include-crds", "--no-hooks", "--skip-tests", "--namespace", "shop", "--version", "1.2.3",
-        "--values", "a.yaml", "--values", "b.yaml", "--set", "x=1",
-    ]  # fmt: skip
-    tool("helm", f"assert words == {wanted!r}, words\nassert not sys.stdin.read()\nprint('kind: C')")
-    assert helm(Chart("./chart", "web", "shop", "1.2.3", ["a.yaml", "b.yaml"], ["x=1"])) == ("helm ./chart", b"kind: C\n")
+@pytest.fixture
+def chart(tmp_path):
+    """A chart with a hook and a ConfigMap `b`, which says what its template saw."""
+    (tmp_path / "chart" / "templates").mkdir(parents=True)
+    (tmp_path / "chart" / "Chart.yaml").write_text("apiVersion: v2\nname: chart\nversion: 1.2.3\n")
+    seen = '{{ .Release.Namespace }} {{ .Values.x }}{{ .Values.y }} {{ (lookup "v1" "Namespace" "" "default").kind }}'
+    hook = TEXT.decode().replace("name: a", "name: hook, annotations: {helm.sh/hook: pre-install}")
+    (tmp_path / "chart" / "templates" / "all.yaml").write_text(
+        f'{TEXT.decode().replace("name: a", "name: b")}data: {{seen: "{seen}"}}\n---\n{hook}'
+    )
+    return tmp_path / "chart"
+
+
+def test_helm_renders_a_chart_without_its_hooks(chart, real_helm, tmp_path):
+    (tmp_path / "a.yaml").write_text("x: file\n")
+    (only,) = read([helm(Chart(str(chart), "web", "shop", "", [str(tmp_path / "a.yaml")], ["y=1"]))])
+    assert only.object["data"] == {"seen": "shop file1 "}
 
 
 def test_a_tool_that_is_missing_is_named(tool):
-    for render in (lambda: kustomize("x"), lambda: helm(Chart("x", "y"))):
-        with pytest.raises(KubernetesError) as caught:
-            render()
-        assert caught.value.code == "kube/no-tool"
-        assert "--filename -" in caught.value.hint
-
-
-def test_what_a_tool_says_when_it_fails_is_shown(tool):
-    tool("helm", "print('half a manifest')\nsys.exit('Error: values.yaml:3: bad')")
     with pytest.raises(KubernetesError) as caught:
-        helm(Chart("./chart", "web"))
-    assert (caught.value.code, caught.value.summary) == ("kube/render", "`helm template web` failed")
-    assert "values.yaml:3: bad" in caught.value.detail
+        kustomize("x")
+    assert caught.value.code == "kube/no-tool"
+    assert "--filename -" in caught.value.hint
+
+
+def test_what_a_tool_says_when_it_fails_is_shown(chart, real_helm):
+    (chart / "templates" / "bad.yaml").write_text('{{ fail "no host" }}')
+    with pytest.raises(KubernetesError) as caught:
+        helm(Chart(str(chart), "web"))
+    assert (caught.value.code, caught.value.summary) == ("kube/render", f"`helm template web {chart}` failed")
+    assert "no host" in caught.value.detail
+
+
+@pytest.mark.kube
+def test_kustomization_with_a_chart(chart, kubectl_path, tmp_path, monkeypatch):
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin" / "kubectl").symlink_to(kubectl_path)
+    monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}{os.pathsep}{helm_folder()}")
+    (tmp_path / "kustomization.yaml").write_text("helmGlobals: {chartHome: .}\nhelmCharts: [{name: chart, releaseName: web}]\n")
+    assert "b" in [each.name for each in read([kustomize(str(tmp_path))])]
 
 
 @pytest.mark.kube
@@ -189,17 +208,15 @@ def test_the_real_kubectl_builds_a_kustomize_folder(tmp_path, monkeypatch, kubec
     assert "missing.yaml" in caught.value.detail
 
 
-def test_on_the_command_line(run, client, space, tool, tmp_path):
+def test_on_the_command_line(run, client, space, chart, monkeypatch, request):
+    folder, tool = helm_folder(), request.getfixturevalue("tool")  # which empties PATH
     tool("kubectl", f"assert words == ['kustomize', 'overlay'], words\nprint({TEXT.decode()!r})")
-    wanted = ["template", "app", "chart", "--include-crds", "--no-hooks", "--skip-tests", "--namespace", space]
-    other = TEXT.decode().replace("name: a", "name: b")
-    tool(
-        "helm", f"assert words[:8] == {wanted!r} and words[8::2] == ['--kube-version', '--api-versions'], words\nprint({other!r})"
-    )
-    words = ("-k", "overlay", "--helm", "chart", "--set", "app", "--namespace", space)
+    monkeypatch.setenv("PATH", f"{os.environ['PATH']}{os.pathsep}{folder}")
+    words = ("-k", "overlay", "--helm", str(chart), "--set", "app", "--namespace", space)
     code, _, err = run("apply", *words, "-f", "-", stdin=TEXT.decode().replace("name: a", "name: c"))
     assert code == 0, err
     assert {"a", "b", "c"} <= {item["metadata"]["name"] for item in client.list("cm", space)}
+    assert client.get("cm", "b", space)["data"] == {"seen": f"{space}  Namespace"}
     code, _, err = run("apply", "-f", "http://127.0.0.1:9/x.yaml")
     assert code == 2
     assert "kube/plain-http" in err

@@ -404,7 +404,11 @@ def fleet_run(fleet: Fleet, batch: str, unavailable: str = "100%") -> Cluster:
     machines = [Machine(name=name, id=name, address=name) for name in fleet.names]
     toy = UpgradableToy()
     tools = Tools(
-        distribution=toy, make_key=None, make_seed=None, login_for=lambda node, record: Login(node=node.name, address=node.name)
+        distribution=toy,
+        fetcher=None,
+        make_key=None,
+        make_seed=None,
+        login_for=lambda node, record: Login(node=node.name, address=node.name),
     )
     state = MemoryState()
     state.save(record)

@@ -1,0 +1,55 @@
+"""Installs programs that run on this machine, with the same store, mirrors and checksums as the artifacts of nodes."""
+
+from __future__ import annotations
+
+import os
+import secrets
+import shutil
+from pathlib import Path
+
+from sloth.artifacts.ensure import ensure
+from sloth.contracts.provider import Emit
+from sloth.files.folders import private
+from sloth.files.paths import cache_dir
+from sloth.model.architecture import this_machine
+from sloth.model.artifact import Need
+from sloth.model.event import Event
+
+MIRROR = "SLOTH_ENGINE_MIRROR"  # a URL or folder in the layout of `sloth mirror`, for machines without a way out
+
+
+def quiet(event: Event) -> None:
+    """Ignore events."""
+
+
+def install_program(need: Need, target: Path, emit: Emit = quiet, *, sources: Path = Path()) -> Path:
+    """Make `target` that program, unless it exists. `sources` has the Go module of `need.source`. Raises MachinesError."""
+    if target.is_file():
+        return target
+    binary = fetch_program(need, emit, sources=sources)
+    private(target.parent)
+    aside = target.with_name(f".{target.name}.{secrets.token_hex(4)}")
+    try:
+        shutil.copyfile(binary, aside)
+        aside.chmod(0o755)
+        aside.replace(target)
+    finally:
+        aside.unlink(missing_ok=True)
+    return target
+
+
+def fetch_program(need: Need, emit: Emit, *, sources: Path = Path(), lock: Path | None = None) -> Path:
+    """The verified file in the store. Without a Go module here, it comes from its release or a mirror."""
+    mirror, directory = os.environ.get(MIRROR, ""), cache_dir() / "engine" / "mirror"
+    artifacts = ensure(
+        [need],
+        source="auto" if need.source or mirror else "upstream",
+        mirror=mirror,
+        cache=cache_dir(),
+        source_dirs=sources,
+        emit=emit,
+        directory=directory,
+        lock_path=lock,
+        arch=this_machine()[1],
+    )
+    return directory / artifacts[0].file

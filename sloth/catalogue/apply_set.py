@@ -1,0 +1,146 @@
+"""The objects of one addon as a set of `client.manifests`: compared with what runs, and applied with a history."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, TypeVar
+
+from sloth.catalogue.render import LABEL
+from sloth.catalogue.source import Object, Say
+from sloth.catalogue.strategy import strategy_refused, with_strategy_type
+from sloth.errors import KubernetesError, ManyErrors, SlothError, flat
+from sloth.model.limits import stretched
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+    from sloth.kube.applying.plan import Change
+    from sloth.kube.applying.proposal import Proposal
+
+SPACE = "kube-system"  # has the lists of members and the histories
+PREFIX = "addon-"
+_ADMISSION = 300.0  # seconds that a webhook may take to answer
+_EVERY = 1.0  # seconds between two attempts
+_SHARED = ("Namespace",)  # kinds that others may have created
+# As the API server says it: apiserver/pkg/admission/plugin/webhook/errors; kubernetes/plugin/pkg/admission/serviceaccount.
+_NOT_YET = re.compile(r'failed calling webhook|serviceaccount "[^"]*" not found')
+T = TypeVar("T")
+
+
+def set_name(addon: str) -> str:
+    """Name of the set with its objects."""
+    return f"{PREFIX}{addon}"
+
+
+def origin_of(addon: str, item: Object) -> str:
+    """The `where` of errors about this object."""
+    return f"{addon}: {item['kind']} {item['metadata']['name']}"
+
+
+def plan_set(addon: str, version: str, objects: Sequence[Object], client: Client, say: Say) -> Proposal:
+    """What applying these would change. `say` names who changed fields that go back. Raises ApiError, KubernetesError."""
+    from sloth.kube.applying.manifests import Manifest
+
+    items = [Manifest(item, origin_of(addon, item)) for item in objects]
+    plan = partial(client.manifests.plan, *items, set_name=set_name(addon), namespace=SPACE, prune=True)
+    try:
+        found = plan()
+    except (SlothError, ManyErrors) as error:
+        problems = flat([error])
+        _refuse_lost_versions(addon, version, problems)
+        if strategy_refused(problems) and (typed := [with_strategy_type(each) for each in objects]) != list(objects):
+            return plan_set(addon, version, typed, client, say)
+        if any(each.code != "kube/owned" for each in problems):
+            raise
+        found = plan(force=True)
+        for each in problems if found.plan.before else ():
+            say(f"{addon}: others changed these fields, which go back:\n{each.detail}")
+    return replace(_without_expired_jobs(addon, found, client), why=version)
+
+
+def _refuse_lost_versions(addon: str, version: str, problems: Sequence[SlothError]) -> None:
+    """Explain the API server's refusal. The usual way out, to recreate the definition, would delete its objects."""
+    if said := [text for each in problems if "status.storedVersions" in (text := f"{each.summary}\n{each.detail}".strip())]:
+        raise KubernetesError(
+            "addons/stored-version",
+            f"{addon} {version} drops an API version in which objects may still be stored: migrate them first",
+            detail="\n".join(said),
+            hint=f"sloth kube get customresourcedefinitions -l {LABEL}={addon} "
+            "-o custom-columns=name:.metadata.name,stored:.status.storedVersions",
+        )
+
+
+def refuse_foreign(addon: str, plan: Proposal, client: Client) -> None:
+    """Nothing that someone else has installed is taken over. What a removal has kept is still the addon's."""
+    if plan.plan.before:
+        return
+    there = [each.entry for each in plan.changes if each.action != "create" and each.entry.kind not in _SHARED]
+    found = client.look_up([(client.resource(each.resource), each.namespace, each.name) for each in there])
+    strange = [
+        each
+        for each, item in zip(there, found, strict=True)
+        if item and (item["metadata"].get("labels") or {}).get(LABEL) != addon
+    ]
+    if strange:
+        raise KubernetesError(
+            "addons/installed-by-others",
+            f"{addon} is installed already, but not by sloth",
+            detail="\n".join(f"{each.kind} {each.name}" for each in strange),
+            hint=f"remove `{addon}` from spec.addons, or delete these objects and run `sloth up`",
+        )
+
+
+def _without_expired_jobs(addon: str, proposal: Proposal, client: Client) -> Proposal:
+    """A Job that has outlived its `ttlSecondsAfterFinished` runs again only when its manifest changes."""
+    from sloth.kube.applying.history import public_objects
+    from sloth.kube.applying.plan import ApplySet
+
+    created = {each.key for each in proposal.plan.before if each.uid}
+
+    def expired(change: Change) -> bool:
+        job = change.action == "create" and change.entry.resource == "batch/v1/Job" and change.entry.key in created
+        return job and "ttlSecondsAfterFinished" in (change.object or {}).get("spec", {})
+
+    if not any(map(expired, proposal.changes)):
+        return proposal
+    last = next((each for each in client.manifests.history(set_name(addon), SPACE) if each.note.done), None)
+    applied = public_objects(last, ApplySet(set_name(addon), SPACE)) if last else []
+    entries = {each.key: each for each in proposal.plan.before}
+    changes = [
+        replace(each, action="same", settled=True, entry=entries[each.entry.key])
+        if expired(each) and each.object in applied
+        else each
+        for each in proposal.changes
+    ]
+    return with_changes(proposal, changes)
+
+
+def with_changes(proposal: Proposal, changes: Sequence[Change]) -> Proposal:
+    return replace(proposal, plan=replace(proposal.plan, changes=tuple(changes)))
+
+
+def retry_until_admitted(attempt: Callable[[bool], T]) -> T:
+    """Objects that an addon's own webhooks check have to wait until its pods run. `attempt` is told if it is the first."""
+    end, first = time.monotonic() + stretched(_ADMISSION), True
+    while True:
+        try:
+            return attempt(first)
+        except (SlothError, ManyErrors) as error:
+            if time.monotonic() > end or not all(_NOT_YET.search(f"{each.summary} {each.detail}") for each in flat([error])):
+                raise
+        first = False
+        time.sleep(_EVERY)
+
+
+def delete_object(client: Client, kind: str, name: str, namespace: str | None) -> None:
+    """One that does not exist is fine."""
+    from sloth.kube import ApiError
+
+    try:
+        client.delete(kind, name, namespace)
+    except ApiError as error:
+        if error.status != 404:
+            raise

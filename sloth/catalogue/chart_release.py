@@ -1,0 +1,196 @@
+"""Decides whether a chart needs a new revision, and renders it. docs/decisions/0029-charts.md has the reasons."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from sloth.catalogue.apply_set import SPACE, set_name
+from sloth.catalogue.comparison import keyed_digest
+from sloth.catalogue.hooks import events_of
+from sloth.catalogue.installation import has_written_secrets
+from sloth.catalogue.namespaces import DEFAULT
+from sloth.catalogue.patches import patched
+from sloth.catalogue.placement import Identity, identify, look_up, place_objects
+from sloth.catalogue.random_fields import Path, Sample, blank_fields, find_random, keep_value
+from sloth.catalogue.releases import DEPLOYED, Release, Releases, State
+from sloth.catalogue.render import LABEL, MANAGED_BY, labelled, restarting
+from sloth.catalogue.source import Chart, Object, Source
+from sloth.errors import KubernetesError
+from sloth.model.spec import AddonSpec
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+_RELEASE_NAME, _RELEASE_NAMESPACE = "meta.helm.sh/release-name", "meta.helm.sh/release-namespace"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Revision:
+    """What a chart is to have in the cluster."""
+
+    release: Release
+    definitions: Sequence[Object]  # of `crds/`
+    earlier: Sequence[Release] = ()
+    operation: str = ""  # `install`, `upgrade` or `adopt`; nothing if `release` is deployed already
+    digest: str = ""  # the same for every rendering
+    random: Mapping[Identity, Sequence[str]] = field(default_factory=dict)  # fields that get new random values
+    confidential: bool = False
+
+
+@dataclass(frozen=True)
+class ChartRelease:
+    """One chart of the spec in one cluster. `coming`: definitions that earlier addons are about to install."""
+
+    spec: AddonSpec
+    version: str
+    source: Source
+    chart: Chart
+    key: str
+    client: Client
+    coming: Sequence[Object] = ()
+
+    @property
+    def namespace(self) -> str:
+        return self.spec.namespace or DEFAULT
+
+    @property
+    def releases(self) -> Releases:
+        return Releases(self.spec.name, self.key, self.client)
+
+    @cached_property
+    def _inputs(self) -> str:
+        return keyed_digest(self.key, [self.source.digest, self.source.secrets(), [dict(each) for each in self.spec.patches]])
+
+    @cached_property
+    def _definitions(self) -> list[Object]:
+        return place_objects(self.chart.definitions(self.client, self.coming), self.namespace, self.client)
+
+    def resolve(self) -> Revision:
+        """The deployed revision if nothing has changed since, else the next one. Raises SlothError."""
+        here = self.releases.read(self.namespace)
+        if here and (state := here[-1].state) and state.inputs == self._inputs:
+            latest = here[-1]
+            resumed = state.adopted and not any(each.succeeded for each in here)
+            if resumed or (latest.status == DEPLOYED and self._renders_the_same(state)):
+                return Revision(
+                    release=latest,
+                    definitions=self._own_definitions(patched(self._definitions, self.spec, whole=False)),
+                    operation="adopt" if resumed else "",
+                    digest=keyed_digest(self.key, [self._inputs, latest.revision]),
+                    confidential=state.confidential,
+                )
+        return self._next_revision(here, here or self.releases.read())
+
+    def _renders_the_same(self, state: State) -> bool:
+        if not state.fingerprint:
+            return True
+        now = self.chart.render(self.client, state.rendered_as, [*self.coming, *self._definitions])
+        return self._fingerprint(now.objects, state.random) == state.fingerprint
+
+    def with_fingerprint(self, release: Release) -> Release:
+        """Note what the chart renders now that its objects exist: a later difference means that the cluster has changed."""
+        assert release.state  # noqa: S101  it was just rendered
+        try:
+            first = self.chart.render(self.client, release.revision).objects
+            random = list(find_random(first, self.chart.render(self.client, release.revision, again=True).objects))
+        except KubernetesError as error:
+            if error.code != "kube/render":
+                raise
+            return release  # some charts refuse to be installed over themselves; then only their inputs are compared
+        return replace(release, state=replace(release.state, fingerprint=self._fingerprint(first, random), random=random))
+
+    def _fingerprint(self, objects: Sequence[Object], random: Sequence[Path]) -> str:
+        return keyed_digest(self.key, blank_fields(objects, random))
+
+    def _next_revision(self, here: Sequence[Release], earlier: Sequence[Release]) -> Revision:
+        history = self.client.manifests.history(set_name(self.spec.name), SPACE)
+        upgrade = any(each.succeeded for each in here)
+        number = here[-1].revision + 1 if upgrade else 1
+        sample = self._sample(number)
+        operation = "upgrade" if upgrade else "install"
+        adopting = not upgrade and bool(history) and any(map(self._predates_releases, sample.live))
+        if adopting and history[0].note.why == self.version:
+            operation = "adopt"
+        elif adopting:
+            operation, number, sample = "upgrade", 2, self._sample(2)
+        previous = here[-1].state if here else None
+        # As under Helm, an upgrade makes new random values, but only one that the user has asked for.
+        keep = not upgrade or previous is None or previous.inputs == self._inputs
+        digest = keyed_digest(self.key, [self._inputs, blank_fields(sample.objects, sample.random), self._definitions])
+        random = sample.keep_random(here[-1].objects if here else ()) if keep else sample.random
+        objects = self._adopt(sample.objects) if adopting else sample.objects
+        definitions, objects, hooks = self._finish(objects)
+        state = State(
+            inputs=self._inputs,
+            rendered_as=number,
+            first_apply=history[0].number + 1 if history else 1,
+            confidential=self.source.confidential or bool(self.source.secrets()) or has_written_secrets(self.spec),
+            adopted=operation == "adopt",
+        )
+        release = Release(name=self.spec.name, namespace=self.namespace, revision=number, state=state, details=sample.details)
+        return Revision(
+            release=replace(release, objects=objects, hooks=hooks),
+            definitions=definitions,
+            earlier=earlier,
+            operation=operation,
+            digest=digest,
+            random=sample.by_object(random),
+            confidential=adopting or state.confidential or any(not each.state or each.state.confidential for each in here[-2:]),
+        )
+
+    def _sample(self, revision: int) -> Sample:
+        coming = [*self.coming, *self._definitions]
+        first = self.chart.render(self.client, revision, coming)
+        second = self.chart.render(self.client, revision, coming, again=True)
+        return Sample.of((first.objects, second.objects), self.namespace, self.client, coming, details=first.details)
+
+    def _predates_releases(self, live: Object | None) -> bool:
+        """Whether a sloth that kept no releases has applied this object."""
+        meta = live["metadata"] if live and live["kind"] not in ("Namespace", "CustomResourceDefinition") else {}
+        return (meta.get("labels") or {}).get(LABEL) == self.spec.name and _RELEASE_NAME not in (meta.get("annotations") or {})
+
+    def _adopt(self, objects: Sequence[Object]) -> list[Object]:
+        """That sloth rendered without `lookup`. What was random then keeps its value, and what it created stays."""
+        try:
+            first, second = self.chart.template(self.client), self.chart.template(self.client, again=True)
+        except KubernetesError as error:
+            if error.code != "kube/render":
+                raise
+            return list(objects)  # so this is not the chart that was installed then
+        before = Sample.of((first, second), self.namespace, self.client, self.coming)
+        before.keep_random()
+        found = {identify(each): each for each in objects}
+        for index, *path in filter(None, before.random):
+            item, live = found.get(identify(before.objects[index])), before.live[index]
+            if item and live and path:
+                keep_value(item, live, path)
+        pairs = zip(before.objects, before.live, strict=True)
+        return [*objects, *(item for item, live in pairs if identify(item) not in found and self._predates_releases(live))]
+
+    def _finish(self, objects: Sequence[Object]) -> tuple[list[Object], list[Object], list[Object]]:
+        """Definitions, other objects and hooks: patched and labelled."""
+        name, count = self.spec.name, len(self._definitions)
+        named = [each for each in objects if each["metadata"].get("name")]
+        whole = patched([*self._definitions, *(each if events_of(each) else labelled(each, name) for each in named)], self.spec)
+        hooks = [*filter(events_of, whole[count:]), *(each for each in objects if not each["metadata"].get("name"))]
+        # Helm's labels come last: the digests in pod templates must stay as they were without them.
+        members = restarting([each for each in whole[count:] if not events_of(each)], self.key)
+        return self._own_definitions(whole[:count]), [self._owned_by_helm(each) for each in members], hooks
+
+    def _own_definitions(self, definitions: Sequence[Object]) -> list[Object]:
+        """Like Helm, leave those alone that somebody else has installed: many charts bring the same ones."""
+        name, coming = self.spec.name, {identify(each) for each in self.coming}
+        return [
+            labelled(item, name)
+            for item, live in zip(definitions, look_up(definitions, self.client), strict=True)
+            if ((live["metadata"].get("labels") or {}).get(LABEL) == name if live else identify(item) not in coming)
+        ]
+
+    def _owned_by_helm(self, item: Object) -> Object:
+        """Helm refuses to touch objects without these (pkg/action/validate.go), and some charts look them up."""
+        meta = item["metadata"]
+        annotations = {**(meta.get("annotations") or {}), _RELEASE_NAME: self.spec.name, _RELEASE_NAMESPACE: self.namespace}
+        return {**item, "metadata": {**meta, "labels": {**meta["labels"], MANAGED_BY: "Helm"}, "annotations": annotations}}

@@ -1,0 +1,82 @@
+"""The result of comparing an addon with the cluster, and its description without secrets."""
+
+from __future__ import annotations
+
+import base64
+import hmac
+import json
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+from sloth.catalogue.placement import DEFINITION
+from sloth.catalogue.source import Object
+from sloth.kube.applying.difference import Field, is_secret
+from sloth.kube.applying.plan import Change
+from sloth.kube.applying.proposal import Proposal
+from sloth.model.addon_plan import AddonPlan, ObjectChange
+from sloth.model.secret import MASK, mask
+
+_HARMLESS = (".image", "spec.replicas")  # fields whose values are shown even beside secrets
+_SHORTEST = 6  # characters of a Secret's value that is searched for in other objects
+
+
+@dataclass(frozen=True, kw_only=True)
+class Comparison:
+    """`proposal` can be applied; `plan` can be shown."""
+
+    proposal: Proposal
+    plan: AddonPlan
+
+    @property
+    def settled(self) -> bool:
+        """Whether everything is as it should be, also who owns which fields."""
+        return not self.plan.changes and all(each.settled or each.action == "keep" for each in self.proposal.changes)
+
+    def new_definitions(self) -> list[Object]:
+        """CustomResourceDefinitions that it creates or changes."""
+        changes = self.proposal.changes
+        return [each.object for each in changes if each.object and each.entry.kind == DEFINITION and each.action != "same"]
+
+
+def keyed_digest(key: str, value: object) -> str:
+    """A digest that says nothing about secrets in the value to those who do not have the cluster's record."""
+    return hmac.digest(key.encode(), json.dumps(value, sort_keys=True).encode(), "sha256").hex()
+
+
+def describe_changes(changes: Sequence[Change], *, confidential: bool = False) -> list[ObjectChange]:
+    """`confidential`: the addon has or had secret references.
+
+    A template can put a secret anywhere, in any encoding, and nobody knows the previous one any more. So beside secret
+    references, or a Secret that changes, only the paths of fields are shown.
+    """
+    if not any(each.fields for each in changes):
+        return [_describe(each, ()) for each in changes]
+    secrets = [each for each in changes if each.entry.resource == "v1/Secret" and each.action != "keep"]
+    hide_all = confidential or any(each.action != "same" for each in secrets)
+    values = {value for each in secrets if each.object for value in _secret_values(each.object)}
+    return [_describe(each, tuple(_shown(field, values, hide_all=hide_all) for field in each.fields)) for each in changes]
+
+
+def _describe(change: Change, fields: tuple[tuple[str, str, str], ...]) -> ObjectChange:
+    entry = change.entry
+    return ObjectChange(action=change.action, kind=entry.kind, namespace=entry.namespace, name=entry.name, fields=fields)
+
+
+def _shown(field: Field, secrets: Collection[str], *, hide_all: bool) -> tuple[str, str, str]:
+    texts = (field.before, field.after)
+    hide = hide_all and not field.path.endswith(_HARMLESS)
+    hide = hide or any(mask(text) != text or any(value in text for value in secrets) for text in texts)
+    before, after = (MASK if hide and text else text for text in texts)
+    return mask(field.path), before, after
+
+
+def _secret_values(item: Object) -> Iterator[str]:
+    """Plain and in Base64."""
+    plain = [str(value) for value in (item.get("stringData") or {}).values()] if is_secret(item) else []
+    for value in (item.get("data") or {}).values():
+        with suppress(ValueError, TypeError):
+            plain.append(base64.b64decode(value).decode())
+    for value in plain:
+        if len(value) >= _SHORTEST:
+            yield from (value, json.dumps(value, ensure_ascii=False)[1:-1], base64.b64encode(value.encode()).decode())

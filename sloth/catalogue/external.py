@@ -1,0 +1,196 @@
+"""Compares and installs an addon that is not in the catalogue: a chart, or plain manifests."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from sloth.catalogue.apply_set import SPACE, origin_of, plan_set, refuse_foreign, retry_until_admitted, set_name, with_changes
+from sloth.catalogue.chart_release import ChartRelease, Revision
+from sloth.catalogue.comparison import Comparison, describe_changes, keyed_digest
+from sloth.catalogue.hooks import hooks_for, run_hooks
+from sloth.catalogue.installation import Earlier, ExternalInstallation, has_written_secrets
+from sloth.catalogue.namespaces import DEFAULT, SharedNamespace, bare_namespace, create_namespace, find_shared, is_namespace
+from sloth.catalogue.patches import patched
+from sloth.catalogue.placement import defined_kinds, group_kind, look_up, name_of, place_objects, served_kinds
+from sloth.catalogue.refusals import explain_refusal, unknown_kinds, waits_for_others
+from sloth.catalogue.releases import Releases
+from sloth.catalogue.render import labelled, restarting
+from sloth.catalogue.source import Object, Say
+from sloth.errors import ManyErrors, SlothError, flat, raise_all
+from sloth.kube.applying.inventory import Entry
+from sloth.kube.applying.manifests import Manifest
+from sloth.kube.applying.plan import ApplySet, Change, entry_of
+from sloth.kube.applying.proposal import Proposal
+from sloth.kube.applying.work import item_of
+from sloth.model.addon_plan import AddonPlan, ObjectChange
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+    from sloth.kube.applying.redact_secrets import Seal
+
+RELEASE = "Helm release"  # in place of a kind
+_RANDOM_NAME = re.compile(r"metadata(\.name)?|")
+
+
+class ExternalAddon:
+    """Its objects for one cluster at one moment. Creating it fetches and renders; raises SlothError."""
+
+    def __init__(self, wanted: ExternalInstallation, client: Client, earlier: Earlier) -> None:
+        spec, version, key = wanted.spec, wanted.version, wanted.key
+        self._name, self._version, self._key, self._client, self._earlier = spec.name, version, key, client, earlier
+        self._namespace = spec.namespace or DEFAULT
+        source = wanted.fetcher.fetch(spec)
+        self._warnings = list(source.warnings)
+        self._chart: ChartRelease | None = None
+        self._revision: Revision | None = None
+        if source.chart:
+            self._chart = ChartRelease(spec, version, source, source.chart, key, client, earlier.definitions)
+            self._revision = self._chart.resolve()
+            objects = [*self._revision.definitions, *self._revision.release.objects]
+        else:
+            placed = place_objects(source.objects, self._namespace, client, earlier.definitions)
+            objects = restarting(patched([labelled(each, spec.name) for each in placed], spec), key)
+        self._digest = self._revision.digest if self._revision else keyed_digest(key, objects)
+        self._confidential = self._revision.confidential if self._revision else has_written_secrets(spec)
+        self._shared: list[SharedNamespace] = find_shared(spec.name, objects, client)
+        shared = {each.name for each in self._shared}
+        self._objects = [each for each in objects if not (is_namespace(each) and each["metadata"]["name"] in shared)]
+        self._new_namespace = look_up([bare_namespace(self._namespace)], client) == [None]
+
+    def _hooks(self, moment: str) -> list[Object]:
+        """Those that run before (`pre`) or after (`post`) the objects are applied."""
+        revision = self._revision
+        return hooks_for(f"{moment}-{revision.operation}", revision.release.hooks) if revision else []
+
+    def compare(self, say: Say) -> Comparison:
+        """Raises KubernetesError if someone else has installed it; ApiError, ManyErrors."""
+        proposal = self._propose(say, hooks_pending=bool(self._hooks("pre")))
+        refuse_foreign(self._name, proposal, self._client)
+        for text in self._notes():
+            say(f"{self._name}: {text}")
+        plan = AddonPlan(name=self._name, version=self._version, objects=tuple(self._describe(proposal)), digest=self._digest)
+        return Comparison(proposal=proposal, plan=plan)
+
+    def _notes(self) -> list[str]:
+        found = list(self._warnings)
+        for each in self._shared:
+            if keys := each.conflicts():
+                found.append(f"Namespace {each.name} is shared with others and keeps their {', '.join(keys)}")
+        if self._revision and self._revision.operation == "adopt":
+            hooks = [*hooks_for("pre-install", self._revision.release.hooks)]
+            hooks += hooks_for("post-install", self._revision.release.hooks)
+            if names := ", ".join(dict.fromkeys(f"{each['kind']} {name_of(each)}" for each in hooks)):
+                found.append(f"it is installed already, so its install hooks do not run: {names}")
+        return found
+
+    def _propose(self, say: Say, *, hooks_pending: bool = False) -> Proposal:
+        """Objects that the server can only judge after earlier addons or hooks are predicted."""
+        objects, own = list(self._objects), defined_kinds(self._objects)
+        namespace = bare_namespace(self._namespace)
+        extra = self._new_namespace and not any(is_namespace(each) and name_of(each) == self._namespace for each in objects)
+        served = served_kinds(objects, self._client)
+        later = [item for item, kind in zip(objects, served, strict=True) if kind is None and group_kind(item) not in own]
+        if later and not (self._earlier.changing or hooks_pending):
+            raise unknown_kinds(self._name, later)
+        while True:
+            now = [each for each in objects if each not in later]
+            try:
+                # With its Namespace among them, objects in it are not sent as dry runs, which would fail.
+                proposal = plan_set(self._name, self._version, [namespace, *now] if extra else now, self._client, say)
+                break
+            except (SlothError, ManyErrors) as error:
+                later += self._postponed(flat([error]), now, hooks_pending=hooks_pending)
+        changes = [each for each in proposal.changes if not (extra and each.entry.key == entry_of(namespace).key)]
+        return with_changes(proposal, self._with_predicted(changes, later, proposal.plan.before))
+
+    def _postponed(self, errors: Sequence[SlothError], objects: Sequence[Object], *, hooks_pending: bool) -> list[Object]:
+        """The objects of these errors. Raises those that waiting cannot mend."""
+        accounts = {DEFAULT, *(name_of(each) for each in objects if each["kind"] == "ServiceAccount")}
+        redefined = defined_kinds(self._earlier.definitions)
+        found, failed = [], []
+        for error in [each for each in errors if each.code != "kube/owned"] or errors:  # those are forced
+            items = [each for each in objects if origin_of(self._name, each) == error.where]
+            waits = waits_for_others(error, accounts, addons=self._earlier.changing, hooks=hooks_pending)
+            if items and (waits or group_kind(items[0]) in redefined):
+                found += items
+            else:
+                failed.append(explain_refusal(self._name, error, items[0], confidential=self._confidential) if items else error)
+        raise_all("not everything can be applied", failed)
+        return found
+
+    def _with_predicted(self, changes: Sequence[Change], later: Sequence[Object], before: Collection[Entry]) -> list[Change]:
+        chosen, members = ApplySet(set_name(self._name), SPACE), {each.key for each in before}
+        predicted = []
+        for item in later:
+            where = origin_of(self._name, item)
+            sent = item_of(Manifest(item, where), self._namespace, "namespace" in item["metadata"], chosen)
+            entry = entry_of(sent)
+            predicted.append(Change("change" if entry.key in members else "create", entry, (), where, True, sent))
+        keys = {each.entry.key for each in predicted}
+        return [*(each for each in changes if each.entry.key not in keys), *predicted]
+
+    def _describe(self, proposal: Proposal) -> list[ObjectChange]:
+        revision = self._revision
+        members = describe_changes(proposal.changes, confidential=self._confidential)
+        namespaces = [each.change() for each in self._shared]
+        if self._new_namespace and not any((each.kind, each.name) == ("Namespace", self._namespace) for each in members):
+            namespaces.append(ObjectChange(action="create", kind="Namespace", name=self._namespace))
+        if not revision or not revision.operation:
+            return [*namespaces, *members]
+        action = "change" if revision.operation == "upgrade" else "create"
+        release = ObjectChange(action=action, kind=RELEASE, namespace=self._namespace, name=self._name)
+        pre, post = ([_hook_change(f"{at}-{revision.operation}", each) for each in self._hooks(at)] for at in ("pre", "post"))
+        return [*namespaces, release, *(_with_random(each, revision) for each in (*pre, *members, *post))]
+
+    def install(self, comparison: Comparison, seal: Seal | None, say: Say) -> list[Entry]:
+        """Apply what `compare` found, with the hooks. Returns the addon's objects. Raises SlothError, ManyErrors."""
+        if self._new_namespace:
+            create_namespace(self._namespace, self._client)
+            self._new_namespace = False
+        for each in self._shared:
+            each.complete(self._client)
+        if not (self._chart and self._revision):
+            entries = self._apply(comparison.proposal, seal)
+            if comparison.proposal.plan.before:  # its source may have been a chart until now
+                releases = Releases(self._name, self._key, self._client)
+                releases.delete(releases.read())
+            return entries
+        revision, releases = self._revision, self._chart.releases
+        if not revision.operation:
+            return self._apply(comparison.proposal, seal)
+        with releases.deploying(revision.release, "upgrade" if revision.operation == "upgrade" else "install"):
+            if before := self._hooks("pre"):
+                new = [each for each in comparison.new_definitions() if name_of(each) in map(name_of, revision.definitions)]
+                self._client.manifests.apply(self._client.manifests.plan(*new, force=True))
+                run_hooks(self._name, f"pre-{revision.operation}", before, self._client, say)
+            entries = self._apply(None if before else comparison.proposal, seal)
+            run_hooks(self._name, f"post-{revision.operation}", self._hooks("post"), self._client, say)
+        releases.complete(self._chart.with_fingerprint(revision.release), revision.earlier)
+        return entries
+
+    def _apply(self, proposal: Proposal | None, seal: Seal | None) -> list[Entry]:
+        def attempt(first: bool) -> list[Entry]:
+            return self._client.manifests.apply((first and proposal) or self._propose(lambda _: None), seal=seal)
+
+        try:
+            return retry_until_admitted(attempt)
+        except (SlothError, ManyErrors) as error:
+            by_origin = {origin_of(self._name, each): each for each in self._objects}
+            for each in flat([error]):
+                if each.where in by_origin:
+                    explain_refusal(self._name, each, by_origin[each.where], confidential=self._confidential)
+            raise
+
+
+def _hook_change(event: str, hook: Object) -> ObjectChange:
+    namespace = hook["metadata"].get("namespace", "")
+    return ObjectChange(action="run", kind=hook["kind"], namespace=namespace, name=name_of(hook), hook=event)
+
+
+def _with_random(change: ObjectChange, revision: Revision) -> ObjectChange:
+    """A random name is not shown: the next rendering has another one."""
+    paths = tuple(revision.random.get((change.kind, change.namespace, change.name), ()))
+    return replace(change, random=paths, name="(random name)" if any(map(_RANDOM_NAME.fullmatch, paths)) else change.name)

@@ -1,0 +1,53 @@
+"""An addon as one cluster is to have it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from sloth.catalogue.source import Fetcher, Object
+from sloth.model.secret_fields import find_secrets
+from sloth.model.spec import AddonSpec
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+
+@dataclass(frozen=True, kw_only=True)
+class Installation:
+    """One of the catalogue. `objects` may ask the cluster: a chart depends on its version and kinds."""
+
+    name: str
+    objects: Callable[[Client], Sequence[Object]]
+    version: str = ""
+    probes: Sequence[Mapping[str, Any]] = ()
+    key: str = ""  # for digests; without it, `objects` may be random and get none
+    confidential: bool = False  # the spec gives it secrets
+
+
+@dataclass(frozen=True, kw_only=True)
+class ExternalInstallation:
+    """One that is not in the catalogue."""
+
+    spec: AddonSpec
+    version: str
+    fetcher: Fetcher
+    key: str
+
+    @property
+    def name(self) -> str:
+        return self.spec.name
+
+
+@dataclass(frozen=True, kw_only=True)
+class Earlier:
+    """The addons before this one, which are not installed yet when a plan is made."""
+
+    changing: bool = False
+    definitions: Sequence[Object] = ()
+
+
+def has_written_secrets(spec: AddonSpec) -> bool:
+    """Whether its values or patches contain a secret itself instead of a reference."""
+    return any(find_secrets([spec.values, *spec.patches]))

@@ -1,0 +1,92 @@
+"""Namespaces of addons that are not in the catalogue. Others may live there too: further addons, tenants."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from sloth.catalogue.render import LABEL, MANAGED_BY
+from sloth.catalogue.source import Object
+from sloth.model.addon_plan import ObjectChange
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+DEFAULT = "default"
+_OWNERSHIP = (LABEL, MANAGED_BY, "meta.helm.sh/release-name", "meta.helm.sh/release-namespace")
+
+
+def is_namespace(item: Object) -> bool:
+    return (item["apiVersion"], item["kind"]) == ("v1", "Namespace")
+
+
+def bare_namespace(name: str) -> Object:
+    return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+
+
+def create_namespace(name: str, client: Client) -> None:
+    """Unless it exists. It belongs to no addon."""
+    from sloth.kube import ApiError
+
+    try:
+        client.create(bare_namespace(name))
+    except ApiError as error:
+        if error.code != "kube/exists":
+            raise
+
+
+@dataclass(frozen=True)
+class SharedNamespace:
+    """A Namespace among an addon's objects that sloth has applied for somebody else.
+
+    Applying it again would remove their labels, as all of sloth is one field manager. So it only gets what it lacks.
+    """
+
+    wanted: Object
+    live: Object
+
+    @property
+    def name(self) -> str:
+        return str(self.live["metadata"]["name"])
+
+    def _entries(self) -> list[tuple[str, str, str, str | None]]:
+        """Section, key, wanted value and present value of each label and annotation."""
+        return [
+            (section, key, value, (self.live["metadata"].get(section) or {}).get(key))
+            for section in ("labels", "annotations")
+            for key, value in (self.wanted["metadata"].get(section) or {}).items()
+            if key not in _OWNERSHIP
+        ]
+
+    def conflicts(self) -> list[str]:
+        """Keys that have another value there, which stays."""
+        return [key for _, key, value, present in self._entries() if present not in (None, value)]
+
+    def change(self) -> ObjectChange:
+        fields = tuple((f"metadata.{section}.{key}", "", value) for section, key, value, now in self._entries() if now is None)
+        return ObjectChange(action="change" if fields else "same", kind="Namespace", name=self.name, fields=fields)
+
+    def complete(self, client: Client) -> None:
+        patch: dict[str, dict[str, str]] = {}
+        for section, key, value, present in self._entries():
+            if present is None:
+                patch.setdefault(section, {})[key] = value
+        if patch:
+            client.patch("namespaces", self.name, {"metadata": patch})
+
+
+def find_shared(addon: str, objects: Sequence[Object], client: Client) -> list[SharedNamespace]:
+    """Those of an addon's Namespaces that are another addon's or a tenant's."""
+    wanted = [each for each in objects if is_namespace(each)]
+    found = client.look_up([(client.resource("namespaces"), "", each["metadata"]["name"]) for each in wanted])
+    return [
+        SharedNamespace(item, live)
+        for item, live in zip(wanted, found, strict=True)
+        if live and (live["metadata"].get("labels") or {}).get(LABEL) != addon and _applied_by(client.manager, live)
+    ]
+
+
+def _applied_by(manager: str, live: Object) -> bool:
+    owners = live["metadata"].get("managedFields") or ()
+    return any((each.get("manager"), each.get("operation")) == (manager, "Apply") for each in owners)

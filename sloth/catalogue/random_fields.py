@@ -1,0 +1,117 @@
+"""Fields of a chart that differ from one rendering to the next: passwords, certificates, timestamps."""
+
+from __future__ import annotations
+
+import base64
+import copy
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from sloth.catalogue.placement import Identity, identify, look_up, place_objects
+from sloth.catalogue.source import Object
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+Path: TypeAlias = Sequence[Any]  # position of the object, then keys and positions in it
+_ABSENT = (KeyError, IndexError, TypeError)
+
+
+def find_random(first: Any, second: Any, path: Path = ()) -> Iterator[Path]:
+    """Paths at which two renderings differ."""
+    if isinstance(first, dict) and isinstance(second, dict) and first.keys() == second.keys():
+        for key in first:
+            yield from find_random(first[key], second[key], (*path, key))
+    elif isinstance(first, list) and isinstance(second, list) and len(first) == len(second):
+        for index, (one, other) in enumerate(zip(first, second, strict=True)):
+            yield from find_random(one, other, (*path, index))
+    elif first != second:
+        yield path
+
+
+def blank_fields(objects: Sequence[Object], paths: Iterable[Path]) -> list[Object]:
+    """A copy with None at these paths: what is the same in every rendering."""
+    found = copy.deepcopy(list(objects))
+    for path in paths:
+        if not path:  # even the number of objects is random
+            return []
+        with suppress(*_ABSENT):
+            _set_field(found, path, None)
+    return found
+
+
+def keep_value(item: Object, live: Object, path: Path) -> bool:
+    """Set a field of `item` to its value in the cluster; False if it has none there."""
+    try:
+        if item["kind"] == "Secret" and path[0] == "stringData" and "stringData" not in live:
+            value = base64.b64decode(live["data"][path[1]]).decode()
+        else:
+            value = _follow(item, live, path)
+        _set_field(item, path, value)
+    except (*_ABSENT, UnicodeDecodeError):
+        return False
+    return True
+
+
+def _set_field(root: Any, path: Path, value: Any) -> None:
+    for step in path[:-1]:
+        root = root[step]
+    root[path[-1]] = value
+
+
+def _follow(item: Any, live: Any, path: Path) -> Any:
+    """Items of lists are found by name where they have one: patches and webhooks add containers and variables."""
+    for step in path:
+        item = item[step]
+        if isinstance(step, int) and isinstance(item, dict) and "name" in item:
+            live = {each.get("name"): each for each in live}[item["name"]]
+        else:
+            live = live[step]
+    return live
+
+
+def path_text(path: Path) -> str:
+    """`spec.containers[0].args`."""
+    return "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in path).removeprefix(".")
+
+
+@dataclass(frozen=True)
+class Sample:
+    """A rendering, where a second one differs from it, and what the cluster has of each object."""
+
+    objects: list[Object]
+    random: list[Path]
+    live: list[Object | None]
+    details: Mapping[str, object]
+
+    @classmethod
+    def of(
+        cls,
+        renderings: tuple[Sequence[Object], Sequence[Object]],
+        namespace: str,
+        client: Client,
+        coming: Sequence[Object] = (),
+        *,
+        details: Mapping[str, object] | None = None,
+    ) -> Sample:
+        one, other = (place_objects(each, namespace, client, coming) for each in renderings)
+        return cls(copy.deepcopy(one), list(find_random(one, other)), look_up(one, client), details or {})
+
+    def keep_random(self, applied: Sequence[Object] = ()) -> list[Path]:
+        """Give random fields their values in the cluster, or those last `applied`; returns the fields that have neither."""
+        before = {identify(each): each for each in applied}
+        present = [live or before.get(identify(item)) for item, live in zip(self.objects, self.live, strict=True)]
+
+        def keep(path: Path) -> bool:
+            live = present[path[0]] if path[1:] else None
+            return live is not None and keep_value(self.objects[path[0]], live, path[1:])
+
+        return [path for path in self.random if not keep(path)]
+
+    def by_object(self, paths: Sequence[Path]) -> dict[Identity, list[str]]:
+        found: dict[Identity, list[str]] = {}
+        for index, *path in filter(None, paths):
+            found.setdefault(identify(self.objects[index]), []).append(path_text(path))
+        return found

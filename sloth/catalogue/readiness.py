@@ -1,0 +1,61 @@
+"""Waits until the objects of addons are ready and their probes answer."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from sloth.catalogue.probes import answers
+from sloth.errors import KubernetesError
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+    from sloth.kube.applying.inventory import Entry
+
+_EVERY = 1.0  # seconds between two looks
+_SETTLING = ("Deployment", "DaemonSet", "StatefulSet", "Job", "CustomResourceDefinition")
+_CONDITIONS = {"APIService": "Available"}  # kinds that are ready with a condition of their own
+
+
+def await_ready(entries: Sequence[Entry], seconds: float, client: Client) -> None:
+    """Wait until all of these are ready. Raises KubernetesError."""
+    from sloth.kube.threads import together
+
+    together([partial(await_object, entry, seconds, client) for entry in entries])
+
+
+def await_object(entry: Entry, seconds: float, client: Client) -> None:
+    """Raises KubernetesError."""
+    if entry.resource == "batch/v1/Job" and _await_expiring_job(entry, seconds, client):
+        return
+    condition = _CONDITIONS.get(entry.kind, "")
+    if condition or entry.kind in _SETTLING:
+        client.wait(entry.resource, entry.name, entry.namespace or None, until=condition, seconds=seconds)
+
+
+def _await_expiring_job(entry: Entry, seconds: float, client: Client) -> bool:
+    """A Job with a time to live may be gone between two looks. False for other Jobs, and for one that has failed."""
+    from sloth.kube.kstatus import health
+    from sloth.kube.threads import sleep
+
+    for _ in range(round(seconds / _EVERY) + 1):
+        (job,) = client.look_up([(client.resource(entry.resource), entry.namespace, entry.name)])
+        if job is None or health(job).word == "Current":
+            return True
+        if "ttlSecondsAfterFinished" not in job["spec"] or health(job).word == "Failed":
+            return False
+        sleep(_EVERY)
+    raise KubernetesError("addons/not-ready", f"Job {entry.name} has not ended after {seconds:g} s", hint="sloth health")
+
+
+def await_probe(name: str, probe: Mapping[str, Any], seconds: float, client: Client) -> None:
+    """Raises KubernetesError."""
+    end = time.monotonic() + seconds
+    while why := answers(probe, client):
+        if time.monotonic() > end:
+            raise KubernetesError(
+                "addons/not-ready", f"{name} does not work after {seconds:g} s", detail=why, hint="sloth health"
+            )
+        time.sleep(_EVERY)

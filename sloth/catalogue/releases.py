@@ -1,0 +1,206 @@
+"""Revisions of a chart in Helm's own storage format, so that `helm list`, `history`, `get` and `test` work.
+
+Source: helm/helm, pkg/storage/driver (secrets.go, util.go) and pkg/release/v1.
+"""
+
+from __future__ import annotations
+
+import base64
+import gzip
+import hmac
+import json
+import zlib
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import asdict, dataclass, field, replace
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any
+
+from sloth.catalogue.apply_set import delete_object
+from sloth.catalogue.hooks import events_of, policies_of, weight_of
+from sloth.catalogue.placement import name_of
+from sloth.catalogue.render import LABEL
+from sloth.catalogue.source import Object
+from sloth.errors import KubernetesError, ManyErrors, SlothError
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+KEPT = 5  # revisions, as many as in an addon's history
+DEPLOYED, SUPERSEDED = "deployed", "superseded"
+_STATE = "sloth.dev/release"  # annotation of the stored chart: Helm keeps it when it rewrites the Secret, as `helm test` does
+_DAMAGED = (KeyError, TypeError, ValueError, AttributeError, OSError, EOFError, zlib.error)
+
+
+@dataclass(frozen=True, kw_only=True)
+class State:
+    """What sloth adds to a revision."""
+
+    inputs: str  # keyed digest of chart, values, secrets and patches
+    rendered_as: int  # the revision that the templates saw; an earlier one after a rollback
+    first_apply: int = 0  # its number in the addon's history
+    fingerprint: str = ""  # keyed digest of what the chart rendered right after it was deployed, without `random`
+    random: Sequence[Sequence[Any]] = ()
+    confidential: bool = False  # it was given secrets
+    adopted: bool = False  # its objects were there before it
+
+
+@dataclass(frozen=True, kw_only=True)
+class Release:
+    """One revision. Without `state`, somebody else wrote or changed it, and its objects are not read."""
+
+    name: str
+    namespace: str
+    revision: int
+    status: str = ""
+    objects: Sequence[Object] = ()
+    hooks: Sequence[Object] = ()
+    details: Mapping[str, Any] = field(default_factory=dict)  # as in `Rendering`
+    state: State | None = None
+    stored: Object = field(default_factory=dict)  # Helm's document, if it was read from the cluster
+
+    @property
+    def secret_name(self) -> str:
+        return f"sh.helm.release.v1.{self.name}.v{self.revision}"
+
+    @property
+    def succeeded(self) -> bool:
+        return self.status in (DEPLOYED, SUPERSEDED)
+
+
+@dataclass(frozen=True)
+class Releases:
+    """The revisions of one addon.
+
+    They are signed with `key`: whoever may write Secrets in the namespace must not choose what an administrator applies.
+    """
+
+    name: str
+    key: str
+    client: Client
+
+    def read(self, namespace: str = "*") -> list[Release]:
+        """Oldest first. Raises KubernetesError if that namespace has somebody else's release of this name; ApiError."""
+        secrets = self.client.list("secrets", namespace, labels=f"owner=helm,name={self.name}")
+        ours = [each for each in secrets if each["metadata"]["labels"].get(LABEL) == self.name]
+        if secrets and not ours and namespace != "*":
+            raise KubernetesError(
+                "addons/installed-by-others",
+                f"{self.name} is installed already, but not by sloth",
+                detail=f"Helm has a release of this name in the namespace {namespace}",
+                hint=f"remove `{self.name}` from spec.addons, or give it another name",
+            )
+        return sorted(map(self._decode, ours), key=lambda each: each.revision)
+
+    @contextmanager
+    def deploying(self, release: Release, operation: str) -> Iterator[None]:
+        """Store the revision as pending, and as failed if the block raises. Unlike in Helm, neither blocks the next run."""
+        self.write(replace(release, status=f"pending-{operation}"))
+        try:
+            yield
+        except (SlothError, ManyErrors):
+            with suppress(SlothError):
+                self.write(replace(release, status="failed"))
+            raise
+
+    def complete(self, release: Release, earlier: Sequence[Release]) -> None:
+        """Store the revision as deployed, in place of the earlier ones."""
+        self.write(replace(release, status=DEPLOYED))
+        here = [each for each in earlier if each.namespace == release.namespace and each.revision < release.revision]
+        kept = here[-(KEPT - 1) :]
+        for each in kept:
+            if each.status == DEPLOYED:
+                self.set_status(each, SUPERSEDED)
+        stay = {(each.namespace, each.revision) for each in (*kept, release)}
+        self.delete(each for each in earlier if (each.namespace, each.revision) not in stay)
+
+    def write(self, release: Release) -> None:
+        self._store(release, self._document(release))
+
+    def set_status(self, release: Release, status: str) -> None:
+        """Of a revision that was read."""
+        document = {**release.stored, "info": {**release.stored.get("info", {}), "status": status}}
+        self._store(replace(release, status=status), document)
+
+    def delete(self, releases: Iterable[Release]) -> None:
+        for each in releases:
+            delete_object(self.client, "secrets", each.secret_name, each.namespace)
+
+    def _store(self, release: Release, document: Object) -> None:
+        labels = {"owner": "helm", "name": self.name, "status": release.status, "version": str(release.revision)}
+        packed = base64.b64encode(gzip.compress(json.dumps(document).encode(), mtime=0))
+        secret = {
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "type": "helm.sh/release.v1",
+            "metadata": {"name": release.secret_name, "namespace": release.namespace, "labels": {**labels, LABEL: self.name}},
+            "data": {"release": base64.b64encode(packed).decode()},
+        }
+        self.client.apply(secret, force=True)
+
+    def _document(self, release: Release) -> Object:
+        assert release.state  # noqa: S101  only sloth's own revisions are written
+        now = datetime.now(UTC).isoformat(timespec="seconds")
+        info = {"first_deployed": now, "last_deployed": now, "status": release.status, "description": "Applied by sloth"}
+        document = {
+            "name": self.name,
+            "namespace": release.namespace,
+            "version": release.revision,
+            "info": {**info, "notes": release.details.get("notes", "")},
+            "config": release.details.get("config") or {},
+            "manifest": "".join(map(_manifest, release.objects)),
+            "hooks": [_hook(each) for each in release.hooks],
+        }
+        state = json.dumps(asdict(release.state))
+        chart = release.details["chart"]
+        annotations = {**(chart["metadata"].get("annotations") or {}), _STATE: f"{self._sign(document, state)} {state}"}
+        return {**document, "chart": {**chart, "metadata": {**chart["metadata"], "annotations": annotations}}}
+
+    def _sign(self, document: Object, state: str) -> str:
+        hooks = [each["manifest"] for each in document.get("hooks") or ()]
+        signed = [self.name, document["namespace"], document["version"], document.get("manifest", ""), hooks, state]
+        return hmac.digest(self.key.encode(), json.dumps(signed).encode(), "sha256").hex()
+
+    def _decode(self, secret: Object) -> Release:
+        meta = secret["metadata"]
+        number = meta["labels"].get("version", "")
+        revision = int(number) if number.isdigit() else 0
+        found = Release(name=self.name, namespace=meta["namespace"], revision=revision, status=meta["labels"].get("status", ""))
+        with suppress(*_DAMAGED):
+            document = json.loads(gzip.decompress(base64.b64decode(base64.b64decode(secret["data"]["release"]))))
+            found = replace(found, stored=document)
+            signature, _, state = document["chart"]["metadata"]["annotations"][_STATE].partition(" ")
+            in_place = (document["namespace"], document["version"]) == (found.namespace, revision)
+            if in_place and hmac.compare_digest(signature, self._sign(document, state)):
+                return replace(
+                    found,
+                    objects=_objects(document.get("manifest", "")),
+                    hooks=[item for each in document.get("hooks") or () for item in _objects(each["manifest"])],
+                    details={
+                        "chart": document["chart"],
+                        "config": document.get("config"),
+                        "notes": document["info"].get("notes"),
+                    },
+                    state=State(**json.loads(state)),
+                )
+        return found
+
+
+def _manifest(item: Object) -> str:
+    """JSON is YAML to Helm, and every run reads it."""
+    return f"---\n{json.dumps(item, ensure_ascii=False)}\n"
+
+
+def _objects(manifest: str) -> list[Object]:
+    return [json.loads(line) for line in manifest.split("\n") if line.startswith("{")]
+
+
+def _hook(item: Object) -> Object:
+    return {
+        "name": name_of(item),
+        "kind": item["kind"],
+        "manifest": _manifest(item),
+        "events": ["test" if each == "test-success" else each for each in events_of(item)],
+        "weight": weight_of(item),
+        "delete_policies": policies_of(item),
+    }

@@ -1,0 +1,62 @@
+"""What the catalogue needs from a chart, a folder, a repository or an artifact. `sloth.manifests` provides it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
+
+from sloth.model.spec import AddonSpec
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+Object: TypeAlias = dict[str, Any]
+Say: TypeAlias = Callable[[str], None]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Rendering:
+    """A chart's objects for one revision, hooks included."""
+
+    objects: Sequence[Object]
+    details: Mapping[str, Any]  # `chart`, `config` and `notes`, as Helm keeps them in a release
+
+
+class Chart(Protocol):
+    """A chart with its values. All methods raise KubernetesError and CredentialsError.
+
+    `coming`: CustomResourceDefinitions that count as installed. `again`: render at another time and date than the call before,
+    so that a comparison of both shows which fields depend on the clock.
+    """
+
+    def definitions(self, client: Client, coming: Sequence[Object] = ()) -> list[Object]:
+        """The objects in `crds/`, also of the subcharts that are switched on."""
+
+    def render(self, client: Client, revision: int, coming: Sequence[Object] = (), *, again: bool = False) -> Rendering:
+        """As `helm install` (revision 1) or `helm upgrade` would in this cluster, without `definitions`."""
+
+    def template(self, client: Client | None, *, lookup: bool = False, again: bool = False) -> list[Object]:
+        """As `helm template`, with `definitions`. Without `lookup` the chart sees only the cluster's version and kinds."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Source:
+    """The content of an addon's source: objects, or a chart."""
+
+    digest: str  # of its files and values
+    objects: Sequence[Object] = ()
+    chart: Chart | None = None
+    secrets: Callable[[], Sequence[str]] = tuple  # values of its secret references; raises CredentialsError
+    confidential: bool = False  # its values files contain secrets
+    warnings: Sequence[str] = ()
+
+
+class Fetcher(Protocol):
+    """Reads what addons need from this machine and from servers."""
+
+    def fetch(self, spec: AddonSpec) -> Source:
+        """The same content for the whole run. Raises SlothError."""
+
+    def secret(self, reference: Mapping[str, Any]) -> str:
+        """The value of a secret reference; its files are next to the spec. Raises CredentialsError."""

@@ -1,0 +1,73 @@
+"""The addons in a plan. Where no API can be asked, as in a new cluster, their objects are predicted from the sources."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+
+from sloth.catalogue.choice import Chosen, chosen
+from sloth.catalogue.hooks import events_of
+from sloth.catalogue.placement import name_of
+from sloth.catalogue.source import Fetcher, Object
+from sloth.errors import ConfigError, CredentialsError, KubernetesError, MachinesError
+from sloth.model.addon_plan import AddonPlan, ObjectChange
+from sloth.model.cluster import Cluster
+
+
+def preview_addons(cluster: Cluster, before: Cluster, fetcher: Fetcher, warn: Callable[[str], None]) -> list[AddonPlan]:
+    """Those that the rehearsal, which led from `before` to `cluster`, would install or change. Raises SlothError."""
+    found = []
+    for addon in chosen(cluster.spec, cluster.version):
+        plan = cluster.addon_plans.get(addon.name)
+        if plan and plan.predicted:
+            action = "change" if addon.name in before.record.addons else "create"
+            predict = partial(_predict_external, warn=warn) if addon.spec.external else _predict_own
+            plan = predict(plan, addon, cluster, fetcher, action)
+        found += [plan] if plan else []
+    return found
+
+
+def _predict_own(plan: AddonPlan, addon: Chosen, cluster: Cluster, fetcher: Fetcher, action: str) -> AddonPlan:
+    """Spec, lock and the version of sloth decide its objects, and a plan has digests of those."""
+    with suppress(ConfigError):  # its images are unknown until the hosts have been asked
+        plan = replace(plan, objects=_changes(addon.objects(cluster.delivery), action))
+    with suppress(CredentialsError):
+        secrets = [fetcher.secret(ref) for name in sorted(addon.addon.secrets()) if (ref := addon.spec.values.get(name))]
+        plan = replace(plan, secrets_digest=_slow_digest(secrets, cluster))
+    return plan
+
+
+def _predict_external(
+    plan: AddonPlan, addon: Chosen, cluster: Cluster, fetcher: Fetcher, action: str, *, warn: Callable[[str], None]
+) -> AddonPlan:
+    """A server or a secret that is not at hand does not stop a plan."""
+    try:
+        source = fetcher.fetch(addon.spec)
+        plan = replace(plan, digest=_slow_digest([source.digest], cluster))
+        plan = replace(plan, secrets_digest=_slow_digest(source.secrets(), cluster))
+        plan = replace(plan, objects=_changes(source.chart.template(None) if source.chart else source.objects, action))
+    except (CredentialsError, KubernetesError, MachinesError) as error:
+        warn(f"the plan cannot name the objects of {addon.name}: {error.summary}")
+    return plan
+
+
+def _changes(objects: Sequence[Object], action: str) -> tuple[ObjectChange, ...]:
+    found = []
+    for item in objects:
+        namespace = item["metadata"].get("namespace") or ""
+        change = ObjectChange(action=action, kind=item["kind"], namespace=namespace, name=name_of(item))
+        events = [each for each in events_of(item) if each.endswith("-install" if action == "create" else "-upgrade")]
+        found += [replace(change, action="run", hook=each) for each in events] if events_of(item) else [change]
+    return tuple(found)
+
+
+def _slow_digest(texts: Sequence[str], cluster: Cluster) -> str:
+    """A new cluster has no key yet, so guessing secrets is made expensive instead (scrypt, as for passphrases)."""
+    if not texts:
+        return ""
+    salt = cluster.spec.name.encode()
+    return hashlib.scrypt(json.dumps(texts).encode(), salt=salt, n=1 << 16, r=8, p=1, maxmem=1 << 27, dklen=16).hex()

@@ -1,0 +1,163 @@
+"""Finds the content of one addon: a chart, a kustomization or manifests, from a folder, a repository or a registry."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from sloth.catalogue.hooks import events_of
+from sloth.catalogue.source import Object, Source
+from sloth.errors import ConfigError, KubernetesError
+from sloth.kube.applying.manifests import read
+from sloth.manifests.chart import HelmChart
+from sloth.manifests.chart_files import read_chart, read_documents
+from sloth.manifests.chart_values import ChartValues
+from sloth.manifests.downloads import OCI, Downloads
+from sloth.manifests.rendered import kustomize
+from sloth.manifests.repository import clone, fetch_submodule, overlaps, submodules
+from sloth.manifests.source_pins import SourcePins
+from sloth.manifests.sources import Sources
+from sloth.model.secret_fields import find_secrets, learn_secrets
+from sloth.model.spec import AddonSpec, ClusterSpec
+
+_KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
+_APPLYING = {"pre-install", "post-install", "pre-upgrade", "post-upgrade"}
+
+
+@dataclass(frozen=True, kw_only=True)
+class AddonSource:
+    """`folder` is empty, and stays as long as the source is used. `locate`: the place of a path in the spec."""
+
+    spec: AddonSpec
+    cluster: ClusterSpec
+    folder: Path
+    pins: SourcePins
+    locate: Callable[[str], Path]
+    reveal: Callable[[Mapping[str, Any]], str]
+    spec_folder: Path | None
+    _warnings: list[str] = field(default_factory=list)
+
+    @property
+    def _downloads(self) -> Downloads:
+        return Downloads(self.spec, self.cluster, self.folder)
+
+    def read(self) -> Source:
+        """Raises SlothError."""
+        place = self._fetch()
+        archive = place.is_file() and place.name.endswith((".tgz", ".tar.gz"))
+        return self._chart(place) if self.spec.chart or archive or (place / "Chart.yaml").is_file() else self._manifests(place)
+
+    def _fetch(self) -> Path:
+        spec = self.spec
+        if spec.files:
+            return _write_files(spec.files, self.folder / "chart")
+        if spec.chart:
+            if not spec.chart.startswith((OCI, "https://", "http://")) and self._is_local(spec.chart):
+                return self.locate(spec.chart)
+            place = self._downloads.chart()
+            self.pins.check(spec.chart, spec.version, place)
+            return place
+        if spec.git:
+            return self._within(self._clone())
+        if spec.oci:
+            root = self._downloads.artifact()
+            address, _, tag = spec.oci.partition("@")[0].rpartition(":")
+            self.pins.check(address, tag, root)
+            charts = [] if spec.path else [each for each in root.iterdir() if (each / "Chart.yaml").is_file()]
+            return charts[0] if charts and charts == list(root.iterdir()) else self._within(root)  # as `helm push` packs it
+        return self.locate(spec.path)
+
+    def _is_local(self, chart: str) -> bool:
+        """Else it is REPOSITORY/NAME."""
+        return chart.count("/") != 1 or chart[0] in "./~" or self.locate(chart).exists()
+
+    def _within(self, root: Path) -> Path:
+        place = root / self.spec.path.lstrip("/")
+        if not (place.exists() and place.resolve().is_relative_to(root.resolve())):
+            raise ConfigError(
+                "addons/no-path",
+                f"{self.spec.name}: {self.spec.path} not found in its {'repository' if self.spec.git else 'artifact'}",
+                detail=f"it has: {', '.join(sorted(each.name for each in root.iterdir() if each.name != '.git'))}",
+                hint=f"correct `path` of `{self.spec.name}` in spec.addons",
+            )
+        return place
+
+    def _clone(self) -> Path:
+        """Charts and kustomizations can use submodules anywhere; plain manifests only below `path`."""
+        spec, root = self.spec, self.folder / "repository"
+        clone(spec, root)
+        self.pins.check(spec.git, spec.ref, root)
+        rendered = any((root / spec.path / name).is_file() for name in ("Chart.yaml", *_KUSTOMIZATIONS))
+        for path in submodules(spec, root):
+            required = overlaps(path, spec.path)
+            try:
+                if required or rendered:
+                    fetch_submodule(spec, root, path)
+                    self.pins.check(f"{spec.git}#{path}", spec.ref, root / path)
+            except KubernetesError:
+                if required:
+                    raise
+                self._warnings.append(f"the submodule {path} cannot be fetched and is left out")
+        return root
+
+    def _chart(self, place: Path) -> Source:
+        shared = self.spec_folder is not None and self.spec_folder.is_relative_to(place.resolve())
+        place = self._downloads.with_dependencies(place) if place.is_dir() else place
+        files = read_chart(place, shared_folder=shared)
+        self._check_version(files)
+        values = ChartValues(self.spec, self.locate, self.reveal)
+        digest = _digest([{name: hashlib.sha256(content).hexdigest() for name, content in files.items()}, values.content()])
+        chart = HelmChart(self.spec, place.absolute(), files, values)
+        learn_secrets(values.content())
+        confidential = any(find_secrets(values.content()))
+        return Source(digest=digest, chart=chart, secrets=values.secrets, confidential=confidential, warnings=self._warnings)
+
+    def _check_version(self, files: Mapping[str, bytes]) -> None:
+        """Helm ignores the version of a chart that it does not download."""
+        asked = self.spec.version.removeprefix("v")
+        for document in read_documents("Chart.yaml", files.get("Chart.yaml", b"")):
+            found = str(document.get("version")) if isinstance(document, dict) else ""
+            if asked.count(".") > 1 and "x" not in asked.split(".") and found.removeprefix("v") != asked:
+                self._warnings.append(f"the spec says version {self.spec.version}, but its chart has {found}")
+
+    def _manifests(self, place: Path) -> Source:
+        spec = self.spec
+        rendered = any((place / name).is_file() for name in _KUSTOMIZATIONS)
+        objects = [each.object for each in read([kustomize(str(place))] if rendered else Sources(files=[str(place)]).read())]
+        if not objects:
+            raise ConfigError(
+                "addons/empty",
+                f"{spec.name} has no objects; nothing was changed",
+                detail=f"its source is empty: {spec.path or spec.oci or spec.ref}",
+                hint=f"restore its files; or take `{spec.name}` out of spec.addons, then run `sloth addons remove {spec.name}`",
+            )
+        if unused := [name for name in ("values", "secrets") if getattr(spec, name)]:
+            raise ConfigError(
+                "config/addon-source",
+                f"{spec.name} is not a chart, so it has no use for `{unused[0]}`",
+                hint=f"delete `{unused[0]}` of `{spec.name}` in spec.addons; `patches` change manifests",
+            )
+        # In the output of `helm template`. Applied like other objects, a pre-delete Job would clean up what runs.
+        never = [each for each in objects if events_of(each) and _APPLYING.isdisjoint(events_of(each))]
+        self._warnings.extend(f"{_title(each)} is left out: it is a hook for {', '.join(events_of(each))}" for each in never)
+        objects = [each for each in objects if each not in never]
+        return Source(digest=_digest(objects), objects=objects, warnings=self._warnings)
+
+
+def _title(item: Object) -> str:
+    return f"{item['kind']} {item['metadata']['name']}"
+
+
+def _digest(value: object) -> str:
+    return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()
+
+
+def _write_files(files: Mapping[str, str], folder: Path) -> Path:
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text, encoding="utf-8", errors="surrogateescape")
+    return folder

@@ -1,0 +1,133 @@
+"""A chart of an addon, rendered by Helm."""
+
+from __future__ import annotations
+
+import json
+import re
+import tempfile
+import time
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from sloth.catalogue.namespaces import DEFAULT
+from sloth.catalogue.placement import identify
+from sloth.catalogue.source import Object, Rendering
+from sloth.errors import KubernetesError
+from sloth.manifests.chart_files import read_objects
+from sloth.manifests.chart_values import ChartValues
+from sloth.manifests.helm import dry_run
+from sloth.manifests.rendered import capabilities
+from sloth.model.spec import AddonSpec
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+_DEFINITIONS = re.compile(r"(charts/[^/]+/)*crds/.*\.(yaml|yml|json)")  # helm/helm, pkg/chart/v2/chart.go, `CRDObjects`
+_CLOCK = re.compile(rb"\{\{[^}]*\b(now|ago)\b")
+_SOURCE = re.compile(r"^---\n(?=# Source: (.*)\n)", re.MULTILINE)
+
+
+@dataclass(frozen=True)
+class HelmChart:
+    """`catalogue.source.Chart`. `place`: its folder or archive; `files`: what is in there."""
+
+    spec: AddonSpec
+    place: Path
+    files: Mapping[str, bytes]
+    values: ChartValues
+
+    @cached_property
+    def _all_definitions(self) -> dict[str, list[Object]]:
+        found = {name: text for name, text in self.files.items() if _DEFINITIONS.fullmatch(name)}
+        return {name: read_objects(f"{name} of {self.spec.name}", text) for name, text in found.items()}
+
+    def definitions(self, client: Client, coming: Sequence[Object] = ()) -> list[Object]:
+        found = _last_of_each(item for objects in self._all_definitions.values() for item in objects)
+        if not any(name.startswith("charts/") for name in self._all_definitions):
+            return found
+        # Only Helm knows which subcharts the values switch on.
+        output = self._run(["template", "--include-crds", "--no-hooks"], client, coming=[*coming, *found]).decode()
+        parts = _SOURCE.split(output)
+        texts = [text for name, text in zip(parts[1::2], parts[2::2], strict=True) if _DEFINITIONS.fullmatch(_in_chart(name))]
+        return _last_of_each(item for text in texts for item in read_objects(f"crds/ of {self.spec.name}", text.encode()))
+
+    def render(self, client: Client, revision: int, coming: Sequence[Object] = (), *, again: bool = False) -> Rendering:
+        words = ["upgrade", "--reset-values"] if revision > 1 else ["install"]
+        previous = [self._release(revision - 1)] if revision > 1 else []
+        release = json.loads(self._run([*words, "--output=json"], client, coming=coming, previous=previous, again=again))
+        parts = _SOURCE.split(release.get("manifest", ""))
+        texts = [*zip(parts[1::2], parts[2::2], strict=True), *((x["path"], x["manifest"]) for x in release.get("hooks") or ())]
+        objects = _last_of_each(item for name, text in texts for item in read_objects(f"the output of {name}", text.encode()))
+        # Templates and files are most of a release, which must fit into a Secret, and Helm never reads them again.
+        chart = {key: release["chart"].get(key) for key in ("metadata", "values")}
+        details = {"chart": chart, "config": release.get("config"), "notes": release["info"].get("notes", "")}
+        return Rendering(objects=objects, details=details)
+
+    def template(self, client: Client | None, *, lookup: bool = False, again: bool = False) -> list[Object]:
+        words = ["template", "--include-crds", "--skip-tests"]
+        if client and not lookup:
+            cluster = capabilities(client)
+            words += ["--kube-version", cluster.version, "--api-versions", ",".join(cluster.kinds)]
+        output = self._run(words, client if lookup else None, again=again)
+        return _last_of_each(read_objects(f"the output of {self.spec.name}", output))
+
+    def _release(self, revision: int) -> Object:
+        """As much of a release as Helm needs to render the next one."""
+        name, namespace = self.spec.name, self.spec.namespace or DEFAULT
+        chart = {"metadata": {"name": name}}
+        return {"name": name, "namespace": namespace, "version": revision, "info": {"status": "deployed"}, "chart": chart}
+
+    def _run(
+        self,
+        words: Sequence[str],
+        client: Client | None,
+        *,
+        coming: Sequence[Object] = (),
+        previous: Sequence[Object] = (),
+        again: bool = False,
+    ) -> bytes:
+        settings = _another_time() if again and self._uses_clock else {}
+        definitions = [each for each in coming if each["kind"] == "CustomResourceDefinition"]
+        with tempfile.TemporaryDirectory(prefix="sloth-values-") as folder:
+            command = [words[0], self.spec.name, str(self.place), *words[1:], "--namespace", self.spec.namespace or DEFAULT]
+            command += self.values.options(Path(folder))
+            try:
+                return dry_run(command, client, coming=definitions, previous=previous, settings=settings)
+            except KubernetesError as error:
+                if error.code != "kube/render":
+                    raise
+                raise KubernetesError(
+                    "kube/render",
+                    f"Helm cannot render the chart of {self.spec.name}",
+                    detail=error.detail,
+                    hint=f"correct the chart, or the values of `{self.spec.name}` in spec.addons",
+                ) from None
+
+    @cached_property
+    def _uses_clock(self) -> bool:
+        """Values can be templates too."""
+        return any(map(_CLOCK.search, (*self.files.values(), json.dumps(self.values.content()).encode())))
+
+
+def _in_chart(source: str) -> str:
+    return source.partition("/")[2]
+
+
+def _last_of_each(objects: Iterable[Object]) -> list[Object]:
+    """Of an object that is there twice the last one counts, as under Helm. Hooks for different events may share a name."""
+    found = {}
+    for number, item in enumerate(objects):
+        hook = "helm.sh/hook" in (item["metadata"].get("annotations") or {})
+        found[(item["apiVersion"].rpartition("/")[0], *identify(item), number if hook else -1)] = item
+    return list(found.values())
+
+
+def _another_time() -> dict[str, str]:
+    """Wait for the next second, and choose a time zone that has another date than this machine."""
+    time.sleep(1 - time.time() % 1)
+    east = (datetime.now(UTC) + timedelta(hours=14)).date()
+    return {"TZ": "Etc/GMT+12" if east == datetime.now().astimezone().date() else "Etc/GMT-14"}

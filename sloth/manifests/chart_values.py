@@ -1,0 +1,100 @@
+"""The values that the spec gives a chart: files first, then its own values, then secrets."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from sloth.contracts.secret_ref import resolve
+from sloth.errors import ConfigError, KubernetesError
+from sloth.manifests.chart_files import read_documents
+from sloth.model.secret import learn
+from sloth.model.spec import AddonSpec
+
+_SEPARATOR = re.compile(r"\\.|([,=])")  # in `--set`, these end a path unless they are escaped
+
+
+@dataclass(frozen=True)
+class ChartValues:
+    """`locate`: the place of a path in the spec. `reveal`: the value of a secret reference.
+
+    Everything is read once, and secrets only when they are needed.
+    """
+
+    spec: AddonSpec
+    locate: Callable[[str], Path]
+    reveal: Callable[[Mapping[str, Any]], str]
+
+    @cached_property
+    def _files(self) -> list[tuple[Path, bytes]]:
+        """Raises ConfigError."""
+        found = []
+        for path in map(self.locate, self.spec.values_files):
+            try:
+                found.append((path, path.read_bytes()))
+            except OSError as error:
+                why = f"{self.spec.name}: cannot read the values file {path}: {error.strerror}"
+                raise ConfigError("addons/values-file", why, hint=f"ls -l {path}") from None
+        return found
+
+    @cached_property
+    def _documents(self) -> list[list[object]]:
+        try:
+            return [read_documents(str(path), text) for path, text in self._files]
+        except KubernetesError as error:
+            why = f"{self.spec.name}: {error.summary}"
+            raise ConfigError("addons/values-file", why, detail=error.detail, hint="correct the file") from None
+
+    @property
+    def _inline(self) -> dict[str, Any]:
+        return {key: value for key, value in self.spec.values.items() if key != "file" or not self.spec.values_files}
+
+    def content(self) -> list[object]:
+        """For a digest: without comments and formatting, and without secrets. Raises ConfigError."""
+        return [self._documents, self._inline, sorted(self.spec.secrets)]
+
+    @cached_property
+    def _decrypted(self) -> dict[Path, str]:
+        """Files that are encrypted with SOPS, which notes itself under the key `sops`."""
+        found = {}
+        for (path, _), documents in zip(self._files, self._documents, strict=True):
+            if any(isinstance(each, dict) and isinstance(each.get("sops"), dict) and "mac" in each["sops"] for each in documents):
+                found[path] = resolve({"command": ["sops", "--decrypt", str(path)]}).reveal()
+                for text in _texts(read_documents(str(path), found[path].encode())):
+                    learn(text)
+        return found
+
+    @cached_property
+    def _secrets(self) -> dict[str, str]:
+        return {path: self.reveal(reference) for path, reference in self.spec.secrets.items()}
+
+    def secrets(self) -> list[str]:
+        """Raises CredentialsError."""
+        return [*self._decrypted.values(), *(self._secrets[path] for path in sorted(self._secrets))]
+
+    def options(self, folder: Path) -> list[str]:
+        """Helm's options, with files in that private folder: no value is in an argument. Raises CredentialsError."""
+        texts = [self._decrypted[path].encode() if path in self._decrypted else text for path, text in self._files]
+        files = [("--values=", text) for text in (*texts, json.dumps(self._inline, ensure_ascii=False).encode())]
+        files += [(f"--set-file={_escape(path)}=", value.encode()) for path, value in self._secrets.items()]
+        for number, (_, content) in enumerate(files):
+            (folder / str(number)).touch(mode=0o600)
+            (folder / str(number)).write_bytes(content)
+        return [f"{option}{folder / str(number)}" for number, (option, _) in enumerate(files)]
+
+
+def _escape(path: str) -> str:
+    return _SEPARATOR.sub(lambda found: f"\\{found[1]}" if found[1] else found[0], path)
+
+
+def _texts(value: object) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, (Mapping, Sequence)):
+        for each in value.values() if isinstance(value, Mapping) else value:
+            yield from _texts(each)

@@ -1,0 +1,208 @@
+"""Downloads charts, their dependencies and OCI artifacts, with the spec's registry logins, mirrors and authorities."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shutil
+import ssl
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from http import HTTPStatus
+from pathlib import Path
+from typing import Any
+
+from sloth.artifacts.addon_file import CHART_LAYER
+from sloth.artifacts.docker_login import Login, registry_name
+from sloth.artifacts.fetch import Http, Refused, tls_context
+from sloth.artifacts.registry_access import Registries
+from sloth.artifacts.registry_pull import parse, pull_folder, pull_layer, unpack_archive
+from sloth.errors import CredentialsError, KubernetesError
+from sloth.manifests.chart_files import read_documents
+from sloth.manifests.helm import run_helm
+from sloth.manifests.source_pins import without_login
+from sloth.model.spec import AddonSpec, ClusterSpec
+
+OCI = "oci://"
+_WEB = ("https://", "http://")
+_EXACT = re.compile(r"v?\d+\.\d+\.\d+\S*")
+
+
+@dataclass(frozen=True)
+class Downloads:
+    """For one addon. `folder` is private and empty."""
+
+    spec: AddonSpec
+    cluster: ClusterSpec
+    folder: Path
+
+    def artifact(self) -> Path:
+        """The unpacked files of `oci`. Raises KubernetesError, CredentialsError, MachinesError."""
+        reference = self.spec.oci.removeprefix(OCI)
+        with self._explain_refusal(reference):
+            pull_folder(reference, self.folder / "artifact", http=self._http(), registries=self._registries())
+        return self.folder / "artifact"
+
+    def chart(self) -> Path:
+        """The folder of `chart`. Raises KubernetesError, CredentialsError, MachinesError."""
+        chart, version, target = self.spec.chart, self.spec.version, self.folder / "chart"
+        host = registry_name(chart) if chart.startswith(OCI) else ""
+        # Helm knows no mirrors, and only Helm knows ranges of versions.
+        if host in self.cluster.kubernetes.registries and ("@" in chart or not version or _EXACT.fullmatch(version)):
+            reference = chart.removeprefix(OCI)
+            reference += "" if re.search(r"[:@][^/]*$", reference) else f":{version.replace('+', '_')}"
+            with self._explain_refusal(reference):
+                pull_layer(reference, CHART_LAYER, self.folder / "chart.tgz", http=self._http(), registries=self._registries())
+            unpack_archive(self.folder / "chart.tgz", target, reference)
+        else:
+            self._pull_with_helm(chart, ["--untar", "--untardir", str(target), *(["--version", version] if version else [])])
+        found = next(target.glob("*/Chart.yaml"), None)
+        if found is None:
+            raise self._failure(chart, "it has no Chart.yaml")
+        return found.parent
+
+    def _pull_with_helm(self, chart: str, options: list[str]) -> None:
+        """`https://HOST/PATH/NAME` is an archive, or else a chart in the repository at `https://HOST/PATH`."""
+        attempts = [[chart]]
+        if chart.startswith(_WEB) and not chart.endswith(".tgz") and "?" not in chart:
+            repository, _, name = chart.rpartition("/")
+            attempts.append([name, "--repo", repository])
+        reasons = []
+        for words in attempts:
+            try:
+                run_helm(["pull", *options, *words], self._helm_settings([chart]))
+                return
+            except KubernetesError as error:
+                if error.code != "kube/render":
+                    raise
+                reasons.append(error.detail)
+        raise self._failure(chart, "\n".join(reasons))
+
+    def with_dependencies(self, chart: Path) -> Path:
+        """The chart, or if subcharts are missing, a copy that has them: the user's folder stays as it is."""
+        if not _lacks_dependencies(chart):
+            return chart
+        copy = self._copy(Path(os.path.abspath(chart)))
+        self._build_dependencies(copy)
+        return copy
+
+    def _copy(self, chart: Path) -> Path:
+        """With the charts that it names by `file://`, at the same relative places."""
+        copy = self.folder / "copy" / chart.relative_to(chart.anchor)
+        if not copy.exists() and chart.is_dir():
+            shutil.copytree(chart, copy, ignore=shutil.ignore_patterns(".git", ".venv"), ignore_dangling_symlinks=True)
+            for other in _local_dependencies(chart):
+                self._copy(other)
+        return copy
+
+    def _build_dependencies(self, chart: Path, above: tuple[Path, ...] = ()) -> None:
+        for other in _local_dependencies(chart):
+            if other.is_relative_to(self.folder) and other not in (*above, chart) and _lacks_dependencies(other):
+                self._build_dependencies(other, (*above, chart))
+        addresses = [str(each.get("repository") or "") for each in _dependencies(chart)]
+        try:
+            run_helm(["dependency", "build", str(chart)], {**self._helm_settings(addresses), **self._repositories(addresses)})
+        except KubernetesError as error:
+            if error.code != "kube/render":
+                raise
+            raise self._failure("the dependencies of its chart", error.detail) from None
+
+    def _repositories(self, addresses: Iterable[str]) -> dict[str, str]:
+        """Helm wants `helm repo add` for each repository in Chart.lock. Those that the user has added keep their logins."""
+        known: list[dict[str, Any]] = []
+        with suppress(OSError):
+            for document in read_documents("Helm's repositories", _helm_path("HELM_REPOSITORY_CONFIG").read_bytes()):
+                known += (document.get("repositories") or []) if isinstance(document, dict) else []
+        wanted = {}
+        for number, address in enumerate(addresses):
+            names = (address.rstrip("/"), address.removeprefix("@").removeprefix("alias:"))
+            entry = next((each for each in known if each["url"].rstrip("/") == names[0] or each["name"] == names[1]), None)
+            if entry or address.startswith(_WEB):
+                wanted[names[0]] = entry or {"name": f"sloth-{number}", "url": address}
+        file = self._private_file("repositories.yaml", json.dumps({"repositories": list(wanted.values())}))
+        return {"HELM_REPOSITORY_CONFIG": file, "HELM_REPOSITORY_CACHE": str(self.folder / "indexes")}
+
+    def _helm_settings(self, addresses: Iterable[str]) -> dict[str, str]:
+        """Without a login in the spec, Helm takes that of `helm registry login` or `docker login`."""
+        found = {}
+        hosts = {registry_name(each) for each in addresses if each.startswith(OCI)}
+        logins = {host: login for host, login in self.cluster.kubernetes.logins.items() if registry_name(host) in hosts}
+        if logins:
+            auths: dict[str, Any] = {}
+            with suppress(OSError, ValueError, AttributeError):
+                auths |= json.loads(_helm_path("HELM_REGISTRY_CONFIG").read_bytes()).get("auths") or {}
+            for host, login in logins.items():
+                name = "https://index.docker.io/v1/" if registry_name(host) == "docker.io" else host
+                auths[name] = {"auth": Login(username=login.username, secret=login.password.value).basic().reveal()}
+            found["HELM_REGISTRY_CONFIG"] = self._private_file("registry.json", json.dumps({"auths": auths}))
+        if authorities := self.cluster.network.authorities_pem():
+            # Go reads this file in place of the system's (crypto/x509, root_unix.go).
+            system = ssl.get_default_verify_paths().cafile
+            trusted = Path(system).read_text(encoding="utf-8") if system else ""
+            found["SSL_CERT_FILE"] = self._private_file("authorities.pem", f"{trusted}\n{authorities}")
+        return found
+
+    def _private_file(self, name: str, text: str) -> str:
+        path = self.folder / name
+        path.touch(mode=0o600)
+        path.write_text(text, encoding="utf-8")
+        return str(path)
+
+    def _http(self) -> Http:
+        return Http(context=tls_context(self.cluster.network.authorities_pem()))
+
+    def _registries(self) -> Registries:
+        return Registries(mirrors=self.cluster.kubernetes.registries, logins=self.cluster.kubernetes.logins)
+
+    @contextmanager
+    def _explain_refusal(self, reference: str) -> Iterator[None]:
+        try:
+            host = parse(reference).host
+        except ValueError as error:
+            raise self._failure(reference, str(error)) from None
+        try:
+            yield
+        except Refused as error:
+            if error.status not in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
+                raise self._failure(reference, str(error)) from None
+            raise CredentialsError(
+                "addons/no-login",
+                f"{self.spec.name}: {host} wants a login for {reference}, or has rejected it",
+                detail=f"{error}\nlogins come from spec.kubernetes.registries.logins, else from Docker",
+                hint=f"docker login {host}",
+            ) from None
+
+    def _failure(self, what: str, why: str) -> KubernetesError:
+        return KubernetesError(
+            "addons/not-downloaded",
+            f"{self.spec.name}: cannot download {without_login(what)}",
+            detail=without_login(why),
+            hint=f"check the address, version and login of `{self.spec.name}` in spec.addons",
+        )
+
+
+def _helm_path(variable: str) -> Path:
+    return Path(run_helm(["env", variable]).decode().strip())
+
+
+def _dependencies(chart: Path) -> list[Mapping[str, Any]]:
+    """Charts of apiVersion v1 have them in a file of their own."""
+    files = [path for name in ("Chart.yaml", "requirements.yaml") if (path := chart / name).is_file()]
+    documents = [each for path in files for each in read_documents(str(path), path.read_bytes()) if isinstance(each, dict)]
+    return [each for document in documents for each in document.get("dependencies") or () if isinstance(each, dict)]
+
+
+def _local_dependencies(chart: Path) -> list[Path]:
+    addresses = [str(each.get("repository")) for each in _dependencies(chart)]
+    return [Path(os.path.normpath(chart / each.removeprefix("file://"))) for each in addresses if each.startswith("file://")]
+
+
+def _lacks_dependencies(chart: Path) -> bool:
+    """Whether one that has a repository is missing in `charts/`."""
+    names = [path.name for path in (chart / "charts").glob("*")]
+    return any(
+        each.get("repository") and not any(re.fullmatch(rf"{re.escape(str(each.get('name')))}(-v?\d.*)?", x) for x in names)
+        for each in _dependencies(chart)
+    )

@@ -1,0 +1,114 @@
+"""The program `helm`: pinned, installed on first use, and run apart from the user's kubeconfig. It never changes a cluster."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shutil
+import tempfile
+import threading
+from collections.abc import Mapping, Sequence
+from contextlib import nullcontext
+from functools import cache
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from sloth.errors import KubernetesError, MachinesError
+from sloth.files.paths import cache_dir
+from sloth.manifests.programs import run_program
+from sloth.model.architecture import this_machine
+from sloth.model.artifact import Need
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+    from sloth.kube.wire import Object
+
+VERSION = "v4.2.0"  # the one that the tests run
+_OLDEST = (3, 13)  # has `--dry-run=server`
+_RELEASES = "https://get.helm.sh"  # helm/helm, scripts/get-helm-4
+# These would lead Helm to another cluster or namespace, or make it print values (helm.sh/docs/helm/helm).
+_IGNORED = ("HELM_KUBE", "HELM_NAMESPACE", "HELM_DRIVER", "HELM_DEBUG", "KUBERNETES_")
+_INSTALLING = threading.Lock()  # addons are rendered side by side
+
+
+def helm_need() -> Need:
+    """The pinned release for this machine, checked against the checksum that is published beside it."""
+    system, _ = this_machine()
+    url = f"{_RELEASES}/helm-{{version}}-{system}-{{arch}}.tar.gz"
+    member = f"{system}-{{arch}}/helm"
+    return Need(name="helm", version=VERSION, kind="binary", url=url, checksum_url=f"{url}.sha256", member=member, system=system)
+
+
+def find_helm() -> str:
+    """The pinned one, else a recent one in PATH, else the pinned one after its download. Raises KubernetesError."""
+    pinned = cache_dir() / "engine" / f"helm-{VERSION}"
+    with _INSTALLING:
+        if not pinned.is_file() and (own := shutil.which("helm")) and _is_recent(own):
+            return own
+        from sloth.artifacts.local_program import MIRROR, install_program
+
+        try:
+            return str(install_program(helm_need(), pinned))
+        except MachinesError as error:
+            raise KubernetesError(
+                "kube/no-tool",
+                f"charts need Helm, and Helm {VERSION} cannot be downloaded",
+                detail=f"{error.summary}\n{error.detail}".strip(),
+                hint=f"put Helm {'.'.join(map(str, _OLDEST))} or newer in PATH, or set {MIRROR} to a mirror that has it",
+            ) from error
+
+
+@cache
+def _is_recent(program: str) -> bool:
+    try:
+        found = re.match(rb"v(\d+)\.(\d+)", run_program([program, "version", "--short"]))
+    except KubernetesError:
+        return False
+    return found is not None and (int(found[1]), int(found[2])) >= _OLDEST
+
+
+def isolated_environment() -> dict[str, str]:
+    """The environment of this process, without anything that leads Helm to a cluster."""
+    return {**{name: value for name, value in os.environ.items() if not name.startswith(_IGNORED)}, "KUBECONFIG": os.devnull}
+
+
+def run_helm(words: Sequence[str], settings: Mapping[str, str] | None = None) -> bytes:
+    """Its output. `settings` are environment variables. Raises KubernetesError."""
+    return run_program([find_helm(), *words], {**isolated_environment(), **(settings or {})})
+
+
+def dry_run(
+    words: Sequence[str],
+    client: Client | None,
+    *,
+    coming: Sequence[Object] = (),
+    previous: Sequence[Object] = (),
+    settings: Mapping[str, str] | None = None,
+) -> bytes:
+    """Run `install`, `upgrade` or `template` so that templates see the cluster, if there is one. Raises SlothError.
+
+    With its memory driver Helm takes the `previous` releases from a file, and neither validates objects nor asks who owns them
+    (pkg/cmd/root.go, `loadReleasesInMemory`). sloth does both, and knows which kinds are `coming`.
+    """
+    from sloth.manifests.api_proxy import serve_api
+
+    with tempfile.TemporaryDirectory(prefix="sloth-helm-") as name, serve_api(client, coming) if client else nullcontext() as url:
+        if url is None:
+            return run_helm(words, settings)
+        kubeconfig, releases = Path(name, "kubeconfig"), Path(name, "releases")
+        kubeconfig.touch(mode=0o600)
+        kubeconfig.write_text(json.dumps(_kubeconfig(url)), encoding="utf-8")
+        releases.write_text(json.dumps(previous), encoding="utf-8")
+        own = {"KUBECONFIG": kubeconfig, "KUBECACHEDIR": name, "HELM_DRIVER": "memory", "HELM_MEMORY_DRIVER_DATA": releases}
+        return run_helm([*words, "--dry-run=server"], {**(settings or {}), **{key: str(value) for key, value in own.items()}})
+
+
+def _kubeconfig(url: str) -> Object:
+    return {
+        "apiVersion": "v1",
+        "kind": "Config",
+        "current-context": "sloth",
+        "clusters": [{"name": "sloth", "cluster": {"server": url}}],
+        "contexts": [{"name": "sloth", "context": {"cluster": "sloth"}}],
+    }

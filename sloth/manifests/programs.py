@@ -1,0 +1,38 @@
+"""Runs the programs that render manifests."""
+
+from __future__ import annotations
+
+import logging
+import subprocess
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from shlex import join
+
+from sloth.errors import KubernetesError
+from sloth.model.limits import stretched
+from sloth.model.secret import mask
+
+log = logging.getLogger(__name__)
+SECONDS = 300.0  # a chart may have to be fetched first
+_MUCH = 2000  # characters of what a program says
+
+
+def run_program(command: Sequence[str], env: Mapping[str, str] | None = None) -> bytes:
+    """Its output. Raises KubernetesError (`kube/render`) with its messages, which name files and lines."""
+    log.debug("running %s", " ".join(command[:3]))
+    seconds = stretched(SECONDS)
+    try:
+        done = subprocess.run(command, env=env, stdin=subprocess.DEVNULL, capture_output=True, timeout=seconds, check=False)
+    except subprocess.TimeoutExpired as error:
+        raise _failure(command, f"timed out after {seconds:g} s") from error
+    except OSError as error:
+        raise _failure(command, str(error)) from error
+    if done.returncode:
+        said = mask(done.stderr.decode(errors="replace").strip())  # before it is cut, perhaps within a secret
+        raise _failure(command, f"exit code {done.returncode}\n{said[-_MUCH:]}")
+    return done.stdout
+
+
+def _failure(command: Sequence[str], why: str) -> KubernetesError:
+    words = join([Path(command[0]).name.partition("-v")[0], *command[1 : 4 if command[1] == "template" else 3]])
+    return KubernetesError("kube/render", f"`{words}` failed", detail=why, hint=f"run it by hand: {words}")

@@ -1,0 +1,72 @@
+"""Fetches one commit of a Git repository, with the submodules that an addon needs."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path, PurePosixPath
+from shlex import quote
+
+from sloth.errors import KubernetesError
+from sloth.manifests.source_pins import without_login
+from sloth.model.limits import stretched
+from sloth.model.spec import AddonSpec
+
+_SECONDS = 300.0  # for each command
+_SUBMODULE = "160000"  # its mode in Git's index
+
+
+def clone(spec: AddonSpec, folder: Path) -> None:
+    """Without submodules. Raises KubernetesError."""
+    folder.mkdir()
+    _git(spec, folder, "init", "--quiet")
+    _git(spec, folder, "remote", "add", "--", "origin", spec.git)  # relative URLs of submodules begin there
+    _git(spec, folder, "fetch", "--quiet", "--depth", "1", "--", "origin", spec.ref)
+    _git(spec, folder, "checkout", "--quiet", "FETCH_HEAD")
+
+
+def submodules(spec: AddonSpec, folder: Path) -> Iterator[str]:
+    """Their paths. Raises KubernetesError."""
+    if (folder / ".gitmodules").is_file():
+        for line in _git(spec, folder, "ls-files", "--stage", "-z").split("\0"):
+            if line.startswith(_SUBMODULE):
+                yield line.partition("\t")[2]
+
+
+def overlaps(submodule: str, path: str) -> bool:
+    """Whether one is within the other."""
+    one, other = PurePosixPath(submodule), PurePosixPath(path)
+    return one.is_relative_to(other) or other.is_relative_to(one)
+
+
+def fetch_submodule(spec: AddonSpec, folder: Path, path: str) -> None:
+    """With its own submodules. Raises KubernetesError."""
+    _git(spec, folder, "submodule", "--quiet", "update", "--init", "--recursive", "--checkout", "--", path, part=path)
+
+
+def _git(spec: AddonSpec, folder: Path, *words: str, part: str = "") -> str:
+    # A repository on a server must not name one of this machine as its submodule.
+    protocols = "https:ssh:file" if spec.git.startswith("file://") or not part else "https:ssh"
+    env = {**os.environ, "GIT_TERMINAL_PROMPT": "0", "GIT_ALLOW_PROTOCOL": protocols}
+    for name in ("GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE"):  # set within a Git hook, for the user's own repository
+        env.pop(name, None)
+    command = ["git", "-C", str(folder), "-c", "core.autocrlf=false", *words]
+    try:
+        done = subprocess.run(
+            command, env=env, stdin=subprocess.DEVNULL, capture_output=True, timeout=stretched(_SECONDS), check=False, text=True
+        )
+        if done.returncode == 0:
+            return done.stdout
+        why = done.stderr.strip() or f"exit code {done.returncode}"
+    except subprocess.TimeoutExpired:
+        why = f"timed out after {stretched(_SECONDS):g} s"
+    except OSError as error:
+        why = str(error)
+    address = without_login(spec.git)
+    raise KubernetesError(
+        "addons/no-repository",
+        f"{spec.name}: cannot fetch {f'the submodule {part} in ' if part else ''}{spec.ref} of {address}",
+        detail=without_login(why)[-2000:],
+        hint=f"git clone --recurse-submodules {quote(address)}" if part else f"git ls-remote {quote(address)}",
+    )

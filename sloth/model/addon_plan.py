@@ -1,0 +1,71 @@
+"""What a run does to the objects of an addon, as plans, results and drift show it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+_PAST = {"create": "created", "change": "changed", "recreate": "recreated", "delete": "deleted", "run": "ran the hook"}
+
+
+@dataclass(frozen=True, kw_only=True)
+class ObjectChange:
+    """`action`: `create`, `change`, `recreate`, `delete`, `run` (a hook), or `same` and `keep`, which change nothing."""
+
+    action: str
+    kind: str
+    namespace: str = ""
+    name: str
+    fields: tuple[tuple[str, str, str], ...] = ()  # path, value before, value after; secrets are masked
+    random: tuple[str, ...] = ()  # paths of fields that get a new random value
+    hook: str = ""  # its event, such as `pre-install`
+
+    @property
+    def title(self) -> str:
+        """`Secret shop/db`."""
+        return f"{self.kind} {self.namespace}/{self.name}" if self.namespace else f"{self.kind} {self.name}"
+
+    def as_dict(self) -> dict[str, Any]:
+        """Without the values of fields: plans end up in pull requests."""
+        identity = {"action": self.action, "kind": self.kind, "namespace": self.namespace, "name": self.name}
+        return {**identity, "fields": [path for path, _, _ in self.fields], "random": list(self.random), "hook": self.hook}
+
+
+@dataclass(frozen=True, kw_only=True)
+class AddonPlan:
+    """All objects of one addon."""
+
+    name: str
+    version: str
+    objects: tuple[ObjectChange, ...] = ()
+    digest: str = ""  # of what would be applied
+    secrets_digest: str = ""  # of its secret references' values, if `digest` does not cover them
+    predicted: bool = False  # there was no API to compare with
+
+    @property
+    def changes(self) -> list[ObjectChange]:
+        return [each for each in self.objects if each.action not in ("same", "keep")]
+
+    def as_dict(self) -> dict[str, Any]:
+        """As in a plan."""
+        return {
+            "name": self.name,
+            "version": self.version,
+            "digest": self.digest,
+            "secrets_digest": self.secrets_digest,
+            "predicted": self.predicted,
+            "objects": [each.as_dict() for each in self.changes],
+        }
+
+    def as_result(self) -> dict[str, Any]:
+        """As in the result of a run."""
+        return {"name": self.name, "version": self.version, "objects": [each.as_dict() for each in self.changes]}
+
+
+def result_lines(result: Mapping[str, Any]) -> list[str]:
+    """`shop: deleted Secret shop/db` for each object of `AddonPlan.as_result`."""
+    return [
+        f"{result['name']}: {_PAST[each['action']]} {each['kind']} {'/'.join(filter(None, (each['namespace'], each['name'])))}"
+        for each in result["objects"]
+    ]

@@ -1,0 +1,67 @@
+"""Phase: compare the objects of addons with the spec."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sloth.catalogue.choice import chosen
+from sloth.catalogue.installation import ExternalInstallation, Installation
+from sloth.catalogue.live import compare
+from sloth.catalogue.source import Fetcher, Say
+from sloth.errors import ConnectError, Interrupted, ManyErrors, SlothError, flat
+from sloth.model.cluster import Cluster
+from sloth.model.drift import Drifted
+from sloth.model.phase import PhaseRun
+from sloth.phases.addons import api_order, digest_key
+from sloth.phases.server import working_server
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+
+@dataclass(frozen=True)
+class AddonDrift:
+    """Each object that `sloth up` would create, change or delete, and addons that have left the spec."""
+
+    fetcher: Fetcher
+    tell: Callable[[Drifted], None]
+    title: str = "Compare addons"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        """Without a working control-plane node nothing is compared, which `KubernetesDrift` reports."""
+        wanted, server = chosen(cluster.spec, cluster.version), working_server(cluster)
+        for name in sorted(set(cluster.record.addons) - {each.name for each in wanted}):
+            self.tell(_drift(f"{name} is no longer in the spec", f"sloth addons remove {name}"))
+        present = [each for each in wanted if each.has_files(cluster.delivery)]
+        for each in wanted:
+            if each not in present:
+                self.tell(_drift(f"{each.name} was not compared: its files are missing", "sloth mirror create", unread=True))
+        if server and present and cluster.record.kubeconfig:
+            made = [each.at(cluster).installation(cluster.delivery, digest_key(cluster.record), self.fetcher) for each in present]
+            for found in (yield api_order("compare addons", server, cluster, partial(_find_drift, made), changes=False)):
+                self.tell(found)
+        return cluster
+
+
+def _find_drift(wanted: Sequence[Installation | ExternalInstallation], client: Client, say: Say) -> list[Drifted]:
+    try:
+        plans = [each.plan for each in compare(wanted, client, lambda _: None).values()]
+    except Interrupted:
+        raise
+    except (SlothError, ManyErrors) as error:
+        cause = flat([error])[0]
+        if len(wanted) > 1 and not isinstance(cause, ConnectError):  # one addon must not hide the others
+            return [found for each in wanted for found in _find_drift([each], client, say)]
+        return [_drift(f"{', '.join(each.name for each in wanted)} was not compared", cause.summary, unread=True)]
+    return [
+        _drift(f"{plan.name}: {each.action} {each.title}", each.hook or ", ".join(path for path, _, _ in each.fields))
+        for plan in plans
+        for each in plan.changes
+    ]
+
+
+def _drift(what: str, detail: str, *, unread: bool = False) -> Drifted:
+    return Drifted(layer="addons", node="", what=what, detail=detail, unread=unread)

@@ -1,0 +1,2 @@
+limits: {cpu: 100m, memory: 1Gi}
+second: {enabled: false}

@@ -1,0 +1,204 @@
+"""Plans, results and drift name each object of an addon; addons share namespaces and build on each other."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from sloth.cluster import up_action
+from sloth.cluster.plan_action import show_plan
+from sloth.cluster.up_action import bring_up
+from sloth.errors import ConfigError, SlothError, StateError
+from sloth.operations.addons.command import plan_addons
+from sloth.operations.addons.command_upgrade import roll_back
+from sloth.operations.backup.action_restore import _restore_addons
+from sloth.operations.health.drift_action import show_drift
+from sloth.runtime.context import run_context
+from sloth.runtime.spec import load
+from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_verbs import up
+
+
+def config(name, text="one"):
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"text": text}}
+
+
+def secret(text):
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "stringData": {"key": text}}
+
+
+def namespace(**labels):
+    return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop", "labels": labels}}
+
+
+def write(world, *objects, name="shop"):
+    (world.directory / f"{name}.yaml").write_text("\n---\n".join(map(json.dumps, objects)))
+
+
+def specify(world, *names):
+    world.addons(json.dumps([{"name": name, "path": f"{name}.yaml", "namespace": "shop"} for name in names]))
+
+
+@pytest.fixture
+def shop(world):
+    write(world, config("shop"), config("orders"))
+    specify(world, "shop")
+    up(world)
+    return world
+
+
+def test_plan_summary_and_result_name_each_object(shop, tmp_path, capsys):
+    write(shop, config("shop", "two"), config("new"))
+    planned = show_plan(shop.options, summary=tmp_path / "plan.md")
+    planned.show(shop.options)
+    for text in (capsys.readouterr().out, (tmp_path / "plan.md").read_text()):
+        assert text.index("delete ConfigMap shop/orders") < text.index("change ConfigMap shop/shop")
+        assert "1 to change, 1 to create, 1 to delete" in text
+        assert "0 to delete" not in text
+        assert "predicted" not in text
+    done = bring_up(shop.options, yes=False, summary=tmp_path / "up.md")
+    assert done.data["changed"] == ["addon shop"]
+    assert done.data["addons"][0]["objects"] == planned.data["addons"][0]["objects"]
+    assert "shop: deleted ConfigMap shop/orders" in done.text
+    assert "| delete | shop | ConfigMap | shop | orders |" in (tmp_path / "up.md").read_text()
+
+
+@pytest.mark.parametrize("founded", [False, True])
+@pytest.mark.parametrize("edited", [[config("shop"), secret("other")], [secret("seen")]], ids=["secret", "deletion"])
+def test_saved_plan_is_refused_after_an_edit(world, tmp_path, founded, edited):
+    write(world, config("shop"))
+    specify(world, "shop")
+    if founded:
+        up(world)
+    write(world, config("shop"), secret("seen"))
+    saved = tmp_path / "saved.plan"
+    assert "Secret" in {each["kind"] for each in show_plan(world.options, out=saved).data["addons"][0]["objects"]}
+    write(world, *edited)
+    with pytest.raises(StateError) as caught:
+        bring_up(world.options, yes=False, plan=saved)
+    assert (caught.value.code, "addon shop" in caught.value.detail) == ("plan/moved", True)
+    write(world, config("shop"), secret("seen"))
+    assert bring_up(world.options, yes=False, plan=saved).data["addons"]
+
+
+def test_edit_while_a_saved_plan_is_applied_is_refused(shop, tmp_path, monkeypatch, fake_client):
+    write(shop, config("shop", "seen"))
+    show_plan(shop.options, out=tmp_path / "saved.plan")
+    run = up_action._run
+    monkeypatch.setattr(up_action, "_run", lambda *words, **more: write(shop, config("shop", "late")) or run(*words, **more))
+    with pytest.raises(StateError, match="has changed while"):
+        bring_up(shop.options, yes=False, plan=tmp_path / "saved.plan")
+    assert fake_client.get("configmaps", "shop", "shop")["data"] == {"text": "one"}
+
+
+def test_empty_source_deletes_nothing(shop, fake_client):
+    (shop.directory / "shop.yaml").write_text("# the export failed\n---\n")
+    with pytest.raises(ConfigError) as caught:
+        up(shop)
+    assert caught.value.code == "addons/empty"
+    assert len(fake_client.list("configmaps", "shop")) == 2
+
+
+def test_drift_names_objects_and_goes_on_after_an_unreadable_addon(shop, fake_client):
+    assert show_drift(shop.options).exit == 0
+    fake_client.delete("configmaps", "orders", "shop")
+    specify(shop, "missing", "shop")
+    found = [(each["what"], each["unread"]) for each in show_drift(shop.options).data["drift"] if each["layer"] == "addons"]
+    assert found == [("missing was not compared", True), ("shop: create ConfigMap shop/orders", False)]
+
+
+def test_restore_ends_with_the_addons_of_the_spec(shop, fake_client, capsys):
+    write(shop, config("old"), name="old")
+    specify(shop, "shop", "old")
+    up(shop)
+    # The cluster as after a restore: `old` was removed since the backup, and `orders` is newer than it.
+    specify(shop, "shop")
+    shop.state.save(replace(shop.state.load(), addons={"shop": "folder"}))
+    fake_client.delete("configmaps", "orders", "shop")
+    with run_context(shop.options, load(shop.options), "restore") as context:
+        (done,), warnings = _restore_addons(context)
+    assert ([each["name"] for each in done["objects"]], warnings) == (["orders"], ())
+    assert "sloth addons remove old" in capsys.readouterr().err
+    (shop.directory / "shop.yaml").unlink()
+    with run_context(shop.options, load(shop.options), "restore") as context:
+        assert "may still be as in the backup" in _restore_addons(context)[1][0]
+
+
+def test_value_of_a_secret_is_hidden_in_other_objects(shop):
+    write(shop, secret("first-word"), config("url", "db://first-word"))
+    up(shop)
+    for now in ([secret("first-word"), config("url", "pg://first-word")], [secret("other-word"), config("url", "none")]):
+        write(shop, *now)
+        assert "-word" not in json.dumps(plan_addons(shop.options, ()).data)
+
+
+def test_history_outlives_the_passphrase(shop, fake_client, monkeypatch):
+    for text in ("one", "two"):
+        write(shop, secret(text))
+        up(shop)
+    monkeypatch.setattr("sloth.manifests.seal.KeySeal.open", lambda *_: pytest.fail("the user's key was needed"))
+    roll_back(shop.options, "shop", yes=True)
+    assert plan_addons(shop.options, ()).data["changes"][0]["action"] == "change"
+
+
+def test_shared_namespace_keeps_the_labels_of_all(world, fake_client, capsys):
+    fake_client.apply(namespace(tenant="shop", level="restricted"))
+    write(world, namespace(team="web", level="privileged"), config("web"), name="web")
+    write(world, namespace(backup="daily"), config("db"), name="db")
+    write(world, config("cache"), name="cache")
+    specify(world, "cache", "web", "db")
+    up(world)
+    labels = fake_client.get("namespaces", "shop")["metadata"]["labels"]
+    labels.pop("kubernetes.io/metadata.name", None)
+    assert labels == {"tenant": "shop", "level": "restricted", "team": "web", "backup": "daily"}
+    assert "keeps their level" in capsys.readouterr().err
+    assert show_plan(world.options, exit_code=True).exit == 0
+
+
+def test_own_namespace_gets_its_labels_after_another_addon_created_it(world, fake_client):
+    write(world, config("cache"), name="cache")
+    write(world, namespace(level="restricted"), name="web")
+    specify(world, "cache", "web")
+    up(world)
+    assert fake_client.get("namespaces", "shop")["metadata"]["labels"]["level"] == "restricted"
+    assert up(world)["changed"] == []
+
+
+def test_addon_uses_the_kinds_of_an_earlier_one(shop, fake_client):
+    write(shop, definition("db.test", "v1", "Database", True), name="operator")
+    write(shop, {"apiVersion": "db.test/v1", "kind": "Database", "metadata": {"name": "orders"}}, name="db")
+    specify(shop, "db", "operator")
+    with pytest.raises(SlothError) as caught:
+        up(shop)
+    assert "before `db`" in caught.value.hint
+    specify(shop, "operator", "db")
+    assert [each["name"] for each in show_plan(shop.options).data["addons"][1]["objects"]] == ["orders"]
+    up(shop)
+    assert fake_client.list("databases.db.test", "shop")
+
+
+def test_expired_job_runs_again_only_when_it_changes(shop, fake_client, monkeypatch):
+    def job(image):
+        pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": image}]}
+        spec = {"ttlSecondsAfterFinished": 0, "template": {"spec": pod}}
+        return {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "migrate"}, "spec": spec}
+
+    monkeypatch.setattr("sloth.catalogue.live.PATIENCE", 0.0)
+    write(shop, job("one"))
+    up(shop)
+    fake_client.delete("jobs", "migrate", "shop")
+    for more in ([], [config("new")], [config("new", "two")]):
+        write(shop, job("one"), *more)
+        up(shop)
+        assert fake_client.list("jobs", "shop") == []
+    write(shop, job("two"))
+    up(shop)
+    assert fake_client.list("jobs", "shop")
+
+
+def test_hooks_in_plain_manifests_are_created_or_named(shop, fake_client, capsys):
+    events = ("pre-install", "pre-delete")
+    write(shop, *({**config(x), "metadata": {"name": x, "annotations": {"helm.sh/hook": x}}} for x in events))
+    up(shop)
+    assert [each["metadata"]["name"] for each in fake_client.list("configmaps", "shop")] == ["pre-install"]
+    assert "ConfigMap pre-delete is left out" in capsys.readouterr().err

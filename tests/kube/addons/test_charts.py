@@ -1,0 +1,261 @@
+"""What sloth does with charts beyond Helm: plans, adoption, drift, failures. With the real Helm and the real API server."""
+
+import base64
+import gzip
+import json
+import secrets
+
+import pytest
+
+from sloth.catalogue.installation import Installation
+from sloth.catalogue.live import Installer
+from sloth.catalogue.render import labelled, restarting
+from sloth.cluster.plan_action import show_plan
+from sloth.cluster.up_action import bring_up
+from sloth.errors import KubernetesError, SlothError, StateError
+from sloth.manifests.chart_files import read_objects
+from sloth.operations.addons.command import plan_addons, remove_addon
+from sloth.operations.addons.command_upgrade import roll_back
+from sloth.phases.addons import digest_key
+from tests.kube.addons.jobs import JobRunner
+from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_verbs import up
+
+pytestmark = pytest.mark.kube
+RANDOM = """
+apiVersion: v1
+kind: Secret
+metadata: {name: db}
+stringData: {password: {{ randAlphaNum 20 }}, text: "{{ .Values.text }}"}
+"""
+LOOKUP = """
+{{- $old := lookup "v1" "Secret" .Release.Namespace "kept" }}
+apiVersion: v1
+kind: Secret
+metadata: {name: kept}
+data: {password: {{ if $old }}{{ $old.data.password }}{{ else }}{{ randAlphaNum 20 | b64enc }}{{ end }}}
+"""
+CONFIG = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: shop}\ndata: {text: %s}\n"
+HOOK = """
+apiVersion: batch/v1
+kind: Job
+metadata: {%s, annotations: {helm.sh/hook: "%s"}}
+spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: "{{ .Values.image | default "fine" }}"}]}}}
+"""
+DEPLOYMENT = """
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: db}
+spec:
+  replicas: 0
+  selector: {matchLabels: {app: db}}
+  template:
+    metadata:
+      labels: {app: db}
+      annotations: {checksum: {{ include (print .Template.BasePath "/0.yaml") . | sha256sum }}}
+    spec: {containers: [{name: db, image: db, envFrom: [{secretRef: {name: db}}, {secretRef: {name: kept}}]}]}
+"""
+
+
+class Shop:
+    """A chart in the spec. Addon and namespace have one name, which no other test uses."""
+
+    def __init__(self, world, client):
+        self.world, self.client, self.name = world, client, f"shop-{secrets.token_hex(3)}"
+        self.folder = world.directory / "chart"
+        (self.folder / "templates").mkdir(parents=True)
+        (self.folder / "Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 1.0.0\n")
+
+    def write(self, *templates):
+        for number, text in enumerate(templates):
+            (self.folder / "templates" / f"{number}.yaml").write_text(text)
+        self.specify()
+
+    def specify(self, *before, **entry):
+        self.world.addons(json.dumps([*before, {"name": self.name, "chart": "chart", "namespace": self.name, **entry}]))
+
+    def get(self, kind, name):
+        return self.client.get(kind, name, self.name)
+
+    def password(self, secret="db"):
+        return base64.b64decode(self.get("secrets", secret)["data"]["password"]).decode()
+
+    def planned(self):
+        addons = show_plan(self.world.options).data["addons"]
+        return {(each["action"], each["kind"], each["name"]): each for addon in addons for each in addon["objects"]}
+
+    def revisions(self):
+        return [each["metadata"]["labels"]["status"] for each in self.client.list("secrets", self.name, labels="owner=helm")]
+
+
+@pytest.fixture
+def shop(real_world, admin, monkeypatch):
+    monkeypatch.setattr("sloth.catalogue.live.PATIENCE", 0.0)  # no controller runs here
+    return Shop(real_world, admin)
+
+
+@pytest.fixture
+def jobs(shop):
+    with JobRunner(shop.client, shop.name) as runner:
+        yield lambda: [name for name, _ in runner.ran[shop.name]]
+
+
+def test_random_values_and_times_change_only_in_an_upgrade_whose_plan_names_them(shop, tmp_path):
+    shop.write(RANDOM, CONFIG % '"{{ now | unixEpoch }}", day: "{{ now | date "Jan 2" }}"')
+    up(shop.world)
+    first = shop.password()
+    assert up(shop.world)["changed"] == []
+    shop.client.delete("secrets", "db", shop.name)
+    assert up(shop.world)["changed"] == [f"addon {shop.name}"]
+    assert (shop.password(), shop.revisions()) == (first, ["deployed"])
+    shop.specify(values={"text": "new"})
+    (addon,) = show_plan(shop.world.options, out=tmp_path / "saved.plan").data["addons"]
+    assert [each["random"] for each in addon["objects"] if each["kind"] == "Secret"] == [["stringData.password"]]
+    bring_up(shop.world.options, yes=False, plan=tmp_path / "saved.plan")
+    assert shop.password() != first
+
+
+def test_changed_lookup_is_an_upgrade_that_keeps_random_values(shop):
+    shop.write(RANDOM, LOOKUP, CONFIG % '"{{ len (lookup "v1" "ServiceAccount" .Release.Namespace "").items }}"')
+    up(shop.world)
+    first = shop.password()
+    shop.client.patch("secrets", "kept", {"stringData": {"password": "rotated by hand"}}, shop.name)
+    shop.client.create({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "new"}}, shop.name)
+    up(shop.world)
+    assert shop.get("configmaps", "shop")["data"]["text"] == "1"
+    assert (shop.password(), shop.password("kept")) == (first, "rotated by hand")
+
+
+def test_installation_without_a_release_is_adopted_without_restart_or_new_secret(shop, run_helm, capsys):
+    once = '{{ if not (lookup "v1" "Secret" .Release.Namespace "once") }}' + RANDOM.replace("db", "once") + "{{ end }}"
+    shop.write(LOOKUP, RANDOM, once, DEPLOYMENT, HOOK % ("name: initialize", "pre-install"))
+    shop.world.addons("[]")
+    up(shop.world)
+    # What sloth did before it kept releases.
+    rendered = read_objects("chart", run_helm("template", shop.name, shop.folder, "--no-hooks").encode())
+    objects = [{**each, "metadata": {**each["metadata"], "namespace": shop.name}} for each in rendered]
+    objects.append({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": shop.name}})
+    objects = restarting([labelled(each, shop.name) for each in objects], digest_key(shop.world.state.load()))
+    seal = type("Plain", (), {"close": staticmethod(lambda plain, _: plain)})
+    Installer(seal).start([Installation(name=shop.name, version="folder", objects=lambda _: objects)], shop.client, print)
+
+    def state():
+        return shop.get("deployments", "db")["spec"], [shop.password(each) for each in ("db", "kept", "once")]
+
+    before = state()
+    shop.specify()
+    up(shop.world)
+    assert "install hooks do not run: Job initialize" in capsys.readouterr().err
+    assert up(shop.world)["changed"] == []
+    assert (state(), shop.revisions(), shop.client.list("jobs", shop.name)) == (before, ["deployed"], [])
+
+
+def test_failed_hook_stops_the_install_and_the_next_run_installs(shop, jobs):
+    shop.write(CONFIG % "one", HOOK % ("name: prepare", "pre-install"), HOOK % ("generateName: done-", "post-install"))
+    shop.specify(values={"image": "fail"})
+    with pytest.raises(KubernetesError) as caught:
+        up(shop.world)
+    assert (caught.value.code, "logs job/prepare" in caught.value.hint) == ("addons/hook-failed", True)
+    assert (shop.client.list("configmaps", shop.name), shop.revisions()) == ([], ["failed"])
+    shop.specify()
+    assert shop.planned()["run", "Job", "prepare"]["hook"] == "pre-install"
+    up(shop.world)
+    assert ([name[:5] for name in jobs()], shop.revisions()) == (["prepa", "prepa", "done-"], ["deployed"])
+
+
+def test_rollback_is_a_revision_with_hooks_and_removal_can_skip_them(shop, jobs, run_helm):
+    failing = (HOOK % ("name: refuse", "pre-delete")).replace('"fine"', '"fail"')
+    shop.write(CONFIG % "{{ .Values.text }}", HOOK % ("name: back", "pre-rollback"), failing)
+    for text in ("one", "two"):
+        shop.specify(values={"text": text})
+        up(shop.world)
+    roll_back(shop.world.options, shop.name, yes=True)
+    assert (shop.get("configmaps", "shop")["data"]["text"], jobs()) == ("one", ["back"])
+    assert json.loads(run_helm("get", "values", shop.name, "-n", shop.name, "-o", "json")) == {"text": "one"}
+    shop.specify(values={"text": "one"})
+    run_helm("test", shop.name, "-n", shop.name)  # rewrites the release
+    assert up(shop.world)["changed"] == []
+    shop.world.addons("[]")
+    with pytest.raises(KubernetesError, match="pre-delete"):
+        remove_addon(shop.world.options, shop.name, yes=True)
+    remove_addon(shop.world.options, shop.name, hooks=False, yes=True)
+    assert (shop.client.list("configmaps", shop.name), shop.revisions()) == ([], [])
+
+
+def test_forged_release_is_not_applied(shop):
+    shop.write(CONFIG % "one")
+    up(shop.world)
+    stored = shop.get("secrets", f"sh.helm.release.v1.{shop.name}.v1")
+    text = gzip.decompress(base64.b64decode(base64.b64decode(stored["data"]["release"]))).replace(b'\\"one', b'\\"forged')
+    assert b"forged" in text
+    forged = {"stringData": {"release": base64.b64encode(gzip.compress(text)).decode()}}
+    shop.client.patch("secrets", stored["metadata"]["name"], forged, shop.name)
+    up(shop.world)
+    assert shop.get("configmaps", "shop")["data"]["text"] == "one"
+
+
+def test_release_that_helm_installed_is_not_taken_over(shop, run_helm):
+    shop.write(CONFIG % "one")
+    run_helm("install", shop.name, shop.folder, "-n", shop.name, "--create-namespace")
+    with pytest.raises(KubernetesError) as caught:
+        up(shop.world)
+    assert caught.value.code == "addons/installed-by-others"
+
+
+def test_plan_sees_the_kinds_of_an_earlier_addon_and_shared_definitions_stay_theirs(shop):
+    group = f"{shop.name}.test"
+    kind = json.dumps(definition(group, "v1", "Thing", True))
+    (shop.world.directory / "operator.yaml").write_text(kind)
+    (shop.folder / "crds").mkdir()
+    (shop.folder / "crds" / "thing.yaml").write_text(kind)
+    thing = f"apiVersion: {group}/v1\nkind: Thing\nmetadata: {{name: one}}\n"
+    shop.write(f'{{{{ if .Capabilities.APIVersions.Has "{group}/v1" }}}}\n{thing}{{{{ end }}}}')
+    shop.world.addons("[]")
+    up(shop.world)
+    shop.specify({"name": f"z{shop.name}", "path": "operator.yaml"})
+    assert ("create", "Thing", "one") in shop.planned()
+    up(shop.world)
+    assert shop.get(f"things.{group}", "one")
+    assert shop.planned() == {}
+
+
+def test_secret_references_are_never_shown_and_belong_to_a_saved_plan(shop, monkeypatch, tmp_path, capsys):
+    shop.write(CONFIG % '"{{ .Values.word }} {{ printf "user:%v" .Values.word | b64enc }}"')
+    shop.specify(secrets={"word": {"env": "WORD"}})
+    monkeypatch.setenv("WORD", "first")  # too short for the masks of all output
+    up(shop.world)
+    monkeypatch.setenv("WORD", "other")
+    shown = [plan_addons(shop.world.options, ()).data, show_plan(shop.world.options, out=tmp_path / "saved.plan").data]
+    monkeypatch.setenv("WORD", "third")
+    with pytest.raises(StateError, match="outdated"):
+        bring_up(shop.world.options, yes=False, plan=tmp_path / "saved.plan")
+    shop.specify(values={"word": "plain"})
+    shown.append(plan_addons(shop.world.options, ()).data)
+    text = json.dumps(shown) + "".join(capsys.readouterr())
+    assert "data.text" in text
+    assert not [each for each in ("first", "other ", base64.b64encode(b"user:").decode()[:6]) if each in text]
+
+
+def test_users_kubeconfig_and_helm_settings_have_no_effect(shop, monkeypatch):
+    shop.write(CONFIG.replace("shop", shop.name) % '"{{ .Release.Namespace }} {{ .Capabilities.KubeVersion.Major }}"')
+    shop.specify(namespace=None)
+    for name, value in (("HELM_NAMESPACE", "scratch"), ("HELM_KUBECONTEXT", "other"), ("HELM_DRIVER", "sql")):
+        monkeypatch.setenv(name, value)
+    up(shop.world)
+    assert shop.client.get("configmaps", shop.name, "default")["data"]["text"] == "default 1"
+
+
+@pytest.mark.parametrize(
+    ("template", "code", "evidence"),
+    [
+        ('{{ required "set the host" .Values.host }}', "kube/render", "set the host"),
+        (DEPLOYMENT.replace("envFrom", "env: [{name: A}, {name: A}], envFrom"), "kube/invalid", "duplicate"),
+        (CONFIG % "one" + "date: {}\n", "kube/invalid", "date"),
+    ],
+)
+def test_fault_of_a_chart_is_named_as_such(shop, template, code, evidence):
+    shop.write(RANDOM, template)
+    with pytest.raises(SlothError) as caught:
+        up(shop.world)
+    assert (caught.value.code, evidence in caught.value.detail) == (code, True)
+    assert caught.value.hint.startswith("correct ")
