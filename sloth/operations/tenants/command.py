@@ -2,18 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated
 
 import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
-
-if TYPE_CHECKING:
-    from sloth.kube import Client
 
 Name = Annotated[str, typer.Argument(metavar="NAME", help="The tenant, and its namespace.")]
 From = Annotated[
@@ -65,6 +60,8 @@ def register(group: typer.Typer) -> None:
         yes: Yes = False,
     ) -> Outcome:
         """Create a tenant, or change it to what the file and the flags say. Everything else gets its default."""
+        from sloth.operations.tenants.actions import create_tenant
+
         flags = {
             "cpu": cpu, "memory": memory, "storage": storage, "pods": pods, "viewers": viewer or None,
             "developers": developer or None, "operators": operator or None, "allowFrom": allow_from or None, "internet": internet,
@@ -75,94 +72,27 @@ def register(group: typer.Typer) -> None:
     @verb(group, "list")
     def list_(options: Options) -> Outcome:
         """List tenants and what they use of their quotas."""
+        from sloth.operations.tenants.actions import list_tenants
+
         return list_tenants(options)
 
     @verb(group, "show")
     def show(options: Options, name: Name) -> Outcome:
         """Show a tenant: quota, members and network policies."""
+        from sloth.operations.tenants.actions import show_tenant
+
         return show_tenant(options, name)
 
     @verb(group, "delete")
     def delete(options: Options, name: Name, *, yes: Yes = False) -> Outcome:
         """Delete a tenant with all that is in its namespace, after listing it."""
+        from sloth.operations.tenants.actions import delete_tenant
+
         return delete_tenant(options, name, yes=yes)
 
     @verb(group, "storage")
     def storage(options: Options, template: Template = "") -> Outcome:
         """List StorageClass templates, or print one: sloth tenants storage retain"""
+        from sloth.operations.tenants.actions import storage_class
+
         return storage_class(options, template)
-
-
-@contextmanager
-def _client(options: Options) -> Iterator[Client]:
-    """A client of the selected cluster, as administrator. Raises SlothError."""
-    from sloth.kube import Client
-    from sloth.runtime import api_access
-
-    with Client(api_access.connection(options)) as client:
-        yield client
-
-
-def create_tenant(options: Options, name: str, file: Path | None, flags: Mapping[str, Any], *, yes: bool) -> Outcome:
-    """Run the command. Raises SlothError."""
-    from sloth.operations.tenants import live, table
-    from sloth.operations.tenants.spec import tenant
-    from sloth.runtime.confirmation import confirm
-
-    wanted = tenant(name, file, flags)
-    with _client(options) as client:
-        plan = live.compare(client, wanted)
-        going = live.changes(plan)
-        if going and plan.plan.before and not yes:
-            confirm(options.user, f"{table.lines(going)}\nChange the tenant {name}?")
-        if going:
-            client.manifests.apply(plan)
-        missing = [each for each in wanted.spec["allowFrom"] if not live.namespace(client, each)]
-    warnings = tuple(f"allowFrom: namespace {each} not found; for an Ingress controller, use --ingress" for each in missing)
-    for warning in warnings:
-        options.user.warn(warning)
-    text = f"{name}: {table.counted(going)}" if going else f"{name}: nothing to change"
-    return Outcome("TenantCreated", data={"name": name, "changes": going}, text=text, warnings=warnings)
-
-
-def list_tenants(options: Options) -> Outcome:
-    """Run the command. Raises SlothError."""
-    from sloth.operations.tenants import live, table
-
-    with _client(options) as client:
-        data = {"tenants": live.tenants(client)}
-    return Outcome("Tenants", data=data, show=lambda chosen: table.tenants(data, chosen))
-
-
-def show_tenant(options: Options, name: str) -> Outcome:
-    """Run the command. Raises SlothError."""
-    from sloth.operations.tenants import live, table
-
-    with _client(options) as client:
-        data = live.described(client, name)
-    return Outcome("Tenant", data=data, show=lambda chosen: table.tenant(data, chosen))
-
-
-def delete_tenant(options: Options, name: str, *, yes: bool) -> Outcome:
-    """Run the command. Raises SlothError."""
-    from sloth.operations.tenants import live, table
-    from sloth.runtime.confirmation import confirm
-
-    with _client(options) as client:
-        live.existing(client, name)
-        lost = live.losses(client, name)
-        if not yes:
-            confirm(options.user, f"{table.lost(lost)}\nDelete the tenant {name} and all this?")
-        live.delete(client, name)
-    return Outcome("TenantDeleted", data={"name": name, "lost": lost}, text=f"{name}: deleted")
-
-
-def storage_class(options: Options, template: str) -> Outcome:
-    """Run the command. Raises UsageError for an unknown template."""
-    from sloth.operations.tenants import storage, table
-
-    if template:
-        text = storage.manifest(template)
-        return Outcome("StorageClass", data={"name": template, "manifest": text}, text=text)
-    data = {"templates": storage.templates()}
-    return Outcome("StorageClasses", data=data, show=lambda chosen: table.templates(data, chosen))

@@ -7,7 +7,7 @@ import pytest
 from sloth.kube import ApiError, Client
 from sloth.kube.connection import Impersonation
 from sloth.model.options import Options
-from sloth.operations.tenants.command import create_tenant
+from sloth.operations.tenants.actions import create_tenant
 
 pytestmark = pytest.mark.kube
 ROLES = ("viewer", "developer", "operator")

@@ -10,7 +10,7 @@ from sloth.kube import ApiError
 from sloth.model.options import Options
 from sloth.operations.addons.command import show_addon
 from sloth.operations.tenants import live, storage
-from sloth.operations.tenants.command import create_tenant, delete_tenant, list_tenants, show_tenant, storage_class
+from sloth.operations.tenants.actions import create_tenant, delete_tenant, list_tenants, show_tenant, storage_class
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ import pytest
 from sloth.errors import UsageError
 from sloth.model.options import Options
 from sloth.model.step import Ask, Do, Result, Upload
-from sloth.operations.images import command
+from sloth.operations.images import actions
 from sloth.operations.images.archive import Archive, archive, full_name
 from sloth.operations.images.phases import List, Load, Remove, ctr_of
 from sloth.phases import loaded_images
@@ -118,9 +118,9 @@ def test_a_distribution_without_containerd_is_told():
 
 
 def test_an_image_that_no_node_has_is_not_removed(monkeypatch, tmp_path):
-    monkeypatch.setattr(command, "_loaded", lambda options: ("demo", {"docker.io/library/shop:1": ["work-1"]}))
+    monkeypatch.setattr(actions, "_loaded", lambda options: ("demo", {"docker.io/library/shop:1": ["work-1"]}))
     with pytest.raises(UsageError) as caught:
-        command.remove_image(Options(state_dir=tmp_path), "shop:2", ())
+        actions.remove_image(Options(state_dir=tmp_path), "shop:2", ())
     assert (caught.value.code, caught.value.detail) == ("images/not-loaded", "loaded: docker.io/library/shop:1")
 
 

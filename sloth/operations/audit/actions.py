@@ -1,0 +1,90 @@
+"""The work of `sloth audit`."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from sloth.errors import StateError
+from sloth.files.paths import data_dir
+from sloth.kube.audit.reading import entries, verify
+from sloth.kube.plain_table import aligned
+from sloth.model.options import Options, Outcome
+
+
+@dataclass(frozen=True)
+class Wanted:
+    """Filters for entries."""
+
+    last: int = 50
+    cluster: str = ""
+    kind: str = ""
+    name: str = ""
+    plan: str = ""
+    failed: bool = False
+    wet: bool = False
+
+    def takes(self, entry: dict[str, Any]) -> bool:
+        return (
+            self.cluster in ("", entry.get("cluster"), entry.get("server"))
+            and self.kind in ("", entry.get("kind"))
+            and self.name in ("", entry.get("name"))
+            and str(entry.get("plan") or "").startswith(self.plan)
+            and not (self.failed and (entry.get("result") or {}).get("ok"))
+            and not (self.wet and entry.get("dry_run"))
+        )
+
+
+def log_folder(options: Options) -> Path:
+    """The log's folder in sloth's data directory."""
+    return data_dir(options.state_dir) / "audit"
+
+
+def show_entries(options: Options, wanted: Wanted) -> Outcome:
+    """List the entries that pass the filters. Raises SlothError."""
+    folder = log_folder(options)
+    found = [entry for entry in entries(folder) if wanted.takes(entry)]
+    found = found[-wanted.last :] if wanted.last else found
+    rows = [["TIME", "BY", "WHO", "CLUSTER", "VERB", "OBJECT", "RESULT", "MS", "PLAN"], *map(_row, found)]
+    text = aligned(rows) if found else "the audit log is empty"
+    if not found and verify(folder).finding:
+        text += ", but it was tampered with\nnext: sloth audit verify"
+    return Outcome("Audit", data={"calls": found}, text=text)
+
+
+def verify_log(options: Options, anchor: str) -> Outcome:
+    """Check the log's chain of hashes. Raises SlothError, such as StateError (`kube/audit-broken`)."""
+    folder = log_folder(options)
+    verdict = verify(folder, anchor)
+    if verdict.finding:
+        found = verdict.finding
+        raise StateError(
+            "kube/audit-broken",
+            f"the audit log was tampered with: {found.file}, line {found.line}",
+            detail=f"{found.why}\nall lines up to number {verdict.last.seq} are intact",
+            where=f"{folder / found.file}:{found.line}",
+            hint=f"sed -n {found.line}p {folder / found.file}" if (folder / found.file).is_file() else f"ls -l {folder}",
+        )
+    data = {"lines": verdict.lines, "last": verdict.last.seq, "hash": verdict.last.hash}
+    text = f"{verdict.lines} lines, all intact\nlast line {verdict.last.seq}: {verdict.last.hash}"
+    return Outcome("AuditVerified", data=data, text=text if verdict.lines else "the audit log is empty")
+
+
+def _row(entry: dict[str, Any]) -> list[str]:
+    result, acting = entry.get("result"), entry.get("as") or {}
+    place = "/".join(str(entry[part]) for part in ("namespace", "name") if entry.get(part))
+    subresource = f" ({entry['subresource']})" if entry.get("subresource") else ""
+    thing = f"{entry.get('kind') or entry.get('path')} {place}{subresource}".strip()
+    cells = [
+        str(entry.get("at", ""))[:19].replace("T", " "),
+        str(entry.get("by", "")),
+        f"{entry.get('who', '')}{' as ' + str(acting['user']) if acting else ''}",
+        str(entry.get("cluster") or entry.get("server") or ""),
+        f"{entry.get('verb', '')}{' (dry run)' if entry.get('dry_run') else ''}",
+        thing,
+        str(result["word"]) if result else "not known",
+        f"{entry['ms']:.0f}" if isinstance(entry.get("ms"), (int, float)) else "-",
+        str(entry.get("plan") or "")[:12] or "-",
+    ]
+    return ["".join(each if each.isprintable() else "?" for each in cell) for cell in cells]  # no escapes of the terminal

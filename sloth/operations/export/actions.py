@@ -1,0 +1,45 @@
+"""The work of `sloth export`."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from sloth.model.options import Options, Outcome
+from sloth.model.record import Record
+from sloth.operations.export import formats
+from sloth.operations.export.formats import Cluster
+from sloth.operations.export.ssh_folder import write
+from sloth.phases.survey import Survey
+from sloth.runtime.api_access import connection_in
+from sloth.runtime.context import run_context
+from sloth.runtime.spec import known_spec
+
+
+def export_cluster(options: Options, form: str, keys: Path | None = None, port: int = 9100) -> Outcome:
+    """Describe the cluster for another tool. Raises SlothError."""
+    cluster = _find_nodes(options)
+    ssh = write(keys.expanduser().absolute(), cluster) if keys else None
+    text = {
+        "ssh-config": lambda: formats.ssh_config(cluster, ssh),
+        "ansible": lambda: formats.ansible(cluster, ssh),
+        "prometheus": lambda: formats.prometheus(cluster, port),
+        "terraform": lambda: formats.terraform(cluster),
+    }[form]()
+    return Outcome("Export", data={"format": form, "text": text}, text=text)
+
+
+def _find_nodes(options: Options) -> Cluster:
+    """The running nodes, as their providers report them. Raises SlothError."""
+    with run_context(options, known_spec(options), "export", lock=False, quiet=True) as context:
+        found = context.run([Survey()], context.cluster(as_recorded=True))
+        nodes = tuple((node, context.login(node)) for node in found.nodes)
+        server, authority = _api(context.record)
+        return Cluster(found.spec.name, nodes, context.record.kubernetes_version, server, authority)
+
+
+def _api(record: Record) -> tuple[str, str]:
+    """Address and authority of the API; empty before it has a kubeconfig."""
+    if record.kubeconfig is None:
+        return "", ""
+    found = connection_in(record.kubeconfig.reveal())
+    return found.server, found.ca.decode() if found.ca else ""

@@ -1,0 +1,73 @@
+"""The work of `sloth support create`."""
+
+from __future__ import annotations
+
+import json
+import secrets
+import time
+from pathlib import Path
+from shlex import quote
+
+from sloth.config.load import Loaded
+from sloth.contracts.lifecycle import HasKubectl
+from sloth.errors import ManyErrors, SlothError
+from sloth.health.report import assess
+from sloth.model.options import Options, Outcome
+from sloth.model.secret import Secret
+from sloth.operations.support.bundle import write
+from sloth.operations.support.collect import of_nodes, of_this_machine, script
+from sloth.operations.support.redact import learn_references, redact_spec, redact_text
+from sloth.phases.health_probe import HealthProbe, view_of
+from sloth.phases.looks import connect_phases
+from sloth.phases.run_command import CommandResult, RunCommand
+from sloth.runtime.context import run_context
+from sloth.runtime.spec import data_root, known_spec
+
+
+def create_bundle(options: Options, file: Path | None, lines: int) -> Outcome:
+    """Write a support file. A node that does not answer is a line in the file, not a failure. Raises SlothError."""
+    loaded = known_spec(options)
+    name = loaded.spec.name
+    answers, health, warnings = _ask_nodes(options, loaded, lines)
+    found = [
+        *of_this_machine(redact_spec(loaded), data_root(options), name),
+        *of_nodes(answers),
+        *([("health.json", health)] if health else []),
+    ]
+    learn_references(loaded.spec)
+    texts = {place: redact_text(text) for place, text in found}
+    path = file or Path(f"{name}-support-{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}.sloth")
+    passphrase = secrets.token_urlsafe(18)  # shown once, here
+    write(path, texts, Secret(passphrase, known=False), name)
+    sizes = {place: len(text) for place, text in texts.items()}
+    lines_of_text = [
+        *(f"{size / 1000:8.1f} kB  {place}" for place, size in sizes.items()),
+        f"\n{path} is encrypted. Send the passphrase another way: {passphrase}",
+        f"next: sloth support open {quote(str(path))}",
+    ]
+    data = {"cluster": name, "file": str(path), "passphrase": passphrase, "contents": sizes}
+    return Outcome("SupportFile", data=data, text="\n".join(lines_of_text), warnings=warnings)
+
+
+def _ask_nodes(options: Options, loaded: Loaded, lines: int) -> tuple[list[CommandResult], str, tuple[str, ...]]:
+    """What the nodes printed, the findings of `sloth health`, and warnings: a broken cluster is what these files are for."""
+    phase = RunCommand(lambda cluster: cluster.nodes, "", seconds=120.0)
+    health = ""
+    try:
+        with run_context(options, loaded, "support", lock=False) as context:
+            distribution = context.tools.distribution
+            kubectl = distribution.kubectl() if isinstance(distribution, HasKubectl) else ""
+            phase.command = script(kubectl, lines)
+            cluster = context.run(
+                [*connect_phases(context.tools), phase, HealthProbe(distribution)], context.cluster(as_recorded=True)
+            )
+            findings = assess(view_of(cluster, distribution, time.time()), ()).findings
+            health = json.dumps([finding.as_dict() for finding in findings], indent=2)
+    except (SlothError, ManyErrors) as error:
+        trouble = f"no node was asked: {error}"
+    else:
+        silent = [said.node for said in phase.said if said.error]
+        trouble = f"not reached: {', '.join(silent)}" if silent else ""
+    if trouble:
+        options.user.notify(trouble)
+    return phase.said, health, (trouble,) if trouble else ()
