@@ -13,6 +13,7 @@ _FILES = {
 _SETUP = """
 printf '/swapfile none swap sw 0 0\\ntmpfs /tmp tmpfs noexec,nosuid,nodev 0 0\\n' >>/etc/fstab
 systemctl --quiet enable nftables var-swap.swap wg-quick@wg0
+touch /home/admin/.sudo_as_admin_successful
 umask 077
 for file in /swapfile /var/swap; do
     yes | head -c 8M >$file  # not zeros, which become holes in the disk: swapon refuses those
@@ -36,13 +37,18 @@ _STATE = {
         "find /etc /opt /usr/local /root /home ! -type d -printf '%p %m %u %l\\n' -o -printf '%p/ %m %u\\n';"
         "find /var/lib /var/log -mindepth 1 -maxdepth 1 -type d"
     ),
-    "contents": "find /etc /opt /usr/local -type f -exec md5sum {} +",
+    # Without backups such as /etc/passwd-, which adduser writes for a package's user.
+    "contents": "find /etc /opt /usr/local -type f ! -name '*-' -exec md5sum {} +",
     "packages": "dpkg-query --show --showformat '${Package} ${db:Status-Status}\\n'",
     "services": "systemctl list-units --type=service,swap --state=running,failed --plain --no-legend | cut -d' ' -f1",
     "processes": "ps -N --ppid 2 -o comm= | grep -E 'kube|containerd|haproxy|pause|busybox' || true",
     "interfaces": "ip -brief link | cut -d' ' -f1",
     "routes": "ip -4 route",
-    "rules": "nft list tables",
+    # iptables leaves its tables and built-in chains behind, empty.
+    "rules": (
+        "nft --stateless list ruleset | "
+        r"grep -Ev '^\s*(table ip6? (filter|mangle|nat) |chain [A-Z]+ |type .* policy accept;|[}#]|$)'"
+    ),
     "mounts": "findmnt --raw --noheadings --output TARGET | grep -E 'kube|containerd|netns/' || true",
     "swap": "swapon --show=NAME --noheadings",
     "settings": "sysctl net.ipv4.ip_forward",

@@ -196,6 +196,8 @@ undo_packages() {
   for name in $(values package) $(values reinstalled); do
     ! installed "$name" || in_use "$name" || going="$going $name"
   done
+  # Debian's haproxy.service starts once at installation and creates this mount point, which would keep its folders.
+  case "$going " in *' haproxy '*) rm -f /var/lib/haproxy/dev/log ;; esac
   [ -z "$going" ] || dpkg_unlocked --remove $going
   for name in $(values package) $(values reinstalled); do
     if installed "$name"; then
