@@ -18,6 +18,7 @@ from sloth.cli.kube.arguments import VERBS
 from sloth.cli.kube.help import help_of, overview
 from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app
+from sloth.runtime.command import PANEL
 from tools.release.manual import list_commands
 
 
@@ -28,12 +29,18 @@ def render_appendices() -> dict[str, str]:
 
 
 def _render_commands() -> Iterator[str]:
-    for name, command in list_commands(get_command(app), "sloth"):
-        yield f"## `{name}`\n\n{_escape(command.help or '')}\n"
-        if command.params:
-            yield "| argument or option | description | default |\n|---|---|---|"
-            yield from map(_render_parameter, command.params)
-            yield ""
+    commands = dict(list_commands(get_command(app), "sloth"))
+    common = [each for each in commands["sloth status"].params if each.rich_help_panel == PANEL]
+    yield f"## {PANEL}\n\nOf all commands except `sloth kube`.\n\n{_render_table(common)}"
+    described = {each.help for each in common}
+    for name, command in commands.items():
+        own = [each for each in command.params if each.help not in described]
+        yield f"## `{name}`\n\n{_escape(command.help or '')}\n\n{_render_table(own)}"
+
+
+def _render_table(parameters: list[Any]) -> str:
+    lines = ["| argument or option | description | default |", "|---|---|---|", *map(_render_parameter, parameters), ""]
+    return "\n".join(lines) if parameters else ""
 
 
 def _render_parameter(parameter: Any) -> str:

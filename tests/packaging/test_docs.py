@@ -3,6 +3,7 @@
 import pkgutil
 import re
 import subprocess
+import tomllib
 from functools import cache
 from pathlib import Path
 
@@ -299,3 +300,11 @@ def test_spec_fields_exist():
 
     # Kubernetes' objects have a `spec` too, with other fields.
     assert_exist(rf"^spec\.((?:{'|'.join(spec['properties'])})(?:\.\w+)+)", exists)
+
+
+def test_tiers_match_import_contract():
+    contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
+    layers = next(contract["layers"] for contract in contracts if contract["type"] == "layers")
+    enforced = {name: tier for tier, layer in enumerate(layers, 1) for name in re.findall(r"sloth\.(\w+)", layer)}
+    rows = re.findall(r"^\| (\d+) \| (.+?) \|", (ROOT / "docs/architecture.md").read_text(), re.M)
+    assert {name: int(tier) for tier, folders in rows for name in re.findall(r"`sloth/(\w+)", folders)} == enforced
