@@ -9,8 +9,8 @@ from sloth.cluster import up_action
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, SlothError, StateError
-from sloth.operations.addons.command import plan_addons
-from sloth.operations.addons.command_upgrade import roll_back
+from sloth.operations.addons.action_upgrade import roll_back
+from sloth.operations.addons.actions import plan_addons
 from sloth.operations.backup.action_restore import _restore_addons
 from sloth.operations.health.drift_action import show_drift
 from sloth.runtime.context import run_context

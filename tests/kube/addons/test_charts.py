@@ -14,8 +14,8 @@ from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, SlothError, StateError
 from sloth.manifests.chart_files import read_objects
-from sloth.operations.addons.command import plan_addons, remove_addon
-from sloth.operations.addons.command_upgrade import roll_back
+from sloth.operations.addons.action_upgrade import roll_back
+from sloth.operations.addons.actions import plan_addons, remove_addon
 from sloth.phases.addons import digest_key
 from tests.kube.addons.jobs import JobRunner
 from tests.kube.addons.test_catalogue import definition

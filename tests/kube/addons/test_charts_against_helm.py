@@ -12,7 +12,7 @@ import pytest
 
 from sloth.cluster.plan_action import show_plan
 from sloth.errors import UsageError
-from sloth.operations.addons.command import remove_addon
+from sloth.operations.addons.actions import remove_addon
 from tests.kube.addons.jobs import JobRunner
 from tests.kube.addons.test_verbs import up
 

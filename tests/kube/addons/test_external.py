@@ -11,8 +11,8 @@ import pytest
 
 from sloth.errors import ConfigError, SlothError, UsageError
 from sloth.manifests.source_pins import SourcePins
-from sloth.operations.addons.command import list_addons, plan_addons, remove_addon, show_addon
-from sloth.operations.addons.command_upgrade import roll_back, upgrade_addon
+from sloth.operations.addons.action_upgrade import roll_back, upgrade_addon
+from sloth.operations.addons.actions import list_addons, plan_addons, remove_addon, show_addon
 from sloth.runtime.spec import load
 from tests.kube.addons.test_verbs import up
 

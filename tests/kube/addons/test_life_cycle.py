@@ -11,7 +11,7 @@ from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.model.facts import Facts
 from sloth.model.spec import AddonSpec
-from sloth.operations.addons.command import plan_addons, show_addon
+from sloth.operations.addons.actions import plan_addons, show_addon
 from sloth.phases.addons import Addons
 from sloth.phases.stamp import digest
 from tests.kube.addons.test_catalogue import definition

@@ -12,7 +12,7 @@ from sloth.catalogue.choice import chosen
 from sloth.catalogue.render import CONFIG, restarting
 from sloth.errors import ConfigError, CredentialsError
 from sloth.model.artifact import Artifact, Delivery
-from sloth.operations.addons.command import show_addon
+from sloth.operations.addons.actions import show_addon
 from sloth.runtime.spec import load
 from tests.kube.addons.test_verbs import up
 

@@ -8,7 +8,7 @@ from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, KubernetesError, UsageError
 from sloth.kube import ApiError
-from sloth.operations.addons.command import apply_addons, list_addons, plan_addons, remove_addon, show_addon
+from sloth.operations.addons.actions import apply_addons, list_addons, plan_addons, remove_addon, show_addon
 from sloth.runtime.spec import load
 
 

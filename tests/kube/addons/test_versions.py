@@ -9,8 +9,8 @@ from sloth.catalogue import choice, folder
 from sloth.cluster.down_action import take_down
 from sloth.errors import KubernetesError, StateError, UsageError
 from sloth.kube import Client
-from sloth.operations.addons import command_upgrade as verbs
-from sloth.operations.addons.command import apply_addons, list_addons
+from sloth.operations.addons import action_upgrade as verbs
+from sloth.operations.addons.actions import apply_addons, list_addons
 from sloth.runtime.spec import load
 from tests.kube.addons.test_verbs import text, up
 

@@ -8,7 +8,7 @@ from sloth.errors import ConfigError, KubernetesError, UsageError
 from sloth.files.yaml_text import yaml_text
 from sloth.kube import ApiError
 from sloth.model.options import Options
-from sloth.operations.addons.command import show_addon
+from sloth.operations.addons.actions import show_addon
 from sloth.operations.tenants import live, storage
 from sloth.operations.tenants.actions import create_tenant, delete_tenant, list_tenants, show_tenant, storage_class
 

@@ -1,0 +1,126 @@
+"""The work of `sloth addons outdated|upgrade|rollback`."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from sloth.catalogue.folder import Addon, Release, addon, addon_of, in_catalogue
+from sloth.config.load import Loaded
+from sloth.errors import ManyErrors, SlothError, UsageError, flat
+from sloth.model.options import Options, Outcome
+from sloth.model.spec import AddonSpec
+from sloth.operations.addons.flow import apply, find_previous, rollback
+from sloth.operations.addons.target import cluster_of, load_with_addons
+from sloth.runtime.confirmation import ask, confirm
+from sloth.runtime.context import run_context
+
+
+def list_outdated(options: Options) -> Outcome:
+    """List installed addons with a newer version. Raises SlothError."""
+    from sloth.operations.addons import table
+
+    loaded, record = cluster_of(options)
+    rows = []
+    for name, version in (record.addons if record else {}).items():
+        newest = addon(name).release(loaded.spec.kubernetes.version) if in_catalogue(name) else None
+        if newest and newest.version != version:
+            rows.append({"name": name, "installed": version, "newest": newest.version})
+    data = {"cluster": loaded.spec.name, "addons": rows}
+    return Outcome("AddonsOutdated", data=data, show=lambda chosen: table.outdated(data, chosen))
+
+
+def upgrade_addon(options: Options, name: str, *, to: str, back: bool) -> Outcome:
+    """Upgrade one addon. Raises SlothError."""
+    loaded = load_with_addons(options, [name])
+    if _find_addon_spec(loaded, name).external:
+        raise UsageError(
+            "addons/version-in-spec",
+            f"the spec says which version of {name} is installed",
+            hint=f"change it in spec.addons, then run `sloth addons apply {name}`",
+        )
+    each = addon(name)
+    installed = _installed(options, name)
+    release = _target(each, to, installed, loaded)
+    wanted = _at(loaded, name, release.version)
+    try:
+        with run_context(options, wanted, "addons") as context:
+            context.run(apply(context.tools, [name]), context.cluster())
+    except (SlothError, ManyErrors) as error:
+        if _installed(options, name) != installed:  # else it failed before it changed anything
+            _after_failure(options, name, installed, flat([error])[0], back=back)
+        raise
+    seconds = round(context.elapsed, 1)
+    data = {"cluster": loaded.spec.name, "addon": name, "from": installed, "to": release.version, "seconds": seconds}
+    return Outcome("AddonUpgraded", data=data, text=f"{loaded.spec.name}: {name} {release.version}")
+
+
+def _after_failure(options: Options, name: str, installed: str, error: SlothError, *, back: bool) -> None:
+    """Go back if the user has asked for it, or does now."""
+    if back or (options.user.can_answer and ask(options.user, f"{error.summary}\nGo back to {name} {installed}?")):
+        roll_back(options, name, yes=True)
+        error.detail = f"{error.detail}\n{name} is back at {installed}".strip()
+    else:
+        error.hint = f"sloth addons rollback {name}"
+
+
+def _installed(options: Options, name: str) -> str:
+    _, record = cluster_of(options)
+    version = record.addons.get(name, "") if record else ""
+    if not version:
+        raise UsageError("addons/not-installed", f"{name} is not installed", hint=f"sloth addons apply {name}")
+    return version
+
+
+def _target(each: Addon, to: str, installed: str, loaded: Loaded) -> Release:
+    """The release to upgrade to. Raises UsageError."""
+    kubernetes = loaded.spec.kubernetes.version
+    release = each.exactly(to) if to else each.release(kubernetes)
+    if release is None or not release.supports(kubernetes):
+        known = ", ".join(x.version for x in each.releases if x.supports(kubernetes)) or "none"
+        raise UsageError(
+            "addons/unknown-version",
+            f"{each.name} {to} is not in the catalogue, or does not support Kubernetes {kubernetes}",
+            detail=f"versions for Kubernetes {kubernetes}: {known}",
+            hint=f"sloth addons show {each.name}",
+        )
+    each.refuse_leap(release, installed)
+    return release
+
+
+def _at(loaded: Loaded, name: str, version: str) -> Loaded:
+    """The spec with that version of the addon. Raises UsageError if the file says another one."""
+    addon_spec = _find_addon_spec(loaded, name)
+    asked = addon_of(addon_spec).releases[0].version if addon_spec.external else addon_spec.version
+    field = "ref" if addon_spec.git else "version"
+    if asked and asked.lstrip("v") != version.lstrip("v"):
+        raise UsageError(
+            "addons/version-in-spec",
+            f"the spec asks for {name} {asked}",
+            hint=f"set `{field}: {version}` for {name} in spec.addons, then run `sloth addons apply {name}`",
+        )
+    others = [each for each in loaded.spec.addons if each.name != name]
+    return replace(loaded, spec=replace(loaded.spec, addons=(*others, replace(addon_spec, version=version))))
+
+
+def _find_addon_spec(loaded: Loaded, name: str) -> AddonSpec:
+    """The addon as the file has it, which does not name those that are on by default."""
+    return next((addon_spec for addon_spec in loaded.spec.addons if addon_spec.name == name), AddonSpec(name=name))
+
+
+def roll_back(options: Options, name: str, *, yes: bool) -> Outcome:
+    """Go back to an addon's previous version. Raises SlothError."""
+    loaded = load_with_addons(options, [name])
+    found: dict[str, Any] = {}
+    with run_context(options, loaded, "plan", lock=False) as context:
+        context.run(find_previous(context.tools, name, found.update), context.cluster())
+    version, number = found["version"], found["number"]
+    if not yes:
+        confirm(options.user, f"Go back to {name} {version}, as it was on {found['when']}?")
+    with run_context(options, _at(loaded, name, version), "addons") as context:
+        context.run(rollback(context.tools, name, version, number), context.cluster())
+    data = {"cluster": loaded.spec.name, "addon": name, "to": version}
+    undone = _find_addon_spec(loaded, name).external
+    warnings = (f"`sloth up` undoes this unless you also put back the source and values of {name}",) if undone else ()
+    text = "\n".join([f"{loaded.spec.name}: {name} is as it was on {found['when']}", *warnings])
+    return Outcome("AddonRolledBack", data=data, text=text, warnings=warnings)

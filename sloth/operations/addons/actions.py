@@ -1,0 +1,172 @@
+"""The work of `sloth addons list|show|plan|apply|remove`."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from sloth.artifacts.layout import Variant
+from sloth.catalogue.choice import Chosen, facts
+from sloth.catalogue.folder import UNVERSIONED, Addon, addon_of, catalogue
+from sloth.catalogue.reference import origin
+from sloth.config.load import Loaded
+from sloth.errors import UsageError
+from sloth.files.yaml_text import yaml_text
+from sloth.model.addon_plan import AddonPlan, result_lines
+from sloth.model.artifact import Delivery
+from sloth.model.cluster import Cluster
+from sloth.model.options import Options, Outcome
+from sloth.model.plan import Plan
+from sloth.model.record import Record
+from sloth.model.secret import MASK
+from sloth.model.secret_fields import hide_secrets
+from sloth.model.spec import AddonSpec, ClusterSpec
+from sloth.operations.addons.flow import apply, compare, remove
+from sloth.operations.addons.target import known, load_with_addons
+from sloth.runtime.confirmation import confirm
+from sloth.runtime.context import run_context
+from sloth.runtime.spec import known_spec
+
+
+def list_addons(options: Options) -> Outcome:
+    """List all addons with their state in the cluster. Raises SlothError."""
+    from sloth.operations.addons.table import addons
+
+    loaded, record = known(options)
+    external = [addon_of(addon_spec) for addon_spec in (loaded.spec.addons if loaded else ()) if addon_spec.external]
+    rows = [_row(each, loaded, record) for each in (*catalogue(), *external)]
+    data = {"cluster": loaded.spec.name if loaded else "", "addons": rows}
+    return Outcome("Addons", data=data, show=lambda chosen: addons(data, chosen))
+
+
+def _row(each: Addon, loaded: Loaded | None, record: Record | None) -> dict[str, Any]:
+    installed = record.addons.get(each.name, "") if record else ""
+    wanted = loaded is not None and any(addon_spec.name == each.name and addon_spec.enabled for addon_spec in loaded.spec.addons)
+    distribution = loaded.spec.kubernetes.distribution if loaded else ""
+    if loaded and each.included_in(loaded.spec):
+        state = f"included in {distribution}"
+    elif installed:
+        state = f"installed {installed}" if wanted else f"installed {installed}, not in the spec"
+    else:
+        state = "in the spec, not installed" if wanted else "not installed"
+    return {
+        "name": each.name,
+        "version": each.releases[0].version,
+        "installed": installed,
+        "state": state,
+        "summary": each.summary,
+    }
+
+
+def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
+    """Describe one addon, or render its objects. Raises SlothError."""
+    from sloth.operations.addons import table
+
+    loaded, record = known(options)
+    spec = loaded.spec if loaded else ClusterSpec(name="demo")
+    addon_spec = next((addon_spec for addon_spec in spec.addons if addon_spec.name == name), AddonSpec(name=name))
+    each = addon_of(addon_spec)
+    release = each.release(spec.kubernetes.version, addon_spec.version) or each.releases[0]
+    needs = [need for need in each.needs(release) if need.kind == "image"]
+    images = tuple(Variant(need=need, origin="upstream").artifact(sha256="", size=0) for need in needs)
+    files = [origin(need) for need in each.needs(release) if need.kind == "file"]
+    if manifests:
+        hidden = replace(addon_spec, values=hide_secrets(addon_spec.values), patches=tuple(hide_secrets(addon_spec.patches)))
+        chosen = Chosen(addon=each, release=release, spec=hidden, cluster=facts(spec))
+        chosen = chosen.at(Cluster(spec=spec, record=record or Record(cluster=spec.name), plan=Plan(leases=())))
+        objects = [] if addon_spec.external else chosen.objects(Delivery(artifacts=images))
+        lines = [f"# and the objects of {file}" for file in files]
+        lines += [f"# {name} is rendered for its cluster: sloth addons plan {name}"] if addon_spec.external else []
+        text = "\n".join([*lines, *([yaml_text(*objects).rstrip()] if objects else [])])
+        return Outcome("AddonManifests", data={"name": name, "objects": objects, "files": files}, text=text)
+    data = {
+        **_row(each, loaded, record),
+        "provides": list(each.provides),
+        "requires": list(each.requires),
+        "versions": [f"{x.version} (Kubernetes {' to '.join(x.kubernetes)})" for x in each.releases if not addon_spec.external],
+        "images": [image.ref for image in images],
+        "files": files,
+        "patches": _patches([addon_spec]),
+        "values": [_value(key, value) for key, value in each.values.get("properties", {}).items()],
+    }
+    return Outcome("Addon", data=data, show=lambda chosen: table.addon(data, chosen))
+
+
+def _patches(addon_specs: Sequence[AddonSpec]) -> list[dict[str, Any]]:
+    """The user's patches, without their secrets."""
+    found = [{"addon": addon_spec.name, **hide_secrets(patch)} for addon_spec in addon_specs for patch in addon_spec.patches]
+    return [{**each, "patch": MASK} if each["kind"] == "Secret" else each for each in found]
+
+
+def _value(name: str, schema: Mapping[str, Any]) -> dict[str, str]:
+    default = "a secret" if schema.get("secret") else json.dumps(schema["default"])
+    return {"name": name, "default": default, "description": schema["description"]}
+
+
+def plan_addons(options: Options, names: Sequence[str]) -> Outcome:
+    """Compare addons with the cluster. Raises SlothError."""
+    from sloth.operations.addons import table
+
+    plans: list[AddonPlan] = []
+    loaded = load_with_addons(options, names)
+    with run_context(options, loaded, "plan", lock=False) as context:
+        context.run(compare(context.tools, names, plans.append), context.cluster())
+    addon_specs = [
+        addon_spec for addon_spec in loaded.spec.addons if addon_spec.enabled and (not names or addon_spec.name in names)
+    ]
+    data: dict[str, Any] = {
+        "cluster": loaded.spec.name,
+        "changes": [row for plan in plans for row in _changes(plan)],
+        "patches": _patches(addon_specs),
+    }
+    data["not_compared"] = [each.name for each in plans if each.predicted]
+    return Outcome("AddonsPlan", data=data, show=lambda chosen: table.changes(data, chosen))
+
+
+def _changes(plan: AddonPlan) -> list[dict[str, Any]]:
+    return [
+        {"addon": plan.name, **each.as_dict(), "fields": [{"path": x, "before": a, "after": b} for x, a, b in each.fields]}
+        for each in plan.objects
+    ]
+
+
+def apply_addons(options: Options, names: Sequence[str]) -> Outcome:
+    """Install or update addons. Raises SlothError."""
+    loaded = load_with_addons(options, names)
+    with run_context(options, loaded, "addons") as context:
+        cluster = context.run(apply(context.tools, names), context.cluster())
+        context.remember_document()
+    installed = {name: version for name, version in cluster.record.addons.items() if not names or name in names}
+    results = [each.as_result() for each in cluster.addon_plans.values() if each.changes]
+    data = {"cluster": cluster.spec.name, "addons": installed, "changes": results, "seconds": round(context.elapsed, 1)}
+    text = ", ".join(_title(name, version) for name, version in installed.items()) or "the spec has no addons"
+    lines = [*(line for each in results for line in result_lines(each)), f"{cluster.spec.name}: {text}"]
+    return Outcome("AddonsApplied", data=data, text="\n".join(lines))
+
+
+def _title(name: str, version: str) -> str:
+    return name if version == UNVERSIONED else f"{name} {version}"
+
+
+def remove_addon(options: Options, name: str, *, kinds: Sequence[str] = (), hooks: bool = True, yes: bool) -> Outcome:
+    """Delete an addon that left the spec. Raises SlothError."""
+    loaded = known_spec(options)
+    with run_context(options, loaded, "addons-remove") as context:
+        if any(addon_spec.name == name and addon_spec.enabled for addon_spec in context.loaded.spec.addons):
+            raise UsageError(
+                "addons/in-spec",
+                f"the spec asks for {name}, so `sloth up` would install it again",
+                hint=f"write `{{name: {name}, enabled: false}}` in spec.addons, then run the same command again",
+            )
+        if name not in context.record.addons and not kinds:
+            have = ", ".join(context.record.addons) or "none"
+            raise UsageError(
+                "addons/not-installed", f"{name} is not installed", detail=f"installed: {have}", hint="sloth addons list"
+            )
+        if not yes:
+            more = f", and all {', '.join(kinds)} of all users" if kinds else ""
+            confirm(options.user, f"Delete {name} and its objects from {loaded.spec.name}{more}?")
+        context.run(remove(context.tools, name, kinds, hooks=hooks), context.cluster(as_recorded=True))
+    return Outcome("AddonRemoved", data={"cluster": loaded.spec.name, "addon": name}, text=f"{loaded.spec.name}: {name} removed")
