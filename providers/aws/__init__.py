@@ -33,14 +33,17 @@ class Aws(Cloud):
     credentials_hint = "export AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=…"
     power_on = "aws ec2 start-instances --region {region} --instance-ids {id}"
     faults = (
-        (r"AuthFailure|InvalidClientTokenId|SignatureDoesNotMatch|ExpiredToken|UnrecognizedClient|no valid credential",
-         "credentials", "aws sts get-caller-identity"),
+        (
+            r"AuthFailure|InvalidClientTokenId|SignatureDoesNotMatch|ExpiredToken|UnrecognizedClient|no valid credential",
+            "credentials",
+            "aws sts get-caller-identity",
+        ),
         (r"UnauthorizedOperation|AccessDenied", "credentials", "give the key the policy of docs/clouds/aws.md"),
         (r"(?<!Request)LimitExceeded|MaxSpotInstanceCountExceeded", "quota", "request a higher limit in Service Quotas"),
         (r"InsufficientInstanceCapacity|Unsupported: .*Availability Zone", "capacity", ""),
         (r"AlreadyExists|\.Duplicate", "conflict", "another resource in the account has this name: check the console"),
         (r"NotFound|InvalidAMIID|Invalid value '.*' for InstanceType", "not-found", "sloth providers show aws"),
-    )  # fmt: skip
+    )
 
     def environment(self, spec: ClusterSpec) -> Mapping[str, Secret | str]:
         """Region, and the keys if they are given. Raises CredentialsError that names everything missing."""

@@ -47,7 +47,9 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
     system = {"encrypted": True, "volume_type": "gp3", "volume_size": int(plan.options.get("disk") or 40), "tags": tags}
     disks = [_volume(plan, server, index) for index in range(len(server.volumes))]
     made = aws.ec2.Instance(
-        server.name, ami=server.image, instance_type=server.size,
+        server.name,
+        ami=server.image,
+        instance_type=server.size,
         tags={**tags, f"kubernetes.io/cluster/{plan.cluster}": "shared"} if plan.ccm else tags,  # aws-ccm sees no others
         subnet_id=shared[f"{'public' if server.public else 'private'}-{server.location}"],
         associate_public_ip_address=server.public,
@@ -62,7 +64,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         # A new image would replace the instance and new user-data stop it; both come with `--replace` only. Volumes first, so
         # that they are deleted last.
         opts=pulumi.ResourceOptions(ignore_changes=["ami", "user_data"], depends_on=disks),
-    )  # fmt: skip
+    )
     for index, (volume, disk) in enumerate(zip(server.volumes, disks, strict=True)):
         # Nothing on it is kept when a volume goes, and a disk that is still mounted would never be let go otherwise.
         name, device = f"{server.name}-{volume.name}-attachment", f"/dev/sd{chr(ord('f') + index)}"
@@ -74,17 +76,25 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
     """TCP 6443. The load balancer is in the nodes' security group, whose API rule applies to it."""
     made = aws.lb.LoadBalancer(  # without a name: 32 characters are too few for that of every cluster
-        **_named(plan, "api"), load_balancer_type="network", security_groups=[shared["group"]],
+        **_named(plan, "api"),
+        load_balancer_type="network",
+        security_groups=[shared["group"]],
         # Not in every zone: some are closed to balancers. Those that it is in pass on to nodes in all others, and a balancer
         # would have to be recreated to leave one.
-        subnets=[shared[f"public-{zone}"] for zone in sorted(plan.places)], enable_cross_zone_load_balancing=True,
+        subnets=[shared[f"public-{zone}"] for zone in sorted(plan.places)],
+        enable_cross_zone_load_balancing=True,
         opts=pulumi.ResourceOptions(ignore_changes=["subnets"]),
-    )  # fmt: skip
+    )
     targets = aws.lb.TargetGroup(
-        **_named(plan, "api-targets"), vpc_id=shared["vpc"], port=6443, protocol="TCP", target_type="instance",
+        **_named(plan, "api-targets"),
+        vpc_id=shared["vpc"],
+        port=6443,
+        protocol="TCP",
+        target_type="instance",
         # A node may reach itself through the balancer only if the address that it sees is not its own.
-        preserve_client_ip="false", health_check={"protocol": "TCP", "interval": 10},
-    )  # fmt: skip
+        preserve_client_ip="false",
+        health_check={"protocol": "TCP", "interval": 10},
+    )
     forward = {"port": 6443, "protocol": "TCP", "default_actions": [{"type": "forward", "target_group_arn": targets.arn}]}
     aws.lb.Listener(**_named(plan, "api-listener"), load_balancer_arn=made.arn, **forward)
     for name, item in servers.items():
@@ -130,9 +140,14 @@ def _rules(plan: CloudPlan) -> list[Any]:
 def _rule(what: str, protocol: str, sources: Sequence[str], port: int, *, itself: bool = False) -> dict[str, Any]:
     old, new = [cidr for cidr in sources if ":" not in cidr], [cidr for cidr in sources if ":" in cidr]
     return {
-        "description": what, "protocol": protocol, "from_port": port, "to_port": port, "cidr_blocks": old,
-        "ipv6_cidr_blocks": new, "self": itself,
-    }  # fmt: skip
+        "description": what,
+        "protocol": protocol,
+        "from_port": port,
+        "to_port": port,
+        "cidr_blocks": old,
+        "ipv6_cidr_blocks": new,
+        "self": itself,
+    }
 
 
 def _named(plan: CloudPlan, name: str, node: str = "") -> dict[str, Any]:

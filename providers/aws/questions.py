@@ -108,9 +108,12 @@ def quotas(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> list[Quota]:
 def _size(name: str, zones: set[str]) -> Size:
     told = aws.ec2.get_instance_type(instance_type=name)
     return Size(
-        name=name, cpus=told.default_vcpus, memory=told.memory_size, architecture=hardware(*told.supported_architectures),
+        name=name,
+        cpus=told.default_vcpus,
+        memory=told.memory_size,
+        architecture=hardware(*told.supported_architectures),
         locations=frozenset(zones),
-    )  # fmt: skip
+    )
 
 
 def _image(name: str) -> str:

@@ -101,9 +101,16 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
     pool = lb.BackendAddressPool(**plan.called("balancer-pool"), **mine).id
     probe = lb.Probe(**plan.called("balancer-probe"), protocol="Tcp", port=6443, interval_in_seconds=5, **mine).id
     rule = lb.Rule(
-        **plan.called("balancer-api"), protocol="Tcp", frontend_port=6443, backend_port=6443, probe_id=probe,
-        frontend_ip_configuration_name="api", backend_address_pool_ids=[pool], disable_outbound_snat=True, **mine,
-    )  # fmt: skip
+        **plan.called("balancer-api"),
+        protocol="Tcp",
+        frontend_port=6443,
+        backend_port=6443,
+        probe_id=probe,
+        frontend_ip_configuration_name="api",
+        backend_address_pool_ids=[pool],
+        disable_outbound_snat=True,
+        **mine,
+    )
     # After the rule, and deleted before it: probe and rule write the whole balancer, and Azure breaks off one of two writes.
     last = pulumi.ResourceOptions(depends_on=[rule])
     member = {"virtual_network_id": shared["network"], "backend_address_pool_id": pool}
@@ -135,13 +142,19 @@ def _rules(plan: CloudPlan) -> list[dict[str, Any]]:
     last, targets = {"deny": 4000, "services": 4010}, {"deny": plan.network} if plan.ccm else {}
     return [
         {
-            "name": name, "priority": last.get(name, 100 + 10 * number), "direction": "Inbound",
-            "access": "Deny" if name == "deny" else "Allow", "protocol": protocol, "source_port_range": "*",
-            "destination_address_prefix": targets.get(name, "*"), "destination_port_range": str(port), **_sources(sources),
+            "name": name,
+            "priority": last.get(name, 100 + 10 * number),
+            "direction": "Inbound",
+            "access": "Deny" if name == "deny" else "Allow",
+            "protocol": protocol,
+            "source_port_range": "*",
+            "destination_address_prefix": targets.get(name, "*"),
+            "destination_port_range": str(port),
+            **_sources(sources),
         }
         for number, (name, protocol, port, sources) in enumerate(wanted)
         if _sources(sources)
-    ]  # fmt: skip
+    ]
 
 
 def _sources(given: Sequence[str]) -> dict[str, Any]:

@@ -63,19 +63,23 @@ def _long(spec: ClusterSpec, pool: PoolSpec) -> Iterator[ConfigError]:
     node = f"{pool.name}-{pool.most}"
     if len(spec.name) > _CLUSTER or len(node) > _NODE or len(f"{spec.name}-{node}") > _LABEL:
         yield ConfigError(
-            "cloud/long-name", f"the names of cluster {spec.name} and node {node} are too long for Linode's labels and tags",
+            "cloud/long-name",
+            f"the names of cluster {spec.name} and node {node} are too long for Linode's labels and tags",
             detail=f"limits: {_CLUSTER} characters for the cluster, {_NODE} for a node, {_LABEL} for both with a hyphen",
-            where=f"spec.pools[{pool.name}]", hint="shorten the pool's or the cluster's name",
-        )  # fmt: skip
+            where=f"spec.pools[{pool.name}]",
+            hint="shorten the pool's or the cluster's name",
+        )
 
 
 def _small(pool: PoolSpec) -> Iterator[ConfigError]:
     for volume in pool.options.get("volumes") or ():
         if int(str(volume["size"]).removesuffix("Gi")) < _SMALLEST:
             yield ConfigError(
-                "cloud/small-volume", f"volume {volume['name']} of pool {pool.name} is smaller than Linode allows",
-                where=f"spec.pools[{pool.name}].volumes", hint=f"size: {_SMALLEST}Gi",
-            )  # fmt: skip
+                "cloud/small-volume",
+                f"volume {volume['name']} of pool {pool.name} is smaller than Linode allows",
+                where=f"spec.pools[{pool.name}].volumes",
+                hint=f"size: {_SMALLEST}Gi",
+            )
 
 
 PLUGIN = Linode()

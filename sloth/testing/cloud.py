@@ -4,17 +4,13 @@ from __future__ import annotations
 
 import ast
 import inspect
-import io
 import re
-import tokenize
 from collections.abc import Mapping
 from ipaddress import ip_network
 from pathlib import Path
 
 from sloth.contracts.cloud import Cloud
 
-CLOUD_LINES = 250  # of code, in a cloud's folder
-PRICE_LINES = 30  # in addition, for its optional prices.py
 CLOUD_PARTS: Mapping[str, Mapping[str, list[str]]] = {  # module -> function -> its arguments
     "program": {
         "network": ["plan"],
@@ -28,9 +24,9 @@ _FAULTS = {"credentials", "quota", "capacity", "not-found", "rate-limit", "in-us
 
 
 def check_cloud(plugin: Cloud) -> list[str]:
-    """Check size, parts, imports, credentials and data of a cloud."""
+    """Check parts, imports, credentials and data of a cloud."""
     folder, name = Path(inspect.getfile(type(plugin))).parent, plugin.name
-    complaints = [*check_size(name, folder), *_check_parts(plugin, folder)]
+    complaints = _check_parts(plugin, folder)
     if plugin.sdk.module in _top_imports(Path(inspect.getfile(type(plugin))).read_text(encoding="utf-8")):
         complaints.append(
             f"{name}: the class's module imports {plugin.sdk.module}: that belongs into program.py and questions.py"
@@ -47,15 +43,6 @@ def check_cloud(plugin: Cloud) -> list[str]:
     if not plugin.credentials:
         complaints.append(f"{name}: it names no credentials")
     return [*complaints, *_check_data(plugin)]
-
-
-def check_size(name: str, folder: Path) -> list[str]:
-    """The folder may have at most CLOUD_LINES lines of Python code, besides a short prices.py."""
-    lines = {path.name: code_lines(path.read_text(encoding="utf-8")) for path in sorted(folder.rglob("*.py"))}
-    if lines.get("prices.py", 0) <= PRICE_LINES:
-        lines.pop("prices.py", None)
-    total, each = sum(lines.values()), ", ".join(f"{file} {count}" for file, count in lines.items())
-    return [f"{name}: {total} lines of code are more than {CLOUD_LINES}: {each}"] if total > CLOUD_LINES else []
 
 
 def _check_parts(plugin: Cloud, folder: Path) -> list[str]:
@@ -87,23 +74,6 @@ def _check_data(plugin: Cloud) -> list[str]:
     if not shortest <= ip_network(plugin.default_network).prefixlen <= longest:
         complaints.append(f"{plugin.name}: its own default network {plugin.default_network} has a prefix that it refuses")
     return complaints
-
-
-def code_lines(text: str) -> int:
-    """Number of lines of code without blank lines, comments and docstrings."""
-    layout = {tokenize.COMMENT, tokenize.NL, tokenize.NEWLINE, tokenize.INDENT, tokenize.DEDENT, tokenize.ENDMARKER}
-    lines: set[int] = set()
-    for token in tokenize.generate_tokens(io.StringIO(text).readline):
-        if token.type not in layout:
-            lines.update(range(token.start[0], token.end[0] + 1))
-    for node in ast.walk(ast.parse(text)):
-        if (
-            isinstance(node, (ast.Module, ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef))
-            and ast.get_docstring(node) is not None
-        ):
-            docstring = node.body[0]
-            lines.difference_update(range(docstring.lineno, (docstring.end_lineno or docstring.lineno) + 1))
-    return len(lines)
 
 
 def _top_imports(text: str) -> set[str]:

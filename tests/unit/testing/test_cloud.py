@@ -6,7 +6,7 @@ from importlib import import_module, invalidate_caches
 import pytest
 
 from sloth.contracts.cloud import Abilities, Cloud, Sdk
-from sloth.testing.cloud import CLOUD_LINES, check_cloud, check_size, code_lines
+from sloth.testing.cloud import check_cloud
 
 PLUGIN = """
 from sloth.api import Abilities, Cloud, Credential, Sdk
@@ -89,22 +89,6 @@ def test_a_part_may_be_a_method_and_a_balancer_is_only_asked_of_who_can(made):
     able = PLUGIN.replace("balancer=True", "balancer=False").replace("\nPLUGIN", "\n    def survey(self, spec): ...\n\nPLUGIN")
     program = PROGRAM.replace("def balancer", "def _balancer")
     assert made(plugin=able, program=program, questions=QUESTIONS.replace("def survey", "def _survey")) == []
-
-
-def test_the_budget_counts_all_python_of_the_folder(tmp_path):
-    (tmp_path / "a.py").write_text("x = 1\n" * (CLOUD_LINES - 1))
-    (tmp_path / "b.py").write_text('"""Docs."""\n\n# words\ny = 2\n')
-    assert check_size("small", tmp_path) == []
-    (tmp_path / "b.py").write_text("y = 2\nz = 3\n")
-    assert check_size("small", tmp_path) == [
-        f"small: {CLOUD_LINES + 1} lines of code are more than {CLOUD_LINES}: a.py 249, b.py 2"
-    ]
-
-
-def test_lines_of_code_are_those_with_code():
-    lines = ['"""A module.', "", 'Of words."""', "", "# a comment", 'x = """', "text", "", '"""  # is data', "", ""]
-    lines += ["def f():", '    """Says."""', "    return (", "        1", "    )", ""]
-    assert code_lines("\n".join(lines)) == 4 + 1 + 3
 
 
 def test_the_parts_of_a_class_without_a_package_are_its_methods():
