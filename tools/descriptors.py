@@ -1,4 +1,4 @@
-"""Regenerate `sloth/testing/kube_protobuf/kinds.gz`: the messages of Kubernetes' built-in kinds, and each field's form in JSON.
+"""Regenerate `sloth/kube/protobuf/kinds.gz`: the messages of Kubernetes' built-in kinds, and each field's form in JSON.
 
     python -m tools.descriptors v0.36.0
 
@@ -22,7 +22,7 @@ from pathlib import Path
 import msgspec
 from google.protobuf.descriptor_pb2 import DescriptorProto, FieldDescriptorProto, FileDescriptorProto
 
-TARGET = Path(__file__).resolve().parents[1] / "sloth" / "testing" / "kube_protobuf" / "kinds.gz"
+TARGET = Path(__file__).resolve().parents[1] / "sloth" / "kube" / "protobuf" / "kinds.gz"
 MODULES = ("k8s.io/api", "k8s.io/apimachinery", "k8s.io/apiextensions-apiserver", "k8s.io/kube-aggregator")
 SCALARS = {
     "double": 1,

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from sloth.kube.watch import Event as Event
     from sloth.kube.workloads.log_lines import LogLine as LogLine
     from sloth.kube.workloads.views import view as view
+    from sloth.model.secret import Secret as Secret
 
 _HOME = {
     "ApiError": "faults",
@@ -40,6 +41,7 @@ _HOME = {
     "Informer": "informer",
     "LogLine": "workloads.log_lines",
     "Resource": "resource",
+    "Secret": "connection",
     "view": "workloads.views",
 }
 __all__ = sorted(_HOME)  # noqa: PLE0605

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Literal, Protocol
+from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeAlias
 
 import msgspec
 
@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 PAGE = 500
+Selector: TypeAlias = str | Mapping[str, Any]
+"""`app=web,tier!=db`, `{"app": "web"}`, or the `spec.selector` of a workload."""
 PatchKind = Literal["merge", "json", "strategic"]
 Propagation = Literal["Background", "Foreground", "Orphan"]
 PATCHES: Mapping[str, str] = {"merge": MERGE_PATCH, "json": JSON_PATCH, "strategic": STRATEGIC_PATCH}
@@ -23,13 +25,30 @@ PATCHES: Mapping[str, str] = {"merge": MERGE_PATCH, "json": JSON_PATCH, "strateg
 class Select(msgspec.Struct, frozen=True):
     """Which objects: label selector and field selector, in the API's own words (`app=web,tier!=db`, `status.phase=Running`)."""
 
-    labels: str = ""
-    fields: str = ""
+    labels: Selector = ""
+    fields: Selector = ""
 
     def query(self, limit: int = 0, token: str = "") -> list[tuple[str, str]]:
         """As query parameters, with those of one page of a list."""
-        words = (("labelSelector", self.labels), ("fieldSelector", self.fields), ("limit", str(limit or "")), ("continue", token))
+        labels, fields = (each if isinstance(each, str) else _mapping_text(each) for each in (self.labels, self.fields))
+        words = (("labelSelector", labels), ("fieldSelector", fields), ("limit", str(limit or "")), ("continue", token))
         return [(key, value) for key, value in words if value]
+
+
+def selector_text(selector: Object) -> str:
+    """A LabelSelector in the words of a query: `app=web,tier in (a,b)`."""
+    words = [f"{key}={value}" for key, value in (selector.get("matchLabels") or {}).items()]
+    for each in selector.get("matchExpressions") or ():
+        key, operator, values = each.get("key", ""), each.get("operator", ""), ",".join(each.get("values") or ())
+        words.append(
+            {"In": f"{key} in ({values})", "NotIn": f"{key} notin ({values})", "Exists": key, "DoesNotExist": f"!{key}"}[operator]
+        )
+    return ",".join(words)
+
+
+def _mapping_text(selector: Mapping[str, Any]) -> str:
+    structured = any(not isinstance(selector.get(key, ""), str) for key in ("matchLabels", "matchExpressions"))
+    return selector_text(dict(selector) if structured else {"matchLabels": selector})
 
 
 EVERY = Select()
@@ -90,6 +109,14 @@ def one_place(client: _Placed, resource: Resource, namespace: str | None) -> str
     if place == EVERYWHERE:
         raise UsageError("kube/no-namespace", f"a {resource.kind} needs a namespace", hint="--namespace NAME")
     return place
+
+
+def replaced_lists(patch: Any, path: str = "") -> list[str]:
+    """The paths of lists of named items, such as containers: a merge patch replaces them, a strategic one merges them."""
+    if isinstance(patch, list):
+        return [path] if any(isinstance(each, dict) and "name" in each for each in patch) else []
+    fields = patch.items() if isinstance(patch, dict) else ()
+    return [found for key, value in fields for found in replaced_lists(value, f"{path}.{key}".lstrip("."))]
 
 
 def named(name: str) -> str:

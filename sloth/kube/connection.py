@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
 from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import Literal
@@ -90,6 +91,17 @@ class Connection:
     """Seconds without an answer after which a request counts as lost; 0: a minute."""
     renewal: str = ""
     """The command that gives other credentials when these have run out, where it is known."""
+
+    def __post_init__(self) -> None:
+        """Accept plain strings for secrets, certificates and the token file."""
+        converters: dict[str, Callable[[str], object]] = {
+            **dict.fromkeys(("token", "password", "client_key"), Secret),
+            **dict.fromkeys(("ca", "client_certificate"), str.encode),
+            "token_file": Path,
+        }
+        for name, convert in converters.items():
+            if isinstance(value := getattr(self, name), str):
+                object.__setattr__(self, name, convert(value))
 
     def cluster_id(self) -> str:
         """A digest of where the cluster is, for files that are kept about it. Says nothing of the user."""

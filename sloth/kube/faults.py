@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from sloth.errors import KubernetesError
+from sloth.errors import KubernetesError, UsageError
 
 _SAID = re.compile(r"(get|list|watch|create|replace|patch|apply|delete|log of) ([a-z][\w.-]*)(?= |$)")  # Resource.words
 _MUCH = 600  # characters of a body that is no Status
@@ -47,6 +47,14 @@ class ApiError(KubernetesError):
         self.causes = tuple(causes)
         if status == 401:
             self.exit = 11
+
+
+class UnknownKindError(UsageError, ApiError):
+    """The server has no kind of this name. `except ApiError` catches it; for a command it is a wrong command line."""
+
+    def __init__(self, name: str) -> None:
+        summary, hint = f"the cluster has no kind `{name}`", "sloth kube api-resources"
+        ApiError.__init__(self, "kube/unknown-kind", summary, hint=hint, status=404, reason="NotFound")
 
 
 class _Case(msgspec.Struct, frozen=True):

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import socket
 import ssl
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from importlib.util import find_spec
 from typing import Any
 
@@ -13,7 +15,6 @@ from sloth import __version__
 from sloth.kube.connection import Connection
 from sloth.kube.kubeconfig_fields import broken
 from sloth.kube.proxies import proxy_url
-from sloth.kube.route import shut
 from sloth.kube.tls import context
 from sloth.kube.wire import Answer, Broken, Request
 from sloth.model.secret import Secret
@@ -40,7 +41,8 @@ class Stream:
 
     def shut(self) -> None:
         """End the connection; what reads from it sees the end."""
-        shut(self._response.extensions["network_stream"].get_extra_info("socket"))
+        with suppress(OSError):  # it may have ended already
+            self._response.extensions["network_stream"].get_extra_info("socket").shutdown(socket.SHUT_RDWR)
 
     async def close(self) -> None:
         """Close the connection."""

@@ -9,7 +9,7 @@ from types import TracebackType
 from sloth.errors import SlothError
 from sloth.kube._sync.client import Client
 from sloth.kube._sync.transport import Body
-from sloth.kube.api import Select
+from sloth.kube.api import Select, Selector
 from sloth.kube.resource import Resource
 from sloth.kube.store import Indexer, Store, Subscription, ended, not_synced
 from sloth.kube.threads import STOP, Stopped
@@ -39,8 +39,8 @@ class Informer:
         kind: str | Resource,
         namespace: str | None = None,
         *,
-        labels: str = "",
-        fields: str = "",
+        labels: Selector = "",
+        fields: Selector = "",
         indexers: Mapping[str, Indexer] | None = None,
         batch: float = BATCH,
     ) -> None:

@@ -9,7 +9,7 @@ from types import TracebackType
 
 from sloth.errors import SlothError
 from sloth.kube._async.client import AsyncClient
-from sloth.kube.api import Select
+from sloth.kube.api import Select, Selector
 from sloth.kube.resource import Resource
 from sloth.kube.store import Indexer, Store, Subscription, ended, not_synced
 from sloth.kube.watch import Event, Watch
@@ -90,8 +90,8 @@ class AsyncInformer:
         kind: str | Resource,
         namespace: str | None = None,
         *,
-        labels: str = "",
-        fields: str = "",
+        labels: Selector = "",
+        fields: Selector = "",
         indexers: Mapping[str, Indexer] | None = None,
     ) -> None:
         self.store = Store(indexers)

@@ -31,6 +31,7 @@ _TEXTS = {
     "token", "username", "password",
 }  # fmt: skip
 _INSECURE = "insecure-skip-tls-verify"
+_TRUST = ("certificate-authority", "certificate-authority-data", _INSECURE)
 # Fields that are no texts (client-go: tools/clientcmd/api/v1/types.go), and plain words as Go reads them.
 _YES_OR_NO = {_INSECURE, "disable-compression", "provideClusterInfo"}
 _YES, _NULL = ("y", "yes", "true", "on"), ("", "~", "null", "Null", "NULL")
@@ -51,6 +52,29 @@ class _File(msgspec.Struct, rename={"current": "current-context"}):
     contexts: list[_Entry | None] | None = None
 
 
+class Overrides(msgspec.Struct, frozen=True):
+    """Fields in place of those of a context's cluster and user, and another user of the kubeconfig."""
+
+    cluster: Mapping[str, Any] = {}
+    user: Mapping[str, Any] = {}
+    user_name: str = ""
+
+    def of_cluster(self, cluster: Mapping[str, Any]) -> dict[str, Any]:
+        """What is said of whom to trust replaces all of that; a new address has a name of its own."""
+        trusts = self.cluster.get(_INSECURE) or "certificate-authority" in self.cluster
+        gone = [*(_TRUST if trusts else ()), *(["tls-server-name"] if "server" in self.cluster else ())]
+        return {**{key: value for key, value in cluster.items() if key not in gone}, **self.cluster}
+
+    def of_user(self, user: Mapping[str, Any]) -> dict[str, Any]:
+        """Credentials replace all others: the server would prefer a client certificate to a token, with all its rights."""
+        if not self.user:
+            return dict(user)
+        return {**{key: value for key, value in user.items() if key.startswith("as")}, **self.user}
+
+
+NO_OVERRIDES = Overrides()
+
+
 class Kubeconfig(msgspec.Struct):
     """Merged files: entries by name, each as its file has it (paths made absolute). `homes`: the file of each user, if known."""
 
@@ -60,26 +84,35 @@ class Kubeconfig(msgspec.Struct):
     current: str = ""
     homes: dict[str, Path] = msgspec.field(default_factory=dict)
 
-    def connection(self, context: str = "", *, cluster: str = "", user: str = "", namespace: str = "") -> Connection:
+    def connection(
+        self, context: str = "", *, cluster: str = "", user: str = "", namespace: str = "", overrides: Overrides = NO_OVERRIDES
+    ) -> Connection:
         """What a context says, each part of it replaceable. Raises UsageError (no such entry), KubernetesError (not usable)."""
         chosen = context or self.current
         if chosen and chosen not in self.contexts:
             raise self._unknown("context", chosen, self.contexts)
         entry = self.contexts.get(chosen, {})
-        cluster, user = cluster or entry.get("cluster", ""), user or entry.get("user", "")
+        cluster, user = cluster or entry.get("cluster", ""), user or overrides.user_name or entry.get("user", "")
+        if cluster or "server" not in overrides.cluster:
+            self._check_cluster(cluster)
+        if user and user not in self.users:
+            raise self._unknown("user", user, self.users)
+        place = namespace or entry.get("namespace") or "default"
+        fields = overrides.of_cluster(self.clusters.get(cluster, {}))
+        found = connection_of(chosen or cluster or fields["server"], fields, overrides.of_user(self.users.get(user, {})), place)
+        if overrides.user and not (found.token or found.client_certificate or found.username):
+            raise broken(found.name, "these credentials are incomplete, or would be sent without TLS: use an https:// address")
+        if found.oidc:  # renewed tokens are written to its file
+            found = replace(found, oidc=msgspec.structs.replace(found.oidc, user=user, file=self.homes.get(user)))
+        return found
+
+    def _check_cluster(self, cluster: str) -> None:
         if not cluster and not self.clusters:
             raise UsageError("kube/no-config", "no kubeconfig with a cluster was found", hint="sloth kubeconfig --merge")
         if not cluster:
             raise self._unknown("context", "", self.contexts)
         if cluster not in self.clusters:
             raise self._unknown("cluster", cluster, self.clusters)
-        if user and user not in self.users:
-            raise self._unknown("user", user, self.users)
-        place = namespace or entry.get("namespace") or "default"
-        found = connection_of(chosen or cluster, self.clusters[cluster], self.users.get(user, {}), place)
-        if found.oidc:  # renewed tokens are written to its file
-            found = replace(found, oidc=msgspec.structs.replace(found.oidc, user=user, file=self.homes.get(user)))
-        return found
 
     def _unknown(self, what: str, name: str, known: Mapping[str, object]) -> UsageError:
         import difflib  # for errors only: every `sloth kube` starts with this module

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import asynccontextmanager, suppress
 from typing import ParamSpec, TypeVar
 
 T = TypeVar("T")
@@ -21,6 +21,24 @@ async def sleep(seconds: float, stop: asyncio.Event | None = None) -> None:
     with suppress(TimeoutError):
         async with asyncio.timeout(seconds):
             await stop.wait()
+
+
+@asynccontextmanager
+async def alarm(ring: Callable[[], None], stop: asyncio.Event | None, seconds: float | None) -> AsyncIterator[None]:
+    """Call `ring` when `stop` is set or the seconds have passed, unless the block has ended."""
+
+    async def wait() -> None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await (stop or asyncio.Event()).wait()
+        ring()
+
+    task = asyncio.create_task(wait()) if stop or seconds is not None else None
+    try:
+        yield
+    finally:
+        if task:
+            task.cancel()
 
 
 async def aside(work: Callable[P, T], *words: P.args, **settings: P.kwargs) -> T:

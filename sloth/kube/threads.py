@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
+import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, ParamSpec, TypeVar
-
-if TYPE_CHECKING:
-    import threading
+from typing import ParamSpec, TypeVar
 
 T = TypeVar("T")
 E = TypeVar("E", bound=Exception)
 P = ParamSpec("P")
 WIDE = 16  # at once
+_POLL = 0.1  # seconds: a thread cannot wait for two events
 STOP: ContextVar[threading.Event] = ContextVar("stop")  # set by a thread that must not outlast this event in a pause
 
 
@@ -29,6 +29,25 @@ def sleep(seconds: float, stop: threading.Event | None = None) -> None:
         time.sleep(seconds)
     elif own.wait(seconds):
         raise Stopped
+
+
+@contextmanager
+def alarm(ring: Callable[[], None], stop: threading.Event | None, seconds: float | None) -> Iterator[None]:
+    """Call `ring` when `stop` is set or the seconds have passed, unless the block has ended."""
+    left, begin = threading.Event(), time.monotonic()
+
+    def wait() -> None:
+        while not left.wait(_POLL if stop else seconds):
+            if not stop or stop.is_set() or (seconds is not None and time.monotonic() - begin >= seconds):
+                ring()
+                return
+
+    if stop or seconds is not None:
+        threading.Thread(target=wait, name="alarm", daemon=True).start()
+    try:
+        yield
+    finally:
+        left.set()
 
 
 def aside(work: Callable[P, T], *words: P.args, **settings: P.kwargs) -> T:

@@ -8,7 +8,7 @@ resource versions).
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Literal
 
 import msgspec
@@ -170,7 +170,8 @@ class Watch:
             return None  # a type of a later version: its resource version is all that is understood
         known = key in self.known
         self.known[key] = frame.object
-        return Event("MODIFIED" if known else "ADDED", frame.object)
+        # A watch that began at a version has no list to compare with.
+        return Event("MODIFIED" if known or (frame.type == "MODIFIED" and not self.synced) else "ADDED", frame.object)
 
     def ended(self) -> None:
         """The stream is over. An unfinished line is forgotten: the server sends that event again, after `version`."""
@@ -182,7 +183,7 @@ class Watch:
         """A list or a stream failed. Raises it where going on is no use (not allowed, no such kind)."""
         self._pieces = []
         if isinstance(error, ApiError):
-            if error.status == 410:
+            if error.status == 410 and (self.synced or not self.version):
                 self.version = ""  # what is known stays: the new list is compared with it
                 self._gone += 1
                 if self._gone == 1:
@@ -196,6 +197,24 @@ class Watch:
     def _again(self) -> None:
         self._failures += 1
         self._waited = False
+
+
+class Deadline:
+    """Ends a watch from outside, also while it waits for bytes. `ended` is an Event of threading or of asyncio."""
+
+    def __init__(self, ended: Any) -> None:
+        self.ended = ended
+        self._shut: Callable[[], None] = lambda: None
+
+    def opened(self, shut: Callable[[], None]) -> None:
+        """A stream is open now; `shut` ends it."""
+        self._shut = shut
+        if self.ended.is_set():
+            shut()
+
+    def end(self) -> None:
+        self.ended.set()
+        self._shut()
 
 
 def _no_event(why: str) -> ConnectError:

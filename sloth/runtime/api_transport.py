@@ -67,5 +67,11 @@ class KubeTransport:
         document = read(kubeconfig.reveal().encode(), "of the record")
         route = SshRoute(lambda: endpoints)
         connection = replace(merge([(document, Path())]).connection(), route=route, patience=stretched(READ))
-        made = Client(connection, policy=Policy(attempts=round(stretched(ATTEMPTS))), observers=(_Check(check),), dry_run=dry_run)
+        made = Client(
+            connection,
+            policy=Policy(attempts=round(stretched(ATTEMPTS))),
+            observers=(_Check(check),),
+            dry_run=dry_run,
+            on_warning=None,
+        )
         return KubeSession(made, route)

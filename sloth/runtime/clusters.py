@@ -21,7 +21,7 @@ from sloth.errors import UsageError
 from sloth.files.paths import cache_dir, data_dir
 from sloth.kube.audit.log import AuditLog
 from sloth.kube.connection import Connection, Impersonation
-from sloth.kube.kubeconfig import load
+from sloth.kube.kubeconfig import NO_OVERRIDES, Overrides, load
 from sloth.kube.retry import Policy
 from sloth.model.options import Options
 
@@ -38,6 +38,7 @@ class Selection(msgspec.Struct, frozen=True, kw_only=True):
 
     `context` or `kubeconfig` decide first; then `cluster`, a name that sloth knows; then `from_spec`, the cluster of the
     spec file; else it is the kubeconfig's current context. `timeout`: seconds after which a request fails without a retry.
+    `overrides` change the context; with a server among them, and with `cluster` beside a context, the kubeconfig counts.
     """
 
     cluster: str = ""
@@ -48,6 +49,7 @@ class Selection(msgspec.Struct, frozen=True, kw_only=True):
     via_ssh: bool = False
     acting_as: Impersonation | None = None
     timeout: float = 0
+    overrides: Overrides = NO_OVERRIDES
 
 
 class Fleet:
@@ -101,7 +103,11 @@ class Fleet:
         """Return address and credentials. A fallback to SSH goes to `report`, else to `options.user`. Raises SlothError."""
         name, namespace = selection.cluster, selection.namespace
         if _uses_kubeconfig(selection):
-            found = load(selection.kubeconfig).connection(selection.context, namespace=namespace)
+            config = load(selection.kubeconfig)
+            found = config.connection(selection.context, cluster=name, namespace=namespace, overrides=selection.overrides)
+        elif selection.overrides != NO_OVERRIDES:
+            summary = "a cluster that sloth knows is reached with its own credentials: a login needs a kubeconfig or --server"
+            raise UsageError("kube/which-clusters", summary, hint="add --context NAME or --server URL")
         elif self._is_stored(selection):
             found = self.vault.get(name)
             found = replace(found, name=name, namespace=namespace or found.namespace)
@@ -126,7 +132,7 @@ class Fleet:
 
 def _uses_kubeconfig(selection: Selection) -> bool:
     """Raises UsageError if SSH is asked for together with a kubeconfig."""
-    if selection.context or selection.kubeconfig:
+    if selection.context or selection.kubeconfig or "server" in selection.overrides.cluster:
         if selection.via_ssh:
             raise UsageError("kube/via-ssh", "--via-ssh works only for clusters made by sloth", hint="--cluster NAME")
         return True

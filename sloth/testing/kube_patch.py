@@ -6,6 +6,7 @@ import copy
 from collections.abc import Mapping
 from typing import Any
 
+from sloth.kube.json_patch import json_patch as apply_json_patch
 from sloth.kube.shape import Shape
 from sloth.kube.strategic_merge import PatchError, strategic_merge
 
@@ -32,46 +33,11 @@ def merge_patch(target: Any, patch: Any) -> Any:
 
 
 def json_patch(target: Any, operations: list[dict[str, Any]]) -> Any:
-    """RFC 6902: add, remove, replace, test, copy, move. Raises Refused."""
-    found = copy.deepcopy(target)
-    for each in operations:
-        parts = [part.replace("~1", "/").replace("~0", "~") for part in each["path"].split("/")[1:]]
-        if each["op"] == "test":
-            if _at(found, parts) != each["value"]:
-                raise Refused(422, "Invalid", f"testing path {each['path']} failed")
-        elif each["op"] in ("add", "replace"):
-            _put(found, parts, copy.deepcopy(each["value"]), replace=each["op"] == "replace")
-        elif each["op"] == "remove":
-            _take(found, parts)
-        else:
-            origin = [part.replace("~1", "/").replace("~0", "~") for part in each["from"].split("/")[1:]]
-            value = _take(found, origin) if each["op"] == "move" else copy.deepcopy(_at(found, origin))
-            _put(found, parts, value, replace=False)
-    return found
-
-
-def _at(target: Any, parts: list[str]) -> Any:
-    for part in parts:
-        try:
-            target = target[int(part)] if isinstance(target, list) else target[part]
-        except (KeyError, IndexError, ValueError, TypeError) as error:
-            raise Refused(422, "Invalid", f"there is no /{'/'.join(parts)}") from error
-    return target
-
-
-def _put(target: Any, parts: list[str], value: Any, *, replace: bool) -> None:
-    parent = _at(target, parts[:-1])
-    if isinstance(parent, list):
-        at = len(parent) if parts[-1] == "-" else int(parts[-1])
-        parent[at : at + replace] = [value]
-    else:
-        parent[parts[-1]] = value  # a replacement of what is not there is made, as a kube-apiserver does against the RFC
-
-
-def _take(target: Any, parts: list[str]) -> Any:
-    parent = _at(target, parts[:-1])
-    _at(parent, parts[-1:])
-    return parent.pop(int(parts[-1]) if isinstance(parent, list) else parts[-1])
+    """RFC 6902. Raises Refused."""
+    try:
+        return apply_json_patch(target, operations)
+    except PatchError as error:
+        raise Refused(422, "Invalid", str(error)) from error
 
 
 def strategic(target: Mapping[str, Any], patch: Any, shape: Shape) -> dict[str, Any]:

@@ -42,7 +42,7 @@ class Asked:
         """What the body says, in JSON or protobuf, as kubectl sends built-in kinds. Raises Refused (400)."""
         try:
             if self.body.startswith(b"k8s\0"):
-                from sloth.testing.kube_protobuf.decoding import NotUnderstoodError, decode
+                from sloth.kube.protobuf.decoding import NotUnderstoodError, decode
 
                 try:
                     return decode(self.body)

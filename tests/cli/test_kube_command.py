@@ -73,9 +73,9 @@ def test_words_are_read(line, verb, values):
         ("api-resources pods", "unexpected: pods", "sloth kube api-resources --help"),
         ("wait pod/a --timeout soon", "`soon` is not a duration", "sloth kube wait --help"),
         ("get pods --namespac x", "has no option --namespac", "use --namespace"),
-        ("get pods --server=x", "Instead: put it into a kubeconfig", "sloth kube get --help"),
+        ("get pods --server-print=false", "Instead: -o custom-columns", "sloth kube get --help"),
         ("get pods -x", "has no option -x", "sloth kube get --help"),
-        ("get pods --no-headers=maybe", "ignored explicit argument 'maybe'", "sloth kube get --help"),
+        ("get pods --no-headers=maybe", "is true or false, not `maybe`", "sloth kube get --help"),
     ],
 )
 def test_wrong_words_are_refused_with_what_to_type(line, said, hint):
@@ -85,7 +85,7 @@ def test_wrong_words_are_refused_with_what_to_type(line, said, hint):
     assert refused.value.hint == hint
 
 
-@pytest.mark.parametrize("words", ["nonsense", "rollout nonsense", "rollout status", "../get pods", "get --nonsense"])
+@pytest.mark.parametrize("words", ["nonsense", "rollout nonsense", "rollout status --nonsense", "../get pods", "get --nonsense"])
 def test_errors_are_shown_as_those_of_other_verbs(words):
     done = CliRunner().invoke(app, ["kube", *words.split()], env=ENV)
     assert (done.exit_code, done.stdout) == (2, "")

@@ -85,8 +85,9 @@ def test_apply_and_diff(run, client, space, tmp_path):
     assert (code, out.splitlines()) == (0, [f"+ configmap {space}/a", f"+ configmap {space}/b", "2 to create"])
     assert run("apply", "-f", "m", "--set", "app")[0] == 0
     (tmp_path / "m" / "b.yml").unlink()
-    code, out, _ = run("apply", "-f", "-", "--set", "app", stdin=yaml_text(config("a", n="2")))
-    assert out.splitlines() == [f"~ configmap {space}/a", "    data.n: 1 → 2", "1 to change"]
+    code, out, err = run("apply", "-f", "-", "--set", "app", stdin=yaml_text(config("a", n="2")))
+    assert out == "configmap/a configured\n"
+    assert err.splitlines() == [f"~ configmap {space}/a", "    data.n: 1 → 2", "1 to change"]
     assert client.get("cm", "a", space)["data"] == {"n": "2"}
 
 
@@ -100,14 +101,14 @@ def test_pruning_is_asked_for(run, client, space, tmp_path):
     assert "usage/no-terminal" in err
     assert client.get("cm", "b", space)
     code, out, _ = run("apply", "-f", "one.yaml", "--set", "app", "--prune", "--yes")
-    assert f"- configmap {space}/b" in out
+    assert out == "configmap/a unchanged\nconfigmap/b pruned\n"
     assert run("get", "cm", "b")[0] == 15
     assert run("apply", "-f", "nowhere")[0] == 2
 
 
 def test_waiting(run, client, space):
     client.create(config("a"), space)
-    assert run("wait", "cm/a")[:2] == (0, "configmap/a is ready\n")
+    assert run("wait", "cm/a")[:2] == (0, "configmap/a condition met\n")
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     item = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "p"}, "spec": claim}
     client.create(item, space)

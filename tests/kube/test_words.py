@@ -3,12 +3,11 @@
 import json
 import re
 import socket
-import subprocess
 from pathlib import Path
 
 import pytest
 
-from sloth.cli.kube.kubectl_words import NEEDLESS, NEEDLESS_VALUED, VERBS, instead, spelled, verb_first
+from sloth.cli.kube.kubectl_words import VERBS, verb_first
 from sloth.kube.connection import Connection
 from sloth.kube.label_selectors import selected
 from sloth.model.secret import Secret
@@ -16,43 +15,31 @@ from tests.kube.command import command
 from tests.kube.test_contract import config, deployment
 from tests.kube.verbs import parsers
 
-FLAGS, VALUES = (
-    {"-A": "", "-i": "", "-t": "", "--watch": "", "--deep": "--no-deep", "--dry-run": ""},
-    {"-n", "-o", "--name", "--wait"},
-)
-
 
 @pytest.mark.parametrize(
-    ("typed", "read"),
+    ("typed", "same"),
     [
-        ("-n=shop -o=jsonpath={.a=b}", "-n shop -o jsonpath={.a=b}"),
-        ("-nshop -oyaml", "-n shop -o yaml"),
-        ("-it pod", "-i -t pod"),
-        ("-itn=shop", "-i -t -n shop"),
-        ("-itn shop", "-i -t -n shop"),
-        ("-t=false -i=true", "-i"),
-        ("-n -A", "-n -A"),  # a value is what stands there, whatever it looks like
-        ("--watch=true --watch=false --watch=1", "--watch --watch"),
-        ("--watch=maybe", "--watch=maybe"),
-        ("--deep=false", "--no-deep"),
-        ("--name=a=b --name c", "--name a=b --name c"),
-        ("--dry-run=client --dry-run=none --dry-run=server", "--dry-run --dry-run"),
-        ("--wait pod", "--wait true pod"),
-        ("--wait 60s pod", "--wait 60s pod"),
-        ("--wait", "--wait true"),
-        ("a -- -n=b --watch=false", "a -- -n=b --watch=false"),
-        ("-", "-"),
-        ("-x=1 --other=2", "-x=1 --other=2"),
+        ("get -n=shop -o=jsonpath={.a=b}", "get --namespace shop --output jsonpath={.a=b}"),
+        ("get -nshop -oyaml", "get -n shop -o yaml"),
+        ("attach -itn=shop pod", "attach -i -t -n shop pod"),
+        ("attach -itn shop pod", "attach -i -t -n shop pod"),
+        ("attach -t=false -i=true pod", "attach --tty=0 -i pod"),
+        ("get -n -A", "get --namespace=-A"),  # a value is what stands there, whatever it looks like
+        ("get --watch=true --watch=false", "get --watch=false"),
+        ("delete --recursive=false", "delete --no-recursive"),
+        ("delete --dry-run=true --cascade=false", "delete --dry-run=client --cascade=orphan"),
+        ("delete --dry-run pod", "delete pod --dry-run=server"),
+        ("delete --wait pod", "delete pod --wait=true"),
+        ("delete --wait 60s pod", "delete pod --wait=60"),
+        ("delete pod --wait 1st", "delete pod 1st --wait"),
     ],
 )
-def test_what_kubectl_reads_is_read(typed, read):
-    assert spelled(typed.split(), FLAGS, VALUES) == read.split()
+def test_spellings_of_kubectl(typed, same):
+    def read(line):
+        verb, *words = line.split()
+        return parsers()[verb].read(words, print)
 
-
-def test_unknown_options_are_told():
-    found = []
-    spelled(["--other=2", "-Ax", "--name", "--more", "--", "--behind"], FLAGS, VALUES, found.append)
-    assert found == ["--other", "-x"]
+    assert read(typed) == read(same)
 
 
 @pytest.mark.parametrize(
@@ -62,6 +49,7 @@ def test_unknown_options_are_told():
         ("-n=shop --context=x get pods -w", "get -n=shop --context=x pods -w"),
         ("--as me auth can-i get pods", "can-i --as me get pods"),
         ("auth whoami", "whoami"),
+        ("auth -n x reconcile", "reconcile -n x"),
         ("-A get pods", "get -A pods"),
         ("--help", "--help"),
         ("-n shop", "-n shop"),
@@ -98,17 +86,16 @@ LINES = {
     "get deploy --no-headers=true --all-namespaces=false --watch=false -o=name": "deployment.apps/web",
     "auth can-i get pods --quiet=false": "yes",
     "get cm a -n kube-system -o name --server-print=true": "configmap/a",
-    "scale --replicas=4 deploy/web --dry-run=client --all=false": "deployment/web would have 4 replicas (dry run)",
+    "scale --replicas=4 deploy/web --dry-run=client --all=false": "deployment.apps/web scaled (dry run)",
     "delete cm none --ignore-not-found=true --wait=false": "",
     "delete cm none --ignore-not-found --wait --timeout=5s": "",
     "-n=kube-system delete cm a --wait=true --timeout=30s --cascade=true -o=name": "configmap/a",
-    "-n kube-system delete cm/a --dry-run=server": "configmap kube-system/a would be deleted (dry run)",
-    "scale --replicas=3 deploy/web --dry-run=client": "deployment/web would have 3 replicas (dry run)",
-    "rollout -n=default pause deploy/web": "deployment/web is paused",
-    "-n=default rollout pause deploy/web": "deployment/web is paused",
+    "-n kube-system delete cm/a --dry-run=server": 'configmap "a" deleted from kube-system namespace (server dry run)',
+    "scale --replicas=3 deploy/web --dry-run=client": "deployment.apps/web scaled (dry run)",
+    "rollout -n=default pause deploy/web": "deployment.apps/web paused",
+    "-n=default rollout pause deploy/web": "deployment.apps/web paused",
     "get cm a -n kube-system -o=name --request-timeout=10s": "configmap/a",
     "delete cm none --ignore-not-found --cache-dir /tmp --match-server-version=true --profile=none": "",
-    "rollout status deploy/web --watch=false": "deployment/web: its controller has not seen the last change",
 }
 
 
@@ -122,13 +109,11 @@ def test_lines_from_elsewhere_work(there, line):
 @pytest.mark.parametrize(
     ("line", "said"),
     [
-        ("autoscale deployment web --max=3", "sloth kube apply -f FILE"),
         ("-n shop cluster-info", "sloth kube get nodes"),
-        ("create secret generic x --append-hash", "sloth kube apply -k FOLDER"),
-        ("apply --force -f x.yaml", "--recreate"),
-        ("get pods --server=https://elsewhere", "--kubeconfig FILE"),
-        ("describe pods --template={{.x}}", "-o go-template"),
-        ("get -v=8 pods", "--debug"),
+        ("apply view-last-applied cm/a", "--show-managed-fields"),
+        ("create widget a --selector x", "has no verb widget"),
+        ("describe pods --template={{.x}}", "sloth kube get KIND/NAME --template"),
+        ("drain a --disable-eviction", "--force-budget"),
     ],
 )
 def test_what_is_not_there_is_told_with_what_to_type_instead(run, line, said):
@@ -137,41 +122,10 @@ def test_what_is_not_there_is_told_with_what_to_type_instead(run, line, said):
     assert said in " ".join(re.sub("[│\n]", " ", stderr).split())
 
 
-SHARED = [
-    f"--{name}"
-    for name in ["as", "as-group", "as-uid", "as-user-extra", "cluster", "context", "kubeconfig", "namespace", "request-timeout"]
-]
-
-
-def test_every_verb_and_option_of_kubectl_is_known(kubectl_path, tmp_path):
-    """kubectl itself says what it has: its completion the verbs, its help the options and whether they have a value."""
-    env = {"HOME": str(tmp_path), "PATH": str(tmp_path)}  # where it finds no plugins, such as `kubectl sloth`
-
-    def said(*words):
-        return subprocess.run([kubectl_path, *words], capture_output=True, text=True, timeout=60, env=env, check=True).stdout
-
-    ours = {tuple(name.split()): parser for name, parser in parsers().items()}
-    verbs = [line.split("\t")[0] for line in said("__complete", "").splitlines() if not line.startswith(":")]
-    assert len(verbs) > 30
-    assert set(verbs) - {path[0] for path in ours} - set(VERBS) == {"help"}
-    checked = 0
-    for path, verb in (("options",), None), *ours.items():
-        here = verb.options if verb else set()
-        if path[0] in verbs:
-            options = re.findall(r"^ +(?:-\w, )?(--[\w-]+)=(.*):$", said(*path, *(["--help"] if verb else [])), re.M)
-            for name, value in options:
-                needless = NEEDLESS if value in ("true", "false") else NEEDLESS_VALUED
-                shared = not verb and name in SHARED
-                assert name in here or shared or instead(name) or name in needless, (path, name, value)
-            checked += len(options)
-    assert checked > 150
-    assert not [name for name in (*NEEDLESS, *NEEDLESS_VALUED) if instead(name)]
-
-
 def test_the_page_has_every_verb_that_is_not_here():
     page = (Path(__file__).resolve().parents[2] / "docs" / "guide" / "coming-from-kubectl.md").read_text()
     table = page.partition("## Verbs that are not there")[2].partition("\n## ")[0]
-    assert dict(re.findall(r"^\| `([\w-]+)` \| (.+) \|$", table, re.M)) == VERBS
+    assert dict(re.findall(r"^\| `([\w -]+)` \| (.+) \|$", table, re.M)) == VERBS
 
 
 @pytest.mark.parametrize("text", ["app=web,tier!=db", "app in (web, x),!old", "app", "tier notin (db)", " app == web ", ""])

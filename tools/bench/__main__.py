@@ -19,7 +19,7 @@ from pathlib import Path
 from tests import services
 from tools.bench.tables import RESULTS, ROOT, update_pages
 
-WITHOUT_NODES = ("cli", "plan", "kube", "informer", "fleet", "clouds")
+WITHOUT_NODES = ("cli", "plan", "kube", "informer", "protobuf", "fleet", "clouds")
 WITH_NODES = ("clusters", "up", "demo", "no-op", "streams", "backup", "upgrade")
 
 
@@ -47,13 +47,14 @@ def _run_fleet() -> dict[str, object]:
 
 def _load_groups(sloth: str, python: str) -> dict[str, Callable[[], Mapping[str, object]]]:
     os.environ["SLOTH_UNDER_TEST"] = sloth  # tests.e2e.cluster reads it when it is imported
-    from tools.bench import backup, cli, clouds, clusters, informer, kube, plan, streams, upgrade
+    from tools.bench import backup, cli, clouds, clusters, informer, kube, plan, protobuf, streams, upgrade
 
     return {
         "cli": lambda: cli.run(sloth, python),
         "plan": plan.run,
         "kube": lambda: kube.run(sloth, python),
         "informer": lambda: informer.run(python),
+        "protobuf": protobuf.run,
         "fleet": _run_fleet,
         "clouds": clouds.run,
         "clusters": clusters.run,

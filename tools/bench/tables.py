@@ -108,6 +108,14 @@ def _render_informer(results: Results) -> str:
     return _render_table(results, ["client", "updates lost", "CPU", "lag: median, p99", "peak memory"], rows)
 
 
+def _render_protobuf(results: Results) -> str:
+    result = results["kube-protobuf"]["result"]
+    rows = [
+        ("kube-protobuf", [name, f"{each['bytes'] / 1e6:.1f} MB", _format_seconds(each["cpu"])]) for name, each in result.items()
+    ]
+    return _render_table(results, ["encoding", "bytes, uncompressed", "CPU of the client"], rows)
+
+
 def _render_first_run(results: Results) -> str:
     result = results["first-run"]["result"]
     cells = ["from `git clone` to three nodes Ready", _format_seconds(result["wall"]), _format_seconds(result["cpu"])]
@@ -172,6 +180,7 @@ _RENDERERS: dict[str, Callable[[Results], str]] = {
         {"kube-cp-up-100MB": "to the pod", "kube-cp-down-100MB": "from the pod"},
     ),
     "informer": _render_informer,
+    "protobuf": _render_protobuf,
     "operations": _beside_floor(
         {
             "backup-create": "`sloth backup create`, 3 + 1 nodes with 400 ConfigMaps",

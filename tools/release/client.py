@@ -20,6 +20,7 @@ from pathlib import Path
 HOME = "sloth_kube"  # the folder in site-packages
 # A former import path of what belongs to sloth's own commands.
 _NOT = ("sloth/kube/vault.py",)
+_DATA = ("sloth/kube/merging.gz", "sloth/kube/protobuf/kinds.gz")
 # Of the project's dependencies, those that the client cannot do without.
 _NEEDS = ("httpx2", "msgspec", "pyyaml", "wsproto")
 _PROJECT = """\
@@ -39,6 +40,7 @@ dependencies = {needs}
 [project.optional-dependencies]
 http2 = {http2}
 otel = {otel}
+protobuf = {protobuf}
 
 [tool.hatch.build.targets.wheel]
 only-include = ["{home}", "{home}.pth"]
@@ -72,7 +74,7 @@ def stage(root: Path, place: Path, version: str) -> Path:
     """Write the tree into an empty folder."""
     project = tomllib.loads((root / "pyproject.toml").read_text("utf-8"))
     about = project["project"]
-    for name in modules(root):
+    for name in (*modules(root), *_DATA):
         target = place / HOME / name
         target.parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(root / name, target)
@@ -88,6 +90,7 @@ def stage(root: Path, place: Path, version: str) -> Path:
         needs=json.dumps([each for each in about["dependencies"] if each.startswith(_NEEDS)]),
         http2=json.dumps(more["http2"]),
         otel=json.dumps(more["otel"]),
+        protobuf=json.dumps(more["protobuf"]),
         home=HOME,
     )
     (place / "pyproject.toml").write_text(text)

@@ -6,15 +6,17 @@ from dataclasses import replace
 
 import msgspec
 
-from sloth.cli.kube.target import Clusters, KubeTarget
+from sloth.cli.kube.target import Clusters, KubeTarget, Login
 from sloth.errors import UsageError
 
 
 def names_of(target: KubeTarget, clusters: Clusters) -> list[str]:
     """The names of the clusters: all that sloth knows, else the contexts of the kubeconfig. Raises UsageError."""
-    if target.context or target.options.cluster:
+    if target.context or target.options.cluster or target.login != Login():
         raise UsageError(
-            "kube/which-clusters", "--clusters does not go with --context or --cluster", hint="leave --context and --cluster out"
+            "kube/which-clusters",
+            "--clusters does not go with --context, --cluster or a login",
+            hint="leave --context and --cluster out",
         )
     named = [name.strip() for name in clusters.names.split(",") if name.strip()]
     found = target.fleet.list_names(target.kubeconfig) if clusters.every else named

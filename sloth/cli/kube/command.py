@@ -16,10 +16,13 @@ from sloth.cli.kube.hints import guide
 from sloth.cli.kube.lookup import find
 from sloth.cli.kube.parser import Parser
 from sloth.cli.kube.target import Clusters, Common, KubeTarget
-from sloth.errors import ManyErrors, SlothError, UsageError
+from sloth.errors import KubernetesError, ManyErrors, SlothError, UsageError
 from sloth.model.options import Options, Outcome
+from sloth.model.secret import MASK
 from sloth.runtime.prompts import say, with_terminal
 from sloth.runtime.run_command import execute
+
+_SECRET_OPTIONS = ("--token", "--password", "--docker-password", "--from-literal", "--helm-set")
 
 
 def run(words: Sequence[str]) -> int:
@@ -39,7 +42,11 @@ def run(words: Sequence[str]) -> int:
         return 0
     common = msgspec.structs.asdict(Common(**parser.bound(Common, values)))
     target = KubeTarget(with_terminal(Options(**common)), **parser.bound(KubeTarget, values))
+    if values.get("--record"):
+        target.once.command_line = _without_secrets(words)
     work = partial(_run_verb, parser, values, target)
+    if target.strict_warnings:
+        work = partial(_fail_on_warnings, target, work)
     return execute(target.options, partial(_with_metrics, target, target.metrics, work) if target.metrics else work)
 
 
@@ -58,6 +65,28 @@ def _run_verb(parser: Parser, values: dict[str, Any], target: KubeTarget) -> Out
     except (SlothError, ManyErrors) as error:
         guide(target, error)
         raise
+
+
+def _without_secrets(words: Sequence[str]) -> str:
+    """The command line for --record, whose annotation everybody reads who may read the object."""
+    shown = []
+    for before, word in zip(["", *words], words, strict=False):
+        name = word.partition("=")[0]
+        shown.append(
+            MASK if before in _SECRET_OPTIONS else f"{name}={MASK}" if name in _SECRET_OPTIONS and name != word else word
+        )
+    return " ".join(["sloth", "kube", *shown])
+
+
+def _fail_on_warnings(target: KubeTarget, work: Callable[[], Outcome]) -> Outcome:
+    from sloth.cli.kube.printing import with_errors
+
+    outcome, warnings = work(), sorted(target.once.warnings)
+    if not warnings or outcome.exit:
+        return outcome
+    summary = "the server has warned, and --warnings-as-errors is set; changes were made all the same"
+    error = KubernetesError("kube/warnings", summary, detail="\n".join(warnings), hint="correct what the warnings name")
+    return with_errors(target, outcome, [error])
 
 
 def _with_metrics(target: KubeTarget, path: Path, work: Callable[[], Outcome]) -> Outcome:

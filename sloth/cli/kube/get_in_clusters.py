@@ -10,7 +10,7 @@ from sloth.cli.kube.multi_cluster import fitted, marked
 from sloth.cli.kube.output import TABLES, renderer
 from sloth.cli.kube.query import Answer, Question, ask, rendered
 from sloth.cli.kube.target import Clusters, KubeTarget
-from sloth.errors import ManyErrors, SlothError, raise_all
+from sloth.errors import ManyErrors, SlothError, flat, raise_all
 from sloth.kube.plain_table import aligned
 from sloth.model.options import Outcome
 
@@ -39,7 +39,7 @@ def get_everywhere(target: KubeTarget, clusters: Clusters, question: Question) -
     with ThreadPoolExecutor(min(WIDE, len(names)), "cluster") as pool:
         results = list(pool.map(lambda name: _one(target, name, question), names))
     failed = [each for each in results if each.error]
-    if len(failed) == len(results):
+    if not any(each.answer for each in results):
         raise_all("no cluster answered", [each.error for each in failed if each.error])
     for each in failed:
         target.say(f"{each.name}: {_said(each.error)}")
@@ -52,15 +52,16 @@ def get_everywhere(target: KubeTarget, clusters: Clusters, question: Question) -
 def _one(target: KubeTarget, name: str, question: Question) -> Result:
     try:
         with place(target, name).client() as client:
-            return Result(name, ask(client, question, target))
+            answer = ask(client, question, target)
+        if answer.errors and not any(part.pages or part.items for part in answer.parts):
+            raise_all("no object could be read", answer.errors)
+        return Result(name, answer, ManyErrors("some objects could not be read", answer.errors) if answer.errors else None)
     except (SlothError, ManyErrors) as error:
         return Result(name, error=error)
 
 
 def _said(error: SlothError | ManyErrors | None) -> str:
-    if isinstance(error, SlothError):
-        return f"{error.summary} ({error.code})"
-    return str(error)
+    return "; ".join(f"{each.summary} ({each.code})" for each in flat([error] if error else []))
 
 
 def _tables(answers: Sequence[tuple[str, Answer]], question: Question) -> Outcome:

@@ -14,12 +14,12 @@ from sloth.cli.kube.parser import Parser
 from sloth.errors import UsageError
 
 _SECTIONS = {
-    "Look": "get describe logs events top explain api-resources version",
+    "Look": "get describe logs events top explain api-resources api-versions version",
     "Apply manifests": "apply diff validate history rollback",
-    "Create and change": "create run expose edit set patch label annotate replace scale delete rollout wait",
+    "Create and change": "create run expose autoscale edit set patch label annotate replace scale delete rollout wait",
     "Work in pods": "exec attach debug cp port-forward",
     "Nodes": "cordon uncordon drain taint",
-    "Clusters and access": "config clusters proxy whoami can-i",
+    "Clusters and access": "config clusters proxy whoami can-i reconcile certificate",
 }
 """Verbs in the help of `sloth kube`; one that is missing here is listed at the end."""
 

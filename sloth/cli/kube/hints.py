@@ -31,7 +31,12 @@ def _led(target: KubeTarget, hint: str) -> str:
 
 def _named(target: KubeTarget) -> str:
     """The options that select the cluster."""
-    pairs = (("--kubeconfig", target.kubeconfig), ("--context", target.context), ("--cluster", target.options.cluster))
+    pairs: tuple[tuple[str, object], ...] = (
+        ("--kubeconfig", target.kubeconfig),
+        ("--context", target.context),
+        ("--cluster", target.options.cluster),
+    )
+    pairs += (("--server", target.login.server), ("--user", target.login.user))
     return " ".join(f"{option} {shlex.quote(str(value))}" for option, value in pairs if value)
 
 

@@ -86,8 +86,9 @@ def _filled(template: Sequence[Part], items: Sequence[Object], single: bool, *, 
 
 
 def _whole(items: Sequence[Object], single: bool) -> Object:
-    """The one object that was named, else a List of all."""
-    return items[0] if single and len(items) == 1 else {"apiVersion": "v1", "kind": "List", "items": list(items)}
+    from sloth.cli.kube.formats.objects import as_document
+
+    return as_document(items, single=single)
 
 
 def is_exact(form: str) -> bool:

@@ -1,19 +1,36 @@
-"""Reads the command line of one verb with argparse, in the spellings that kubectl accepts."""
+"""Reads the command line of one verb, in the spellings that kubectl accepts (pflag). argparse only formats the help.
+
+No option is dropped: each one that is typed becomes a value for the verb, is refused, or is in a table of `kubectl_words`.
+"""
 
 from __future__ import annotations
 
 import argparse
-from collections.abc import Callable, Mapping, Sequence
-from operator import methodcaller
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Literal, NoReturn, get_args, get_origin
 
-from sloth.cli.kube.arguments import HELP, Argument, Parameter, Parameters, Verb, parameters
-from sloth.cli.kube.kubectl_words import NEEDLESS, NEEDLESS_VALUED, instead, needed, spelled
+from sloth.cli.kube import kubectl_words
+from sloth.cli.kube.arguments import GROUPS, HELP, Argument, Option, Parameter, Parameters, Verb, parameters
+from sloth.cli.kube.kubectl_words import ALWAYS_OFF, ALWAYS_ON, LONG_NAMES, MISSING, NO_MEANING_FLAGS, NO_MEANING_VALUED
 from sloth.cli.kube.target import Clusters, Common, KubeTarget
 from sloth.errors import UsageError
 
-DASHES = "\0--"  # a `--` of the command that runs in a container: argparse drops those that it finds among words
+# strconv.ParseBool
+_BOOLEANS = {
+    **dict.fromkeys(("1", "t", "T", "TRUE", "true", "True"), True),
+    **dict.fromkeys(("0", "f", "F", "FALSE", "false", "False"), False),
+}
+# Options whose value may be left out: what it is then, and which next word counts as the value.
+_OPTIONAL_VALUES = {
+    "--wait": ("true", r"\d[\d.]*(ms|s|m|h|d)?([\d.]+(ms|s|m|h))*|true|false"),
+    "--dry-run": ("server", r"client|server|none"),
+    "--cascade": ("background", r"background|foreground|orphan"),
+    "--validate": ("strict", r"strict|warn|ignore|true|false"),
+}
+# Options that were flags in kubectl once: what true and false mean today.
+_FORMER_FLAGS = {"--dry-run": ("client", "none"), "--cascade": ("background", "orphan"), "--wait": ("true", "false")}
 
 
 class Parser(argparse.ArgumentParser):
@@ -21,63 +38,175 @@ class Parser(argparse.ArgumentParser):
 
     def __init__(self, verb: Verb) -> None:
         super().__init__(prog=f"sloth kube {verb.name}", add_help=False, allow_abbrev=False)
-        self.verb, self.flags, self.values = verb, dict.fromkeys(HELP, ""), set[str]()
+        self.verb = verb
+        self.arguments: list[Parameter] = []
+        self.by_name: dict[str, Parameter] = {}
+        """All options. A verb's own option hides a global one of the same name, as `--user` of `create rolebinding` does."""
         self.sections: dict[str, Any] = {}
         self.parts: dict[Callable[..., Any], Parameters] = {}
-        waiting: list[Callable[..., Any]] = [verb.function, KubeTarget, Common, *([Clusters] if verb.many else [])]
-        for function in waiting:
-            self.parts[function] = parameters(function)
-            for part in self.parts[function].values():
-                if isinstance(part, Parameter):
-                    self._add(part)
-                else:
-                    waiting.append(part)
+        functions: list[Callable[..., Any]] = [verb.function, KubeTarget, Common, *([Clusters] if verb.many else [])]
+        for function in functions:
+            self._collect(function)
+
+    def _collect(self, function: Callable[..., Any]) -> None:
+        self.parts[function] = {}
+        for name, part in parameters(function).items():
+            if not isinstance(part, Parameter):
+                self._collect(part)
+            elif part.key in self.by_name:
+                continue
+            else:
+                self._add(part)
+            self.parts[function][name] = part
 
     @property
     def options(self) -> set[str]:
         """The names of all options."""
-        return {*self.flags, *self.values}
+        return {*HELP, *self.by_name}
+
+    @property
+    def flags(self) -> set[str]:
+        """The options that need no value."""
+        return {name for name, each in self.by_name.items() if each.kind is bool or name in _OPTIONAL_VALUES}
+
+    @property
+    def values(self) -> set[str]:
+        """The options that take a value."""
+        return {name for name, each in self.by_name.items() if each.kind is not bool}
 
     def _add(self, parameter: Parameter) -> None:
-        mark, kind, many = parameter.mark, parameter.kind, parameter.many
+        mark, kind = parameter.mark, parameter.kind
         title = "Arguments" if isinstance(mark, Argument) else mark.section
         section = self.sections.get(title) or self.sections.setdefault(title, self.add_argument_group(title))
         if isinstance(mark, Argument):
-            count = ("+" if parameter.required else "*") if many else (None if parameter.required else "?")
-            read = Path if kind is Path else methodcaller("lstrip", "\0")
-            section.add_argument(parameter.key, metavar=mark.name, help=mark.help, nargs=count, type=read)
+            self.arguments.append(parameter)
+            count = ("+" if parameter.required else "*") if parameter.many else (None if parameter.required else "?")
+            section.add_argument(parameter.key, metavar=mark.name, help=mark.help, nargs=count)
             return
-        name, _, off = mark.name.partition("/")
-        names, text = [name, *filter(None, [mark.other])], argparse.SUPPRESS if mark.hidden else mark.help
+        names = [parameter.key, *filter(None, [mark.other])]
+        self.by_name |= dict.fromkeys(filter(None, [*names, _negation(mark)]), parameter)
+        text = argparse.SUPPRESS if mark.hidden else mark.help.replace("%", "%%")
         if kind is bool:
-            self.flags |= dict.fromkeys(names, off) | ({off: ""} if off else {})
-            section.add_argument(*names, dest=name, help=text, action="store_true", default=None)
-            if off:
-                section.add_argument(off, dest=name, help=argparse.SUPPRESS, action="store_false", default=None)
-            return
-        self.values.update(names)
-        choices = [each for each in get_args(kind) if each] if get_origin(kind) is Literal else None
-        section.add_argument(
-            *names,
-            dest=name,
-            help=text,
-            required=parameter.required,
-            default=None,
-            choices=choices,
-            action="append" if many else "store",
-            type=mark.read or (kind if kind in (int, float, Path) else str),
-            metavar=mark.metavar or ("|".join(choices) if choices else {int: "NUMBER", Path: "FILE"}.get(kind, "TEXT")),
-        )
+            section.add_argument(*names, help=text, action="store_true")
+        else:
+            metavar = mark.metavar or "|".join(_choices(kind)) or {int: "NUMBER", Path: "FILE"}.get(kind, "TEXT")
+            section.add_argument(*names, help=text, metavar=metavar, choices=_choices(kind) or None, required=parameter.required)
 
     def read(self, words: Sequence[str], say: Callable[[str], None]) -> dict[str, Any] | None:
         """The values that were given, by the keys of their parameters; None if help is wanted.
 
         `say` is told what is ignored. Raises UsageError.
         """
-        given = _rewrite(words, self, say) if any(word.startswith("-") for word in words) else words
-        if given is None:
+        options, before, after = self._split(words)
+        if any(name in HELP for name, _ in options):
             return None
-        return {name: value for name, value in vars(self.parse_args(given)).items() if value not in (None, [])}
+        self._check_subverb(before)
+        for name, text in options:
+            if name not in self.by_name:
+                self._check_foreign(name, text, say)
+        values = self._assign(before, after)
+        for name, text in options:
+            if parameter := self.by_name.get(name):
+                value = self._convert(parameter, name, text)
+                values[parameter.key] = [*values.get(parameter.key, ()), value] if parameter.many else value
+        required = dict.fromkeys(each for each in (*self.arguments, *self.by_name.values()) if each.required)
+        if missing := [each.mark.name for each in required if each.key not in values]:
+            self.error(f"missing: {', '.join(missing)}")
+        return values
+
+    def _split(self, words: Sequence[str]) -> tuple[list[tuple[str, str | None]], list[str], list[str]]:
+        """Options with their values, and the other words before and after `--`."""
+        options: list[tuple[str, str | None]] = []
+        others, rest = [], [*reversed(words)]
+        while rest and (word := rest.pop()) != "--":
+            if word == "-" or not word.startswith("-"):
+                others.append(word)
+                continue
+            name, sign, text = word.partition("=")
+            for each, value in [(name, text if sign else None)] if word.startswith("--") else self._split_short(word):
+                options.append((each, self._next_value(each, rest) if value is None and self._takes_value(each) else value))
+        return options, others, [*reversed(rest)]
+
+    def _split_short(self, word: str) -> Iterator[tuple[str, str | None]]:
+        """`-itn=shop` as `-i`, `-t` and `-n shop`."""
+        for at in range(1, len(word)):
+            name, behind = f"-{word[at]}", word[at + 1 :]
+            if behind and (behind.startswith("=") or self._takes_value(name)):
+                yield name, behind.removeprefix("=")
+                return
+            yield name, None
+
+    def _takes_value(self, name: str) -> bool:
+        if parameter := self.by_name.get(name):
+            return parameter.kind is not bool
+        return name in NO_MEANING_VALUED
+
+    def _next_value(self, name: str, rest: list[str]) -> str | None:
+        if name in _OPTIONAL_VALUES:
+            default, pattern = _OPTIONAL_VALUES[name]
+            if not rest or not re.fullmatch(pattern, rest[-1]):
+                return default
+        return rest.pop() if rest else None
+
+    def _check_subverb(self, words: Sequence[str]) -> None:
+        """`create nothing --value 1` lacks the verb, not the option."""
+        name = f"{self.verb.name} {words[0]}" if words else ""
+        if name in kubectl_words.VERBS or (name and self.verb.name in GROUPS):
+            advice = kubectl_words.VERBS.get(name, "write a manifest, then: sloth kube create -f FILE")
+            summary = f"`{self.prog}` has no verb {words[0]}. Instead: {advice}"
+            raise UsageError("usage/command-line", summary, hint=f"{self.prog} --help")
+
+    def _check_foreign(self, name: str, text: str | None, say: Callable[[str], None]) -> None:
+        """An option that the verb lacks. Raises UsageError, unless it asks for what sloth does anyway or has no meaning."""
+        long, on = LONG_NAMES.get(name, name), True if text is None else _BOOLEANS.get(text)
+        if long in NO_MEANING_FLAGS or long in NO_MEANING_VALUED:
+            say(f"{name} has no effect here")
+            return
+        if (long in ALWAYS_ON and on is True) or (long in ALWAYS_OFF and on is False):
+            return
+        hint = f"{self.prog} --help"
+        if advice := ALWAYS_ON.get(long) or ALWAYS_OFF.get(long) or MISSING.get(long):
+            typed = f"{name}={text}" if long in ALWAYS_ON else name
+            raise UsageError("usage/command-line", f"`{self.prog}` has no option {typed}. Instead: {advice}", hint=hint)
+        from difflib import get_close_matches
+
+        near = get_close_matches(name, self.options, 1, cutoff=0.8) if name.startswith("--") else []
+        raise UsageError("usage/command-line", f"`{self.prog}` has no option {name}", hint=f"use {near[0]}" if near else hint)
+
+    def _assign(self, before: list[str], after: list[str]) -> dict[str, Any]:
+        """The values of the arguments. What follows `--` belongs to a command, if the verb takes one."""
+        has_command = any(each.mark.name.startswith("-- ") for each in self.arguments)
+        words, command = ([*before], after) if has_command else ([*before, *after], [])
+        values: dict[str, Any] = {}
+        for each in self.arguments:
+            if each.many and (words or command):
+                values[each.key], words = [*words, *command], []
+            elif words:
+                values[each.key] = Path(words.pop(0)) if each.kind is Path else words.pop(0)
+        if words:
+            self.error(f"unexpected: {' '.join(words)}")
+        return values
+
+    def _convert(self, parameter: Parameter, name: str, text: str | None) -> Any:
+        """The value of an option. Raises UsageError."""
+        mark, kind = parameter.mark, parameter.kind
+        assert isinstance(mark, Option)  # noqa: S101  only options have names
+        if kind is bool:
+            if text is not None and text not in _BOOLEANS:
+                self.error(f"{name} is true or false, not `{text}`")
+            return _BOOLEANS[text or "true"] != (name == _negation(mark))
+        if text is None:
+            self.error(f"{name}: expected one argument")
+        if name in _FORMER_FLAGS and text in _BOOLEANS and not (name == "--wait" and text.isdecimal()):
+            text = _FORMER_FLAGS[name][not _BOOLEANS[text]]
+        if get_origin(kind) is Literal and text not in get_args(kind):
+            self.error(f"{name}: invalid choice: '{text}' (choose from {', '.join(_choices(kind))})")
+        try:
+            return (mark.read or (kind if kind in (int, float, Path) else str))(text)
+        except argparse.ArgumentTypeError as error:
+            self.error(f"{name}: {error}")
+        except ValueError:
+            self.error(f"{name}: `{text}` is not a number")
 
     def bound(self, function: Callable[..., Any], values: Mapping[str, Any]) -> dict[str, Any]:
         """The arguments for a function, of the values by their keys: an option group is made of those of its fields."""
@@ -90,55 +219,12 @@ class Parser(argparse.ArgumentParser):
         return found
 
     def error(self, message: str) -> NoReturn:
-        """Called by argparse. Raises UsageError."""
-        text = message.replace("the following arguments are required", "missing")
-        text = text.replace("unrecognized arguments: -- ", "unexpected: ").replace("unrecognized arguments:", "unexpected:")
-        raise UsageError("usage/command-line", f"{self.prog}: {text}", hint=f"{self.prog} --help")
+        raise UsageError("usage/command-line", f"{self.prog}: {message}", hint=f"{self.prog} --help")
 
 
-def _rewrite(words: Sequence[str], parser: Parser, say: Callable[[str], None]) -> list[str] | None:
-    """The words of a verb as argparse takes them: options first, the others behind `--`. None if help is wanted.
-
-    `say` is told what is ignored. Raises UsageError for options that the verb does not have.
-    """
-    unknown: list[str] = []
-    flags, values = {**dict.fromkeys(NEEDLESS, ""), **parser.flags}, parser.values | NEEDLESS_VALUED
-    given, ignored = needed(spelled(words, flags, values, unknown.append), parser.options)
-    for name in ignored:
-        say(f"{name} has no effect here")
-    options, others = _apart(given, parser.values)
-    if set(HELP) & set(options):
-        return None
-    for name in unknown:
-        raise _no_option(name, parser)
-    return [*options, *(["--", *(DASHES if word == "--" else word for word in others)] if others else [])]
+def _negation(option: Option) -> str:
+    return option.name.partition("/")[2]
 
 
-def _no_option(name: str, parser: Parser) -> UsageError:
-    if text := instead(name):
-        return UsageError(
-            "usage/command-line", f"`{parser.prog}` has no option {name}. Instead: {text}", hint=f"{parser.prog} --help"
-        )
-    from difflib import get_close_matches
-
-    near = get_close_matches(name, parser.options, 1)
-    hint = f"use {near[0]}" if near and name.startswith("--") else f"{parser.prog} --help"
-    return UsageError("usage/command-line", f"`{parser.prog}` has no option {name}", hint=hint)
-
-
-def _apart(words: Sequence[str], values: set[str]) -> tuple[list[str], list[str]]:
-    """Options, each with its value in one word, and all other words."""
-    options: list[str] = []
-    others: list[str] = []
-    rest = iter(words)
-    for word in rest:
-        if word == "--":
-            others += rest
-        elif word in values:
-            value = next(rest, None)
-            options.append(word if value is None else f"{word}={value}")
-        elif word.startswith("-") and word != "-":
-            options.append(word)
-        else:
-            others.append(word)
-    return options, others
+def _choices(kind: Any) -> list[str]:
+    return [each for each in get_args(kind) if each] if get_origin(kind) is Literal else []

@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from sloth.kube.applying.refusals import meaning
-from sloth.model.options import Outcome
 from sloth.model.words import printable
 
 if TYPE_CHECKING:
-    from sloth.kube import Client
     from sloth.kube.applying.inventory import Entry
     from sloth.kube.applying.plan import Change, Plan
-    from sloth.kube.wire import Object
 
 _SIGNS = {"create": "+", "change": "~", "recreate": "±", "same": "=", "delete": "-", "keep": "!"}
 _WORDS = {
@@ -46,29 +42,6 @@ def render(plan: Plan) -> str:
 def _value(text: str) -> str:
     """Indent further lines, so that a value cannot look like a line of the plan."""
     return text.replace("\n", "\n        ") or "-"
-
-
-def planned_objects(plan: Plan, form: str) -> Outcome:
-    """The objects as the dry run returned them."""
-    pairs = [(each.entry, each.result or each.object) for each in plan.changes if each.object]
-    return _objects([(entry, item) for entry, item in pairs if item], form)
-
-
-def applied_objects(client: Client, done: Sequence[Entry], form: str) -> Outcome:
-    """The objects as they are now. Raises SlothError."""
-    if form == "name":
-        return _objects([(entry, {}) for entry in done], form)
-    found = client.manifests.read_applied(done)
-    return _objects([(entry, item) for entry, item in zip(done, found, strict=True) if item], form)
-
-
-def _objects(found: Sequence[tuple[Entry, Object]], form: str) -> Outcome:
-    from sloth.cli.kube.formats.objects import without_managers
-    from sloth.cli.kube.query import Question, rendered
-
-    if form == "name":
-        return Outcome("KubeApply", text="\n".join(f"{_kind(entry)}/{entry.name}" for entry, _ in found))
-    return rendered(Question((), form=form), [without_managers(item) for _, item in found], single=len(found) == 1)
 
 
 def _kind(entry: Entry) -> str:

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import msgspec
 
 from sloth.cli.kube.output import TABLES, exactly, is_exact, renderer
+from sloth.cli.kube.printing import Results, name_of, with_errors
+from sloth.cli.kube.selection import Selection, parse_targets
 from sloth.cli.kube.target import KubeTarget
-from sloth.errors import UsageError
+from sloth.errors import SlothError, UsageError
 from sloth.kube.api import EVERY, PAGE, Select
+from sloth.kube.faults import ApiError
 from sloth.kube.plain_table import aligned, cell
 from sloth.kube.resource import EVERYWHERE, Resource
 from sloth.kube.wire import JSON, TABLE, Object, Request, document
@@ -32,7 +36,7 @@ class Question(msgspec.Struct, frozen=True):
     select: Select = EVERY
     form: str = "text"
     head: bool = True
-    files: Sequence[str] = ()
+    files: Selection | None = None
     columns: Sequence[str] = ()
     all_labels: bool = False
     sort: str = ""
@@ -41,6 +45,10 @@ class Question(msgspec.Struct, frozen=True):
     subresource: str = ""
     managers: bool = False
     kinds: bool = False
+
+    @property
+    def shows_managers(self) -> bool:
+        return self.managers or self.form not in ("json", "yaml")
 
 
 class Part(msgspec.Struct):
@@ -51,6 +59,8 @@ class Part(msgspec.Struct):
     place: str = ""
     pages: list[Object] = msgspec.field(default_factory=list)
     items: list[Object] = msgspec.field(default_factory=list)
+    of_many: bool = False
+    """Named by a folder or by several files, whose output is a List however many objects they hold."""
 
     def rows(self, question: Question, *, several: bool) -> list[list[str]]:
         """The table, titles first. With `several` kinds, the kind is before each name."""
@@ -80,14 +90,15 @@ class Answer(msgspec.Struct):
 
     parts: list[Part]
     namespace: str
+    errors: list[SlothError] = msgspec.field(default_factory=list)
 
     @property
     def single(self) -> bool:
         """Whether it is about one object that was named."""
-        return len(self.parts) == 1 and len(self.parts[0].named) == 1
+        return len(self.parts) == 1 and len(self.parts[0].named) == 1 and not self.parts[0].of_many
 
     def items(self, question: Question) -> list[Object]:
-        """All objects, without managedFields unless asked for. Raises UsageError if none has the field to sort by."""
+        """All objects; JSON and YAML hide managedFields. Raises UsageError if none has the field to sort by."""
         from sloth.cli.kube.formats.objects import without_managers
 
         found = [item for part in self.parts for item in part.items]
@@ -95,45 +106,25 @@ class Answer(msgspec.Struct):
             from sloth.cli.kube.formats.ordering import ordered
 
             found = ordered(found, question.sort, lambda item: item)
-        return found if question.managers else [without_managers(item) for item in found]
+        return found if question.shows_managers else [without_managers(item) for item in found]
 
     def names(self, question: Question) -> list[str]:
         """`pod/web` and so on."""
-        from sloth.cli.kube.formats.objects import names
-
-        if question.sort and len(self.parts) == 1:
-            return names(self.parts[0].resource, self.items(question)).splitlines()
-        return [line for part in self.parts if part.items for line in names(part.resource, part.items).splitlines()]
+        return [cell(name_of(item)) for item in self.items(question)]
 
 
 def word(resource: Resource) -> str:
     """`pod`, `deployment.apps`: what stands before a name."""
-    return f"{resource.singular or resource.kind.lower()}.{resource.group}".rstrip(".")
+    return f"{resource.kind.lower()}.{resource.group}".rstrip(".")
 
 
 def rendered(question: Question, items: Sequence[Object], *, single: bool) -> Outcome:
     """Whole objects in the form that was asked for."""
-    if single and not items:
-        return Outcome("KubeGet")  # --ignore-not-found
+    if not items and (single or question.missing_ok):
+        return Outcome("KubeGet")
     render = renderer(question.form)
     text = render(items, single, question.head) if render else ""
     return exactly("KubeGet", text) if is_exact(question.form) else Outcome("KubeGet", text=text)
-
-
-def print_raw(target: KubeTarget, path: str, beside: Sequence[str] = ()) -> Outcome:
-    """Print the response to a path, byte by byte. `beside`: other arguments, which are refused. Raises SlothError."""
-    import sys
-    from urllib.parse import parse_qsl
-
-    if beside or not path.startswith("/"):
-        raise UsageError("kube/raw-path", "--raw takes one path, without other arguments", hint="--raw /readyz?verbose")
-    address, _, query = path.partition("?")
-    request = Request("GET", address, tuple(parse_qsl(query, keep_blank_values=True)), what=f"get {address}")
-    with target.client() as client, client.open(request) as chunks:
-        for chunk in chunks:
-            sys.stdout.buffer.write(chunk)
-            sys.stdout.buffer.flush()
-    return Outcome("")
 
 
 def get_objects(target: KubeTarget, question: Question) -> Outcome:
@@ -142,52 +133,75 @@ def get_objects(target: KubeTarget, question: Question) -> Outcome:
         renderer(question.form)  # a form that is none is said before anything is asked
     with target.client() as client:
         answer = ask(client, question, target)
+    return with_errors(target, _show(target, question, answer), answer.errors)
+
+
+def _show(target: KubeTarget, question: Question, answer: Answer) -> Outcome:
     if question.form == "name":
         return Outcome("KubeGet", text="\n".join(answer.names(question)))
     if question.form not in TABLES:
         return rendered(question, answer.items(question), single=answer.single)
     tables = [part.rows(question, several=len(answer.parts) > 1) for part in answer.parts]
     texts = [aligned(rows if question.head else rows[1:]) for rows in tables if len(rows) > 1]
-    if not texts and not question.missing_ok:
+    if not (texts or question.missing_ok or answer.errors):
         place = "anywhere" if question.namespace else f"in namespace {answer.namespace}"
         target.say(f"nothing found {place}" if any(part.resource.namespaced for part in answer.parts) else "nothing found")
     return Outcome("KubeGet", text="\n\n".join(texts))
 
 
 def ask(client: Client, question: Question, target: KubeTarget) -> Answer:
-    """Ask one cluster. Raises SlothError."""
-    parts = parts_of(client, question, target)
+    """Ask one cluster. What it refuses of single objects or of one of several kinds is in the answer. Raises SlothError."""
+    results = Results(target)
+    parts = parts_of(client, question, target, results)
     tables = question.form in TABLES
     # What the server sends of each object with its table row. Without objects, a table is half as long.
     some = "Metadata" if question.namespace or question.columns or question.all_labels else "None"
     query = {"includeObject": "Object" if question.sort else some} if tables else {}
     for part in parts:
-        if part.named:
-            found = _named(client, part, question, query)
-        elif tables:
-            found = _pages(client, part.resource, question, query)
+        try:
+            found = _named(client, part, question, query, results) if part.named else _listed(client, part, question, query)
+        except ApiError as error:
+            if len(parts) == 1:
+                raise
+            results.errors.append(error)
         else:
-            select, size = question.select, question.size
-            found = client.list(part.resource, question.namespace or None, labels=select.labels, fields=select.fields, limit=size)
-        if tables:
-            part.pages = sorted_pages(found, question.sort) if question.sort else found
-        else:
-            part.items = found
-    return Answer(parts, client.namespace)
+            (part.pages if tables else part.items).extend(found)
+    parts = _join_tables(parts) if tables else parts
+    for part in parts if tables and question.sort else ():
+        part.pages = sorted_pages(part.pages, question.sort)
+    return Answer(parts, client.namespace, results.errors)
 
 
-def parts_of(client: Client, question: Question, target: KubeTarget) -> list[Part]:
+def _listed(client: Client, part: Part, question: Question, query: Mapping[str, str]) -> list[Object]:
+    if query:
+        return _pages(client, part.resource, question, query)
+    select = question.select
+    return client.list(part.resource, question.namespace or None, labels=select.labels, fields=select.fields, limit=question.size)
+
+
+def _join_tables(parts: Sequence[Part]) -> list[Part]:
+    """Neighbours of one kind are one table."""
+    joined: list[Part] = []
+    for part in parts:
+        if joined and joined[-1].resource.full_name == part.resource.full_name:
+            joined[-1].pages += part.pages
+        else:
+            joined.append(part)
+    return joined
+
+
+def parts_of(client: Client, question: Question, target: KubeTarget, results: Results) -> list[Part]:
     """The kinds and names to ask one cluster for. Raises UsageError, KubernetesError."""
     if bool(question.what) == bool(question.files):
         raise UsageError("kube/target", "name a kind, or a file with --filename", hint="sloth kube get pods")
     if question.files:
-        from sloth.cli.kube.sources import named_in
-
-        parts = [Part(kind, [name], place) for kind, place, name in named_in(target, client, question.files)]
-    else:
-        parts = [Part(kind, names) for kind, names in targets(client, question.what)]
+        names = question.files.files or ()
+        many = len(names) != 1 or Path(names[0]).is_dir()
+        selected = question.files.resolve(target, client, (), results, "sloth kube get pods")
+        return [Part(each.resource, [each.name], each.namespace, of_many=many) for each in selected]
+    parts = [Part(kind, names) for kind, names in parse_targets(client, question.what)]
     named = any(part.named for part in parts)
-    if question.namespace and named:
+    if question.namespace and any(part.named and part.resource.namespaced for part in parts):
         raise UsageError("kube/no-namespace", "an object name does not go with --all-namespaces", hint="--namespace NAME")
     if question.select != EVERY and named:
         raise UsageError("kube/target", "use names or a selector, not both", hint="leave one of them out")
@@ -204,33 +218,8 @@ def sorted_pages(pages: list[Object], path: str) -> list[Object]:
     return [{**page, "rows": rows} for page in pages[:1]]
 
 
-def targets(client: Client, what: Sequence[str]) -> list[tuple[Resource, list[str]]]:
-    """Kinds with names: `pods`, `pods a b`, `pod/a svc/b`, `pods,svc`, `all`. Raises UsageError."""
-    if any("/" in word for word in what):
-        if not all(word.count("/") == 1 for word in what):
-            raise UsageError("kube/target", "KIND/NAME cannot be mixed with plain names", hint="sloth kube get pod/web svc/web")
-        pairs: list[tuple[str, list[str]]] = []
-        for kind, _, name in (word.partition("/") for word in what):
-            if pairs and pairs[-1][0] == kind:
-                pairs[-1][1].append(name)
-            else:
-                pairs.append((kind, [name]))
-    else:
-        pairs = [(kind, list(what[1:])) for kind in what[0].split(",") if kind]
-    found: list[tuple[Resource, list[str]]] = []
-    for kind, names in pairs:
-        try:
-            found.append((client.resource(kind), names))
-        except UsageError:
-            category = client.category(kind)
-            if not category:
-                raise
-            found += [(each, names) for each in category]
-    return found
-
-
-def _named(client: Client, part: Part, question: Question, query: Mapping[str, str]) -> list[Object]:
-    """Get objects by their names in parallel, each as a table or whole. Raises the ApiError of the first that fails."""
+def _named(client: Client, part: Part, question: Question, query: Mapping[str, str], results: Results) -> list[Object]:
+    """Get objects by their names in parallel, each as a table or whole. Failures go into `results`."""
     resource, place = part.resource, client.place(part.resource, part.place or None)
     if place == EVERYWHERE:
         raise UsageError(
@@ -238,18 +227,19 @@ def _named(client: Client, part: Part, question: Question, query: Mapping[str, s
         )
     accept, words = {"Accept": TABLE if query else JSON}, tuple(query.items())
     requests = [Request("GET", resource.path(place, name, question.subresource), words, accept) for name in part.named]
-    answers = client.send_all(requests)
-    return [
-        document(answer, request)
-        for answer, request in zip(answers, requests, strict=True)
-        if not (question.missing_ok and answer.status == 404)
+    answers = [
+        each
+        for each in zip(client.send_all(requests), requests, strict=True)
+        if not (question.missing_ok and each[0].status == 404)
     ]
+    found: list[Object] = []
+    results.for_each(answers, lambda each: found.append(document(*each)))
+    return found
 
 
 def _pages(client: Client, resource: Resource, question: Question, query: Mapping[str, str]) -> list[Object]:
     """The server's table of a kind, page by page. Raises ApiError."""
-    select, limit = question.select, str(question.size or "")
-    query = {**query, "labelSelector": select.labels, "fieldSelector": select.fields, "limit": limit}
+    query = {**query, **dict(question.select.query(question.size))}
     path, pages = resource.path(question.namespace or client.namespace), list[Object]()
     while True:
         words = tuple((key, value) for key, value in query.items() if value)

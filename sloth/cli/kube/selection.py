@@ -1,42 +1,62 @@
-"""Which objects a verb is about: named ones, or those of a kind that a selector takes."""
+"""Which objects a verb is about: by name, by manifest or by selector. All verbs resolve them here, by the same rules."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Annotated, Any
+from functools import partial
+from typing import TYPE_CHECKING, Annotated
 
 import msgspec
 
 from sloth.cli.kube.arguments import Option, OptionGroup
+from sloth.cli.kube.checks import refuse_if
 from sloth.cli.kube.durations import seconds
+from sloth.cli.kube.sources import manifests, require_objects, warn_of_subfolders, with_labels
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
+from sloth.kube.faults import ApiError
+from sloth.kube.resource import EVERYWHERE, Resource
+from sloth.kube.threads import outcomes
+from sloth.kube.wire import Object
 
 if TYPE_CHECKING:
+    from sloth.cli.kube.printing import Results
     from sloth.kube import Client
-    from sloth.kube.resource import Resource
+    from sloth.kube.applying.manifests import Manifest
 
 Seconds = Annotated[float, Option("--timeout", read=seconds, metavar="TIME", help="Time limit: 90s, 5m, 1h30m; 0 checks once.")]
-Labels = Annotated[str, Option("--selector", "-l", help="Objects with these labels, instead of names.")]
-All = Annotated[bool, Option("--all", help="All objects of the kind in the namespace, instead of names.")]
+
+Fields = Annotated[str, Option("--field-selector", metavar="FIELDS", help="Objects with these fields: status.phase=Failed.")]
+Every = Annotated[bool, Option("--all", help="All objects of the kind.")]
+Everywhere = Annotated[bool, Option("--all-namespaces", "-A", help="In all namespaces.")]
 
 
-def chosen(client: Client, what: Sequence[str], labels: str, hint: str, *, every: bool = False) -> list[tuple[Resource, str]]:
-    """Kind and name of each, in the context's namespace. Raises UsageError: neither names nor a selector, or both; ApiError."""
-    from sloth.cli.kube.query import targets
+class Selected(msgspec.Struct, frozen=True):
+    """One object. `listed`: as a list returned it; `manifest`: as a file has it."""
 
-    found: list[tuple[Resource, str]] = []
-    for kind, names in targets(client, what):
-        if [bool(names), bool(labels), every].count(True) != 1:
-            raise UsageError("kube/target", "name objects, or use a selector", hint=hint)
-        found += [(kind, name) for name in names]
-        if not names:
-            found += [(kind, item["metadata"]["name"]) for item in client.list(kind, labels=labels)]
-    return found
+    resource: Resource
+    namespace: str
+    name: str
+    listed: Object | None = None
+    manifest: Object | None = None
+
+    @property
+    def place(self) -> tuple[Resource, str, str]:
+        return self.resource, self.namespace, self.name
+
+    @property
+    def stub(self) -> Object:
+        """An object with only what identifies it."""
+        meta = {"name": self.name, **({"namespace": self.namespace} if self.namespace else {})}
+        return {"apiVersion": self.resource.api_version, "kind": self.resource.kind, "metadata": meta}
+
+    def get(self, client: Client) -> Object:
+        """The object in the cluster. Raises ApiError."""
+        return self.listed or client.get(self.resource, self.name, self.namespace or None)
 
 
-class Selection(msgspec.Struct, OptionGroup, frozen=True):
-    """Objects by manifest or selector, where a verb also takes their names."""
+class Filenames(msgspec.Struct, OptionGroup, frozen=True):
+    """Objects by their manifests, where a verb also takes their names."""
 
     files: Annotated[
         list[str] | None, Option("--filename", "-f", metavar="FILE", help="The objects named in these manifests; - for stdin.")
@@ -44,32 +64,156 @@ class Selection(msgspec.Struct, OptionGroup, frozen=True):
     kustomize: Annotated[list[str] | None, Option("--kustomize", "-k", metavar="FOLDER", help="Those of a Kustomize folder.")] = (
         None
     )
-    labels: Annotated[str, Option("--selector", "-l", metavar="LABELS", help="Objects with these labels: app=web.")] = ""
-    fields: Annotated[
-        str, Option("--field-selector", metavar="FIELDS", help="Objects with these fields: status.phase=Failed.")
-    ] = ""
-    every: Annotated[bool, Option("--all", help="All objects of the kind.")] = False
-    everywhere: Annotated[bool, Option("--all-namespaces", "-A", help="In all namespaces.")] = False
+    recursive: Annotated[bool | None, Option("--recursive/--no-recursive", "-R", help="Read subfolders too (default).")] = None
 
-    def objects(self, target: KubeTarget, client: Client, what: Sequence[str], hint: str) -> list[dict[str, Any]]:
-        """The objects as they are in the cluster, with apiVersion and kind. Raises UsageError, ApiError."""
-        from sloth.cli.kube.query import targets
-        from sloth.cli.kube.sources import named_in
+    @property
+    def has_files(self) -> bool:
+        return bool(self.files or self.kustomize)
 
-        selected = bool(self.labels or self.fields or self.every)
-        files = self.files or self.kustomize
-        if bool(files) == bool(what) or (files and selected) or (self.everywhere and not selected):
-            raise UsageError("kube/target", "name objects, a file, or a kind with a selector or --all", hint=hint)
-        if files:
-            named = named_in(target, client, self.files or (), self.kustomize or ())
-            return [client.get(kind, name, place or None) for kind, place, name in named]
-        found: list[dict[str, Any]] = []
-        for kind, names in targets(client, what):
-            if bool(names) == selected:
-                raise UsageError("kube/target", "name objects, or use a selector", hint=hint)
-            space = "*" if self.everywhere else None
-            items = client.get_many(kind, names) if names else client.list(kind, space, labels=self.labels, fields=self.fields)
-            found += [{"apiVersion": kind.api_version, "kind": kind.kind, **item} for item in items]
-        if not found:
-            target.say("nothing found")
+    def read(self, target: KubeTarget, *, local: bool = False) -> list[Manifest]:
+        """The manifests. Warns of subfolders that kubectl would not have read. Raises UsageError, KubernetesError."""
+        from sloth.manifests.sources import Sources
+
+        sources = Sources(self.files or (), self.kustomize or (), below=self.recursive is not False)
+        found = manifests(target, sources, check_namespace=not local)
+        if self.recursive is None:
+            warn_of_subfolders(target, sources, found)
         return found
+
+
+class Selection(Filenames, frozen=True):
+    """Objects by manifest or selector, where a verb also takes their names."""
+
+    labels: Annotated[str, Option("--selector", "-l", metavar="LABELS", help="Objects with these labels: app=web,tier!=db.")] = ""
+    fields: Fields = ""
+    every: Every = False
+    everywhere: Everywhere = False
+
+    @classmethod
+    def of(cls, filenames: Filenames) -> Selection:
+        return cls(filenames.files, filenames.kustomize, filenames.recursive)
+
+    @property
+    def has_selector(self) -> bool:
+        """Whether the cluster says which objects these are, and not the command line."""
+        return bool(self.labels or self.fields or self.every)
+
+    def read(self, target: KubeTarget, *, local: bool = False) -> list[Manifest]:
+        return with_labels(Filenames.read(self, target, local=local), self.labels)
+
+    def resolve(
+        self,
+        target: KubeTarget,
+        client: Client,
+        what: Sequence[str],
+        results: Results,
+        hint: str,
+        *,
+        whole_kind: bool = False,
+        only_one: bool = False,
+    ) -> list[Selected]:
+        """Kind, namespace and name of each object. Manifests of unknown kinds are failures in `results`.
+
+        `whole_kind`: a kind without names means all its objects. `only_one`: a precondition is about one object.
+        Raises UsageError, ApiError.
+        """
+        self._check(what, hint)
+        found: list[Selected] = []
+        if self.has_files:
+            results.for_each(self.read(target), lambda manifest: found.append(_of_manifest(client, manifest)))
+        else:
+            found = self._of_words(client, what, hint, whole_kind=whole_kind)
+        if only_one and len(found) > 1:
+            raise UsageError("kube/target", f"--resource-version is about one object, not {len(found)}", hint=hint)
+        return found
+
+    def objects(
+        self,
+        target: KubeTarget,
+        client: Client,
+        what: Sequence[str],
+        results: Results,
+        hint: str,
+        *,
+        whole_kind: bool = False,
+        only_one: bool = False,
+    ) -> list[Object]:
+        """The same objects as they are in the cluster. Those that cannot be read are failures in `results`."""
+        selected = self.resolve(target, client, what, results, hint, whole_kind=whole_kind, only_one=only_one)
+        if not selected and not results.errors:
+            target.say("nothing found")
+        found = outcomes([partial(each.get, client) for each in selected], ApiError)
+        results.errors += [each for each in found if isinstance(each, ApiError)]
+        return [each for each in found if not isinstance(each, ApiError)]
+
+    def local_objects(
+        self, target: KubeTarget, what: Sequence[str], hint: str, *, on_server: bool, version: str = ""
+    ) -> list[Object]:
+        """The objects of the manifests, for --local. Raises UsageError, KubernetesError."""
+        if what or not self.has_files or on_server or version:
+            problem = "--local takes objects from --filename, and asks no server: no names, --dry-run=server or versions"
+            raise UsageError("kube/target", problem, hint=hint)
+        self._check(what, hint)
+        return [each.object for each in require_objects(self.read(target, local=True), "change")]
+
+    def _check(self, what: Sequence[str], hint: str) -> None:
+        problems = {
+            "name objects, or a file with --filename": self.has_files == bool(what),
+            "use --all or a selector, not both": self.every and (self.labels or self.fields),
+            "--all, --all-namespaces and --field-selector do not go with files": self.has_files
+            and (self.every or self.everywhere or self.fields),
+        }
+        refuse_if(problems, hint)
+
+    def _of_words(self, client: Client, what: Sequence[str], hint: str, *, whole_kind: bool) -> list[Selected]:
+        found: list[Selected] = []
+        for resource, names in parse_targets(client, what):
+            problems = {
+                "use names or a selector, not both": names and self.has_selector,
+                "an object name does not go with --all-namespaces": names and self.everywhere and resource.namespaced,
+                f"no {resource.plural} named: give a name, --selector or --all": not (names or self.has_selector or whole_kind),
+            }
+            refuse_if(problems, hint)
+            found += [Selected(resource, client.place(resource), name) for name in names]
+            if not names:
+                for item in client.list(
+                    resource, EVERYWHERE if self.everywhere else None, labels=self.labels, fields=self.fields
+                ):
+                    found.append(Selected(resource, item["metadata"].get("namespace", ""), item["metadata"]["name"], item))
+        return found
+
+
+def _of_manifest(client: Client, manifest: Manifest) -> Selected:
+    resource = client.resource(manifest.kind)
+    return Selected(resource, client.place(resource, manifest.namespace or None), manifest.name, manifest=manifest.object)
+
+
+def parse_targets(client: Client, what: Sequence[str]) -> list[tuple[Resource, list[str]]]:
+    """Kinds with names: `pods`, `pods a b`, `pod/a svc/b`, `pods,svc`, `all`. Raises UsageError."""
+    found: list[tuple[Resource, list[str]]] = []
+    for kind, names in _split_targets(what):
+        # An unset variable in a script must not select everything.
+        if not kind or not all(names):
+            raise UsageError("kube/target", "a kind or a name is empty", hint="sloth kube get pod/web")
+        try:
+            found.append((client.resource(kind), names))
+        except UsageError:
+            category = client.category(kind)
+            if not category:
+                raise
+            found += [(each, names) for each in category]
+    return found
+
+
+def _split_targets(what: Sequence[str]) -> list[tuple[str, list[str]]]:
+    if not any("/" in word for word in what):
+        return [(kind, list(what[1:])) for kind in dict.fromkeys(what[0].strip(",").split(","))]
+    if not all(word.count("/") == 1 for word in what):
+        raise UsageError("kube/target", "KIND/NAME cannot be mixed with plain names", hint="sloth kube get pod/web svc/web")
+    pairs: list[tuple[str, list[str]]] = []
+    for kind, _, name in (word.partition("/") for word in what):
+        if pairs and pairs[-1][0] == kind:
+            pairs[-1][1].append(name)
+        else:
+            pairs.append((kind, [name]))
+    return pairs

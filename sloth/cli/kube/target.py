@@ -14,6 +14,7 @@ from sloth.cli.kube.arguments import Option, OptionGroup
 from sloth.cli.kube.durations import seconds
 from sloth.errors import UsageError
 from sloth.kube.connection import Connection, Impersonation
+from sloth.kube.kubeconfig import Overrides
 from sloth.model.options import Options
 from sloth.model.words import printable
 from sloth.runtime.clusters import Fleet, Selection
@@ -23,19 +24,24 @@ from sloth.runtime.prompts import say
 if TYPE_CHECKING:
     from sloth.kube import Client
     from sloth.kube.telemetry.metrics import Metrics
+    from sloth.kube.telemetry.observer import Observer
 
 T = TypeVar("T")
 _CLUSTER = "Cluster"
 _USER = "Impersonation"
+_LOGIN = "Login, instead of the kubeconfig's"
 _OTHER = "Other options"
+_REQUEST_LEVEL = 6  # as in kubectl
 
 
 class Once(msgspec.Struct):
-    """State that the clusters of one command share: input that is read once, a lock for questions, and request metrics."""
+    """State that the clusters of one command share: input that is read once, a lock for questions, metrics and warnings."""
 
     lock: Any = msgspec.field(default_factory=threading.RLock)
     kept: dict[str, Any] = msgspec.field(default_factory=dict)
     metrics: "Metrics | None" = None
+    warnings: set[str] = msgspec.field(default_factory=set)
+    command_line: str = ""
 
 
 class Clusters(msgspec.Struct, OptionGroup, frozen=True):
@@ -66,6 +72,39 @@ class Common(msgspec.Struct, OptionGroup, frozen=True):
     ] = msgspec.field(default_factory=lambda: os.environ.get("SLOTH_STATE", ""))
 
 
+class Login(msgspec.Struct, OptionGroup, frozen=True):
+    """Address and credentials on the command line, as pipelines give them."""
+
+    server: Annotated[str, Option("--server", "-s", metavar="URL", help="Address of the API server.", section=_LOGIN)] = ""
+    user: Annotated[str, Option("--user", metavar="NAME", help="This user of the kubeconfig.", section=_LOGIN)] = ""
+    token: Annotated[str, Option("--token", help="Bearer token. Others can see it in the process list.", section=_LOGIN)] = ""
+    authority: Annotated[
+        str, Option("--certificate-authority", metavar="FILE", help="Authority of the server (PEM).", section=_LOGIN)
+    ] = ""
+    certificate: Annotated[str, Option("--client-certificate", metavar="FILE", help="Certificate (PEM).", section=_LOGIN)] = ""
+    key: Annotated[str, Option("--client-key", metavar="FILE", help="Its private key (PEM).", section=_LOGIN)] = ""
+    insecure: Annotated[
+        bool | None, Option("--insecure-skip-tls-verify", help="Do not check the server's certificate.", section=_LOGIN)
+    ] = None
+    tls_name: Annotated[
+        str, Option("--tls-server-name", metavar="NAME", help="The name in the server's certificate.", section=_LOGIN)
+    ] = ""
+    username: Annotated[str, Option("--username", hidden=True, section=_LOGIN)] = ""
+    password: Annotated[str, Option("--password", hidden=True, section=_LOGIN)] = ""
+
+    def overrides(self) -> Overrides:
+        """The same as fields of a kubeconfig. Raises UsageError."""
+        if self.insecure and self.authority:
+            summary = "use --certificate-authority or --insecure-skip-tls-verify, not both"
+            raise UsageError("kube/target", summary, hint="leave --insecure-skip-tls-verify out")
+        cluster = {"server": self.server, "certificate-authority": self.authority, "tls-server-name": self.tls_name}
+        user = {"token": self.token, "client-certificate": self.certificate, "client-key": self.key}
+        user |= {"username": self.username, "password": self.password}
+        insecure = {} if self.insecure is None else {"insecure-skip-tls-verify": self.insecure}
+        cluster, user = ({key: value for key, value in each.items() if value} for each in (cluster, user))
+        return Overrides({**cluster, **insecure}, user, self.user)
+
+
 class KubeTarget(msgspec.Struct, frozen=True):
     """The cluster that a command works on, and as whom. `label`: the name of the cluster, if there are several.
 
@@ -78,7 +117,13 @@ class KubeTarget(msgspec.Struct, frozen=True):
     ] = ""
     context: Annotated[str, Option("--context", metavar="NAME", help="Context of the kubeconfig.", section=_CLUSTER)] = ""
     kubeconfig: Annotated[
-        Path | None, Option("--kubeconfig", help="Kubeconfig file. Default: $KUBECONFIG, else ~/.kube/config.", section=_CLUSTER)
+        Path | None,
+        Option(
+            "--kubeconfig",
+            read=lambda text: Path(text) if text else None,
+            help="Kubeconfig file. Default: $KUBECONFIG, else ~/.kube/config.",
+            section=_CLUSTER,
+        ),
     ] = None
     via_ssh: Annotated[bool, Option("--via-ssh", help="Reach the API through SSH to the cluster's nodes.", section=_CLUSTER)] = (
         False
@@ -101,6 +146,11 @@ class KubeTarget(msgspec.Struct, frozen=True):
     metrics: Annotated[
         Path | None, Option("--metrics", help="Write request metrics to this file (Prometheus format).", section=_OTHER)
     ] = None
+    verbosity: Annotated[int, Option("--v", "-v", metavar="LEVEL", help="From 6 on: show each request.", section=_OTHER)] = 0
+    strict_warnings: Annotated[
+        bool, Option("--warnings-as-errors", help="Exit 15 at the end if the server has warned.", section=_OTHER)
+    ] = False
+    login: Login = Login()
     label: str = ""
     once: Once = msgspec.field(default_factory=Once)
 
@@ -112,6 +162,9 @@ class KubeTarget(msgspec.Struct, frozen=True):
     def selection(self) -> Selection:
         """The cluster and user that the options select. Raises UsageError."""
         acting_as = None
+        if not self.user and (self.groups or self.as_uid or self.as_extra):
+            summary = "--as-group, --as-uid and --as-user-extra need --as: without it you would act with your own rights"
+            raise UsageError("kube/as-extra", summary, hint="add --as USER")
         if self.user:
             acting_as = Impersonation(self.user, tuple(self.groups or ()), self.as_uid, _extra(self.as_extra or ()))
         return Selection(
@@ -123,6 +176,7 @@ class KubeTarget(msgspec.Struct, frozen=True):
             via_ssh=self.via_ssh,
             acting_as=acting_as,
             timeout=self.patience,
+            overrides=self.login.overrides(),
         )
 
     def connection(self) -> Connection:
@@ -135,7 +189,18 @@ class KubeTarget(msgspec.Struct, frozen=True):
 
     def client(self, **settings: Any) -> "Client":
         """An audited client with these settings. Raises SlothError."""
-        return self.fleet.open_client(self.selection(), self.say, [self.once.metrics] if self.once.metrics else [], **settings)
+        observers: list[Observer] = [self.once.metrics] if self.once.metrics else []
+        if self.verbosity >= _REQUEST_LEVEL:
+            from sloth.cli.kube.request_log import RequestLog
+
+            observers.append(RequestLog(self.say))
+        return self.fleet.open_client(self.selection(), self.say, observers, on_warning=self._warn, **settings)
+
+    def _warn(self, text: str) -> None:
+        with self.once.lock:
+            if (line := f"{self.label}: {text}" if self.label else text) not in self.once.warnings:
+                self.once.warnings.add(line)
+                self.say(f"Warning: {text}")
 
     def say(self, text: str) -> None:
         """Print progress on stderr, with the cluster's name if there are several."""

@@ -12,13 +12,15 @@ from sloth.cli.kube.formats import columns
 from sloth.cli.kube.formats.objects import without_managers
 from sloth.cli.kube.formats.table_watch import TableWatch
 from sloth.cli.kube.output import TABLES, custom, is_exact, renderer
+from sloth.cli.kube.printing import Results
 from sloth.cli.kube.query import Part, Question, parts_of, sorted_pages, word
 from sloth.cli.kube.target import Clusters, KubeTarget
-from sloth.errors import SlothError, UsageError
+from sloth.errors import SlothError, UsageError, raise_all
 from sloth.kube import Client
 from sloth.kube.api import Select
 from sloth.kube.plain_table import NARROWEST, cell
-from sloth.kube.watch import Event, Follow, Relist, Watch
+from sloth.kube.threads import alarm
+from sloth.kube.watch import Deadline, Event, Follow, Relist, Watch
 from sloth.kube.wire import JSON, SILENCE, TABLE, Object, Pause
 from sloth.model.options import Outcome
 
@@ -34,7 +36,7 @@ def watch_objects(
     words: bool = False,
     stop: threading.Event | None = None,
 ) -> Outcome:
-    """The verb without its command line; it ends by Ctrl-C, or by `stop`. `only`: without what there is; `words`: with EVENT.
+    """Watch until Ctrl-C, --request-timeout or `stop`. `only`: without what there is; `words`: with EVENT.
 
     Raises SlothError.
     """
@@ -59,17 +61,21 @@ def _check(question: Question) -> None:
 
 def _watch(target: KubeTarget, question: Question, out: Printer, *, only: bool, stop: threading.Event) -> Outcome:
     with target.client() as client:
-        parts = parts_of(client, question, target)
+        results = Results(target)
+        parts = parts_of(client, question, target, results)
+        raise_all("not everything can be watched", results.errors)
         if len(parts) != 1 or len(parts[0].named) > 1:
             raise UsageError(
                 "kube/watch-what", "only one kind or one object can be watched at a time", hint="sloth kube get pods --watch"
             )
-        machine = machine_of(client, parts[0], question)
-        first = True
-        for events in batches(client, machine, question, stop):
-            if not (first and only):
-                out.take(events, machine, target.label, sort=question.sort if first else "")
-            first = False
+        [part] = parts
+        if part.named and not question.missing_ok:
+            client.get(part.resource, part.named[0], part.place or None)  # else a typo would be watched for ever
+        machine, deadline = machine_of(client, part, question), Deadline(threading.Event())
+        with alarm(deadline.end, stop, target.patience or None):
+            for index, events in enumerate(batches(client, machine, question, deadline)):
+                if index or not only:
+                    out.take(events, machine, target.label, sort="" if index else question.sort)
     return Outcome("")
 
 
@@ -81,8 +87,9 @@ def machine_of(client: Client, part: Part, question: Question) -> Watch:
     return kind(part.resource, place, select, client.transport.policy)
 
 
-def batches(client: Client, machine: Watch, question: Question, stop: threading.Event) -> Iterator[list[Event]]:
-    """Existing objects as one batch, then changes in batches as they come, until `stop` is set. Raises SlothError."""
+def batches(client: Client, machine: Watch, question: Question, deadline: Deadline) -> Iterator[list[Event]]:
+    """Existing objects as one batch, then changes in batches as they come, until the deadline. Raises SlothError."""
+    stop = deadline.ended
     while not stop.is_set():
         wanted = machine.plan()
         try:
@@ -91,7 +98,7 @@ def batches(client: Client, machine: Watch, question: Question, stop: threading.
             elif isinstance(wanted, Relist):
                 yield _listed(client, machine, question)
             else:
-                yield from _stream(client, machine, wanted, stop)
+                yield from _stream(client, machine, wanted, deadline)
         except SlothError as error:
             if not stop.is_set():
                 machine.failed(error)
@@ -118,14 +125,15 @@ def _listed(client: Client, machine: Watch, question: Question) -> list[Event]:
             return machine.listed(items, version)
 
 
-def _stream(client: Client, machine: Watch, wanted: Follow, stop: threading.Event) -> Iterator[list[Event]]:
-    with client.open(wanted.request, SILENCE) as chunks:
+def _stream(client: Client, machine: Watch, wanted: Follow, deadline: Deadline) -> Iterator[list[Event]]:
+    with client.transport.stream(wanted.request, SILENCE) as chunks:
+        deadline.opened(chunks)
         for chunk in chunks:
             events = machine.feed(chunk)
             if events:
                 yield events
             machine.check()
-            if stop.is_set():
+            if deadline.ended.is_set():
                 return
     machine.ended()
 
@@ -193,7 +201,7 @@ class Printer:
     def _whole(self, events: Sequence[Event], cluster: str, sort: str) -> None:
         render = renderer(self.question.form)
         for each in self._ordered(events, sort):
-            item = each.object if self.question.managers else without_managers(each.object)
+            item = each.object if self.question.shows_managers else without_managers(each.object)
             text = render([self._told(item, each.type, cluster)], True, True) if render else ""
             if self.question.form == "yaml" and self.written:
                 sys.stdout.write("---\n")

@@ -1,45 +1,61 @@
-"""Options and output that all verbs which change objects share."""
+"""Options and requests that all verbs which change objects share."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import json
+import re
+from collections.abc import Callable, Sequence
+from copy import deepcopy
 from typing import TYPE_CHECKING, Annotated, Any, Literal
 
-import msgspec
-
-from sloth.cli.kube.arguments import Option, OptionGroup
+from sloth.cli.kube.arguments import Option
+from sloth.cli.kube.printing import Printing, Results
+from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
+from sloth.errors import UsageError
+from sloth.kube.applying.handover import LAST
+from sloth.kube.faults import ApiError
+from sloth.kube.merge_patch import difference, patched
+from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client
 
-Object = dict[str, Any]
-_STRICT = {"strict": True, "true": True, "warn": False, "ignore": False, "false": False}
-_NOTES = {"client": " (dry run)", "server": " (server dry run)"}
+DryRun = Annotated[
+    Literal["none", "client", "server"],
+    Option("--dry-run", metavar="client|server", help="Change nothing: only print the object, or let the server check it."),
+]
+ServerDryRun = Annotated[
+    Literal["none", "client", "server"],
+    Option("--dry-run", metavar="client|server", help="Change nothing. The server checks the change in both modes."),
+]
+Validate = Annotated[
+    str,
+    Option("--validate", metavar="strict|warn|ignore", help="Refuse unknown fields, or drop them with or without a warning."),
+]
+Local = Annotated[bool, Option("--local", help="Change the objects of --filename and print them, without a cluster.")]
+Edit = Callable[[Object], str]
+"""Changes an object in place and returns the word for that: `labeled`."""
+
+_CHANGE_CAUSE = "kubernetes.io/change-cause"
+_HELD_BY_OLD = re.compile(r"already allocated|exceeded quota|already marked as default")
+_TRIES = 10  # controllers write the status of an object while it is changed
 
 
-class Writing(msgspec.Struct, OptionGroup, frozen=True):
+class Writing(Printing, frozen=True):
     """The options of every verb that changes objects."""
 
-    dry_run: Annotated[
-        Literal["none", "client", "server"],
-        Option("--dry-run", metavar="client|server", help="Change nothing: only print the object, or let the server check it."),
-    ] = "none"
-    form: Annotated[str, Option("--output", "-o", metavar="FORMAT", help="Print the objects: name, yaml, json, jsonpath=...")] = (
-        ""
-    )
+    dry_run: DryRun = "none"
     manager: Annotated[str, Option("--field-manager", metavar="NAME", help="Field manager of the change. Default: sloth.")] = ""
-    validate: Annotated[
-        Literal["strict", "warn", "ignore", "true", "false"],
-        Option("--validate", metavar="strict|ignore", help="Refuse fields that the server does not know, or drop them."),
-    ] = "strict"
+    validate: Validate = "strict"
+    record: Annotated[bool, Option("--record", help=f"Store this command line in the annotation {_CHANGE_CAUSE}.")] = False
 
     def __post_init__(self) -> None:
-        if self.form and self.form != "name":
-            from sloth.cli.kube.output import renderer
-
-            renderer(self.form)  # an unknown format is refused before anything is changed
+        Printing.__post_init__(self)
+        if self.validate not in ("strict", "warn", "ignore", "true", "false"):
+            summary = f"--validate is strict, warn or ignore, not `{self.validate}`"
+            raise UsageError("kube/which-check", summary, hint="--validate=ignore, or leave it out")
 
     @property
     def on_server(self) -> bool:
@@ -48,24 +64,127 @@ class Writing(msgspec.Struct, OptionGroup, frozen=True):
 
     def client(self, target: KubeTarget) -> Client:
         """A client that sends changes this way. Raises SlothError."""
-        found = target.client(**({"manager": self.manager} if self.manager else {}))
-        found.api.strict = _STRICT[self.validate]
-        return found
+        client = target.client(**({"manager": self.manager} if self.manager else {}))
+        set_validation(client, self.validate)
+        return client
 
-    def outcome(self, done: Sequence[tuple[Object, str]]) -> Outcome:
-        """One line for each object with what happened to it, or the objects in the chosen format."""
-        if not self.form:
-            lines = [f"{name_of(item)} {word}{_NOTES.get(self.dry_run, '')}" for item, word in done]
-            return Outcome("KubeChange", text="\n".join(lines))
-        if self.form == "name":
-            return Outcome("KubeChange", text="\n".join(name_of(item) for item, _ in done))
-        from sloth.cli.kube.formats.objects import without_managers
-        from sloth.cli.kube.query import Question, rendered
+    def results(self, target: KubeTarget) -> Results:
+        return Results(target, self, self.dry_run)
 
-        return rendered(Question((), form=self.form), [without_managers(item) for item, _ in done], single=len(done) == 1)
+    def annotate(self, target: KubeTarget, item: Object) -> Object:
+        """The object with the annotations that the options ask for."""
+        return patched(item, change_cause(target)) if self.record else item
+
+    def record_change(self, target: KubeTarget, client: Client, item: Object) -> Object:
+        """Annotate an object that was changed by another request, if --record asks for it. Raises ApiError."""
+        if not self.record or self.dry_run != "none":
+            return self.annotate(target, item)
+        return patch_object(client, item, change_cause(target))
 
 
-def name_of(item: Object) -> str:
-    """`deployment.apps/web`."""
-    group = str(item["apiVersion"]).rpartition("/")[0]
-    return f"{item['kind'].lower()}{'.' if group else ''}{group}/{item['metadata']['name']}"
+class Creating(Writing, frozen=True):
+    """The options of every verb that sends whole objects."""
+
+    save_config: Annotated[bool, Option("--save-config", help="Store the manifest in an annotation, for `kubectl apply`.")] = (
+        False
+    )
+
+    def annotate(self, target: KubeTarget, item: Object) -> Object:
+        item = Writing.annotate(self, target, item)
+        return with_last_applied(item) if self.save_config else item
+
+    def create(self, target: KubeTarget, client: Client, item: Object) -> Object:
+        """Create the object, unless this is a dry run of the client. Raises ApiError."""
+        item = self.annotate(target, item)
+        return item if self.dry_run == "client" else client.create(item, dry_run=self.on_server)
+
+
+def set_validation(client: Client, mode: str) -> None:
+    client.strict, client.warn_of_unknown_fields = mode in ("strict", "true"), mode == "warn"
+
+
+def change_cause(target: KubeTarget) -> Object:
+    """The merge patch of --record."""
+    return {"metadata": {"annotations": {_CHANGE_CAUSE: target.once.command_line}}}
+
+
+def with_last_applied(item: Object) -> Object:
+    """The object with the annotation that client-side apply compares with (kubectl: pkg/util/apply.go)."""
+    bare = patched(item, {"metadata": {"annotations": {LAST: None}}})
+    text = json.dumps(bare, separators=(",", ":"), sort_keys=True, ensure_ascii=False)
+    return patched(bare, {"metadata": {"annotations": {LAST: f"{text}\n"}}})
+
+
+def check_creation(client: Client, item: Object) -> None:
+    """Before an object is deleted to be recreated: raise ApiError if the server would refuse the new one."""
+    try:
+        client.create(item, dry_run=True)
+    except ApiError as error:  # the server validates and admits an object before it sees that its name is taken
+        if error.reason != "AlreadyExists" and not _HELD_BY_OLD.search(error.detail):
+            raise
+
+
+def patch_object(client: Client, item: Object, patch: Any, **options: Any) -> Object:
+    meta = item["metadata"]
+    options = {"how": "merge", **options}
+    return client.patch(f"{item['apiVersion']}/{item['kind']}", meta["name"], patch, meta.get("namespace"), **options)
+
+
+def edit_objects(
+    target: KubeTarget,
+    what: Sequence[str],
+    selection: Selection,
+    writing: Writing,
+    edit: Edit,
+    *,
+    hint: str,
+    local: bool = False,
+    version: str = "",
+) -> Outcome:
+    """Edit the selected objects in the cluster, or with `local` those of manifests. Raises SlothError.
+
+    `version`: only if the one object has this resource version.
+    """
+    results = writing.results(target)
+
+    def edit_copy(item: Object) -> tuple[Object, str]:
+        new = deepcopy(item)
+        action = edit(new)
+        return writing.annotate(target, new), action
+
+    if local:
+        items = selection.local_objects(target, what, hint, on_server=writing.on_server, version=version)
+        results.for_each(items, lambda item: results.add(*edit_copy(item)))
+        return results.outcome()
+    with writing.client(target) as client:
+        items = selection.objects(target, client, what, results, hint, only_one=bool(version))
+        if writing.dry_run == "client":
+            results.for_each(items, lambda item: results.add(*edit_copy(item)))
+        else:
+            results.for_each(items, lambda item: results.add(*_send_edit(client, item, edit_copy, version, writing.on_server)))
+    return results.outcome()
+
+
+def _send_edit(
+    client: Client, item: Object, edit: Callable[[Object], tuple[Object, str]], version: str, dry_run: bool
+) -> tuple[Object, str]:
+    """Send the difference as a merge patch; after a conflict, read the object and edit it again. Raises ApiError."""
+    tries = 1 if version else _TRIES
+    while True:
+        new, action = edit(item)
+        patch, meta = difference(item, new), item["metadata"]
+        if not patch and not version:
+            return item, action
+        if version or _replaces_list(patch):  # else items that others have added meanwhile would be lost
+            patch["metadata"] = {**patch.get("metadata", {}), "resourceVersion": version or meta["resourceVersion"]}
+        try:
+            return patch_object(client, item, patch, dry_run=dry_run), action
+        except ApiError as error:
+            tries -= 1
+            if error.code != "kube/conflict" or not tries:
+                raise
+        item = client.get(f"{item['apiVersion']}/{item['kind']}", meta["name"], meta.get("namespace"))
+
+
+def _replaces_list(patch: Object) -> bool:
+    return any(isinstance(value, list) or (isinstance(value, dict) and _replaces_list(value)) for value in patch.values())

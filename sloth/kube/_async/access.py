@@ -34,8 +34,9 @@ async def who_am_i(client: AsyncCore) -> User:
     return user_of(status.get("userInfo") or {})
 
 
-async def token_review(client: AsyncCore, token: Secret, audiences: Sequence[str] = ()) -> User:
+async def token_review(client: AsyncCore, token: Secret | str, audiences: Sequence[str] = ()) -> User:
     """The user that a token belongs to. Raises CredentialsError if the token is not valid, ApiError."""
+    token = Secret(token) if isinstance(token, str) else token  # so that errors mask it
     spec = {"token": token.reveal(), **({"audiences": list(audiences)} if audiences else {})}
     return bearer_of(await review(client, "authentication", "TokenReview", spec, "review a token"))
 

@@ -7,7 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError, raise_all
-from sloth.kube._async.plan import look, optional
+from sloth.kube._async.plan import apply_object, look, optional
 from sloth.kube.api import Propagation
 from sloth.kube.applying.handover import moved, ownership
 from sloth.kube.applying.inventory import Entry, parent
@@ -44,6 +44,9 @@ async def carry_out(client: AsyncCore, plan: Plan, chosen: ApplySet | None = Non
             await _delete(client, each.entry)
         removed = {each.entry.key for each in gone}
         await _write(client, chosen, _union([each for each in left if each.key not in removed], done), widest)
+    else:
+        for each in gone:
+            await _delete(client, each.entry)
     return done
 
 
@@ -63,7 +66,7 @@ async def _stage(client: AsyncCore, changes: Sequence[Change], named: Sequence[s
     await _clear(client, [change for change in sent if change.action == "recreate"])
     taken = [change for change in sent if change.handover]
     await take_over(client, [(await client.resource(each.entry.resource), each.object or {}) for each in taken], named)
-    found = await outcomes([partial(client.apply, change.object or {}, force=force) for change in sent], ApiError)
+    found = await outcomes([partial(apply_object, client, change.object or {}, force=force) for change in sent], ApiError)
     failed = []
     done = [change.entry for change in changes if change.settled]
     for change, each in zip(sent, found, strict=True):

@@ -18,12 +18,16 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from sloth.errors import UsageError
 from sloth.kube._async.streams import AsyncStreams
+from sloth.kube.api import Select
 
 if TYPE_CHECKING:
     from sloth.kube._async.maintenance import AsyncMaintenance
     from sloth.kube._async.manifests import AsyncManifests
     from sloth.kube._async.rollout import AsyncRollout
+    from sloth.kube.api import Propagation, Selector
+    from sloth.kube.applying.schemas import Schema
     from sloth.kube.resource import Resource
     from sloth.kube.streams.copying import Copied
     from sloth.kube.wire import Object
@@ -44,8 +48,9 @@ class AsyncClient(AsyncStreams):
     - `observers` see every request (audit, metrics, spans).
     - `share_reads`: identical reads at the same time are sent once.
     - `http2`: HTTP/2 for async clients (needs the extra `http2`); sync clients always speak HTTP/1.1.
-    - `protobuf`: accepted, and without effect: JSON is read faster.
+    - `protobuf`: read built-in kinds in that encoding: the same objects, fewer bytes, more CPU (less with the extra `protobuf`).
     - `dry_run`: send every change as a server-side dry run.
+    - `on_warning` gets each warning of the server once (deprecated APIs, Pod Security). Default: the logger `sloth.kube`.
 
     Every method raises ApiError (the server refused), ConnectError (it did not answer), CredentialsError.
 
@@ -148,6 +153,54 @@ class AsyncClient(AsyncStreams):
             await wait_gone(self, deleted, wait)
         return deleted
 
+    async def wait_deleted(self, targets: Sequence[Target], seconds: float = 300.0) -> None:
+        """Wait until what `delete_many` returned is gone; a new object of the same name does not count. Raises KubernetesError.
+
+        >>> from sloth.kube.workloads.deleting import Target
+        >>> await client.wait_deleted(await client.delete_many([Target(await client.resource("cm"), "default", "greeting")]))
+        """
+        from sloth.kube._async.wait import wait_gone
+
+        await wait_gone(self, targets, seconds)
+
+    async def delete_matching(
+        self,
+        kind: str | Resource,
+        namespace: str | None = None,
+        *,
+        labels: Selector = "",
+        fields: Selector = "",
+        propagation: Propagation = "Background",
+        grace: int | None = None,
+        dry_run: bool = False,
+    ) -> list[str]:
+        """Delete the objects that a selector matches, and return their names. Raises UsageError without a selector, ApiError.
+
+        >>> await client.delete_matching("pods", labels={"app": "web"})
+        ['web-0']
+        """
+        from sloth.kube.workloads.deleting import How, Target
+
+        if not Select(labels, fields).query():
+            raise UsageError("kube/delete-what", "an empty selector would delete all objects", hint='labels="app=web"')
+        resource = await self.resource(kind)
+        metas = [item["metadata"] for item in await self.list(resource, namespace, labels=labels, fields=fields)]
+        targets = [Target(resource, meta.get("namespace", ""), meta["name"], meta["uid"]) for meta in metas]
+        return [each.name for each in await self.delete_many(targets, How(propagation, grace, dry_run=dry_run, missing_ok=True))]
+
+    async def schema(self, kind: str | Resource) -> Schema:
+        """The OpenAPI v3 schema of a kind: `root`, with `resolved(field)` to follow references. Raises KubernetesError.
+
+        `client.manifests.validate` checks objects against these schemas.
+
+        >>> await client.schema("configmaps")
+        Traceback (most recent call last):
+        KubernetesError: the cluster publishes no schema for configmaps
+        """
+        from sloth.kube._async.schemas import schema_of
+
+        return await schema_of(self, await self.resource(kind))
+
     async def wait(
         self,
         kind: str | Resource,
@@ -160,8 +213,9 @@ class AsyncClient(AsyncStreams):
     ) -> list[Object]:
         """Wait until objects are ready by the rules of kstatus, or meet the condition `until`. Returns the objects.
 
-        `until`: a condition (`"Ready"`, `"Ready=False"`), `"delete"`, `"create"`, `"jsonpath={.status.phase}=Running"`, or a
-        function of the object. `every`: seconds between checks. Raises KubernetesError (`kube/not-healthy`, `kube/not-so`,
+        `until`: a condition (`"Ready"`, `"Ready=False"`), `"delete"`, `"create"`, `"jsonpath={.status.phase}=Running"`, a list
+        of which one is enough, or a function of the object. A Job that has failed ends a wait for its other conditions.
+        `every`: seconds between checks. Raises KubernetesError (`kube/not-healthy`, `kube/not-so`,
         `kube/still-there`) with the state of each, ApiError.
 
         >>> [pod] = await client.wait("pod", "web-0", until="Ready", seconds=60)
@@ -188,7 +242,7 @@ class AsyncClient(AsyncStreams):
         return await wait_many(self, targets, until, seconds, every)
 
     async def log_sources(
-        self, what: str, options: LogOptions, namespace: str | None = None, *, labels: str = ""
+        self, what: str, options: LogOptions, namespace: str | None = None, *, labels: Selector = ""
     ) -> list[Source]:
         """The logs that `logs` would read: pod, container and request of each. Raises UsageError, KubernetesError, ApiError.
 
@@ -205,7 +259,7 @@ class AsyncClient(AsyncStreams):
         what: str = "",
         namespace: str | None = None,
         *,
-        labels: str = "",
+        labels: Selector = "",
         container: str = "",
         follow: bool = False,
         previous: bool = False,
@@ -277,7 +331,7 @@ class AsyncClient(AsyncStreams):
         lose_empty_dirs: bool = False,
         lose_unmanaged: bool = False,
         budgets: Collection[str] = (),
-        labels: str = "",
+        labels: Selector = "",
         grace: int | None = None,
         seconds: float = 300.0,
         dry_run: bool = False,
@@ -345,11 +399,10 @@ class AsyncClient(AsyncStreams):
 
         return await who_am_i(self)
 
-    async def token_review(self, token: Secret, audiences: Sequence[str] = ()) -> User:
+    async def token_review(self, token: Secret | str, audiences: Sequence[str] = ()) -> User:
         """The user that a token belongs to. Raises CredentialsError if the token is not valid, ApiError.
 
-        >>> from sloth.model.secret import Secret
-        >>> await client.token_review(Secret("a token of a caller"))
+        >>> await client.token_review("a token of a caller")
         Traceback (most recent call last):
         CredentialsError: the cluster does not accept this token
         """

@@ -11,9 +11,22 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from sloth.errors import SlothError
 from sloth.kube._async.base import AsyncBase
 from sloth.kube._async.transport import Body
-from sloth.kube.api import EVERY, PAGE, PATCHES, Page, PatchKind, Propagation, Select, named, one_place, page_of
+from sloth.kube.api import (
+    EVERY,
+    PAGE,
+    PATCHES,
+    Page,
+    PatchKind,
+    Propagation,
+    Select,
+    Selector,
+    named,
+    one_place,
+    page_of,
+    replaced_lists,
+)
 from sloth.kube.resource import Resource
-from sloth.kube.tasks import sleep, together
+from sloth.kube.tasks import alarm, sleep, together
 from sloth.kube.wire import APPLY_PATCH, JSON, SILENCE, Object, Pause, Request, document, dumps, ok
 
 if TYPE_CHECKING:
@@ -89,8 +102,8 @@ class AsyncCore(AsyncBase):
         kind: str | Resource,
         namespace: str | None = None,
         *,
-        labels: str = "",
-        fields: str = "",
+        labels: Selector = "",
+        fields: Selector = "",
         limit: int = PAGE,
         accept: str = JSON,
     ) -> AsyncIterator[Page]:
@@ -108,7 +121,13 @@ class AsyncCore(AsyncBase):
                 return
 
     async def each(
-        self, kind: str | Resource, namespace: str | None = None, *, labels: str = "", fields: str = "", limit: int = PAGE
+        self,
+        kind: str | Resource,
+        namespace: str | None = None,
+        *,
+        labels: Selector = "",
+        fields: Selector = "",
+        limit: int = PAGE,
     ) -> AsyncIterator[Object]:
         """Iterate over the objects of a list. Each is decoded when it is reached, which saves memory.
 
@@ -127,7 +146,13 @@ class AsyncCore(AsyncBase):
                 return
 
     async def list(
-        self, kind: str | Resource, namespace: str | None = None, *, labels: str = "", fields: str = "", limit: int = PAGE
+        self,
+        kind: str | Resource,
+        namespace: str | None = None,
+        *,
+        labels: Selector = "",
+        fields: Selector = "",
+        limit: int = PAGE,
     ) -> Objects:
         """List all objects of a kind, read in pages of `limit`.
 
@@ -141,12 +166,15 @@ class AsyncCore(AsyncBase):
     async def create(
         self, item: Object, namespace: str | None = None, *, kind: str | Resource = "", dry_run: bool = False
     ) -> Object:
-        """Create an object.
+        """Create an object. With `kind` it needs no `apiVersion` and `kind` of its own.
 
         >>> item = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "new"}, "data": {"text": "hi"}}
         >>> (await client.create(item))["data"]
         {'text': 'hi'}
         """
+        if kind:
+            given = await self.resource(kind)
+            item = {"apiVersion": given.api_version, "kind": given.kind, **item}
         resource, place, _ = await self._whose(item, namespace, kind)
         return await self.ask(Request("POST", resource.path(place), self._query(dry_run), {"Content-Type": JSON}, dumps(item)))
 
@@ -170,11 +198,14 @@ class AsyncCore(AsyncBase):
         patch: Any,
         namespace: str | None = None,
         *,
-        how: PatchKind = "merge",
+        how: PatchKind | None = None,
         subresource: str = "",
         dry_run: bool = False,
     ) -> Object:
         """Change a part of an object: a merge patch, a list of JSON patch operations (`json`), or a `strategic` merge patch.
+
+        Without `how`, a list is a JSON patch and a dict a merge patch. A merge patch replaces lists whole, so there is a warning
+        if it has a list such as `containers`.
 
         >>> (await client.patch("configmaps", "greeting", {"data": {"more": "1"}}))["data"]
         {'text': 'hello', 'more': '1'}
@@ -184,6 +215,10 @@ class AsyncCore(AsyncBase):
         resource = await self.resource(kind)
         place = one_place(self, resource, namespace)
         path = resource.path(place, named(name), subresource)
+        if how is None:
+            how = "json" if isinstance(patch, list) else "merge"
+            for field in replaced_lists(patch) if how == "merge" else ():
+                self._warn(f'a merge patch replaces all of {field}: say how="strategic" to merge by name, or how="merge"')
         return await self.ask(Request("PATCH", path, self._query(dry_run), {"Content-Type": PATCHES[how]}, dumps(patch)))
 
     async def apply(
@@ -246,7 +281,8 @@ class AsyncCore(AsyncBase):
         return resource, one_place(self, resource, namespace or meta.get("namespace")), meta.get("name", "")
 
     def _query(self, dry_run: bool, manager: str = "") -> tuple[tuple[str, str], ...]:
-        said = (("fieldManager", manager or self.manager), ("fieldValidation", "Strict" if self.strict else "Warn"))
+        validation = "Strict" if self.strict else "Warn" if self.warn_of_unknown_fields else "Ignore"
+        said = (("fieldManager", manager or self.manager), ("fieldValidation", validation))
         return (*said, ("dryRun", "All")) if dry_run else said
 
     async def watch(
@@ -254,25 +290,33 @@ class AsyncCore(AsyncBase):
         kind: str | Resource,
         namespace: str | None = None,
         *,
-        labels: str = "",
-        fields: str = "",
+        labels: Selector = "",
+        fields: Selector = "",
         stop: asyncio.Event | None = None,
+        seconds: float | None = None,
+        version: str = "",
     ) -> AsyncGenerator[Event, None]:
-        """Yield all objects as ADDED, then every change, until `stop` is set (checked at each event and pause).
+        """Yield all objects as ADDED, then every change, until `stop` is set or `seconds` have passed.
 
-        The watch reconnects by itself. An object that was deleted in between is reported as DELETED.
+        The watch reconnects by itself. An object that was deleted in between is reported as DELETED. With a resource `version`,
+        only the changes after it are yielded; raises ApiError with status 410 if the server has forgotten it.
 
         >>> async for event in client.watch("pods", labels="app=web"):
         ...     print(event.type, event.object["metadata"]["name"])
         ...     break
         ADDED web-0
         """
-        from sloth.kube.watch import Watch
+        from sloth.kube.watch import Deadline, Watch
 
         resource = await self.resource(kind)
         machine = Watch(resource, self.place(resource, namespace), Select(labels, fields), self.transport.policy)
-        async with aclosing(self.follow(machine, stop=stop)) as events:
+        machine.version = version
+        deadline = Deadline(asyncio.Event())
+        following = aclosing(self.follow(machine, opened=deadline.opened, stop=deadline.ended))
+        async with alarm(deadline.end, stop, seconds), following as events:
             async for event in events:
+                if stop and stop.is_set():
+                    return
                 yield event
 
     async def follow(
@@ -317,15 +361,23 @@ class AsyncCore(AsyncBase):
     async def _stream(
         self, machine: Watch, wanted: Follow, stop: asyncio.Event, opened: Callable[[Body], None] | None
     ) -> AsyncGenerator[Event, None]:
-        async with self.transport.stream(wanted.request, SILENCE) as body:
+        request, frames = wanted.request, None
+        if self._protobuf:
+            from sloth.kube.protobuf.negotiation import Frames
+
+            request, frames = self._protobuf.prefer(request), Frames()
+        async with self.transport.stream(request, SILENCE) as body:
             if opened:
                 opened(body)
             async for piece in body:
-                for event in machine.feed(piece):
+                for event in machine.feed(frames.feed(piece) if frames else piece):
                     yield event
                 machine.check()
                 if stop.is_set():
                     return
+                if self._protobuf and frames and not frames.understood:
+                    self._protobuf.give_up(request)
+                    break
         machine.ended()
 
     @asynccontextmanager

@@ -7,6 +7,7 @@ budgets).
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError, UsageError
@@ -16,6 +17,7 @@ from sloth.kube.wire import JSON, Answer, Object, Request, dumps, fault
 from sloth.kube.workloads.budgets import Held, allowed, ending, to_delete
 from sloth.kube.workloads.drain_rules import Rules, Say, late, silent, would_be_lost
 from sloth.kube.workloads.listing import controller, selects
+from sloth.kube.workloads.times import when
 from sloth.kube.workloads.triage import Triage, daemon_sets, triage
 from sloth.model.node import HELD
 
@@ -158,7 +160,10 @@ class AsyncEvictions:
         return there
 
     def _ended(self, pod: Object | None) -> bool:
-        return pod is None or (self._rules.dead and "deletionTimestamp" in pod["metadata"])
+        if pod is None:
+            return True
+        due, rules = when(pod["metadata"].get("deletionTimestamp")), self._rules
+        return due is not None and (rules.dead or 0 < rules.overdue < (datetime.now(UTC) - due).total_seconds())
 
     async def _ask(self, pods: Sequence[Object]) -> None:
         requests = [self._eviction(pod) for pod in pods]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.api import one_place
+from sloth.kube.api import Selector, one_place
 from sloth.kube.resource import EVERYWHERE
 from sloth.kube.streams.pod_requests import selector
 from sloth.kube.wire import Object, Request
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from sloth.kube._async.core import AsyncCore
 
 
-async def sources(client: AsyncCore, what: str, namespace: str | None, labels: str, options: LogOptions) -> list[Source]:
+async def sources(client: AsyncCore, what: str, namespace: str | None, labels: Selector, options: LogOptions) -> list[Source]:
     """The logs of a pod (`web-0`), of all pods of a workload or service (`deploy/web`), or of those with these labels.
 
     Raises UsageError, KubernetesError (it has no pods), ApiError.
@@ -38,7 +38,7 @@ async def sources(client: AsyncCore, what: str, namespace: str | None, labels: s
     return found
 
 
-async def _pods(client: AsyncCore, what: str, namespace: str | None, labels: str, options: LogOptions) -> list[Object]:
+async def _pods(client: AsyncCore, what: str, namespace: str | None, labels: Selector, options: LogOptions) -> list[Object]:
     kind, _, name = what.rpartition("/")
     resource = await client.resource(kind or "pods")
     if what and resource.kind == "Pod":

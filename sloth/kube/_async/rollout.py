@@ -104,7 +104,10 @@ class AsyncRollout:
         resource, item = await self.workload(kind, name, namespace)
         if _paused(item):
             raise _is_paused(_word(resource, name), "cannot restart")
-        note = {RESTARTED: (at or datetime.now(UTC)).astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")}
+        before = ((item["spec"]["template"].get("metadata") or {}).get("annotations") or {}).get(RESTARTED)
+        if at is None and before == _timestamp(datetime.now(UTC)):
+            await sleep(1)  # the same second again would change nothing
+        note = {RESTARTED: _timestamp(at or datetime.now(UTC))}
         patch = {"spec": {"template": {"metadata": {"annotations": note}}}}
         return await self._client.patch(resource, name, patch, namespace, dry_run=dry_run)
 
@@ -154,6 +157,10 @@ async def history(client: AsyncCore, item: Object) -> list[Revision]:
     """The revisions of a Deployment, StatefulSet or DaemonSet that the cluster still keeps, oldest first. Raises ApiError."""
     kind, selector = revisions.kept_as(item)
     return revisions.of(item, await client.list(kind, item["metadata"]["namespace"], labels=selector))
+
+
+def _timestamp(time: datetime) -> str:
+    return time.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def _paused(item: Object) -> bool:

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
+from sloth.errors import KubernetesError
 from sloth.kube.applying.checking import Checked, checked, coming
 from sloth.kube.applying.manifests import Manifest
-from sloth.kube.applying.schemas import SchemaCache, Schemas, document_requests, kinds_of, trimmed
+from sloth.kube.applying.schemas import Schema, SchemaCache, Schemas, document_requests, kinds_of, trimmed
+from sloth.kube.resource import Resource
 from sloth.kube.wire import Request, document
 
 if TYPE_CHECKING:
@@ -20,6 +22,15 @@ async def check_all(client: AsyncCore, manifests: Sequence[Manifest], cache: Sch
     schemas = {**(served or {}), **coming(manifests)}  # what comes with this very apply is what counts
     listed = () if all(each.kind in schemas for each in manifests) else await client.resources(fresh=False)
     return checked(manifests, schemas, listed)
+
+
+async def schema_of(client: AsyncCore, resource: Resource) -> Schema:
+    """The schema of one kind. Raises KubernetesError, ApiError."""
+    found = (await fetch(client, [resource.api_version]) or {}).get(f"{resource.api_version}/{resource.kind}")
+    if found is None:
+        summary = f"the cluster publishes no schema for {resource.full_name}"
+        raise KubernetesError("kube/explain", summary, hint="let the server check the object: dry_run=True")
+    return found
 
 
 async def fetch(client: AsyncCore, api_versions: Iterable[str], cache: SchemaCache | None = None) -> Schemas | None:

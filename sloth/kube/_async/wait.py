@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, TypeAlias
 
+from sloth.kube.api import selector_text
 from sloth.kube.kstatus import Health, health
 from sloth.kube.resource import Resource
 from sloth.kube.tasks import sleep
 from sloth.kube.wire import Object
 from sloth.kube.workloads.deleting import Target, still_there
-from sloth.kube.workloads.listing import selector_text
-from sloth.kube.workloads.wait_conditions import Until, holds, not_met, not_ready
+from sloth.kube.workloads.wait_conditions import Until, has_failed, holds, not_met, not_ready
 
 if TYPE_CHECKING:
     from sloth.kube._async.core import AsyncCore
@@ -66,7 +66,7 @@ async def until_so(client: AsyncCore, targets: Sequence[Place], until: Until, se
         left = [(target, item) for target, item in zip(targets, items, strict=True) if item is None or not met(item)]
         if not left:
             break
-        if look == looks[-1]:
+        if look == looks[-1] or (not callable(until) and any(has_failed(item) for _, item in left)):
             raise not_met(left, until, seconds)
         await sleep(every)
     return [item for item in items if item]

@@ -35,8 +35,9 @@ def who_am_i(client: Core) -> User:
     return user_of(status.get("userInfo") or {})
 
 
-def token_review(client: Core, token: Secret, audiences: Sequence[str] = ()) -> User:
+def token_review(client: Core, token: Secret | str, audiences: Sequence[str] = ()) -> User:
     """The user that a token belongs to. Raises CredentialsError if the token is not valid, ApiError."""
+    token = Secret(token) if isinstance(token, str) else token  # so that errors mask it
     spec = {"token": token.reveal(), **({"audiences": list(audiences)} if audiences else {})}
     return bearer_of(review(client, "authentication", "TokenReview", spec, "review a token"))
 

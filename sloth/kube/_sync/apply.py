@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError, raise_all
-from sloth.kube._sync.plan import look, optional
+from sloth.kube._sync.plan import apply_object, look, optional
 from sloth.kube.api import Propagation
 from sloth.kube.applying.handover import moved, ownership
 from sloth.kube.applying.inventory import Entry, parent
@@ -45,6 +45,9 @@ def carry_out(client: Core, plan: Plan, chosen: ApplySet | None = None, *, force
             _delete(client, each.entry)
         removed = {each.entry.key for each in gone}
         _write(client, chosen, _union([each for each in left if each.key not in removed], done), widest)
+    else:
+        for each in gone:
+            _delete(client, each.entry)
     return done
 
 
@@ -64,7 +67,7 @@ def _stage(client: Core, changes: Sequence[Change], named: Sequence[str], *, for
     _clear(client, [change for change in sent if change.action == "recreate"])
     taken = [change for change in sent if change.handover]
     take_over(client, [(client.resource(each.entry.resource), each.object or {}) for each in taken], named)
-    found = outcomes([partial(client.apply, change.object or {}, force=force) for change in sent], ApiError)
+    found = outcomes([partial(apply_object, client, change.object or {}, force=force) for change in sent], ApiError)
     failed = []
     done = [change.entry for change in changes if change.settled]
     for change, each in zip(sent, found, strict=True):

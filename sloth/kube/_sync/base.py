@@ -3,12 +3,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from copy import copy
+from dataclasses import replace
 from functools import cached_property, partial
 from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self, TypeVar
+
+import msgspec
 
 from sloth.kube._sync.transport import Transport
 from sloth.kube.builtin import BY_NAME
@@ -21,9 +24,24 @@ from sloth.kube.wire import Answer, Object, Pause, Request, document
 if TYPE_CHECKING:
     from sloth.kube._sync.kinds import Folder, Kinds
     from sloth.kube.calls import Call, Calls, KindCalls
+    from sloth.kube.protobuf.negotiation import Negotiation
     from sloth.kube.telemetry.observer import Observer
 
 T = TypeVar("T")
+_REMEMBERED_WARNINGS = 1000
+
+
+def log_warning(text: str) -> None:
+    """Log to `sloth.kube`. Without a configuration of `logging`, that is stderr."""
+    import logging
+
+    logging.getLogger("sloth.kube").warning("Warning: %s", text)
+
+
+def _negotiation() -> Negotiation:
+    from sloth.kube.protobuf.negotiation import Negotiation
+
+    return Negotiation()
 
 
 class Base:
@@ -43,15 +61,21 @@ class Base:
         http2: bool = False,
         protobuf: bool = False,
         dry_run: bool = False,
+        on_warning: Callable[[str], None] | None = log_warning,
     ) -> None:
         self.connection, self.namespace, self.manager = connection, connection.namespace, manager
         self.strict = True  # whether the server refuses fields that it does not know, or drops them
         self.transport = Transport(connection, policy, rate, burst, observers, share_reads=share_reads, http2=http2)
         self._dry_run, self.plan = dry_run, ""  # digest of the plan that requests belong to
-        self._cache = cache
+        self._cache, self._limits = cache, (rate, burst)
+        self.overrules_own_updates = False  # whether plans overrule what `scale`, `patch` and the like have set
+        self.warn_of_unknown_fields = True  # if they are dropped
+        self._on_warning, self._warned = on_warning, set[str]()
+        self._protobuf = _negotiation() if protobuf else None
+        self._timed_transports: dict[float, Transport] = {}
 
     @classmethod
-    def from_kubeconfig(cls, path: Path | None = None, context: str = "", **settings: Any) -> Self:
+    def from_kubeconfig(cls, path: Path | str | None = None, context: str = "", **settings: Any) -> Self:
         """Read a kubeconfig: `path`, the files in KUBECONFIG, or ~/.kube/config. Raises UsageError, KubernetesError.
 
         >>> with Client.from_kubeconfig() as client:
@@ -60,7 +84,7 @@ class Base:
         """
         from sloth.kube.kubeconfig import load
 
-        return cls(load(path).connection(context), **settings)
+        return cls(load(Path(path).expanduser() if path else None).connection(context), **settings)
 
     @classmethod
     def in_cluster(cls, **settings: Any) -> Self:
@@ -78,14 +102,39 @@ class Base:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
-        self.transport.close()
+        self.close()
 
     def close(self) -> None:
         """Close every connection.
 
         >>> client.close()
         """
-        self.transport.close()
+        for transport in (self.transport, *self._timed_transports.values()):
+            transport.close()
+
+    def with_timeout(self, seconds: float) -> Self:
+        """A client that sends each request once, and raises ConnectError after so many seconds without an answer.
+
+        >>> len(client.with_timeout(5).list("pods"))
+        1
+        """
+        found = self.part_of(self.plan)
+        if seconds not in self._timed_transports:
+            connection, once = (
+                replace(self.connection, patience=seconds),
+                msgspec.structs.replace(self.transport.policy, attempts=1),
+            )
+            self._timed_transports[seconds] = Transport(connection, once, *self._limits, self.transport.observers)
+        found.transport = self._timed_transports[seconds]
+        return found
+
+    def _warn(self, text: str) -> None:
+        """Pass a warning on, each text once."""
+        if self._on_warning and text not in self._warned:
+            if len(self._warned) >= _REMEMBERED_WARNINGS:
+                self._warned.clear()
+            self._warned.add(text)
+            self._on_warning(text)
 
     def part_of(self, plan: str) -> Self:
         """A client on the same connections whose requests carry the digest of a plan in the audit log.
@@ -109,7 +158,16 @@ class Base:
             from sloth.kube.dry_run import as_dry_run
 
             request = as_dry_run(request)
-        return self.transport.answer(request, self.plan)
+        answer = None
+        if self._protobuf and (preferred := self._protobuf.prefer(request)) is not request:
+            answer = self._protobuf.as_json(request, self.transport.answer(preferred, self.plan))
+        answer = answer or self.transport.answer(request, self.plan)
+        if "warning" in answer.headers:
+            from sloth.kube.server_warnings import parse_warnings
+
+            for text in parse_warnings(answer.headers["warning"]):
+                self._warn(text)
+        return answer
 
     def send_all(self, requests: Sequence[Request]) -> list[Answer]:
         """Send several requests in parallel. Returns their answers in the same order.
@@ -128,6 +186,14 @@ class Base:
         'Namespace'
         """
         return document(self.send(request), request)
+
+    def version(self) -> Object:
+        """The version of the server: `gitVersion`, `major`, `minor`, `platform` and more.
+
+        >>> client.version()["gitVersion"].startswith("v1.")
+        True
+        """
+        return self.ask(Request("GET", "/version", what="get /version"))
 
     def resource(self, kind: str | Resource) -> Resource:
         """Find a kind by any name that kubectl accepts. Raises UsageError if the server does not have it.

@@ -19,12 +19,16 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from sloth.errors import UsageError
 from sloth.kube._sync.streams import Streams
+from sloth.kube.api import Select
 
 if TYPE_CHECKING:
     from sloth.kube._sync.maintenance import Maintenance
     from sloth.kube._sync.manifests import Manifests
     from sloth.kube._sync.rollout import Rollout
+    from sloth.kube.api import Propagation, Selector
+    from sloth.kube.applying.schemas import Schema
     from sloth.kube.resource import Resource
     from sloth.kube.streams.copying import Copied
     from sloth.kube.wire import Object
@@ -45,8 +49,9 @@ class Client(Streams):
     - `observers` see every request (audit, metrics, spans).
     - `share_reads`: identical reads at the same time are sent once.
     - `http2`: HTTP/2 for async clients (needs the extra `http2`); sync clients always speak HTTP/1.1.
-    - `protobuf`: accepted, and without effect: JSON is read faster.
+    - `protobuf`: read built-in kinds in that encoding: the same objects, fewer bytes, more CPU (less with the extra `protobuf`).
     - `dry_run`: send every change as a server-side dry run.
+    - `on_warning` gets each warning of the server once (deprecated APIs, Pod Security). Default: the logger `sloth.kube`.
 
     Every method raises ApiError (the server refused), ConnectError (it did not answer), CredentialsError.
 
@@ -147,6 +152,54 @@ class Client(Streams):
             wait_gone(self, deleted, wait)
         return deleted
 
+    def wait_deleted(self, targets: Sequence[Target], seconds: float = 300.0) -> None:
+        """Wait until what `delete_many` returned is gone; a new object of the same name does not count. Raises KubernetesError.
+
+        >>> from sloth.kube.workloads.deleting import Target
+        >>> client.wait_deleted(client.delete_many([Target(client.resource("cm"), "default", "greeting")]))
+        """
+        from sloth.kube._sync.wait import wait_gone
+
+        wait_gone(self, targets, seconds)
+
+    def delete_matching(
+        self,
+        kind: str | Resource,
+        namespace: str | None = None,
+        *,
+        labels: Selector = "",
+        fields: Selector = "",
+        propagation: Propagation = "Background",
+        grace: int | None = None,
+        dry_run: bool = False,
+    ) -> list[str]:
+        """Delete the objects that a selector matches, and return their names. Raises UsageError without a selector, ApiError.
+
+        >>> client.delete_matching("pods", labels={"app": "web"})
+        ['web-0']
+        """
+        from sloth.kube.workloads.deleting import How, Target
+
+        if not Select(labels, fields).query():
+            raise UsageError("kube/delete-what", "an empty selector would delete all objects", hint='labels="app=web"')
+        resource = self.resource(kind)
+        metas = [item["metadata"] for item in self.list(resource, namespace, labels=labels, fields=fields)]
+        targets = [Target(resource, meta.get("namespace", ""), meta["name"], meta["uid"]) for meta in metas]
+        return [each.name for each in self.delete_many(targets, How(propagation, grace, dry_run=dry_run, missing_ok=True))]
+
+    def schema(self, kind: str | Resource) -> Schema:
+        """The OpenAPI v3 schema of a kind: `root`, with `resolved(field)` to follow references. Raises KubernetesError.
+
+        `client.manifests.validate` checks objects against these schemas.
+
+        >>> client.schema("configmaps")
+        Traceback (most recent call last):
+        KubernetesError: the cluster publishes no schema for configmaps
+        """
+        from sloth.kube._sync.schemas import schema_of
+
+        return schema_of(self, self.resource(kind))
+
     def wait(
         self,
         kind: str | Resource,
@@ -159,8 +212,9 @@ class Client(Streams):
     ) -> list[Object]:
         """Wait until objects are ready by the rules of kstatus, or meet the condition `until`. Returns the objects.
 
-        `until`: a condition (`"Ready"`, `"Ready=False"`), `"delete"`, `"create"`, `"jsonpath={.status.phase}=Running"`, or a
-        function of the object. `every`: seconds between checks. Raises KubernetesError (`kube/not-healthy`, `kube/not-so`,
+        `until`: a condition (`"Ready"`, `"Ready=False"`), `"delete"`, `"create"`, `"jsonpath={.status.phase}=Running"`, a list
+        of which one is enough, or a function of the object. A Job that has failed ends a wait for its other conditions.
+        `every`: seconds between checks. Raises KubernetesError (`kube/not-healthy`, `kube/not-so`,
         `kube/still-there`) with the state of each, ApiError.
 
         >>> [pod] = client.wait("pod", "web-0", until="Ready", seconds=60)
@@ -186,7 +240,7 @@ class Client(Streams):
 
         return wait_many(self, targets, until, seconds, every)
 
-    def log_sources(self, what: str, options: LogOptions, namespace: str | None = None, *, labels: str = "") -> list[Source]:
+    def log_sources(self, what: str, options: LogOptions, namespace: str | None = None, *, labels: Selector = "") -> list[Source]:
         """The logs that `logs` would read: pod, container and request of each. Raises UsageError, KubernetesError, ApiError.
 
         >>> from sloth.kube.workloads.log_lines import LogOptions
@@ -202,7 +256,7 @@ class Client(Streams):
         what: str = "",
         namespace: str | None = None,
         *,
-        labels: str = "",
+        labels: Selector = "",
         container: str = "",
         follow: bool = False,
         previous: bool = False,
@@ -274,7 +328,7 @@ class Client(Streams):
         lose_empty_dirs: bool = False,
         lose_unmanaged: bool = False,
         budgets: Collection[str] = (),
-        labels: str = "",
+        labels: Selector = "",
         grace: int | None = None,
         seconds: float = 300.0,
         dry_run: bool = False,
@@ -342,11 +396,10 @@ class Client(Streams):
 
         return who_am_i(self)
 
-    def token_review(self, token: Secret, audiences: Sequence[str] = ()) -> User:
+    def token_review(self, token: Secret | str, audiences: Sequence[str] = ()) -> User:
         """The user that a token belongs to. Raises CredentialsError if the token is not valid, ApiError.
 
-        >>> from sloth.model.secret import Secret
-        >>> client.token_review(Secret("a token of a caller"))
+        >>> client.token_review("a token of a caller")
         Traceback (most recent call last):
         CredentialsError: the cluster does not accept this token
         """

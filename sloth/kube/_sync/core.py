@@ -12,9 +12,22 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from sloth.errors import SlothError
 from sloth.kube._sync.base import Base
 from sloth.kube._sync.transport import Body
-from sloth.kube.api import EVERY, PAGE, PATCHES, Page, PatchKind, Propagation, Select, named, one_place, page_of
+from sloth.kube.api import (
+    EVERY,
+    PAGE,
+    PATCHES,
+    Page,
+    PatchKind,
+    Propagation,
+    Select,
+    Selector,
+    named,
+    one_place,
+    page_of,
+    replaced_lists,
+)
 from sloth.kube.resource import Resource
-from sloth.kube.threads import sleep, together
+from sloth.kube.threads import alarm, sleep, together
 from sloth.kube.wire import APPLY_PATCH, JSON, SILENCE, Object, Pause, Request, document, dumps, ok
 
 if TYPE_CHECKING:
@@ -88,8 +101,8 @@ class Core(Base):
         kind: str | Resource,
         namespace: str | None = None,
         *,
-        labels: str = "",
-        fields: str = "",
+        labels: Selector = "",
+        fields: Selector = "",
         limit: int = PAGE,
         accept: str = JSON,
     ) -> Iterator[Page]:
@@ -107,7 +120,13 @@ class Core(Base):
                 return
 
     def each(
-        self, kind: str | Resource, namespace: str | None = None, *, labels: str = "", fields: str = "", limit: int = PAGE
+        self,
+        kind: str | Resource,
+        namespace: str | None = None,
+        *,
+        labels: Selector = "",
+        fields: Selector = "",
+        limit: int = PAGE,
     ) -> Iterator[Object]:
         """Iterate over the objects of a list. Each is decoded when it is reached, which saves memory.
 
@@ -125,7 +144,13 @@ class Core(Base):
                 return
 
     def list(
-        self, kind: str | Resource, namespace: str | None = None, *, labels: str = "", fields: str = "", limit: int = PAGE
+        self,
+        kind: str | Resource,
+        namespace: str | None = None,
+        *,
+        labels: Selector = "",
+        fields: Selector = "",
+        limit: int = PAGE,
     ) -> Objects:
         """List all objects of a kind, read in pages of `limit`.
 
@@ -135,12 +160,15 @@ class Core(Base):
         return [item for page in self.pages(kind, namespace, labels=labels, fields=fields, limit=limit) for item in page.items]
 
     def create(self, item: Object, namespace: str | None = None, *, kind: str | Resource = "", dry_run: bool = False) -> Object:
-        """Create an object.
+        """Create an object. With `kind` it needs no `apiVersion` and `kind` of its own.
 
         >>> item = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "new"}, "data": {"text": "hi"}}
         >>> client.create(item)["data"]
         {'text': 'hi'}
         """
+        if kind:
+            given = self.resource(kind)
+            item = {"apiVersion": given.api_version, "kind": given.kind, **item}
         resource, place, _ = self._whose(item, namespace, kind)
         return self.ask(Request("POST", resource.path(place), self._query(dry_run), {"Content-Type": JSON}, dumps(item)))
 
@@ -162,11 +190,14 @@ class Core(Base):
         patch: Any,
         namespace: str | None = None,
         *,
-        how: PatchKind = "merge",
+        how: PatchKind | None = None,
         subresource: str = "",
         dry_run: bool = False,
     ) -> Object:
         """Change a part of an object: a merge patch, a list of JSON patch operations (`json`), or a `strategic` merge patch.
+
+        Without `how`, a list is a JSON patch and a dict a merge patch. A merge patch replaces lists whole, so there is a warning
+        if it has a list such as `containers`.
 
         >>> client.patch("configmaps", "greeting", {"data": {"more": "1"}})["data"]
         {'text': 'hello', 'more': '1'}
@@ -176,6 +207,10 @@ class Core(Base):
         resource = self.resource(kind)
         place = one_place(self, resource, namespace)
         path = resource.path(place, named(name), subresource)
+        if how is None:
+            how = "json" if isinstance(patch, list) else "merge"
+            for field in replaced_lists(patch) if how == "merge" else ():
+                self._warn(f'a merge patch replaces all of {field}: say how="strategic" to merge by name, or how="merge"')
         return self.ask(Request("PATCH", path, self._query(dry_run), {"Content-Type": PATCHES[how]}, dumps(patch)))
 
     def apply(
@@ -238,7 +273,8 @@ class Core(Base):
         return resource, one_place(self, resource, namespace or meta.get("namespace")), meta.get("name", "")
 
     def _query(self, dry_run: bool, manager: str = "") -> tuple[tuple[str, str], ...]:
-        said = (("fieldManager", manager or self.manager), ("fieldValidation", "Strict" if self.strict else "Warn"))
+        validation = "Strict" if self.strict else "Warn" if self.warn_of_unknown_fields else "Ignore"
+        said = (("fieldManager", manager or self.manager), ("fieldValidation", validation))
         return (*said, ("dryRun", "All")) if dry_run else said
 
     def watch(
@@ -246,25 +282,34 @@ class Core(Base):
         kind: str | Resource,
         namespace: str | None = None,
         *,
-        labels: str = "",
-        fields: str = "",
+        labels: Selector = "",
+        fields: Selector = "",
         stop: threading.Event | None = None,
+        seconds: float | None = None,
+        version: str = "",
     ) -> Generator[Event, None, None]:
-        """Yield all objects as ADDED, then every change, until `stop` is set (checked at each event and pause).
+        """Yield all objects as ADDED, then every change, until `stop` is set or `seconds` have passed.
 
-        The watch reconnects by itself. An object that was deleted in between is reported as DELETED.
+        The watch reconnects by itself. An object that was deleted in between is reported as DELETED. With a resource `version`,
+        only the changes after it are yielded; raises ApiError with status 410 if the server has forgotten it.
 
         >>> for event in client.watch("pods", labels="app=web"):
         ...     print(event.type, event.object["metadata"]["name"])
         ...     break
         ADDED web-0
         """
-        from sloth.kube.watch import Watch
+        from sloth.kube.watch import Deadline, Watch
 
         resource = self.resource(kind)
         machine = Watch(resource, self.place(resource, namespace), Select(labels, fields), self.transport.policy)
-        with closing(self.follow(machine, stop=stop)) as events:
-            yield from events
+        machine.version = version
+        deadline = Deadline(threading.Event())
+        following = closing(self.follow(machine, opened=deadline.opened, stop=deadline.ended))
+        with alarm(deadline.end, stop, seconds), following as events:
+            for event in events:
+                if stop and stop.is_set():
+                    return
+                yield event
 
     def follow(
         self, machine: Watch, stop: threading.Event | None = None, opened: Callable[[Body], None] | None = None
@@ -308,14 +353,22 @@ class Core(Base):
     def _stream(
         self, machine: Watch, wanted: Follow, stop: threading.Event, opened: Callable[[Body], None] | None
     ) -> Generator[Event, None, None]:
-        with self.transport.stream(wanted.request, SILENCE) as body:
+        request, frames = wanted.request, None
+        if self._protobuf:
+            from sloth.kube.protobuf.negotiation import Frames
+
+            request, frames = self._protobuf.prefer(request), Frames()
+        with self.transport.stream(request, SILENCE) as body:
             if opened:
                 opened(body)
             for piece in body:
-                yield from machine.feed(piece)
+                yield from machine.feed(frames.feed(piece) if frames else piece)
                 machine.check()
                 if stop.is_set():
                     return
+                if self._protobuf and frames and not frames.understood:
+                    self._protobuf.give_up(request)
+                    break
         machine.ended()
 
     @contextmanager

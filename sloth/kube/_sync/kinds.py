@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from sloth.errors import UsageError
 from sloth.kube.builtin import BUILTIN
 from sloth.kube.connection import Connection
+from sloth.kube.faults import UnknownKindError
 from sloth.kube.resource import Resource, match, preferred
 from sloth.kube.wire import Answer, Request
 
@@ -41,12 +42,11 @@ class Kinds:
             found = match(self.all(fresh=fresh), name)
             if found:
                 return found
-        raise UsageError("kube/unknown-kind", f"the cluster has no kind `{name}`", hint="sloth kube api-resources")
+        raise UnknownKindError(name)
 
     def category(self, name: str) -> list[Resource]:
         """The preferred versions of the kinds in a category."""
-        listed = BUILTIN if name == "all" else self.all()
-        return preferred(each for each in listed if name in each.categories)
+        return preferred(each for each in self.all() if name in each.categories)
 
     def all(self, *, fresh: bool = False) -> tuple[Resource, ...]:
         """Every kind. With `fresh` the server is asked; two short answers say that nothing has changed."""

@@ -6,7 +6,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.api import one_place
+from sloth.kube.api import Selector, one_place
 from sloth.kube.resource import EVERYWHERE
 from sloth.kube.streams.pod_requests import selector
 from sloth.kube.wire import Object, Request
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
 
 
-def sources(client: Core, what: str, namespace: str | None, labels: str, options: LogOptions) -> list[Source]:
+def sources(client: Core, what: str, namespace: str | None, labels: Selector, options: LogOptions) -> list[Source]:
     """The logs of a pod (`web-0`), of all pods of a workload or service (`deploy/web`), or of those with these labels.
 
     Raises UsageError, KubernetesError (it has no pods), ApiError.
@@ -39,7 +39,7 @@ def sources(client: Core, what: str, namespace: str | None, labels: str, options
     return found
 
 
-def _pods(client: Core, what: str, namespace: str | None, labels: str, options: LogOptions) -> list[Object]:
+def _pods(client: Core, what: str, namespace: str | None, labels: Selector, options: LogOptions) -> list[Object]:
     kind, _, name = what.rpartition("/")
     resource = client.resource(kind or "pods")
     if what and resource.kind == "Pod":

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING
 
 from sloth.errors import SlothError, UsageError, raise_all
 from sloth.kube.applying.difference import difference, fingerprint
-from sloth.kube.applying.handover import former, left, others, patch, staying
+from sloth.kube.applying.handover import former, left, only_own_updates, others, patch, staying
 from sloth.kube.applying.inventory import KEEP, PART_OF, Entry, asks_to_be_kept, members, set_id
 from sloth.kube.applying.live import groups, on_page, page_request
-from sloth.kube.applying.manifests import Manifest
+from sloth.kube.applying.manifests import Manifest, as_new
 from sloth.kube.applying.plan import GUARDED, ApplySet, Change, Plan, entry_of, stage
 from sloth.kube.applying.refusals import immutable, immutable_fields, located, may_recreate, reasons
 from sloth.kube.applying.unchanged import unchanged
-from sloth.kube.applying.work import Work, coming_kind, group_kind, item_of, twin
+from sloth.kube.applying.work import Work, coming_kind, group_kind, item_of, refuse_duplicates, twin
 from sloth.kube.faults import ApiError
 from sloth.kube.resource import Resource
 from sloth.kube.threads import outcomes
@@ -53,10 +53,11 @@ def make_plan(
         resource = _resource(client, each, coming)
         namespaced = resource.namespaced if resource else coming[group_kind(each)]
         works.append(Work(each, resource, item_of(each, client.namespace, namespaced, chosen)))
+    refuse_duplicates(works)
     known = [work for work in works if work.resource]
     found = look(client, [(work.resource, work.namespace, work.manifest.name) for work in known if work.resource])
     for work, live in zip(known, found, strict=True):
-        work.live = live
+        work.live, work.item = live, work.item if live else as_new(work.item)
         work.going = former(live, work.item, client.manager, take_over) if live else []
         work.proved = live is not None and not work.going and unchanged(work.item, live, client.manager)
     before, gone = _leaving(client, chosen, {entry_of(work.item).key for work in works})
@@ -142,7 +143,7 @@ def _try_all(client: Core, works: Sequence[Work], *, force: bool, recreate: bool
         causes = immutable_fields(found) if work.live else []
         possible = bool(causes) and may_recreate(work.live or {}, KEEP)
         if possible and recreate:
-            work.why = reasons(causes)
+            work.why, work.item = reasons(causes), as_new(work.item)
             again.append(work)
         elif causes:
             failed.append(immutable(work.manifest, work.live or {}, causes, possible=possible))
@@ -160,7 +161,7 @@ def _results(client: Core, works: Sequence[Work], *, force: bool) -> list[Object
     for at, (work, each) in enumerate(zip(works, found, strict=True)):
         if work.going and isinstance(each, ApiError) and each.code == "kube/owned":
             each.causes = tuple(others(each, work.going))
-            forced += [] if each.causes else [at]
+            forced += [at] if not each.causes or _gives_way(client, each) else []
     for at, each in zip(forced, _applied(client, [works[at] for at in forced], force=True), strict=True):
         found[at] = each
     wanted = [
@@ -174,8 +175,22 @@ def _results(client: Core, works: Sequence[Work], *, force: bool) -> list[Object
     return found
 
 
+def apply_object(client: Core, item: Object, *, force: bool, dry_run: bool = False) -> Object:
+    """Server-side apply, forced if all conflicts give way. Raises ApiError."""
+    try:
+        return client.apply(item, force=force, dry_run=dry_run)
+    except ApiError as error:
+        if not _gives_way(client, error):
+            raise
+    return client.apply(item, force=True, dry_run=dry_run)
+
+
+def _gives_way(client: Core, error: ApiError) -> bool:
+    return client.overrules_own_updates and only_own_updates(error, client.manager)
+
+
 def _applied(client: Core, works: Sequence[Work], *, force: bool) -> list[Object | ApiError]:
-    return outcomes([partial(client.apply, work.item, force=force, dry_run=True) for work in works], ApiError)
+    return outcomes([partial(apply_object, client, work.item, force=force, dry_run=True) for work in works], ApiError)
 
 
 def _patched(client: Core, wanted: Sequence[tuple[Work, Object]]) -> list[Object | ApiError]:

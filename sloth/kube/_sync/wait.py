@@ -6,13 +6,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, TypeAlias
 
+from sloth.kube.api import selector_text
 from sloth.kube.kstatus import Health, health
 from sloth.kube.resource import Resource
 from sloth.kube.threads import sleep
 from sloth.kube.wire import Object
 from sloth.kube.workloads.deleting import Target, still_there
-from sloth.kube.workloads.listing import selector_text
-from sloth.kube.workloads.wait_conditions import Until, holds, not_met, not_ready
+from sloth.kube.workloads.wait_conditions import Until, has_failed, holds, not_met, not_ready
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
@@ -67,7 +67,7 @@ def until_so(client: Core, targets: Sequence[Place], until: Until, seconds: floa
         left = [(target, item) for target, item in zip(targets, items, strict=True) if item is None or not met(item)]
         if not left:
             break
-        if look == looks[-1]:
+        if look == looks[-1] or (not callable(until) and any(has_failed(item) for _, item in left)):
             raise not_met(left, until, seconds)
         sleep(every)
     return [item for item in items if item]

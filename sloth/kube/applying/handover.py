@@ -122,6 +122,12 @@ def others(error: ApiError, going: Sequence[Object]) -> list[Cause]:
     return [cause for cause in error.causes if not any(_with(cause, each) for each in going)]
 
 
+def only_own_updates(error: ApiError, manager: str) -> bool:
+    """Whether all conflicts are with what sloth's other verbs have set (`scale`, `set image`): that gives way to an apply."""
+    owners = [_OWNER.match(cause.message) for cause in error.causes]
+    return error.code == "kube/owned" and all(owner and owner[3] and owner[1] in (manager, "sloth") for owner in owners)
+
+
 def _with(cause: Cause, entry: Object) -> bool:
     """Whether it is a conflict with this entry, in a field that goes from it."""
     owner = _OWNER.match(cause.message)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth.errors import UsageError
@@ -14,6 +14,7 @@ from sloth.kube.applying.field_positions import Step, locate, twice
 from sloth.kube.wire import Object
 
 _PAGE = re.compile(r"\s*<(?:!doctype|html|head|body)\b", re.IGNORECASE)
+_OF_STORED = ("resourceVersion", "uid", "managedFields")
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,8 +39,8 @@ class Manifest:
 
     @property
     def name(self) -> str:
-        """`metadata.name`."""
-        return str(self.object["metadata"]["name"])
+        """`metadata.name`; empty if the server is to choose it."""
+        return str(self.object["metadata"].get("name") or "")
 
     @property
     def namespace(self) -> str:
@@ -47,18 +48,41 @@ class Manifest:
         return str(self.object["metadata"].get("namespace") or "")
 
 
-def read(texts: Iterable[tuple[str, bytes]]) -> list[Manifest]:
+def read(texts: Iterable[tuple[str, bytes]], *, need_names: bool = True) -> list[Manifest]:
     """All objects of named texts, in their order. Raises UsageError: no YAML, no object, no name, one twice, too large."""
     budget = Budget()
     found = [manifest for name, text in texts for manifest in _documents(name, text, budget)]
     seen: dict[tuple[str, str, str], Manifest] = {}
     for each in found:
+        if not each.name:
+            if need_names:
+                generated = "`generateName` makes a new object each time: use `create`, or set `metadata.name`"
+                raise _no(each.where, generated if each.object["metadata"].get("generateName") else "`metadata.name` is missing")
+            continue
         # The version is no part of it: one object of two versions is one object twice.
         group = each.object["apiVersion"].rpartition("/")[0]
         before = seen.setdefault((f"{group}/{each.object['kind']}", each.namespace, each.name), each)
         if before is not each:
             raise _no(each.where, f"{each.object['kind']} {each.name} is there twice: also in {before.where}")
     return found
+
+
+def as_new(item: Object) -> Object:
+    """A copy without what ties it to a stored object, so that what `get` printed can be created."""
+    return {**item, "metadata": {key: value for key, value in item["metadata"].items() if key not in _OF_STORED}}
+
+
+def for_apply(manifest: Manifest) -> Manifest:
+    """Without nulls, as `kubectl apply` sends it: the server would store `cpu:` as "0". An apply has no `managedFields`."""
+    item = _without_nulls(manifest.object)
+    item["metadata"].pop("managedFields", None)
+    return replace(manifest, object=item)
+
+
+def _without_nulls(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {key: _without_nulls(each) for key, each in value.items() if each is not None}
+    return [_without_nulls(each) for each in value] if isinstance(value, list) else value
 
 
 def _documents(name: str, text: bytes, budget: Budget) -> Iterable[Manifest]:
@@ -95,12 +119,9 @@ def _objects(document: Any, where: str, node: Any) -> Iterable[Manifest]:
     for key in ("name", "namespace"):
         if not isinstance(meta.get(key), (str, type(None))):
             raise _no(where, f"`metadata.{key}` is not a string: put it in quotes")
-    if not meta.get("name"):
-        if document["kind"] == "List":
-            raise _no(where, "`items` is missing")
-        made = "`generateName` makes a new object each time: to apply one, `metadata.name` it"
-        raise _no(where, made if meta.get("generateName") else "`metadata.name` is missing")
-    yield Manifest(document, where, node)
+    if document["kind"] == "List" and not meta.get("name"):
+        raise _no(where, "`items` is missing")
+    yield Manifest(document if meta else {**document, "metadata": {}}, where, node)
 
 
 def _items(listing: dict[str, Any], where: str, node: Any) -> Iterable[Manifest]:

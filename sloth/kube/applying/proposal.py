@@ -8,12 +8,12 @@ from pathlib import Path
 from typing import TypeAlias
 
 from sloth.errors import UsageError
-from sloth.kube.applying.manifests import Manifest, read
+from sloth.kube.applying.manifests import Manifest, for_apply, read
 from sloth.kube.applying.plan import ApplySet, Change, Plan
 from sloth.kube.wire import Object, dumps
 
 Given: TypeAlias = str | Path | Object | tuple[str, bytes] | Manifest
-"""YAML or JSON text, a file, an object, a named text, or what `manifests.read` made of one."""
+"""YAML or JSON text, a file or its name, an object, a named text, or what `manifests.read` made of one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,8 @@ def read_all(given: Iterable[Given]) -> list[Manifest]:
     """Manifests of all that was given, those that were read already last. Raises UsageError: no YAML, no object, one twice."""
     texts: list[tuple[str, bytes]] = []
     made: list[Manifest] = []
-    for number, each in enumerate(given, 1):
+    for number, argument in enumerate(given, 1):
+        each = Path(argument) if isinstance(argument, str) and _is_file_name(argument) else argument
         if isinstance(each, Manifest):
             made.append(each)
         elif isinstance(each, Path):
@@ -50,7 +51,12 @@ def read_all(given: Iterable[Given]) -> list[Manifest]:
             texts.append(each)
         else:
             texts.append((f"argument {number}", each.encode() if isinstance(each, str) else dumps(each)))
-    return [*read(texts), *made]
+    return [*map(for_apply, read(texts)), *made]
+
+
+def _is_file_name(text: str) -> bool:
+    """A manifest has `kind: ` or `{` in it."""
+    return bool(text) and not any(mark in text for mark in ("\n", ": ", "{"))
 
 
 def _content(path: Path) -> bytes:

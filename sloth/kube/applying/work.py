@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from sloth.errors import UsageError
 from sloth.kube.applying.difference import Field, difference, fingerprint
 from sloth.kube.applying.inventory import PART_OF, set_id
-from sloth.kube.applying.manifests import Manifest
+from sloth.kube.applying.manifests import Manifest, as_new
 from sloth.kube.applying.plan import Action, ApplySet, Change, entry_of
 from sloth.kube.resource import Resource
 from sloth.kube.wire import JSON, Object, Request, dumps
@@ -94,10 +95,22 @@ def item_of(each: Manifest, default: str, namespaced: bool, chosen: ApplySet | N
     return {**each.object, "metadata": meta}
 
 
+def refuse_duplicates(works: Sequence[Work]) -> None:
+    """Raise UsageError if two manifests are one object once the namespace is filled in."""
+    seen: dict[tuple[str, ...], Manifest] = {}
+    for work in works:
+        each = work.manifest
+        namespace = work.namespace if work.resource else work.item["metadata"].get("namespace", "")
+        before = seen.setdefault((*group_kind(each), namespace, each.name), each)
+        if before is not each:
+            summary = f"{each.object['kind']} {each.name} is there twice: also in {before.where}"
+            raise UsageError("kube/no-object", summary, where=each.where, hint="remove one of them")
+
+
 def twin(work: Work, manager: str) -> Request:
     """The creation of such an object under another name, as a dry run."""
     assert work.resource  # noqa: S101  it was asked about already
-    meta = {key: value for key, value in work.item["metadata"].items() if key != "name"}
+    meta = {key: value for key, value in as_new(work.item)["metadata"].items() if key != "name"}
     twin = {**work.item, "metadata": {**meta, "generateName": f"{work.manifest.name[:40]}-"}}
     query = (("fieldManager", manager), ("fieldValidation", "Strict"), ("dryRun", "All"))
     what = work.resource.words("recreate", work.namespace, work.manifest.name)

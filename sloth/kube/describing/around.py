@@ -7,15 +7,18 @@ from dataclasses import dataclass, field
 from sloth.kube import ApiError, Client, Resource
 from sloth.kube._sync.events import events
 from sloth.kube._sync.rollout import history
+from sloth.kube.api import selector_text
 from sloth.kube.wire import Object
 from sloth.kube.workloads.events import About
-from sloth.kube.workloads.listing import selector_text
 from sloth.kube.workloads.revisions import ROLLING, Revision
 
 
 @dataclass(slots=True)
 class Around:
-    """Pods of a node or workload, EndpointSlices of a service, revisions, events. `no_events`: why there are none."""
+    """Pods of a node or workload, EndpointSlices of a service, revisions, events.
+
+    `no_events`: why there are none; empty if they were not asked for.
+    """
 
     pods: list[Object] = field(default_factory=list)
     slices: list[Object] = field(default_factory=list)
@@ -24,7 +27,7 @@ class Around:
     no_events: str = "none"
 
 
-def around(client: Client, resource: Resource, item: Object) -> Around:
+def around(client: Client, resource: Resource, item: Object, *, with_events: bool = True) -> Around:
     """Read it. Raises ApiError; events that may not be read are left out, and `no_events` says so."""
     meta, spec, group = item["metadata"], item.get("spec") or {}, resource.group
     found = Around()
@@ -38,6 +41,9 @@ def around(client: Client, resource: Resource, item: Object) -> Around:
         found.revisions = history(client, item) if item["kind"] in ROLLING else []
         if spec.get("selector"):
             found.pods = client.list("pods", meta["namespace"], labels=selector_text(spec["selector"]))
+    if not with_events:
+        found.no_events = ""
+        return found
     # A node's events carry its name as their uid: only the name counts there.
     about = About(resource, meta["name"], "" if resource.kind == "Node" else str(meta["uid"]))
     try:

@@ -21,11 +21,13 @@ _SHOWN = 20  # events, the latest
 _HEAD = ("apiVersion", "kind", "metadata")
 
 
-def describe(client: Client, kind: str | Resource, name: str, namespace: str | None = None, *, now: datetime) -> str:
+def describe(
+    client: Client, kind: str | Resource, name: str, namespace: str | None = None, *, now: datetime, events: bool = True
+) -> str:
     """An object of the cluster in words. Raises ApiError."""
     resource = client.resource(kind)
     item = client.get(resource, name, namespace)
-    return described(item, around(client, resource, item), now)
+    return described(item, around(client, resource, item, with_events=events), now)
 
 
 def described(item: Object, around: Around, now: datetime) -> str:
@@ -41,7 +43,8 @@ def described(item: Object, around: Around, now: datetime) -> str:
     else:
         _anything(out, item)
     _conditions(out, item, now)
-    _events(out, around, now)
+    if around.events or around.no_events:
+        _events(out, around, now)
     return out.text
 
 

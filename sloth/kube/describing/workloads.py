@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from datetime import datetime
 
+from sloth.kube.api import selector_text
 from sloth.kube.describing.around import Around
 from sloth.kube.describing.text import Text
 from sloth.kube.kstatus import health
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import selector_text
 
 _COUNTS = (
     ("updatedReplicas", "new"), ("readyReplicas", "ready"), ("availableReplicas", "available"),

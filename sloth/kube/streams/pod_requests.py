@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from sloth.errors import KubernetesError
+from sloth.kube.api import selector_text
 from sloth.kube.resource import Resource
 from sloth.kube.streams.handshake import Upgrade, upgrade
 from sloth.kube.streams.ports import PROTOCOL
 from sloth.kube.streams.remote import PROTOCOLS
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import selector_text
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 
 from sloth.errors import KubernetesError
+from sloth.kube.api import Selector
 from sloth.kube.resource import key_of
 from sloth.kube.workloads.budgets import Held
 from sloth.kube.workloads.triage import Allow, Triage
@@ -29,13 +30,15 @@ class Rules:
     allow: Allow = field(default_factory=Allow)
     seconds: float = 300.0
     grace: int | None = None
-    labels: str = ""
+    labels: Selector = ""
     dry_run: bool = False
     every: float = 1.0
     again: float = 5.0
     budgets: Collection[str] = ()
     dead: bool = False
     command: str = "sloth kube drain"
+    overdue: float = 0
+    """Seconds after the end of a pod's grace period from which nobody waits for it; 0: always wait."""
 
     @property
     def ending(self) -> int | None:

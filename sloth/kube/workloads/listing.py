@@ -13,17 +13,6 @@ def controller(item: Object) -> Object | None:
     return next((each for each in owners if each.get("controller")), None)
 
 
-def selector_text(selector: Object) -> str:
-    """A LabelSelector in the words of a query: `app=web,tier in (a,b)`."""
-    words = [f"{key}={value}" for key, value in (selector.get("matchLabels") or {}).items()]
-    for each in selector.get("matchExpressions") or ():
-        key, operator, values = each.get("key", ""), each.get("operator", ""), ",".join(each.get("values") or ())
-        words.append(
-            {"In": f"{key} in ({values})", "NotIn": f"{key} notin ({values})", "Exists": key, "DoesNotExist": f"!{key}"}[operator]
-        )
-    return ",".join(words)
-
-
 def selects(selector: Object | None, labels: Object) -> bool:
     """Whether a LabelSelector takes these labels: an empty one takes all, none at all takes nothing."""
     if selector is None:

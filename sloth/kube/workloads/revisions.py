@@ -11,10 +11,10 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from sloth.errors import UsageError
-from sloth.kube.api import PatchKind
+from sloth.kube.api import PatchKind, selector_text
 from sloth.kube.resource import Resource
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import controller, selector_text
+from sloth.kube.workloads.listing import controller
 
 NUMBER = "deployment.kubernetes.io/revision"
 CAUSE = "kubernetes.io/change-cause"

@@ -92,6 +92,20 @@ def _number(where: Item, name: str, default: int = 0) -> int:
     return default if found is None else int(found)
 
 
+def status_line(item: Item, state: Progress) -> str:
+    """The line of `kubectl rollout status`, which scripts look for. What it waits for is in sloth's words."""
+    name, status = item["metadata"]["name"], item.get("status") or {}
+    kind = {"Deployment": "deployment", "DaemonSet": "daemon set", "StatefulSet": "statefulset"}[item["kind"]]
+    if not state.done:
+        return f'Waiting for {kind} "{name}" rollout to finish: {state.text}...'
+    if kind != "statefulset":
+        return f'{kind} "{name}" successfully rolled out'
+    if (item["spec"].get("updateStrategy") or {}).get("rollingUpdate") is not None:
+        return f"partitioned roll out complete: {_number(status, 'updatedReplicas')} new pods have been updated..."
+    pods = _number(status, "currentReplicas")
+    return f"statefulset rolling update complete {pods} pods at revision {status.get('currentRevision', '')}..."
+
+
 def not_done(item: Item, state: Progress, seconds: float, pods: Sequence[str]) -> KubernetesError:
     """The rollout has failed, or is not done after `seconds`. `pods`: lines about those that are not ready."""
     meta = item["metadata"]

@@ -15,8 +15,10 @@ from sloth.kube.resource import Resource
 from sloth.kube.wire import Object
 from sloth.model.words import pluralize
 
-Until: TypeAlias = str | Callable[[Object], bool]
-"""`""`: ready (kstatus); `Ready`, `Ready=False`: that condition; `delete`: gone; what kubectl's `--for` takes; or a function."""
+Until: TypeAlias = str | Sequence[str] | Callable[[Object], bool]
+"""`""`: ready (kstatus); `Ready`, `Ready=False`: that condition; `delete`: gone; what kubectl's `--for` takes;
+a list, of which one is enough; or a function.
+"""
 READY, DELETE, CREATE = "ready", "delete", "create"
 _HINT = "--for=delete, --for=create, --for=condition=Ready, --for=jsonpath='{.status.phase}'=Running"
 
@@ -90,6 +92,9 @@ def holds(until: Until) -> Callable[[Object], bool]:
     """What says of an object whether it is so. Raises UsageError."""
     if callable(until):
         return until
+    if not isinstance(until, str):
+        checks = [holds(each) for each in until]
+        return lambda item: any(check(item) for check in checks)
     if until.partition("=")[0].lower() in ("condition", "jsonpath", "create"):
         return wanted(until).holds
     return lambda item: condition_is(item, until)
@@ -107,6 +112,11 @@ def condition_is(item: Object, wanted: str) -> bool:
     return str(found.get("status", "")).lower() == (value or "True").lower()
 
 
+def has_failed(item: Object | None) -> bool:
+    """Whether it is a Job that has failed: that is final, so it meets no other condition later."""
+    return item is not None and (item.get("apiVersion"), item.get("kind")) == ("batch/v1", "Job") and condition_is(item, "Failed")
+
+
 def not_met(left: Sequence[tuple[tuple[Resource, str, str], Object | None]], until: Until, seconds: float) -> KubernetesError:
     """These objects did not meet the condition within `seconds`."""
     lines = []
@@ -114,10 +124,11 @@ def not_met(left: Sequence[tuple[tuple[Resource, str, str], Object | None]], unt
         where = "/".join(part for part in (place, name) if part)
         lines.append(f"{resource.kind} {where}: {'not found' if item is None else _said(item)}")
     first, place, name = left[0][0]
-    what = f"`{until}`" if isinstance(until, str) else "the condition"
+    what = f"`{until}`" if not callable(until) else "the condition"
+    why = "a Job has failed" if any(has_failed(item) for _, item in left) else f"timed out after {seconds:g} s"
     return KubernetesError(
         "kube/not-so",
-        f"timed out after {seconds:g} s: {what} is not true for {pluralize(len(left), 'object')}",
+        f"{why}: {what} is not true for {pluralize(len(left), 'object')}",
         detail="\n".join(lines),
         hint=f"sloth kube describe {first.plural} {name}{f' --namespace {place}' if place else ''}",
     )

@@ -200,12 +200,12 @@ def test_what_was_created_first_and_applied_later_is_followed_too(client, space,
     )
     assert kubectl("apply", "--validate=false", "-f", "-", stdin=json.dumps(item)).returncode == 0
     assert kubectl("patch", "cm", "app", "--type=merge", "-p", '{"data": {"edited": "by hand"}}').returncode == 0
-    code, out, stderr = run("apply", "-f", "-", stdin=json.dumps(config("app", keep="1", changed="new")))
+    code, _, stderr = run("apply", "-f", "-", stdin=json.dumps(config("app", keep="1", changed="new")))
     assert code == 0, stderr
     # Not in kubectl's manifest, or changed since: that is for a person to say.
     assert client.get("cm", "app", space)["data"] == {"keep": "1", "changed": "new", "edited": "by hand", "more": "3"}
-    assert "    data.more: 3 stays, set by kubectl-create" in out
-    assert "    data.edited: by hand stays" in out
+    assert "    data.more: 3 stays, set by kubectl-create" in stderr
+    assert "    data.edited: by hand stays" in stderr
 
 
 def test_a_container_that_was_created_first_goes_with_its_defaults():

@@ -50,7 +50,7 @@ def test_a_rollback_brings_objects_values_and_secrets_back_and_takes_the_newer_o
     write(config("a", n="1"), config("gone", n="1"), SECRET)
     write(config("a", n="2"), config("new"), {**SECRET, "data": {"password": "YW5vdGhlcg=="}})
     code, out, _ = run("rollback", "app", "--dry-run")
-    assert f"- configmap {space}/new" in out
+    assert "configmap/new pruned (server dry run)" in out
     assert client.get("cm", "a", space)["data"] == {"n": "2"}
     assert run("rollback", "app")[0] == 2  # it would delete, and nobody can be asked
     code, out, err = run("rollback", "app", "--yes")

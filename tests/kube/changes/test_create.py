@@ -108,7 +108,7 @@ def test_secrets_can_stay_out_of_the_process_list(run, client, space):
         ("", "kube/target"),
         ("nothing x", "usage/command-line"),
         ("deployment web", "missing: --image"),
-        ("deployment web --image=a --image=b -- x", "single --image"),
+        ("deployment web --image=a --image=b -- x", "only one with a command"),
         ("configmap a --from-literal=x", "not KEY=VALUE"),
         ("configmap a --from-literal=a=1 --from-literal=a=2", "given twice"),
         ("configmap a --from-literal=..a=1", "not a valid key"),
@@ -125,7 +125,7 @@ def test_secrets_can_stay_out_of_the_process_list(run, client, space):
         ("ingress a --rule=web", "not HOST/PATH=SERVICE:PORT"),
         ("ingress a", "--default-backend"),
         ("job a", "either --image or --from"),
-        ("quota a --hard=cpu", "not like cpu=4"),
+        ("quota a --hard=cpu", "not KEY=VALUE"),
     ],
 )
 def test_wrong_words_change_nothing(run, files, line, said):

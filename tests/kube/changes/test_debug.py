@@ -82,9 +82,9 @@ def test_a_node(run, kubectl, client, space):
     ("line", "code", "said"),
     [
         ("ours", 2, "--image is missing"),
-        ("ours --image=x -t", 2, "-t without -i"),
+        ("ours --image=x -t", 2, "-t needs -i"),
         ("ours --image=x --same-node", 2, "--copy-to"),
-        ("deploy/web --image=x", 2, "name a pod or a node"),
+        ("namespace/default --image=x", 2, "name a pod or a node"),
         ("node/none-there --image=x", 15, "kube/not-found"),
         ("none --image=x --copy-to=y", 15, "kube/not-found"),
     ],

@@ -72,7 +72,7 @@ def test_replace(run, client, space):
     assert run("replace", "-f", "-", stdin=text)[:2] == (0, "configmap/a replaced\n")
     found = client.get("cm", "a", space)
     assert (found["data"], found["metadata"]["uid"]) == ({"x": "1"}, uid)
-    assert run("replace", "--force", "-f", "-", stdin=text)[:2] == (0, "configmap/a replaced\n")
+    assert run("replace", "--force", "-f", "-", "-o", "name", stdin=text)[:2] == (0, "configmap/a\n")
     assert client.get("cm", "a", space)["metadata"]["uid"] != uid
     assert run("replace")[0] == 2
 

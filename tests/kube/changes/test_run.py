@@ -48,7 +48,6 @@ def test_the_object_is_the_same(run, kubectl, there, line):
     code, out, err = run(*words)
     assert code == 0, err
     ours, other = solid(json.loads(out)), solid(json.loads(theirs.stdout))
-    other["spec"].pop("dnsPolicy", None)  # the server's default
     other["metadata"].pop("namespace", None)
     assert ours == other
 
@@ -69,10 +68,10 @@ def test_a_service_of_a_workload(run, there, client, space):
     [
         ("run web", "missing: --image"),
         ("run web --image=x --rm", "--rm needs"),
-        ("run web --image=x -it --dry-run=client", "--dry-run does not go"),
+        ("run web --image=x -it --dry-run=client", "do not go with --attach"),
         ("run web --image=x --expose", "--expose needs --port"),
-        ("run web --image=x --overrides={", "not JSON"),
-        ("expose deploy/web --port=http", "use --port NUMBER"),
+        ("run web --image=x --overrides={", "neither JSON nor YAML"),
+        ("expose deploy/web --port=http", "not a port number"),
         ("expose cm/a --port=80", "kube/target"),
         ("expose", "kube/target"),
     ],

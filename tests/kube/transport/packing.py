@@ -2,40 +2,19 @@
 
 from __future__ import annotations
 
-from functools import cache
-
-from google.protobuf.descriptor_pool import DescriptorPool
-from google.protobuf.message_factory import GetMessageClass
-
-from sloth.testing.kube_protobuf.decoding import MAGIC
-from sloth.testing.kube_protobuf.descriptions import RUNTIME, descriptions
-
-POOL = DescriptorPool()
-
-
-@cache
-def _add(file):
-    _, needed, text = descriptions()._files[file]
-    for each in needed:
-        _add(each)
-    POOL.AddSerializedFile(text)
-
-
-def library_type(name):
-    """The library's class for the message of that whole name."""
-    for file in descriptions()._files:
-        _add(file)
-    return GetMessageClass(POOL.FindMessageTypeByName(name))
+from sloth.kube.protobuf.decoding import MAGIC
+from sloth.kube.protobuf.descriptions import RUNTIME, descriptions
+from sloth.kube.protobuf.library import message_class
 
 
 def message(api_version, kind, **fields):
     """A message of that kind."""
-    return library_type(descriptions().kind(api_version, kind).full_name)(**fields)
+    return message_class(descriptions().kind(api_version, kind).full_name)(**fields)
 
 
 def packed(api_version, kind, found):
     """In its envelope."""
-    envelope = library_type(f"{RUNTIME}.Unknown")()
+    envelope = message_class(f"{RUNTIME}.Unknown")()
     envelope.typeMeta.apiVersion, envelope.typeMeta.kind = api_version, kind
     envelope.raw = found if isinstance(found, bytes) else found.SerializeToString()
     return MAGIC + envelope.SerializeToString()

@@ -1,4 +1,4 @@
-"""Protobuf, in which kubectl sends objects to the fake API server: what bytes become."""
+"""What the bytes of Kubernetes' protobuf encoding become."""
 
 import gzip
 import hashlib
@@ -11,13 +11,16 @@ from google.protobuf.descriptor import FieldDescriptor
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from sloth.kube import Client
 from sloth.kube.builtin import BUILTIN
-from sloth.testing.kube_protobuf import descriptions as described
-from sloth.testing.kube_protobuf import values
-from sloth.testing.kube_protobuf.decoding import NotUnderstoodError, decode
-from sloth.testing.kube_protobuf.descriptions import META, descriptions
-from sloth.testing.kube_protobuf.messages import Message
-from tests.kube.transport.packing import NEWER, config_map, library_type, message, packed
+from sloth.kube.protobuf import descriptions as described
+from sloth.kube.protobuf import values
+from sloth.kube.protobuf.decoding import NotUnderstoodError, decode
+from sloth.kube.protobuf.descriptions import META, descriptions
+from sloth.kube.protobuf.messages import Message
+from sloth.kube.protobuf.negotiation import PROTOBUF, Frames
+from sloth.testing.kube import Fault
+from tests.kube.transport.packing import NEWER, config_map, message, message_class, packed
 
 TEXT = st.text(st.characters(exclude_categories=["Cs"]), max_size=8)
 SCALARS = {
@@ -37,7 +40,7 @@ KINDS = [("v1", "Pod"), ("v1", "Node"), ("apps/v1", "StatefulSet"), ("batch/v1",
 
 def read_back(name):
     """Makes messages of that type: written by the library, read by sloth."""
-    return lambda **fields: Message(descriptions().message(name), library_type(name)(**fields).SerializeToString())
+    return lambda **fields: Message(descriptions().message(name), message_class(name)(**fields).SerializeToString())
 
 
 def fill(draw, found, depth):
@@ -158,7 +161,7 @@ def test_an_object_within_an_object_in_either_form():
 
 
 def test_the_file_is_the_one_that_is_recorded():
-    data = (resources.files("sloth.testing.kube_protobuf") / "kinds.gz").read_bytes()
+    data = (resources.files("sloth.kube.protobuf") / "kinds.gz").read_bytes()
     assert hashlib.sha256(data).hexdigest() == described.DIGEST
     packed_ = msgspec.msgpack.decode(gzip.decompress(data), strict=False)
     assert packed_["version"] == described.VERSION
@@ -197,7 +200,26 @@ def test_every_type_is_described_as_the_library_does():
     for package in descriptions()._names:
         descriptions().message(f"{package}.Any")
     for name, ours in descriptions()._types.items():
-        theirs = library_type(name).DESCRIPTOR
+        theirs = message_class(name).DESCRIPTOR
         assert ours.map_entry == theirs.GetOptions().map_entry
         assert [*map(about, ours.fields.values())] == [*map(about, theirs.fields)]
         assert all((field.type in SCALARS or field.message_type) and not field.is_packed for field in theirs.fields)
+
+
+def test_object_with_unknown_fields_is_read_again_as_json(fake):
+    with Client(fake.connection, protobuf=True) as client:
+        client.create({"metadata": {"name": "a"}, "data": {"from": "json"}}, kind="configmaps")
+        fake.faults.append(Fault(status=200, headers={"Content-Type": PROTOBUF}, body=config_map("a", more=NEWER)))
+        assert client.get("configmaps", "a")["data"] == {"from": "json"}
+    assert not fake.faults
+
+
+def test_frames_are_joined_and_end_at_unknown_fields():
+    def frame(item):
+        data = message_class(f"{META}.WatchEvent")(type="ADDED", object={"raw": item}).SerializeToString()
+        return len(data).to_bytes(4) + data
+
+    stream, frames = frame(config_map("a")) + frame(config_map("b", more=NEWER)) + frame(config_map("c")), Frames()
+    lines = b"".join(frames.feed(stream[at : at + 3]) for at in range(0, len(stream), 3)).splitlines()
+    assert [msgspec.json.decode(line)["object"]["metadata"]["name"] for line in lines] == ["a"]
+    assert not frames.understood

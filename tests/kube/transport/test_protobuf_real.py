@@ -2,17 +2,19 @@
 
 import asyncio
 import base64
-import json
 from contextlib import suppress
+from itertools import islice
 from pathlib import Path
 
 import pytest
 import yaml
 
 from sloth.kube import ApiError, AsyncClient, Client
-from sloth.kube.wire import Request
-from sloth.testing.kube_protobuf.decoding import decode
-from sloth.testing.kube_protobuf.descriptions import descriptions
+from sloth.kube.protobuf import decoding
+from sloth.kube.protobuf.descriptions import descriptions
+from sloth.kube.protobuf.messages import Message
+from sloth.kube.protobuf.negotiation import PROTOBUF, Frames
+from tests.kube.changes.pem import signing_request
 from tests.kube.conftest import QUICK
 
 HERE = Path(__file__).parent
@@ -22,20 +24,8 @@ UNSTORED = {"componentstatuses"}
 
 @pytest.fixture(scope="module")
 def plain(real_server):
-    with Client(real_server.connection, policy=QUICK) as made:
+    with Client(real_server.connection, policy=QUICK, on_warning=None) as made:
         yield made
-
-
-def signing_request():
-    """As a CertificateSigningRequest wants it."""
-    from cryptography import x509
-    from cryptography.hazmat.primitives import hashes, serialization
-    from cryptography.hazmat.primitives.asymmetric import ec
-
-    key = ec.generate_private_key(ec.SECP256R1())
-    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "x")])
-    made = x509.CertificateSigningRequestBuilder().subject_name(name).sign(key, hashes.SHA256())
-    return base64.b64encode(made.public_bytes(serialization.Encoding.PEM)).decode()
 
 
 def documents(name, **words):
@@ -51,7 +41,7 @@ def corpus(plain):
     """All of them, made. What is protected from deletion is let go in the end."""
     plain.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "rich"}})
     wanted = [("rich", each) for each in documents("objects-in-a-namespace")]
-    wanted += [(None, each) for each in documents("objects-of-the-cluster", REQUEST=signing_request())]
+    wanted += [(None, each) for each in documents("objects-of-the-cluster", REQUEST=base64.b64encode(signing_request()).decode())]
     made = []
     try:
         for space, each in wanted:
@@ -69,26 +59,61 @@ def corpus(plain):
                 plain.patch(kind, name, {"metadata": {"finalizers": None}}, space)
 
 
-def both(client, resource):
-    """Every object of a kind, from JSON and from protobuf."""
-    forms = ("application/json", "application/vnd.kubernetes.protobuf")
-    plain, packed = (client.send(Request("GET", resource.path(), headers={"Accept": form})) for form in forms)
-    assert packed.headers["content-type"] == forms[1], resource
-    return json.loads(plain.body)["items"], decode(packed.body)["items"]
+@pytest.fixture(params=["library", "own reader"])
+def packed(request, real_server, monkeypatch):
+    """A client with `protobuf=True`; `packed.types` are the content types that the server has answered with."""
+    if request.param == "own reader":
+        monkeypatch.setattr(decoding, "_parser", lambda: Message)
+    with Client(real_server.connection, policy=QUICK, protobuf=True, on_warning=None) as client:
+        send, client.types = client.transport.answer, []
+
+        def answer(*words):
+            found = send(*words)
+            client.types.append(found.headers.get("content-type"))
+            return found
+
+        monkeypatch.setattr(client.transport, "answer", answer)
+        yield client
 
 
-def test_every_kind_in_both_forms(plain, corpus):
+def test_every_kind_is_the_same_in_both_encodings(plain, packed, corpus):
     kinds = 0
     for resource in plain.resources():
         if "list" not in resource.verbs or resource.plural in UNSTORED or resource.api_version not in descriptions().groups:
             continue
-        before, after = both(plain, resource)
-        if after != before:  # the server's own leases
-            before, after = both(plain, resource)
+        for _ in range(2):  # the server renews its own leases
+            before, after = plain.list(resource, "*"), packed.list(resource, "*")
+            if after == before:
+                break
         assert after == before, resource
         assert before, f"nothing of {resource.full_name} was compared"
         kinds += 1
     assert kinds >= 55
+    assert set(packed.types) == {PROTOBUF}
+
+
+def test_errors_and_single_objects_are_the_same(plain, packed):
+    assert packed.get("namespaces", "default") == plain.get("namespaces", "default")
+    with pytest.raises(ApiError) as refused:
+        packed.get("namespaces", "none")
+    assert (refused.value.reason, refused.value.detail) == ("NotFound", 'namespaces "none" not found')
+    assert packed.types == [PROTOBUF, PROTOBUF]
+
+
+def test_watch_events_are_the_same(plain, packed, monkeypatch, request):
+    name, begin = f"watched-{len(request.node.name)}", plain.page("configmaps").version
+    plain.create({"metadata": {"name": name}, "data": {"a": "1"}}, kind="configmaps")
+    plain.patch("configmaps", name, {"data": {"a": "2"}})
+    plain.delete("configmaps", name)
+    feed, pieces = Frames.feed, []
+    monkeypatch.setattr(Frames, "feed", lambda frames, data: pieces.append(data) or feed(frames, data))
+    events = [
+        list(islice(client.watch("cm", fields={"metadata.name": name}, version=begin, seconds=30), 3))
+        for client in (plain, packed)
+    ]
+    assert [event.type for event in events[0]] == ["ADDED", "MODIFIED", "DELETED"]
+    assert events[1] == events[0]
+    assert b"k8s\x00" in b"".join(pieces)
 
 
 def test_the_async_client_speaks_http2_with_the_real_server(real_server, caplog):

@@ -70,8 +70,8 @@ def test_the_wait_ends_when_the_object_is_gone_and_says_what_holds_it_before(cli
 def test_the_command_line(run, client, space, tmp_path):
     for name in ("a", "b", "c"):
         client.create({**config(name), "metadata": {"name": name, "labels": {"odd": str(name == "b")}}}, space)
-    assert run("delete", "cm", "a", "--wait", "30")[:2] == (0, f"configmap {space}/a deleted\n")
-    assert run("delete", "cm/b", "--dry-run")[1] == f"configmap {space}/b would be deleted (dry run)\n"
+    assert run("delete", "cm", "a", "--wait", "30")[:2] == (0, f'configmap "a" deleted from {space} namespace\n')
+    assert run("delete", "cm/b", "--dry-run")[1] == f'configmap "b" deleted from {space} namespace (server dry run)\n'
     code, _, err = run("delete", "cm", "-l", "odd=True")
     assert (code, "usage/no-terminal" in err, f"configmap {space}/b" in err) == (2, True, True)
     assert names(client, space) == {"b", "c"}
@@ -82,8 +82,7 @@ def test_the_command_line(run, client, space, tmp_path):
     assert names(client, space) == set()
     assert run("delete", "-f", "c.yaml")[0] == 15
     assert run("delete", "-f", "-", "--ignore-not-found", stdin=yaml.safe_dump(config("c")))[0] == 0
-    code, out, err = run("delete", "cm", "-l", "no=thing")
-    assert (code, out, "nothing found" in err) == (0, "", True)
+    assert run("delete", "cm", "-l", "no=thing")[:2] == (0, "No resources found\n")
 
 
 @pytest.mark.parametrize(

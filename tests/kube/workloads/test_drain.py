@@ -286,12 +286,12 @@ def test_kubectl_drains_the_same_pods(real_client, real_space, real_run, control
     assert code == 15 and f"bare-{NODE}" in err and f"empty-{NODE}" in err and f"mine-{NODE}" not in err
     kubectl("drain", other, "--ignore-daemonsets", "--force", "--delete-emptydir-data", "--timeout=60s")
     code, out, err = real_run("drain", NODE, "--force", "--delete-emptydir-data", "--timeout", "60")
-    assert (code, "is drained" in out) == (0, True), err
+    assert (code, " drained" in out) == (0, True), err
     for name in (NODE, other):
         left[name] = [each["metadata"]["labels"] for each in real_client.list("pods", real_space, fields=f"spec.nodeName={name}")]
         left[name] = [each.get("app") for each in left[name]]
     assert left[NODE] == left[other] == ["agent", "static"]
-    assert real_run("uncordon", NODE, other)[1].splitlines() == [f"{NODE} is uncordoned", f"{other} is uncordoned"]
+    assert real_run("uncordon", NODE, other)[1].splitlines() == [f"node/{NODE} uncordoned", f"node/{other} uncordoned"]
     real_client.delete("nodes", other)
 
 
@@ -327,10 +327,10 @@ def test_evicted_pods_come_back_elsewhere_and_their_budget_is_kept(real_client, 
 
 def test_the_command_line_takes_nodes_by_their_labels(run, client, place):
     client.patch("nodes", place, {"metadata": {"labels": {"of": place}}})
-    assert run("cordon", "-l", f"of={place}")[:2] == (0, f"{place} is cordoned\n")
-    assert run("uncordon", f"node/{place}")[:2] == (0, f"{place} is uncordoned\n")
+    assert run("cordon", "-l", f"of={place}")[:2] == (0, f"node/{place} cordoned\n")
+    assert run("uncordon", f"node/{place}")[:2] == (0, f"node/{place} uncordoned\n")
     code, out, _ = run("drain", "-l", f"of={place}", "--ignore-daemonsets", "--timeout", "1m", "--dry-run", "--force")
-    assert (code, f"{place} would be drained" in out) == (0, True)
+    assert (code, f"node/{place} drained (server dry run)" in out) == (0, True)
     code, _, err = run("cordon", "-l", "of=nobody")
     assert (code, "kube/nothing-there" in err) == (15, True)
     assert run("cordon")[0] == run("cordon", place, "-l", "a=b")[0] == run("drain", place, "--timeout", "soon")[0] == 2

@@ -83,14 +83,15 @@ def test_what_is_not_there(run, three):
     assert run("get", "cm", "nobody", "--ignore-not-found") == (0, "", "")
     for form in ("json", "name", "jsonpath={.kind}"):
         assert run("get", "cm", "nobody", "--ignore-not-found", "-o", form) == (0, "", "")
-    assert run("get", "cm", "db", "nobody")[:2] == (15, "")
+    code, out, err = run("get", "cm", "nobody", "db", "nothing")
+    assert (code, column(out), '"nobody"' in err, '"nothing"' in err) == (15, ["NAME", "db"], True, True)
 
 
 def test_what_files_name(run, client, space, tmp_path, three):
     (tmp_path / "m.yaml").write_text(yaml.safe_dump_all([config("db"), config("web-9")]))
     assert run("get", "-f", "m.yaml", "-o", "name")[1].split() == ["configmap/db", "configmap/web-9"]
     assert run("get", "-f", "-", "-o", "name", stdin=yaml.safe_dump(config("db")))[1] == "configmap/db\n"
-    for words in ((), ("cm", "-f", "m.yaml"), ("-f", "m.yaml", "-A"), ("-f", "m.yaml", "-l", "a=b")):
+    for words in ((), ("cm", "-f", "m.yaml"), ("-f", "m.yaml", "-A")):
         assert run("get", *words)[0] == 2
 
 

@@ -57,20 +57,20 @@ def test_what_comes_of_each_is_under_its_name(two):
         client.create(deployment("web"))
     assert run("scale", "deploy/web", "--replicas", "5", *BOTH)[:2] == (
         0,
-        "==> a <==\ndeployment/web has 5 replicas now\n\n==> b <==\ndeployment/web has 5 replicas now\n",
+        "==> a <==\ndeployment.apps/web scaled\n\n==> b <==\ndeployment.apps/web scaled\n",
     )
     assert [client.get("deploy", "web")["spec"]["replicas"] for client in (one, other)] == [5, 5]
     code, out, _ = run("describe", "deploy/web", *BOTH)
     assert (code, out.count("==> "), out.count("Name:")) == (0, 2, 2) or (code, out.count("==> ")) == (0, 2)
     code, out, _ = run("rollout", "restart", "deploy/web", *BOTH)
-    assert (code, out.count("deployment/web restarts")) == (0, 2)
+    assert (code, out.count("deployment.apps/web restarted")) == (0, 2)
 
 
 def test_one_that_fails_does_not_hide_the_others(two):
     run, one, _ = two
     one.create(deployment("web"))
     code, out, err = run("scale", "deploy/web", "--replicas", "3", *BOTH)
-    assert (code, out) == (15, "==> a <==\ndeployment/web has 3 replicas now\n")
+    assert (code, out) == (15, "==> a <==\ndeployment.apps/web scaled\n")
     assert "b: " in err and "kube/not-found" in err and "a: " not in err
     code, out, err = run("scale", "deploy/none", "--replicas", "3", *BOTH)
     assert (code, out, err.count("kube/not-found")) == (15, "", 2)
@@ -79,7 +79,7 @@ def test_one_that_fails_does_not_hide_the_others(two):
 def test_standard_input_is_for_all(two):
     run, one, other = two
     code, out, _ = run("apply", "-f", "-", *BOTH, stdin=yaml_text(config("c", n="1")))
-    assert (code, out.count("1 to create")) == (0, 2)
+    assert (code, out.count("configmap/c created")) == (0, 2)
     assert [client.get("cm", "c")["data"] for client in (one, other)] == [{"n": "1"}, {"n": "1"}]
     other.patch("cm", "c", {"data": {"n": "2"}})
     code, out, _ = run("diff", "-f", "-", *BOTH, "--force-conflicts", stdin=yaml_text(config("c", n="1")))
@@ -233,17 +233,17 @@ def test_two_namespaces_of_a_server_as_two_clusters(run, client, space, tmp_path
     text = yaml_text(config("c", phase="up"), deployment("web", replicas=1))
     several = ("--clusters", "here,there")
     code, out, _ = run("apply", "-f", "-", "--set", "shop", *several, stdin=text)
-    assert (code, out.count("2 to create")) == (0, 2)
+    assert (code, out.count(" created")) == (0, 4)
     assert [client.get("cm", "c", each)["data"] for each in (space, other)] == [{"phase": "up"}] * 2
     assert run("diff", "-f", "-", *several, stdin=text)[1].count("nothing to apply") in (0, 2)
-    assert run("scale", "deploy/web", "--replicas", "2", *several)[1].count("has 2 replicas now") == 2
+    assert run("scale", "deploy/web", "--replicas", "2", *several)[1].count("web scaled") == 2
     code, out, _ = run("wait", "cm/c", "--for=jsonpath={.data.phase}=up", "--timeout", "0", *several)
-    assert (code, out.count("has {.data.phase}=up")) == (0, 2)
+    assert (code, out.count("condition met")) == (0, 2)
     lines = [line.split() for line in run("history", "shop", *several)[1].splitlines()]
     assert (lines[0][:2], [line[0] for line in lines[1:]]) == (["CLUSTER", "APPLY"], ["here", "there"])
     client.delete("cm", "c", other)
     code, out, err = run("delete", "cm/c", *several)
-    assert (code, out, "there: " in err) == (15, f"==> here <==\nconfigmap {space}/c deleted\n", True)
+    assert (code, out, "there: " in err) == (15, f'==> here <==\nconfigmap "c" deleted from {space} namespace\n', True)
 
 
 def test_changes_of_several_clusters(two, monkeypatch):

@@ -50,7 +50,7 @@ def test_status_history_and_undo_with_real_controllers(real_client, real_space, 
     assert real_run("rollout", "undo", f"{kind}/web", "--wait", "60")[0] == 0
     assert image(real_client, kind, real_space) == "app:1"
     eventually(lambda: [each[0] for each in revisions(real_client, kind, real_space)] == [2, 3])
-    assert real_run("rollout", "undo", f"{kind}/web", "--to-revision", "3")[1].endswith("nothing to do\n")
+    assert real_run("rollout", "undo", f"{kind}/web", "--to-revision", "3")[1].endswith("matches revision 3)\n")
     assert "skipped rollback" in kubectl("rollout", "undo", f"{kind}/web", "--to-revision=3")
     kubectl("rollout", "undo", f"{kind}/web")
     assert image(real_client, kind, real_space) == "app:2"
@@ -102,7 +102,7 @@ def test_a_restart_replaces_every_pod(real_client, real_space, real_run, kind):
 def test_a_paused_deployment_waits(real_client, real_space, real_run, kubectl):
     real_client.create(deployment("web"), real_space)
     done(real_client, "deployment", real_space)
-    assert real_run("rollout", "pause", "deploy/web")[1] == "deployment/web is paused\n"
+    assert real_run("rollout", "pause", "deploy/web")[1] == "deployment.apps/web paused\n"
     assert "already paused" in real_run("rollout", "pause", "deploy/web")[1]
     assert "already paused" in kubectl("rollout", "pause", "deploy/web", check=False)[2]
     for words in (("undo",), ("restart",)):

@@ -52,7 +52,7 @@ def test_what_cannot_be_scaled(client, space):
 
 def test_the_command_line(run, client, space):
     client.create(deployment("web", 1), space)
-    assert run("scale", "deploy/web", "--replicas", "4")[:2] == (0, "deployment/web has 4 replicas now\n")
+    assert run("scale", "deploy/web", "--replicas", "4")[:2] == (0, "deployment.apps/web scaled\n")
     assert run("scale", "deploy", "web", "--replicas", "5", "--current-replicas", "1")[0] == 15
     assert run("scale", "deploy", "web", "--replicas", "5", "--current-replicas", "4")[0] == 0
     assert replicas(client, "deploy", "web", space) == 5
@@ -67,9 +67,9 @@ def test_those_that_a_selector_takes(run, client, space):
         client.create(item, space)
     assert run("scale", "deploy", "-l", "odd=True", "--replicas", "0")[0] == 0
     assert [replicas(client, "deploy", name, space) for name in "abc"] == [0, 1, 0]
-    assert run("rollout", "pause", "deploy", "-l", "odd=False")[1] == "deployment/b is paused\n"
+    assert run("rollout", "pause", "deploy", "-l", "odd=False")[1] == "deployment.apps/b paused\n"
     assert run("rollout", "pause", "deploy", "b", "-l", "odd=False")[0] == 2
-    assert run("scale", "deploy", "-l", "odd=maybe", "--replicas", "0")[1:] == ("", "nothing found\n")
+    assert run("scale", "deploy", "-l", "odd=maybe", "--replicas", "0")[:2] == (15, "")
 
 
 @pytest.mark.kube

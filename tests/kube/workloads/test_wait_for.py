@@ -28,7 +28,7 @@ def test_a_condition(run, client, space):
     status(client, space, "web", conditions=[condition("Odd", "True"), condition("Even", "False", reason="Why")])
     status(client, space, "db", conditions=[condition("Odd", "True")])
     code, out, _ = run("wait", "pod/web", "pod/db", "--for=condition=Odd", "--timeout", "0")
-    assert (code, out.splitlines()) == (0, ["pod/web has condition Odd=True", "pod/db has condition Odd=True"])
+    assert (code, out.splitlines()) == (0, ["pod/web condition met", "pod/db condition met"])
     assert run("wait", "pods", "web", "--for", "condition=even=false", "--timeout=0")[0] == 0
     code, out, err = run("wait", "pods", "--all", "--for=condition=Even=False", "--timeout", "0s")
     assert (code, out, "kube/not-so" in err, "Pod" in err and "db" in err) == (15, "", True, True)
@@ -66,7 +66,7 @@ def test_gone(run, client, space):
     code, _, err = run("wait", "cm/a", "cm/never", "--for=delete", "--timeout=0")
     assert (code, "kube/still-there" in err) == (15, True)
     client.delete("cm", "a", space)
-    assert run("wait", "cm/a", "--for=delete", "--timeout=0")[:2] == (0, "configmap/a is gone\n")
+    assert run("wait", "cm/a", "--for=delete", "--timeout=0")[:2] == (0, "configmap/a condition met\n")
     code, out, err = run("wait", "cm", "-l", "no=body", "--for=delete", "--timeout=0")
     assert (code, out, "nothing found" in err) == (0, "", True)
 
@@ -84,7 +84,7 @@ def test_there(run, client, space):
     assert (code, "not found" in err) == (15, True)
     later = threading.Timer(0.3, client.create, args=(config("a"), space))
     later.start()
-    assert run("wait", "cm/a", "--for=create", "--timeout=60")[:2] == (0, "configmap/a is there\n")
+    assert run("wait", "cm/a", "--for=create", "--timeout=60")[:2] == (0, "configmap/a condition met\n")
     later.join()
 
 
@@ -94,7 +94,7 @@ def test_a_selector_that_finds_something_later(run, client, space):
     assert (code, "kube/nothing-there" in err) == (15, True)
     later = threading.Timer(0.3, client.create, args=(item, space))
     later.start()
-    assert run("wait", "cm", "-l", "app=late", "--for=create", "--timeout=60")[:2] == (0, "configmap/a is there\n")
+    assert run("wait", "cm", "-l", "app=late", "--for=create", "--timeout=60")[:2] == (0, "configmap/a condition met\n")
     later.join()
     assert run("wait", "cm", "-l", "app=never", "--for=jsonpath={.data}", "--timeout=0")[0] == 15
 
@@ -103,7 +103,7 @@ def test_what_files_name(run, client, space, tmp_path):
     client.create(config("a"), space)
     (tmp_path / "m.yaml").write_text(yaml.safe_dump(config("a")))
     assert run("wait", "-f", "m.yaml", "--for=create", "--timeout=0")[0] == 0
-    assert run("wait", "-f", "m.yaml", "--timeout=0")[1] == "configmap/a is ready\n"
+    assert run("wait", "-f", "m.yaml", "--timeout=0")[1] == "configmap/a condition met\n"
 
 
 @pytest.mark.parametrize(

@@ -101,7 +101,7 @@ def _body(pieces: Iterator[tuple[bool, str]]) -> tuple[list[Any], str]:
     """All up to `end` or `else`, and which of them it was."""
     found: list[Any] = []
     for action, text in pieces:
-        word, _, rest = text.partition(" ")
+        word, rest = _keyword(text)
         if not action:
             found += [text] if text else []
         elif word in ("end", "else"):
@@ -117,11 +117,17 @@ def _body(pieces: Iterator[tuple[bool, str]]) -> tuple[list[Any], str]:
     return found, ""
 
 
+def _keyword(text: str) -> tuple[str, str]:
+    """The first word of an action, and the rest. No blank is needed between them: `range.items`, `if(eq .a 1)`."""
+    word = re.split(r"\W", text, maxsplit=1)[0]
+    return word, text.removeprefix(word).strip()
+
+
 def _block(word: str, text: str, pieces: Iterator[tuple[bool, str]]) -> Block:
     block = Block(word, _Tokens(text).pipeline())
     block.body, end = _body(pieces)
     if end.startswith("else"):
-        following, _, rest = end.removeprefix("else").strip().partition(" ")
+        following, rest = _keyword(end.removeprefix("else").strip())
         if following in ("if", "with"):
             block.other = [_block(following, rest, pieces)]
             return block

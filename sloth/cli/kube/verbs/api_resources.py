@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Literal
 
 from sloth.cli.kube.arguments import Option, verb
+from sloth.cli.kube.checks import split_commas
 from sloth.cli.kube.target import KubeTarget
 from sloth.model.options import Outcome
 
@@ -17,8 +18,8 @@ Namespaced = Annotated[
     bool | None, Option("--namespaced/--no-namespaced", help="Only namespaced kinds; --no-namespaced for the others.")
 ]
 Group = Annotated[str | None, Option("--api-group", help='Only kinds of this API group; "" for the core group.')]
-Verbs = Annotated[str, Option("--verbs", help="Only kinds that support these verbs: list,watch.")]
-Categories = Annotated[str, Option("--categories", help="Only kinds of these categories: all.")]
+Verbs = Annotated[list[str] | None, Option("--verbs", help="Only kinds that support these verbs: list,watch.")]
+Categories = Annotated[list[str] | None, Option("--categories", help="Only kinds of these categories: all.")]
 Form = Annotated[Literal["text", "wide", "name"], Option("--output", "-o", help="Output format.")]
 Sort = Annotated[Literal["", "name", "kind"], Option("--sort-by", help="Sort by this column.")]
 NoHead = Annotated[bool, Option("--no-headers", help="Omit the header row.")]
@@ -49,19 +50,15 @@ def api_resources(
     *,
     namespaced: Namespaced = None,
     api_group: Group = None,
-    verbs: Verbs = "",
-    categories: Categories = "",
+    verbs: Verbs = None,
+    categories: Categories = None,
     output: Form = "text",
     sort: Sort = "",
     no_headers: NoHead = False,
 ) -> Outcome:
     """List the kinds that the cluster supports."""
-    only = Only(namespaced, api_group, _words(verbs), _words(categories))
+    only = Only(namespaced, api_group, frozenset(split_commas(verbs)), frozenset(split_commas(categories)))
     return list_kinds(target, only, output, sort, head=not no_headers)
-
-
-def _words(text: str) -> frozenset[str]:
-    return frozenset(word.strip() for word in text.split(",") if word.strip())
 
 
 def list_kinds(target: KubeTarget, only: Only, form: str = "text", sort: str = "", *, head: bool = True) -> Outcome:
@@ -76,6 +73,13 @@ def list_kinds(target: KubeTarget, only: Only, form: str = "text", sort: str = "
     if form == "name":
         return Outcome("KubeKinds", text="\n".join(each.full_name for each in kinds))
     return tabled("KubeKinds", _rows(kinds, wide=form == "wide"), head=head)
+
+
+@verb("api-versions", "sloth kube api-versions", many=True)
+def api_versions(target: KubeTarget) -> Outcome:
+    """List the API versions that the cluster supports."""
+    with target.client() as client:
+        return Outcome("KubeKinds", text="\n".join(sorted({each.api_version for each in client.resources()})))
 
 
 def _rows(kinds: Iterable[Resource], *, wide: bool) -> list[list[str]]:

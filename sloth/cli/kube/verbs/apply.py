@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
 from sloth.cli.kube.arguments import Argument, Option, verb
+from sloth.cli.kube.checks import refuse_if
 from sloth.cli.kube.durations import wait_until
-from sloth.cli.kube.sources import ManifestOptions
+from sloth.cli.kube.printing import Results, with_errors
+from sloth.cli.kube.sources import ManifestOptions, manifests, require_objects, with_labels
 from sloth.cli.kube.target import KubeTarget
-from sloth.errors import UsageError
+from sloth.cli.kube.writing import Writing, set_validation
+from sloth.errors import KubernetesError, ManyErrors, SlothError, UsageError, flat
 from sloth.kube.applying.proposal import Proposal
 from sloth.model.options import Outcome
 
@@ -26,10 +30,18 @@ if TYPE_CHECKING:
 PlanFile = Annotated[Path | None, Argument("PLAN", "A plan saved by `diff --out`, instead of manifests.")]
 SetName = Annotated[str, Option("--set", help="Record the objects as a set of this name, for --prune, history and rollback.")]
 Force = Annotated[bool, Option("--force-conflicts", help="Take ownership of fields that other managers own.")]
-Recreate = Annotated[bool, Option("--recreate", help="Delete and recreate objects whose change is to an immutable field.")]
-Prune = Annotated[bool, Option("--prune", help="Delete objects that are no longer in the set.")]
+Recreate = Annotated[
+    bool, Option("--recreate", "--force", help="Delete and recreate objects whose change is to an immutable field.")
+]
+Prune = Annotated[
+    bool, Option("--prune", help="Delete objects that are no longer in the set, or that --selector or --all finds beside these.")
+]
+Every = Annotated[bool, Option("--all", help="With --prune: all applied objects in the namespaces of the manifests.")]
+Allowlist = Annotated[
+    list[str] | None,
+    Option("--prune-allowlist", metavar="GROUP/VERSION/KIND", help="With --selector or --all: prune only this kind; repeatable."),
+]
 PruneGuarded = Annotated[bool, Option("--prune-guarded", help="Prune also namespaces and CRDs, with all objects in them.")]
-DryRun = Annotated[bool, Option("--dry-run", help="Show the changes after a server-side dry run; change nothing.")]
 Wait = Annotated[float, wait_until("all is ready")]
 Manager = Annotated[str, Option("--field-manager", help="Field manager for these changes. Default: sloth.")]
 TakeOver = Annotated[
@@ -41,13 +53,11 @@ TakeOver = Annotated[
     ),
 ]
 Labels = Annotated[str, Option("--selector", "-l", help="Only objects with these labels: app=web.")]
-Form = Annotated[str, Option("--output", "-o", help="Print the objects instead: name, json, yaml, jsonpath=...")]
-Validate = Annotated[str, Option("--validate", help="strict, or ignore: drop unknown fields instead of refusing them.")]
-# Always true here; accepted because scripts written for kubectl have it.
-ServerSide = Annotated[bool, Option("--server-side", hidden=True)]
+# Apply is always on the server's side; scripts written for kubectl have the option.
+ServerSide = Annotated[bool | None, Option("--server-side", hidden=True)]
 Yes = Annotated[bool, Option("--yes", "-y", help="Do not ask before objects are deleted or recreated.")]
 
-_STRICT, _LENIENT = ("strict", "true"), ("ignore", "warn", "false")
+_ACTIONS = {"create": "created", "change": "configured", "recreate": "configured", "same": "unchanged"}
 # The server shares itself out fairly (API Priority and Fairness), and says 429 when it is too much: nothing is held back here.
 UNBOUND: dict[str, Any] = {"rate": 2000.0, "burst": 4000}
 
@@ -64,14 +74,13 @@ def apply(
     recreate: Recreate = False,
     prune: Prune = False,
     prune_guarded: PruneGuarded = False,
-    manager: Manager = "",
+    every: Every = False,
+    allowlist: Allowlist = None,
     take_over: TakeOver = None,
-    validate: Validate = "strict",
-    dry_run: DryRun = False,
     wait: Wait = 0.0,
-    form: Form = "text",
     yes: Yes = False,
-    server_side: ServerSide = True,
+    server_side: ServerSide = None,
+    writing: Writing,
 ) -> Outcome:
     """Apply manifests: a dry run of all of them, then server-side apply in stages."""
     how = How(
@@ -80,16 +89,19 @@ def apply(
         recreate=recreate,
         prune=prune or prune_guarded,
         guarded=prune_guarded,
-        manager=manager,
+        every=every,
+        allowlist=tuple(allowlist or ()),
         take_over=tuple(take_over or ()),
-        strict=strictness(validate),
         labels=labels,
-        form=form,
+        server_side=server_side,
+        writing=writing,
     )
     sources = given.sources(target, set_name)
     if plan is not None:
-        return apply_plan(target, plan, sources, how, dry_run=dry_run, yes=yes, wait=wait)
-    return show(target, sources, how) if dry_run else apply_manifests(target, sources, how, yes=yes, wait=wait)
+        return apply_plan(target, plan, sources, how, wait=wait)
+    with how.client(target) as client:
+        made = how.plan(target, client, sources, at_once=writing.dry_run == "none")
+        return finish(target, client, Proposal(made, how.chosen(client.namespace), force), how, yes=yes, wait=wait)
 
 
 @dataclass(frozen=True)
@@ -101,52 +113,53 @@ class How:
     recreate: bool = False
     prune: bool = False
     guarded: bool = False
-    manager: str = ""
+    every: bool = False
+    allowlist: tuple[str, ...] = ()
     take_over: tuple[str, ...] = ()
-    strict: bool = True
     labels: str = ""
-    form: str = "text"
+    server_side: bool | None = None
+    writing: Writing = field(default_factory=Writing)
 
     def __post_init__(self) -> None:
-        if self.prune and not self.set_name:
-            raise UsageError("kube/no-set", "--prune needs --set NAME", hint="--set NAME")
-        if self.labels and self.set_name:
-            raise UsageError(
-                "kube/no-set", "--selector does not go with --set: a set is always applied whole", hint="--set NAME alone"
-            )
-        if self.form not in ("text", "name"):
-            from sloth.cli.kube.output import renderer
-
-            renderer(self.form)  # a form that is none is said before anything is asked
-
-    def manifests(self, target: KubeTarget, sources: Sources) -> list[Manifest]:
-        """Those that are meant. Raises UsageError, KubernetesError."""
-        from sloth.cli.kube.sources import manifests
-        from sloth.kube.label_selectors import selected
-
-        found = manifests(target, sources)
-        return [each for each in found if selected(each.object["metadata"].get("labels") or {}, self.labels)]
+        if self.prune and not (self.set_name or self.labels or self.every):
+            raise UsageError("kube/no-set", "--prune needs --set NAME, --selector or --all", hint="--set NAME")
+        if self.set_name and (self.labels or self.every or self.allowlist):
+            summary = "--selector, --all and --prune-allowlist do not go with --set: a set is always applied whole"
+            raise UsageError("kube/no-set", summary, hint="--set NAME alone")
+        problems = {
+            "use --all or --selector, not both": self.every and self.labels,
+            "--prune-allowlist needs --prune": self.allowlist and not self.prune,
+            "sloth always applies on the server's side: --server-side cannot be turned off": self.server_side is False,
+        }
+        refuse_if(problems, "sloth kube apply --help")
 
     def client(self, target: KubeTarget) -> Client:
         """A client that owns fields by this name. Raises SlothError."""
-        found = target.client(**UNBOUND, **({"manager": self.manager} if self.manager else {}))
-        found.api.strict = self.strict
-        return found
+        manager = self.writing.manager
+        client = target.client(**UNBOUND, **({"manager": manager} if manager else {}))
+        set_validation(client, self.writing.validate)
+        client.overrules_own_updates = True
+        return client
+
+    def plan(self, target: KubeTarget, client: Client, sources: Sources, *, at_once: bool = False) -> Plan:
+        """What applying the sources would do. Raises SlothError."""
+        from sloth.cli.kube.pruning import find_prunable
+        from sloth.kube.applying.manifests import for_apply
+
+        found = require_objects(with_labels(manifests(target, sources), self.labels), "apply")
+        found = [for_apply(replace(each, object=self.writing.annotate(target, each.object))) for each in found]
+        by_selector = self.prune and not self.set_name
+        plan = planned(client, found, self.chosen(client.namespace), self, at_once=at_once and not by_selector)
+        if not by_selector:
+            return plan
+        gone = find_prunable(client, plan, self.labels, self.allowlist, namespace=target.namespace, guarded=self.guarded)
+        return replace(plan, changes=(*plan.changes, *gone))
 
     def chosen(self, namespace: str) -> ApplySet | None:
         """The set, if one is named."""
         from sloth.kube.applying.plan import ApplySet
 
         return ApplySet(self.set_name, namespace, self.prune, self.guarded) if self.set_name else None
-
-
-def strictness(text: str) -> bool:
-    """Read the value of --validate. Raises UsageError."""
-    if text not in (*_STRICT, *_LENIENT):
-        raise UsageError(
-            "kube/which-check", f"--validate is strict or ignore, not `{text}`", hint="--validate=ignore, or leave it out"
-        )
-    return text in _STRICT
 
 
 def planned(client: Client, manifests: Sequence[Manifest], chosen: ApplySet | None, how: How, *, at_once: bool = False) -> Plan:
@@ -166,30 +179,25 @@ def planned(client: Client, manifests: Sequence[Manifest], chosen: ApplySet | No
 
 def show(target: KubeTarget, sources: Sources, how: How, out: Path | None = None) -> Outcome:
     """Show the plan, and save it if asked to. Raises SlothError."""
-    from sloth.cli.kube.plan_text import planned_objects, render
+    from sloth.cli.kube.plan_text import render
     from sloth.kube.applying.saved import Saved
 
     if out is not None and target.label:
         raise UsageError(
             "kube/which-clusters", "a saved plan is for one cluster only", hint="--cluster NAME instead of --clusters"
         )
+    if out is not None and how.prune and not how.set_name:
+        raise UsageError("kube/no-set", "a saved plan can prune only a set", hint="--set NAME")
     with how.client(target) as client:
-        chosen = how.chosen(client.namespace)
-        plan = planned(client, how.manifests(target, sources), chosen, how)
+        plan = how.plan(target, client, sources)
         text = render(plan)
         if out is not None:
+            cluster, chosen = client.connection.cluster_id(), how.chosen(client.namespace)
             saved = Saved(
-                client.connection.cluster_id(),
-                plan.changes,
-                chosen,
-                how.force,
-                how.recreate,
-                how.manager,
-                how.take_over,
-                how.strict,
+                cluster, plan.changes, chosen, how.force, how.recreate, how.writing.manager, how.take_over, client.strict
             )
             text += f"\nplan {_write(target, out, saved)[:12]} saved: sloth kube apply {out}"
-    return Outcome("KubeDiff", text=text) if how.form == "text" else planned_objects(plan, how.form)
+    return Outcome("KubeDiff", text=text)
 
 
 def _write(target: KubeTarget, out: Path, saved: Saved) -> str:
@@ -213,50 +221,78 @@ def key_seal(target: KubeTarget) -> KeySeal:
     return KeySeal(data_dir(target.options.state_dir))
 
 
-def apply_manifests(target: KubeTarget, sources: Sources, how: How, *, yes: bool, wait: float) -> Outcome:
-    """Plan, ask before deletions, and apply. Raises SlothError."""
-    with how.client(target) as client:
-        chosen = how.chosen(client.namespace)
-        plan = planned(client, how.manifests(target, sources), chosen, how, at_once=True)
-        return finish(target, client, Proposal(plan, chosen, how.force), yes=yes, wait=wait, form=how.form)
-
-
-def apply_plan(target: KubeTarget, path: Path, sources: Sources, how: How, *, dry_run: bool, yes: bool, wait: float) -> Outcome:
+def apply_plan(target: KubeTarget, path: Path, sources: Sources, how: How, *, wait: float) -> Outcome:
     """Apply a saved plan if the cluster has not changed since. Raises SlothError."""
-    from sloth.cli.kube.plan_text import render
     from sloth.kube.applying.saved import load, still
 
-    if sources.named or how != How():
+    if sources.named or how != How(server_side=how.server_side, writing=Writing(dry_run=how.writing.dry_run)):
         raise UsageError("kube/plan-options", "a saved plan takes no other options", hint=f"sloth kube apply {path}")
     if not path.is_file():
         raise UsageError("kube/no-file", f"plan {path} not found", hint=f"fill in `sloth kube diff -f FILE --out {path}`")
-    with target.client(**UNBOUND) as client:
+    with how.client(target) as client:
         saved = load(path.read_bytes(), key_seal(target), str(path), client.connection.cluster_id())
-        name = saved.chosen.name if saved.chosen else ""
-        again = How(name, force=saved.force, recreate=saved.recreate, take_over=saved.take_over)
+        namespaces = {each.entry.namespace for each in saved.changes} - {""}
+        if target.namespace and namespaces and target.namespace not in namespaces:
+            summary = f"the plan is for namespace {', '.join(sorted(namespaces))}, but --namespace is {target.namespace}"
+            raise UsageError("kube/other-namespace", summary, hint=f"sloth kube apply {path}")
+        how = replace(how, force=saved.force, recreate=saved.recreate, take_over=saved.take_over)
         client.manager, client.strict = saved.manager or client.manager, saved.strict
-        plan = planned(client, saved.manifests(), saved.chosen, again)
+        plan = planned(client, saved.manifests(), saved.chosen, how)
         still(saved, plan, str(path))
-        if dry_run:
-            return Outcome("KubeDiff", text=render(plan))
-        proposal = Proposal(plan, saved.chosen, saved.force, saved_digest=saved.digest)
         # Whoever saved the plan saw what goes; applying it is the answer to the question.
-        return finish(target, client, proposal, yes=True, wait=wait)
+        proposal = Proposal(plan, saved.chosen, saved.force, saved_digest=saved.digest)
+        return finish(target, client, proposal, how, yes=True, wait=wait)
 
 
-def finish(target: KubeTarget, client: Client, proposal: Proposal, *, yes: bool, wait: float, form: str = "text") -> Outcome:
-    """Ask before deletions, apply the plan, record it and wait. Raises SlothError."""
-    from sloth.cli.kube.plan_text import applied_objects, render
+def finish(target: KubeTarget, client: Client, proposal: Proposal, how: How, *, yes: bool, wait: float) -> Outcome:
+    """Ask before deletions, apply the plan, record it and wait. The plan goes to stderr, kubectl's lines to stdout."""
+    from sloth.cli.kube.plan_text import render
     from sloth.cli.kube.unenforced import tell_unenforced
 
-    plan = proposal.plan
+    plan, writing, results = proposal.plan, how.writing, how.writing.results(target)
     gone = [each for each in plan.changes if each.action in ("delete", "recreate")]
-    if gone and not yes:
+    if gone and not yes and writing.dry_run == "none":
         question = f"delete {len(gone)} objects{', and recreate those marked with ±' if any(x.why for x in gone) else ''}?"
         target.confirm(question, render(plan))
-    done = client.manifests.apply(proposal, seal=key_seal(target) if proposal.chosen else None)
-    tell_unenforced(target, plan)
-    if wait:
-        found = [(client.resource(each.resource), each.namespace, each.name) for each in done]
-        client.wait_many(found, seconds=wait)
-    return Outcome("KubeApply", text=render(plan)) if form == "text" else applied_objects(client, done, form)
+    elif not writing.form:
+        target.say(render(plan))
+    if writing.dry_run == "none":
+        try:
+            done = client.manifests.apply(proposal, seal=key_seal(target) if proposal.chosen else None)
+        except (SlothError, ManyErrors) as error:
+            results.errors += flat([error])
+            _note_created(client, plan, results)
+            return results.outcome()
+        tell_unenforced(target, plan)
+        if wait:
+            places = [(client.resource(each.resource), each.namespace, each.name) for each in done]
+            results.for_each([places], lambda each: client.wait_many(each, seconds=wait))
+    return _report(target, client, plan, how, results)
+
+
+def _report(target: KubeTarget, client: Client, plan: Plan, how: How, results: Results) -> Outcome:
+    """A line for each object, or the objects as they are now."""
+    writing = how.writing
+    applied = [each for each in plan.changes if each.object]
+    items = [each.result or each.object or {} for each in applied]
+    if writing.form not in ("", "name") and writing.dry_run == "none":
+        current = client.manifests.read_applied([each.entry for each in applied])
+        items = [live or item for live, item in zip(current, items, strict=True)]
+    if writing.form:
+        return with_errors(target, writing.render(items, as_list=len(items) > 1), results.errors)
+    for change, item in zip(applied, items, strict=True):
+        results.add(item, "serverside-applied" if how.server_side else _ACTIONS[change.action])
+    for entry in (each.entry for each in plan.changes if each.action == "delete"):
+        results.add_line(f"{f'{entry.kind.lower()}.{entry.group}'.rstrip('.')}/{entry.name} pruned")
+    return results.outcome()
+
+
+def _note_created(client: Client, plan: Plan, results: Results) -> None:
+    """After a refusal: name the objects that were created all the same."""
+    if not all(isinstance(error, KubernetesError) for error in results.errors):
+        return
+    entries = [each.entry for each in plan.changes if each.action == "create"]
+    with suppress(SlothError):  # the first failure is the one to report
+        for item in client.manifests.read_applied(entries):
+            if item:
+                results.add(item, "created")

@@ -5,15 +5,19 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, verb
+from sloth.cli.kube.checks import refuse_if
+from sloth.cli.kube.printing import Printing
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
+from sloth.kube.resource import Resource
 from sloth.model.options import Outcome
 
 if TYPE_CHECKING:
+    from sloth.kube import Client
     from sloth.model.secret import Secret
 
 Action = Annotated[str, Argument("VERB", "get, list, create, delete ...")]
-Kind = Annotated[str, Argument("KIND", "Kind, KIND/NAME, or a path: /metrics.")]
+Kind = Annotated[str, Argument("KIND", "Kind, KIND/SUBRESOURCE, KIND/NAME, or a path: /metrics.")]
 Name = Annotated[str, Argument("NAME", "Name of an object.")]
 Part = Annotated[str, Option("--subresource", help="Subresource: log, exec, status.")]
 Everywhere = Annotated[bool, Option("--all-namespaces", "-A", help="In all namespaces.")]
@@ -22,6 +26,8 @@ Quiet = Annotated[bool, Option("--quiet", "-q", help="Print nothing; answer by e
 NoHead = Annotated[bool, Option("--no-headers", help="Omit the header row.")]
 TokenFile = Annotated[str, Option("--token-file", help="Show which user the token in this file belongs to; - for stdin.")]
 Audience = Annotated[list[str] | None, Option("--audience", help="Audience that the token must be valid for; repeatable.")]
+# Servers do not list all that RBAC knows.
+_SUBRESOURCES = ("status", "scale", "log", "exec", "attach", "portforward", "proxy", "finalizers", "metrics", "stats", "*")
 
 
 @verb("can-i", "sloth kube can-i create deployments -n shop", many=True)
@@ -40,29 +46,55 @@ def can_i(
     """Check whether you may do something. Exit code 1 means no."""
     if list_all == bool(action) or bool(action) != bool(kind):
         raise UsageError("kube/can-what", "name a verb and a kind, or use --list", hint="sloth kube can-i create pods")
+    problems = {
+        "--list does not go with --quiet, --all-namespaces or --subresource": list_all and (quiet or everywhere or part),
+        "a path has neither names nor subresources": kind.startswith("/") and (name or part),
+    }
+    refuse_if(problems, "sloth kube can-i --help")
     if list_all:
         return list_rights(target, head=not no_headers)
-    return may(target, action, _split(kind, name, part), "*" if everywhere else "", quiet=quiet)
+    return may(target, action, (kind, name, part), "*" if everywhere else "", quiet=quiet)
 
 
 @verb("whoami", "sloth kube whoami", many=True)
-def whoami(target: KubeTarget, *, token_file: TokenFile = "", audiences: Audience = None) -> Outcome:
+def whoami(target: KubeTarget, *, token_file: TokenFile = "", audiences: Audience = None, printing: Printing) -> Outcome:
     """Show who you are to the cluster, or whose token a file holds."""
     from sloth.kube.plain_table import aligned, cell
     from sloth.kube.workloads.identity import rows
 
+    refuse_if({"--audience needs --token-file": audiences and not token_file}, "sloth kube whoami --help")
     token = target.shared("token", lambda: _token(token_file)) if token_file else None
     with target.client() as client:
         user = client.token_review(token, audiences or ()) if token else client.who_am_i()
+    if printing.form:
+        info = {
+            "username": user.name,
+            "uid": user.uid,
+            "groups": list(user.groups),
+            "extra": {key: list(values) for key, values in user.extra},
+        }
+        status = {"userInfo": {key: value for key, value in info.items() if value}}
+        review = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview", "metadata": {}, "status": status}
+        return printing.render([review])
     return Outcome("KubeWhoami", text=aligned([[cell(word) for word in row] for row in rows(user)]))
 
 
-def _split(kind: str, name: str, part: str) -> tuple[str, str, str]:
-    """Kind, name, subresource. `pods/log` has always been a subresource here; `--subresource` makes room for KIND/NAME."""
-    if kind.startswith("/"):
-        return kind, "", ""
-    kind, _, behind = kind.partition("/")
-    return (kind, name or behind, part) if part else (kind, name, behind)
+def _resolve(target: KubeTarget, client: Client, word: str, name: str, part: str) -> tuple[Resource, str, str]:
+    """Kind, name and subresource. After a slash stands a subresource if the kind has one of that name, else an object."""
+    kind, _, behind = word.partition("/")
+    plural, _, group = kind.lower().partition(".")
+    try:
+        resource = Resource(group, "v1", "*", "*") if plural == "*" else client.resource(kind)
+    except UsageError:  # RBAC can allow what no server lists, such as `users`
+        resource = Resource(group, "v1", plural, plural)
+        if plural not in ("users", "groups"):
+            target.say(f"Warning: the cluster has no kind `{kind}`")
+    if not behind or part:
+        return resource, name or behind, part
+    known = (each for each in client.resources(fresh=False) if each.full_name == resource.full_name)
+    if name or behind in _SUBRESOURCES or any(behind in each.subresources for each in known):
+        return resource, name, behind
+    return resource, behind, ""
 
 
 def may(target: KubeTarget, action: str, about: tuple[str, str, str], namespace: str, *, quiet: bool = False) -> Outcome:
@@ -71,7 +103,8 @@ def may(target: KubeTarget, action: str, about: tuple[str, str, str], namespace:
 
     kind, name, part = about
     with target.client() as client:
-        yes = client.can_i(action, kind, namespace or None, name=name, subresource=part)
+        resource, name, part = (kind, "", "") if kind.startswith("/") else _resolve(target, client, kind, name, part)
+        yes = client.can_i(action, resource, namespace or None, name=name, subresource=part)
     word = "yes" if yes else "no"
     outcome = tabled("KubeCanI", [["ANSWER"], [word]]) if target.label else Outcome("KubeCanI", text=word)
     return Outcome("" if quiet else "KubeCanI", text=outcome.text, data=outcome.data, exit=0 if yes else 1)

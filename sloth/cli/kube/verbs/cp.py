@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, verb
 from sloth.cli.kube.target import KubeTarget
+from sloth.errors import ConnectError
 from sloth.model.options import Outcome
 from sloth.model.words import pluralize
 
@@ -29,8 +30,16 @@ def cp(
     *,
     container: Annotated[str, Option("--container", "-c", help="Container.")] = "",
     follow: Annotated[bool, Option("--dereference", "-L", help="Copy the files that links point to, not the links.")] = False,
+    retries: Annotated[int, Option("--retries", help="Copy again so many times if the connection breaks; -1 for ever.")] = 0,
 ) -> Outcome:
     """Copy a file or folder to or from a container. The container needs `tar`."""
+    while retries:
+        try:
+            return copy(target, source, destination, container=container, follow=follow)
+        except ConnectError as error:
+            target.say(f"{error.summary}; copying again")
+            retries -= 1
+            time.sleep(1)
     return copy(target, source, destination, container=container, follow=follow)
 
 

@@ -6,13 +6,22 @@ creates with the same words (tests/kube/changes/test_create.py).
 
 from __future__ import annotations
 
-from typing import Annotated
+import re
+from typing import Annotated, Literal
 
 from sloth.cli.kube.arguments import GROUPS, Argument, Option, verb
-from sloth.cli.kube.sources import ManifestOptions, manifests
+from sloth.cli.kube.checks import parse_pairs, refuse_if, split_commas
+from sloth.cli.kube.durations import seconds
+from sloth.cli.kube.printing import Printing
+from sloth.cli.kube.raw import Raw, send_raw
+from sloth.cli.kube.sources import ManifestOptions, manifests, require_objects, with_labels
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Object, Writing
-from sloth.errors import UsageError
+from sloth.cli.kube.writing import Creating
+from sloth.kube.applying.manifests import Manifest, as_new
+from sloth.kube.builtin import BUILTIN
+from sloth.kube.label_selectors import parse_selector
+from sloth.kube.resource import match
+from sloth.kube.wire import JSON, Object, Request, dumps
 from sloth.model.options import Outcome
 
 Name = Annotated[str, Argument("NAME", "Name of the new object.")]
@@ -20,59 +29,120 @@ Hard = Annotated[str, Option("--hard", metavar="cpu=4,pods=20", help="The limits
 Scopes = Annotated[str, Option("--scopes", metavar="A,B", help="Only count objects of these scopes: BestEffort.")]
 Account = Annotated[str, Argument("SERVICEACCOUNT", "Name of the service account.")]
 Audience = Annotated[list[str] | None, Option("--audience", metavar="NAME", help="Audience of the token; repeatable.")]
-Duration = Annotated[str, Option("--duration", metavar="TIME", help="How long the token is valid: 10m, 8h.")]
+Duration = Annotated[float, Option("--duration", read=seconds, metavar="TIME", help="How long the token is valid: 10m, 8h.")]
 BoundKind = Annotated[str, Option("--bound-object-kind", metavar="KIND", help="Bind the token to a Pod, Secret or Node.")]
 BoundName = Annotated[str, Option("--bound-object-name", metavar="NAME", help="Name of that object.")]
 BoundUid = Annotated[str, Option("--bound-object-uid", metavar="UID", help="UID of that object.")]
+Labels = Annotated[str, Option("--selector", "-l", metavar="LABELS", help="Only the manifests with these labels.")]
 
 GROUPS["create"] = "Create objects of manifests, or by options: namespace, secret, deployment ..."
 
 
 @verb("create", "sloth kube create -f job.yaml", many=True)
-def create(target: KubeTarget, *, given: ManifestOptions, writing: Writing) -> Outcome:
+def create(target: KubeTarget, *, labels: Labels = "", raw: Raw = "", given: ManifestOptions, writing: Creating) -> Outcome:
     """Create the objects of manifests. It fails if one exists; `apply` changes it instead."""
-    if given == ManifestOptions():
-        raise UsageError("kube/target", "name a manifest with --filename, or what to create", hint="sloth kube create --help")
-    done = []
+    if raw:
+        others = labels or writing != Creating() or given != ManifestOptions(given.files)
+        return send_raw(target, "POST", raw, given.files, other_options=others)
+    refuse_if({"name a manifest with --filename, or what to create": given == ManifestOptions()}, "sloth kube create --help")
+    found = require_objects(with_labels(manifests(target, given.sources(target), need_names=False), labels), "create")
+    results = writing.results(target)
     with writing.client(target) as client:
-        for each in manifests(target, given.sources(target)):
-            new = each.object if writing.dry_run == "client" else client.create(each.object, dry_run=writing.on_server)
-            done.append((new, "created"))
-    return writing.outcome(done)
+
+        def create_one(manifest: Manifest) -> None:
+            item = as_new(manifest.object)
+            # A dry run of the client asks the server about a kind only if --namespace depends on the answer.
+            ask = target.namespace or writing.dry_run != "client"
+            resource = client.resource(manifest.kind) if ask else match(BUILTIN, manifest.kind)
+            if resource and resource.namespaced:
+                item["metadata"]["namespace"] = manifest.namespace or client.namespace
+            results.add(writing.create(target, client, item), "created")
+
+        results.for_each(found, create_one)
+    return results.outcome()
 
 
-def made(target: KubeTarget, writing: Writing, item: Object, *, namespaced: bool = True) -> Outcome:
-    """Create one object, or print it. Raises SlothError."""
+def create_objects(target: KubeTarget, writing: Creating, *items: Object, namespaced: bool = True) -> Outcome:
+    """Create objects that options describe. A dry run of the client prints them, and needs no cluster. Raises SlothError."""
     if namespaced and target.namespace:
-        item = {**item, "metadata": {**item["metadata"], "namespace": target.namespace}}
+        items = tuple({**item, "metadata": {**item["metadata"], "namespace": target.namespace}} for item in items)
+    results = writing.results(target)
     if writing.dry_run == "client":
-        return writing.outcome([(item, "created")])
-    with writing.client(target) as client:
-        return writing.outcome([(client.create(item, dry_run=writing.on_server), "created")])
+        results.for_each(items, lambda item: results.add(writing.annotate(target, item), "created"))
+    else:
+        with writing.client(target) as client:
+            results.for_each(items, lambda item: results.add(writing.create(target, client, item), "created"))
+    return results.outcome()
 
 
 @verb("create namespace", "sloth kube create namespace shop", many=True)
-def namespace(target: KubeTarget, name: Name, *, writing: Writing) -> Outcome:
+def namespace(target: KubeTarget, name: Name, *, writing: Creating) -> Outcome:
     """Create a namespace."""
-    return made(target, writing, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}, namespaced=False)
+    return create_objects(
+        target, writing, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}, namespaced=False
+    )
 
 
 @verb("create serviceaccount", "sloth kube create serviceaccount robot", many=True)
-def serviceaccount(target: KubeTarget, name: Name, *, writing: Writing) -> Outcome:
+def serviceaccount(target: KubeTarget, name: Name, *, writing: Creating) -> Outcome:
     """Create a service account."""
-    return made(target, writing, {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name}})
+    return create_objects(target, writing, {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name}})
 
 
 @verb("create quota", "sloth kube create quota team --hard cpu=4,memory=8Gi,pods=20", many=True)
-def quota(target: KubeTarget, name: Name, *, hard: Hard = "", scopes: Scopes = "", writing: Writing) -> Outcome:
+def quota(target: KubeTarget, name: Name, *, hard: Hard = "", scopes: Scopes = "", writing: Creating) -> Outcome:
     """Create a ResourceQuota for the namespace."""
-    limits = dict(each.partition("=")[::2] for each in hard.split(",") if each)
-    if not all(limits.values()):
-        raise UsageError("kube/target", f"`{hard}` is not like cpu=4,pods=20", hint="sloth kube create quota --help")
+    limits = parse_pairs(split_commas([hard]), "sloth kube create quota --help")
+    refuse_if({f"`{hard}` is not like cpu=4,pods=20": not all(limits.values())}, "sloth kube create quota --help")
     spec: Object = {"hard": limits} if limits else {}
     if scopes:
         spec["scopes"] = scopes.split(",")
-    return made(target, writing, {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": name}, "spec": spec})
+    return create_objects(
+        target, writing, {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": name}, "spec": spec}
+    )
+
+
+@verb("create poddisruptionbudget", "sloth kube create pdb web --selector app=web --min-available 2", many=True)
+def poddisruptionbudget(
+    target: KubeTarget,
+    name: Name,
+    *,
+    selector: Annotated[str, Option("--selector", metavar="LABELS", help="The pods that it protects: app=web.")],
+    available: Annotated[str, Option("--min-available", metavar="N|N%", help="Pods that must stay available.")] = "",
+    unavailable: Annotated[str, Option("--max-unavailable", metavar="N|N%", help="Pods that may be unavailable.")] = "",
+    writing: Creating,
+) -> Outcome:
+    """Create a PodDisruptionBudget."""
+    amount = available or unavailable
+    problems = {
+        "--selector is empty": not selector.strip(),
+        "name either --min-available or --max-unavailable": bool(available) == bool(unavailable),
+        f"`{amount}` is neither a number nor a percentage": not re.fullmatch(r"[0-9]+%?", amount),
+    }
+    refuse_if(problems, "sloth kube create poddisruptionbudget --help")
+    field = "minAvailable" if available else "maxUnavailable"
+    spec = {field: int(amount) if amount.isdecimal() else amount, "selector": parse_selector(selector)}
+    item = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": name}, "spec": spec}
+    return create_objects(target, writing, item)
+
+
+@verb("create priorityclass", "sloth kube create priorityclass urgent --value 1000", many=True)
+def priorityclass(
+    target: KubeTarget,
+    name: Name,
+    *,
+    value: Annotated[int, Option("--value", help="The priority: pods with a higher one go first.")] = 0,
+    default: Annotated[bool, Option("--global-default", help="Use it for pods that name no class.")] = False,
+    description: Annotated[str, Option("--description", help="When to use this class.")] = "",
+    policy: Annotated[
+        Literal["PreemptLowerPriority", "Never"], Option("--preemption-policy", help="Whether its pods evict others.")
+    ] = "PreemptLowerPriority",
+    writing: Creating,
+) -> Outcome:
+    """Create a PriorityClass."""
+    item: Object = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": name}, "value": value}
+    optional = {"globalDefault": default, "description": description, "preemptionPolicy": policy}
+    return create_objects(target, writing, item | {key: each for key, each in optional.items() if each}, namespaced=False)
 
 
 @verb("create token", "sloth kube create token robot --duration 1h")
@@ -81,30 +151,26 @@ def token(
     account: Account,
     *,
     audiences: Audience = None,
-    duration: Duration = "",
+    duration: Duration = 0.0,
     kind: BoundKind = "",
     name: BoundName = "",
     uid: BoundUid = "",
+    printing: Printing,
 ) -> Outcome:
     """Print a new token of a service account."""
-    import json
-
-    from sloth.cli.kube.durations import seconds
-    from sloth.kube.wire import JSON, Request
-
-    if bool(kind) != bool(name):
-        raise UsageError(
-            "kube/target", "--bound-object-kind and --bound-object-name go together", hint="sloth kube create token --help"
-        )
+    problems = {
+        "--bound-object-kind and --bound-object-name go together": bool(kind) != bool(name),
+        "--bound-object-uid needs --bound-object-kind": uid and not kind,
+        "the name of the service account is empty": not account,
+    }
+    refuse_if(problems, "sloth kube create token --help")
     spec: Object = {"audiences": audiences or []}
     if duration:
-        spec["expirationSeconds"] = int(seconds(duration))
+        spec["expirationSeconds"] = int(duration)
     if kind:
         spec["boundObjectRef"] = {"apiVersion": "v1", "kind": kind, "name": name, **({"uid": uid} if uid else {})}
     body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec}
     with target.client() as client:
-        path = f"/api/v1/namespaces/{client.namespace}/serviceaccounts/{account}/token"
-        request = Request("POST", path, (), {"Content-Type": JSON}, json.dumps(body).encode(), f"create token of {account}")
-        with client.open(request) as chunks:
-            found = json.loads(b"".join(chunks))
-    return Outcome("KubeToken", text=found["status"]["token"])
+        path = client.resource("serviceaccounts").path(client.namespace, account, "token")
+        found = client.ask(Request("POST", path, (), {"Content-Type": JSON}, dumps(body), f"create token of {account}"))
+    return printing.render([found]) if printing.form else Outcome("KubeToken", text=found["status"]["token"])

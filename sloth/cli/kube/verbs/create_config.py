@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import base64
+import hashlib
+import json
 import os
 import re
 import sys
@@ -13,10 +15,12 @@ from typing import Annotated
 import msgspec
 
 from sloth.cli.kube.arguments import GROUPS, Option, OptionGroup, verb
+from sloth.cli.kube.checks import read_file, split_commas
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.verbs.create import Name, made
-from sloth.cli.kube.writing import Object, Writing
+from sloth.cli.kube.verbs.create import Name, create_objects
+from sloth.cli.kube.writing import Creating
 from sloth.errors import UsageError
+from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 
 _KEY = re.compile(
@@ -36,6 +40,7 @@ Password = Annotated[
 Email = Annotated[str, Option("--docker-email", metavar="ADDRESS", help="Email address, if the registry wants one.")]
 Cert = Annotated[Path, Option("--cert", help="Certificate with its chain (PEM).")]
 Key = Annotated[Path, Option("--key", help="Private key of the certificate (PEM).")]
+AppendHash = Annotated[bool, Option("--append-hash", help="Append a hash of the content to the name.")]
 
 GROUPS["create secret"] = "Create a secret: generic, tls or docker-registry."
 
@@ -64,7 +69,7 @@ class Data(msgspec.Struct, OptionGroup, frozen=True):
         return found
 
     def _pairs(self) -> Iterator[tuple[str, bytes]]:
-        for source in self.files or ():
+        for source in split_commas(self.files):
             key, sign, path = source.rpartition("=")
             if sign and not (key and path):
                 raise _wrong(f"`{source}` is not KEY=PATH")
@@ -73,13 +78,13 @@ class Data(msgspec.Struct, OptionGroup, frozen=True):
             key, sign, value = source.partition("=")
             if not (key and sign):
                 raise _wrong(f"`{source}` is not KEY=VALUE")
-            yield key, value.encode()
-        for source in self.variables or ():
+            yield key, os.fsencode(value)
+        for source in split_commas(self.variables):
             yield from _lines(source)
 
 
 @verb("create configmap", "sloth kube create configmap app --from-file app.conf", many=True)
-def configmap(target: KubeTarget, name: Name, *, data: Data, writing: Writing) -> Outcome:
+def configmap(target: KubeTarget, name: Name, *, data: Data, hashed: AppendHash = False, writing: Creating) -> Outcome:
     """Create a ConfigMap of files or values."""
     texts: dict[str, str] = {}
     others: dict[str, str] = {}
@@ -89,26 +94,34 @@ def configmap(target: KubeTarget, name: Name, *, data: Data, writing: Writing) -
         except UnicodeDecodeError:
             others[key] = _encoded(value)
     item: Object = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
-    return made(target, writing, item | {key: each for key, each in (("data", texts), ("binaryData", others)) if each})
+    item |= {key: each for key, each in (("data", texts), ("binaryData", others)) if each}
+    return create_objects(target, writing, _with_hash(item) if hashed else item)
 
 
 @verb("create secret generic", "sloth kube create secret generic db --from-file password=-", many=True)
-def generic(target: KubeTarget, name: Name, *, data: Data, kind: Type = "", writing: Writing) -> Outcome:
+def generic(
+    target: KubeTarget, name: Name, *, data: Data, kind: Type = "", hashed: AppendHash = False, writing: Creating
+) -> Outcome:
     """Create a secret of files or values."""
-    return _secret(target, writing, name, target.shared("data", data.read), kind)
+    return _secret(target, writing, name, target.shared("data", data.read), kind, hashed=hashed)
 
 
 @verb("create secret tls", "sloth kube create secret tls web --cert tls.crt --key tls.key", many=True)
-def tls(target: KubeTarget, name: Name, *, cert: Cert, key: Key, writing: Writing) -> Outcome:
+def tls(target: KubeTarget, name: Name, *, cert: Cert, key: Key, hashed: AppendHash = False, writing: Creating) -> Outcome:
     """Create a secret of a certificate and its private key."""
-    import ssl
+    from cryptography import x509
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
-    data = {"tls.crt": _content(str(cert)), "tls.key": _content(str(key))}
+    data = target.shared("data", lambda: {"tls.crt": read_file(cert), "tls.key": read_file(key)})  # pipes can be read once
     try:
-        ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(cert, key, password="")  # an encrypted key must not ask
-    except (ssl.SSLError, ValueError) as error:
-        raise _wrong(f"{key} is not the private key of {cert}", str(error)) from error
-    return _secret(target, writing, name, data, "kubernetes.io/tls")
+        public = x509.load_pem_x509_certificates(data["tls.crt"])[0].public_key()
+        matches = public == load_pem_private_key(data["tls.key"], None).public_key()
+    except (ValueError, TypeError, UnsupportedAlgorithm) as error:
+        raise _wrong(f"{key} is not the private key of {cert}", str(error)) from None
+    if not matches:
+        raise _wrong(f"{key} is not the private key of {cert}")
+    return _secret(target, writing, name, data, "kubernetes.io/tls", hashed=hashed)
 
 
 @verb(
@@ -117,25 +130,17 @@ def tls(target: KubeTarget, name: Name, *, cert: Cert, key: Key, writing: Writin
     many=True,
 )
 def docker_registry(
-    target: KubeTarget,
-    name: Name,
-    *,
-    data: Data,
-    server: Server = "https://index.docker.io/v1/",
-    user: User = "",
-    password: Password = "",
-    email: Email = "",
-    writing: Writing,
-) -> Outcome:
+    target: KubeTarget, name: Name, *, data: Data, server: Server = "https://index.docker.io/v1/", user: User = "",
+    password: Password = "", email: Email = "", hashed: AppendHash = False, writing: Creating,
+) -> Outcome:  # fmt: skip
     """Create a secret to pull images with. The password is read from the terminal or from stdin."""
-    import json
-
-    if data.files:
-        found = {
-            ".dockerconfigjson" if key in ("config.json", ".dockerconfigjson") else key: value
-            for key, value in data.read().items()
-        }
-        return _secret(target, writing, name, found, "kubernetes.io/dockerconfigjson")
+    if data != Data():
+        if user or password or email:
+            raise _wrong("use --from-file or the options --docker-..., not both")
+        found = target.shared("data", data.read)
+        if len(found) == 1:
+            found = {".dockerconfigjson": next(iter(found.values()))}
+        return _secret(target, writing, name, found, "kubernetes.io/dockerconfigjson", hashed=hashed)
     if not user:
         raise _wrong("name the user with --docker-username, or a file with --from-file")
     password = password or target.shared("password", _ask_password)
@@ -145,8 +150,8 @@ def docker_registry(
         **({"email": email} if email else {}),
         "auth": _encoded(f"{user}:{password}".encode()),
     }
-    text = json.dumps({"auths": {server: entry}}, separators=(",", ":"))
-    return _secret(target, writing, name, {".dockerconfigjson": text.encode()}, "kubernetes.io/dockerconfigjson")
+    text = _go_json({"auths": {server: entry}})
+    return _secret(target, writing, name, {".dockerconfigjson": text.encode()}, "kubernetes.io/dockerconfigjson", hashed=hashed)
 
 
 def _ask_password() -> str:
@@ -158,10 +163,27 @@ def _ask_password() -> str:
     return text
 
 
-def _secret(target: KubeTarget, writing: Writing, name: str, data: dict[str, bytes], kind: str) -> Outcome:
+def _secret(target: KubeTarget, writing: Creating, name: str, data: dict[str, bytes], kind: str, *, hashed: bool) -> Outcome:
     item: Object = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}}
     item |= {"data": {key: _encoded(value) for key, value in data.items()}} if data else {}
-    return made(target, writing, item | ({"type": kind} if kind else {}))
+    item |= {"type": kind} if kind else {}
+    return create_objects(target, writing, _with_hash(item) if hashed else item)
+
+
+def _with_hash(item: Object) -> Object:
+    """The object under the name that kubectl gives it (pkg/util/hash): the hash has no vowels, so it spells no words."""
+    name = item["metadata"]["name"]
+    hashed = {"kind": item["kind"], "name": name, "data": item.get("data", {})}
+    hashed |= {"type": item.get("type", "")} if item["kind"] == "Secret" else {}
+    hashed |= {"binaryData": item["binaryData"]} if "binaryData" in item else {}
+    digest = hashlib.sha256(_go_json(hashed, sort_keys=True).encode()).hexdigest()[:10]
+    return {**item, "metadata": {"name": f"{name}-{digest.translate(str.maketrans('013ae', 'ghkmt'))}"}}
+
+
+def _go_json(value: Object, *, sort_keys: bool = False) -> str:
+    """As Go's encoding/json writes it."""
+    text = json.dumps(value, separators=(",", ":"), ensure_ascii=False, sort_keys=sort_keys)
+    return re.sub("[<>&\u2028\u2029]", lambda found: f"\\u{ord(found[0]):04x}", text)
 
 
 def _encoded(value: bytes) -> str:
@@ -172,31 +194,28 @@ def _wrong(text: str, detail: str = "") -> UsageError:
     return UsageError("kube/data", text, detail=detail, hint="sloth kube create --help")
 
 
-def _content(path: str) -> bytes:
-    try:
-        return sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()
-    except OSError as error:
-        raise UsageError("kube/no-file", f"cannot read {path}", detail=str(error), hint=f"ls {path}") from error
-
-
 def _files(key: str, path: str) -> Iterator[tuple[str, bytes]]:
     """One file, or all files of a folder."""
     if not Path(path).is_dir():
         if path == "-" and not key:
             raise _wrong("stdin needs a key: --from-file KEY=-")
-        yield key or Path(path).name, _content(path)
+        yield key or Path(path).name, read_file(path)
         return
     if key:
         raise _wrong(f"{path} is a folder: leave the key out")
     for each in sorted(Path(path).iterdir()):
-        if each.is_file():
-            yield each.name, _content(str(each))
+        if each.is_file() and not each.is_symlink():
+            yield each.name, read_file(str(each))
 
 
 def _lines(path: str) -> Iterator[tuple[str, bytes]]:
     """`KEY=VALUE` lines; a key alone takes its value from the environment, as in kubectl."""
-    for number, line in enumerate(_content(path).decode("utf-8-sig").splitlines(), 1):
-        text = line.lstrip()
+    try:
+        content = read_file(path).decode("utf-8-sig")
+    except UnicodeDecodeError:
+        raise _wrong(f"{path} is not UTF-8") from None
+    for number, line in enumerate(content.split("\n"), 1):  # not splitlines: for Go, U+2028 and form feeds end no line
+        text = line.removesuffix("\r").lstrip()
         if not text or text.startswith("#"):
             continue
         key, sign, value = text.partition("=")

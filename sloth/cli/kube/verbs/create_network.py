@@ -6,11 +6,12 @@ import re
 from typing import Annotated
 
 from sloth.cli.kube.arguments import GROUPS, Option, verb
+from sloth.cli.kube.checks import parse_pairs, split_commas
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.verbs.create import Name, made
-from sloth.cli.kube.verbs.label import pairs
-from sloth.cli.kube.writing import Object, Writing
+from sloth.cli.kube.verbs.create import Name, create_objects
+from sloth.cli.kube.writing import Creating
 from sloth.errors import UsageError
+from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 
 Tcp = Annotated[list[str] | None, Option("--tcp", metavar="PORT[:TARGET]", help="Port, and that of the pods; repeatable.")]
@@ -31,40 +32,40 @@ GROUPS["create service"] = "Create a service: clusterip, nodeport, loadbalancer 
 
 
 @verb("create service clusterip", "sloth kube create service clusterip web --tcp 80:8080", many=True)
-def clusterip(target: KubeTarget, name: Name, *, tcp: Tcp = None, address: ClusterIp = "", writing: Writing) -> Outcome:
+def clusterip(target: KubeTarget, name: Name, *, tcp: Tcp = None, address: ClusterIp = "", writing: Creating) -> Outcome:
     """Create a service with an address inside the cluster, for pods with the label app=NAME."""
     return _service(target, writing, name, "ClusterIP", tcp, clusterIP=address)
 
 
 @verb("create service nodeport", "sloth kube create service nodeport web --tcp 80:8080", many=True)
-def nodeport(target: KubeTarget, name: Name, *, tcp: Tcp = None, port: NodePort = 0, writing: Writing) -> Outcome:
+def nodeport(target: KubeTarget, name: Name, *, tcp: Tcp = None, port: NodePort = 0, writing: Creating) -> Outcome:
     """Create a service with a port on each node, for pods with the label app=NAME."""
     return _service(target, writing, name, "NodePort", tcp, node_port=port)
 
 
 @verb("create service loadbalancer", "sloth kube create service loadbalancer web --tcp 80:8080", many=True)
-def loadbalancer(target: KubeTarget, name: Name, *, tcp: Tcp = None, writing: Writing) -> Outcome:
+def loadbalancer(target: KubeTarget, name: Name, *, tcp: Tcp = None, writing: Creating) -> Outcome:
     """Create a service with a load balancer, for pods with the label app=NAME."""
     return _service(target, writing, name, "LoadBalancer", tcp)
 
 
 @verb("create service externalname", "sloth kube create service externalname db --external-name db.example.com", many=True)
-def externalname(target: KubeTarget, name: Name, *, host: External, tcp: Tcp = None, writing: Writing) -> Outcome:
+def externalname(target: KubeTarget, name: Name, *, host: External, tcp: Tcp = None, writing: Creating) -> Outcome:
     """Create a service that stands for a DNS name."""
     return _service(target, writing, name, "ExternalName", tcp or [], externalName=host)
 
 
 def _service(
-    target: KubeTarget, writing: Writing, name: str, kind: str, tcp: list[str] | None, *, node_port: int = 0, **more: str
-) -> Outcome:
+    target: KubeTarget, writing: Creating, name: str, kind: str, tcp: list[str] | None, *, node_port: int = 0, **more: str
+) -> Outcome:  # fmt: skip
     more = {key: value for key, value in more.items() if value}
     headless = more.get("clusterIP") == "None"
     if not tcp and tcp != [] and not headless:
         raise UsageError("kube/target", "name a port with --tcp", hint="sloth kube create service --help")
-    ports = [{**_port(each), **({"nodePort": node_port} if node_port else {})} for each in tcp or ()]
+    ports = [{**_port(each), **({"nodePort": node_port} if node_port else {})} for each in split_commas(tcp)]
     spec: Object = {"type": kind, "selector": {"app": name}, **more, **({"ports": ports} if ports else {})}
     item = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name, "labels": {"app": name}}, "spec": spec}
-    return made(target, writing, item)
+    return create_objects(target, writing, item)
 
 
 def _port(text: str) -> Object:
@@ -82,21 +83,15 @@ def _port(text: str) -> Object:
 
 @verb("create ingress", "sloth kube create ingress web --class nginx --rule 'shop.example.com/*=web:80,tls=shop'", many=True)
 def ingress(
-    target: KubeTarget,
-    name: Name,
-    *,
-    rules: Rules = None,
-    kind: Class = "",
-    backend: Backend = "",
-    notes: Notes = None,
-    writing: Writing,
-) -> Outcome:
+    target: KubeTarget, name: Name, *, rules: Rules = None, kind: Class = "", backend: Backend = "", notes: Notes = None,
+    writing: Creating,
+) -> Outcome:  # fmt: skip
     """Create an Ingress."""
     if not (rules or backend):
         raise UsageError("kube/target", "name --rule or --default-backend", hint=_HINT)
     metadata: Object = {"name": name}
     if notes:
-        metadata["annotations"] = pairs(notes, _HINT)[1]
+        metadata["annotations"] = parse_pairs(notes, _HINT)
     spec: Object = {"ingressClassName": kind} if kind else {}
     if backend:
         spec["defaultBackend"] = _backend(backend)
@@ -122,7 +117,9 @@ def ingress(
         spec["tls"] = [
             {**({"hosts": names} if names else {}), **({"secretName": each} if each else {})} for each, names in secrets.items()
         ]
-    return made(target, writing, {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec})
+    return create_objects(
+        target, writing, {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec}
+    )
 
 
 def _backend(text: str) -> Object:

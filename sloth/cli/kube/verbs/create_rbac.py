@@ -8,20 +8,25 @@ from typing import Annotated
 import msgspec
 
 from sloth.cli.kube.arguments import Option, OptionGroup, verb
+from sloth.cli.kube.checks import parse_pairs, refuse_if, split_commas
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.verbs.create import Name, made
-from sloth.cli.kube.writing import Object, Writing
+from sloth.cli.kube.verbs.create import Name, create_objects
+from sloth.cli.kube.writing import Creating
 from sloth.errors import UsageError
+from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 
 _MANY = list[str] | None
 _API = "rbac.authorization.k8s.io"
+_HINT = "sloth kube create clusterrole --help"
+# Only RBAC knows these resources; no server lists them.
+_VIRTUAL = ("users", "groups", "userextras.authentication.k8s.io", "uids.authentication.k8s.io", "signers.certificates.k8s.io")
 Verbs = Annotated[_MANY, Option("--verb", metavar="A,B", help="What is allowed: get,list,watch, or *.")]
 Resources = Annotated[_MANY, Option("--resource", metavar="A,B", help="On what: pods,deployments.apps,pods/log.")]
 Names = Annotated[_MANY, Option("--resource-name", metavar="A,B", help="Only on the objects with these names.")]
 Urls = Annotated[_MANY, Option("--non-resource-url", metavar="A,B", help="Paths such as /metrics.")]
 Aggregation = Annotated[
-    str, Option("--aggregation-rule", metavar="LABELS", help="Collect the rules of ClusterRoles with these labels.")
+    _MANY, Option("--aggregation-rule", metavar="LABELS", help="Collect the rules of ClusterRoles with these labels.")
 ]
 Role = Annotated[str, Option("--role", metavar="NAME", help="Role of the namespace to bind.")]
 ClusterRole = Annotated[str, Option("--clusterrole", metavar="NAME", help="ClusterRole to bind.")]
@@ -36,52 +41,51 @@ class Subjects(msgspec.Struct, OptionGroup, frozen=True):
         _MANY, Option("--serviceaccount", metavar="NAMESPACE:NAME", help="Service account that gets the role; repeatable.")
     ] = None
 
-    def listed(self) -> list[Object]:
-        """As bindings have them. Raises UsageError."""
-        found: list[Object] = [{"kind": "User", "apiGroup": _API, "name": each} for each in self.users or ()]
-        found += [{"kind": "Group", "apiGroup": _API, "name": each} for each in self.groups or ()]
-        for each in self.accounts or ():
+    def listed(self, namespace: str = "", *, sort: bool = False) -> list[Object]:
+        """As bindings have them. `namespace` is that of accounts written as `:NAME`. Raises UsageError."""
+        users, groups, accounts = (
+            sorted(set(each or ())) if sort else each or () for each in (self.users, self.groups, self.accounts)
+        )
+        found: list[Object] = [{"kind": "User", "apiGroup": _API, "name": each} for each in users]
+        found += [{"kind": "Group", "apiGroup": _API, "name": each} for each in groups]
+        for each in accounts:
             space, _, account = each.partition(":")
-            if not (space and account):
+            if not ((space or namespace) and account):
                 raise UsageError("kube/target", f"`{each}` is not NAMESPACE:NAME", hint="sloth kube create rolebinding --help")
-            found.append({"kind": "ServiceAccount", "namespace": space, "name": account})
+            found.append({"kind": "ServiceAccount", "namespace": space or namespace, "name": account})
         return found
 
 
 @verb("create role", "sloth kube create role reader --verb get,list --resource pods,pods/log", many=True)
 def role(
-    target: KubeTarget, name: Name, *, verbs: Verbs = None, resources: Resources = None, names: Names = None, writing: Writing
-) -> Outcome:
+    target: KubeTarget, name: Name, *, verbs: Verbs = None, resources: Resources = None, names: Names = None, writing: Creating
+) -> Outcome:  # fmt: skip
     """Create a Role: what is allowed in the namespace."""
     rules = _rules(target, _words(verbs), _words(resources), _words(names))
-    return made(target, writing, {"apiVersion": f"{_API}/v1", "kind": "Role", "metadata": {"name": name}, "rules": rules})
+    return create_objects(
+        target, writing, {"apiVersion": f"{_API}/v1", "kind": "Role", "metadata": {"name": name}, "rules": rules}
+    )
 
 
 @verb("create clusterrole", "sloth kube create clusterrole reader --verb get,list --resource nodes", many=True)
 def clusterrole(
-    target: KubeTarget,
-    name: Name,
-    *,
-    verbs: Verbs = None,
-    resources: Resources = None,
-    names: Names = None,
-    urls: Urls = None,
-    aggregation: Aggregation = "",
-    writing: Writing,
-) -> Outcome:
+    target: KubeTarget, name: Name, *, verbs: Verbs = None, resources: Resources = None, names: Names = None, urls: Urls = None,
+    aggregation: Aggregation = None, writing: Creating,
+) -> Outcome:  # fmt: skip
     """Create a ClusterRole: what is allowed in the whole cluster."""
     item: Object = {"apiVersion": f"{_API}/v1", "kind": "ClusterRole", "metadata": {"name": name}}
     if aggregation:
-        labels = dict(each.partition("=")[::2] for each in aggregation.split(","))
-        return made(
+        refuse_if({"--aggregation-rule does not go with rules of its own": verbs or resources or names or urls}, _HINT)
+        labels = parse_pairs(split_commas(aggregation), _HINT)
+        return create_objects(
             target, writing, item | {"aggregationRule": {"clusterRoleSelectors": [{"matchLabels": labels}]}}, namespaced=False
         )
     rules = _rules(target, _words(verbs), _words(resources), _words(names), _words(urls))
-    return made(target, writing, item | {"rules": rules}, namespaced=False)
+    return create_objects(target, writing, item | {"rules": rules}, namespaced=False)
 
 
 def _words(given: Sequence[str] | None) -> list[str]:
-    return list(dict.fromkeys(word for each in given or () for word in each.split(",") if word))
+    return list(dict.fromkeys(split_commas(given)))
 
 
 def _rules(
@@ -95,13 +99,14 @@ def _rules(
     groups: dict[str, list[str]] = {}
     if resources:
         with target.client() as client:
-            for each in resources:
+            for each in ["*"] if "*" in resources else resources:
                 word, slash, part = each.partition("/")
-                if word == "*":
-                    groups.setdefault("", []).append(each)
-                    continue
-                kind = client.resource(word)
-                groups.setdefault(kind.group, []).append(f"{kind.plural}{slash}{part}")
+                plural, _, group = word.partition(".")
+                if plural != "*" and group != "*" and word not in _VIRTUAL:
+                    kind = client.resource(word)
+                    plural, group = kind.plural, kind.group
+                listed = groups.setdefault(group, [])
+                listed += [] if f"{plural}{slash}{part}" in listed else [f"{plural}{slash}{part}"]
     verbs = ["*"] if "*" in verbs else verbs
     only: Object = {"resourceNames": names} if names else {}
     rules: list[Object] = [
@@ -112,22 +117,22 @@ def _rules(
 
 @verb("create rolebinding", "sloth kube create rolebinding anna --clusterrole edit --user anna", many=True)
 def rolebinding(
-    target: KubeTarget, name: Name, *, role_name: Role = "", cluster_role: ClusterRole = "", subjects: Subjects, writing: Writing
-) -> Outcome:
+    target: KubeTarget, name: Name, *, role_name: Role = "", cluster_role: ClusterRole = "", subjects: Subjects, writing: Creating
+) -> Outcome:  # fmt: skip
     """Give a role in the namespace to users, groups or service accounts."""
     if bool(role_name) == bool(cluster_role):
         raise UsageError("kube/target", "name either --role or --clusterrole", hint="sloth kube create rolebinding --help")
     item = _binding("RoleBinding", name, ("Role", role_name) if role_name else ("ClusterRole", cluster_role), subjects)
-    return made(target, writing, item)
+    return create_objects(target, writing, item)
 
 
 @verb("create clusterrolebinding", "sloth kube create clusterrolebinding ops --clusterrole cluster-admin --group ops", many=True)
 def clusterrolebinding(
-    target: KubeTarget, name: Name, *, cluster_role: ClusterRole, subjects: Subjects, writing: Writing
-) -> Outcome:
+    target: KubeTarget, name: Name, *, cluster_role: ClusterRole, subjects: Subjects, writing: Creating
+) -> Outcome:  # fmt: skip
     """Give a role in the whole cluster to users, groups or service accounts."""
     item = _binding("ClusterRoleBinding", name, ("ClusterRole", cluster_role), subjects)
-    return made(target, writing, item, namespaced=False)
+    return create_objects(target, writing, item, namespaced=False)
 
 
 def _binding(kind: str, name: str, role: tuple[str, str], subjects: Subjects) -> Object:

@@ -7,10 +7,12 @@ import secrets
 from typing import Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, count, verb
+from sloth.cli.kube.checks import split_commas
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.verbs.create import Name, made
-from sloth.cli.kube.writing import Object, Writing
+from sloth.cli.kube.verbs.create import Name, create_objects
+from sloth.cli.kube.writing import Creating
 from sloth.errors import UsageError
+from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 
 Command = Annotated[list[str] | None, Argument("-- COMMAND", "The command and its arguments, after `--`.")]
@@ -25,18 +27,15 @@ Restart = Annotated[str, Option("--restart", metavar="OnFailure|Never", help="Re
 
 @verb("create deployment", "sloth kube create deployment web --image nginx --replicas 2", many=True)
 def deployment(
-    target: KubeTarget,
-    name: Name,
-    command: Command = None,
-    *,
-    images: Images,
-    replicas: Replicas = 1,
-    port: Port = 0,
-    writing: Writing,
-) -> Outcome:
+    target: KubeTarget, name: Name, command: Command = None, *, images: Images, replicas: Replicas = 1, port: Port = 0,
+    writing: Creating,
+) -> Outcome:  # fmt: skip
     """Create a Deployment."""
-    if command and len(images) > 1:
-        raise UsageError("kube/target", "a command needs a single --image", hint="sloth kube create deployment --help")
+    images = split_commas(images)
+    if not images or (command and len(images) > 1):
+        raise UsageError(
+            "kube/target", "name an --image, and only one with a command", hint="sloth kube create deployment --help"
+        )
     containers: list[Object] = [{"name": _container(image), "image": image} for image in images]
     if command:
         containers[0]["command"] = command
@@ -46,7 +45,7 @@ def deployment(
     template = {"metadata": {"labels": labels}, "spec": {"containers": containers}}
     spec = {"replicas": replicas, "selector": {"matchLabels": labels}, "template": template}
     item = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name, "labels": labels}, "spec": spec}
-    return made(target, writing, item)
+    return create_objects(target, writing, item)
 
 
 def _container(image: str) -> str:
@@ -58,15 +57,15 @@ def _container(image: str) -> str:
 
 @verb("create job", "sloth kube create job once --image busybox -- date", "sloth kube create job now --from cronjob/backup")
 def job(
-    target: KubeTarget, name: Name, command: Command = None, *, image: Image = "", source: From = "", writing: Writing
-) -> Outcome:
+    target: KubeTarget, name: Name, command: Command = None, *, image: Image = "", source: From = "", writing: Creating
+) -> Outcome:  # fmt: skip
     """Create a Job, or run that of a CronJob now."""
     if bool(image) == bool(source) or (source and command):
         raise UsageError("kube/target", "name either --image or --from", hint="sloth kube create job --help")
     item: Object = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}}
     if source:
-        return made(target, writing, item | _of_cronjob(target, name, source))
-    return made(target, writing, item | {"spec": {"template": {"spec": _pod(name, image, command, "Never")}}})
+        return create_objects(target, writing, item | _of_cronjob(target, name, source))
+    return create_objects(target, writing, item | {"spec": {"template": {"spec": _pod(name, image, command, "Never")}}})
 
 
 def _of_cronjob(target: KubeTarget, name: str, source: str) -> Object:
@@ -86,19 +85,15 @@ def _of_cronjob(target: KubeTarget, name: str, source: str) -> Object:
 
 @verb("create cronjob", "sloth kube create cronjob clean --image busybox --schedule '0 3 * * *' -- rm -rf /tmp/x", many=True)
 def cronjob(
-    target: KubeTarget,
-    name: Name,
-    command: Command = None,
-    *,
-    image: Image,
-    schedule: Schedule,
-    restart: Restart = "OnFailure",
-    writing: Writing,
-) -> Outcome:
+    target: KubeTarget, name: Name, command: Command = None, *, image: Image, schedule: Schedule, restart: Restart = "OnFailure",
+    writing: Creating,
+) -> Outcome:  # fmt: skip
     """Create a CronJob."""
     template = {"metadata": {"name": name}, "spec": {"template": {"spec": _pod(name, image, command, restart)}}}
     spec = {"schedule": schedule, "jobTemplate": template}
-    return made(target, writing, {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": name}, "spec": spec})
+    return create_objects(
+        target, writing, {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": name}, "spec": spec}
+    )
 
 
 def _pod(name: str, image: str, command: list[str] | None, restart: str) -> Object:

@@ -1,41 +1,94 @@
 """`sloth kube debug`: a container with tools, in a running pod, in a copy of it, or on a node.
 
-Containers and pods are those of kubectl's profile `general` (kubectl: pkg/cmd/debug/profiles.go).
+The profiles are those of kubectl 1.36 (pkg/cmd/debug/profiles.go).
 """
 
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable
 from copy import deepcopy
-from typing import Annotated, Any, Literal
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Literal
 
 import msgspec
 
 from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
+from sloth.cli.kube.checks import check_image, parse_pairs, read_file, refuse_if, split_commas
+from sloth.cli.kube.printing import Results, name_of
+from sloth.cli.kube.selection import Filenames, Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.verbs.exec import talk
-from sloth.cli.kube.verbs.label import pairs
-from sloth.cli.kube.writing import Object
-from sloth.errors import UsageError
+from sloth.cli.kube.verbs.exec import Attaching
+from sloth.cli.kube.verbs.patch import apply_patch, parse_patch
+from sloth.cli.kube.verbs.run import Env, Pull
+from sloth.kube.wire import Object
 from sloth.model.options import Outcome
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
 
 _MANY = list[str] | None
 What = Annotated[str, Argument("POD", "Name of a pod, or node/NAME.")]
 Command = Annotated[_MANY, Argument("-- COMMAND", "The command and its arguments, after `--`. Default: that of the image.")]
-Image = Annotated[str, Option("--image", metavar="IMAGE", help="Image with the tools: busybox.")]
-Container = Annotated[str, Option("--container", "-c", metavar="NAME", help="Name of the new container. Default: debugger-...")]
-Target = Annotated[str, Option("--target", metavar="CONTAINER", help="Share the processes of this container.")]
-Env = Annotated[_MANY, Option("--env", metavar="NAME=VALUE", help="Environment variable; repeatable.")]
-Pull = Annotated[Literal["", "Always", "IfNotPresent", "Never"], Option("--image-pull-policy", help="When to pull the image.")]
-ArgsOnly = Annotated[bool, Option("--arguments-only", help="Pass the words after `--` as arguments to the image's entrypoint.")]
-Attach = Annotated[bool, Option("--attach", help="Attach to the container and show its output.")]
-Stdin = Annotated[bool, Option("--stdin", "-i", help="Attach, and pass stdin to the container.")]
-Tty = Annotated[bool, Option("--tty", "-t", help="Allocate a terminal.")]
+Profile = Literal["general", "baseline", "restricted", "netadmin", "sysadmin", "legacy"]
 _HINT = "sloth kube debug --help"
-_TRACE = {"securityContext": {"capabilities": {"add": ["SYS_PTRACE"]}}}
 _LABELS = {"app.kubernetes.io/managed-by": "sloth"}
-_START = 300.0  # seconds for the image to be pulled and the container to start
+_RESTRICTED = {
+    "runAsNonRoot": True,
+    "capabilities": {"drop": ["ALL"]},
+    "allowPrivilegeEscalation": False,
+    "seccompProfile": {"type": "RuntimeDefault"},
+}
+_CAPABILITIES = {"general": ["SYS_PTRACE"], "netadmin": ["NET_ADMIN", "NET_RAW"]}
+_NOT_CUSTOM = ("name", "command", "image", "lifecycle", "volumeDevices")
+
+
+class Debugger(msgspec.Struct, OptionGroup, frozen=True):
+    """The container with the tools."""
+
+    image: Annotated[str, Option("--image", metavar="IMAGE", help="Image with the tools: busybox.")] = ""
+    name: Annotated[str, Option("--container", "-c", metavar="NAME", help="Name of the container. Default: debugger-...")] = ""
+    process: Annotated[str, Option("--target", metavar="CONTAINER", help="Share the processes of this container.")] = ""
+    env: Env = None
+    pull: Pull = ""
+    args_only: Annotated[
+        bool, Option("--arguments-only", help="Pass the words after `--` as arguments to the image's entrypoint.")
+    ] = False
+    profile: Annotated[Profile, Option("--profile", help="Rights of the container. Default: general.")] = "general"
+    custom: Annotated[Path | None, Option("--custom", help="Part of a container spec (JSON or YAML) to add to the profile.")] = (
+        None
+    )
+
+    def fill(self, container: Object, command: list[str] | None, attaching: Attaching, *, on_node: bool = False) -> Object:
+        """A container with the options and the profile applied. Raises UsageError."""
+        container = deepcopy(container)
+        if command and not self.args_only:
+            container.pop("args", None)
+        variables = [{"name": key, "value": value} for key, value in parse_pairs(split_commas(self.env), _HINT).items()]
+        given = {"image": self.image, "args" if self.args_only else "command": command, "imagePullPolicy": self.pull}
+        container |= {key: value for key, value in {**given, "env": variables}.items() if value}
+        container |= {"stdin": attaching.stdin, "tty": attaching.tty}
+        container["securityContext"] = self._security(container.get("securityContext") or {}, on_node=on_node)
+        container = {key: value for key, value in container.items() if value}
+        return self._customize(container) if self.custom else container
+
+    def _security(self, context: Object, *, on_node: bool) -> Object:
+        if self.profile == "restricted":
+            return _RESTRICTED
+        if self.profile == "baseline" or (self.profile == "general" and on_node):
+            return {}
+        if self.profile == "sysadmin":
+            return {**context, "privileged": True}
+        if self.profile == "legacy":
+            return context
+        capabilities = context.get("capabilities") or {}
+        return {**context, "capabilities": {**capabilities, "add": [*capabilities.get("add", ()), *_CAPABILITIES[self.profile]]}}
+
+    def _customize(self, container: Object) -> Object:
+        custom = parse_patch(read_file(self.custom or ""), "strategic", "--custom")
+        refuse_if({f"--custom cannot set `{field}`": custom.get(field) for field in _NOT_CUSTOM}, _HINT)
+        pod = {"apiVersion": "v1", "kind": "Pod", "spec": {"containers": [container]}}
+        patch = {"spec": {"containers": [{**custom, "name": container["name"]}]}}
+        return dict(apply_patch(pod, patch, "strategic")["spec"]["containers"][0])
 
 
 class Copying(msgspec.Struct, OptionGroup, frozen=True):
@@ -46,7 +99,9 @@ class Copying(msgspec.Struct, OptionGroup, frozen=True):
         _MANY, Option("--set-image", metavar="CONTAINER=IMAGE", help="Change images in the copy; *=IMAGE for all.")
     ] = None
     same_node: Annotated[bool, Option("--same-node", help="Run the copy on the node of the pod.")] = False
-    share: Annotated[bool, Option("--share-processes/--no-share-processes", help="Share processes in the copy (default).")] = True
+    share: Annotated[
+        bool | None, Option("--share-processes/--no-share-processes", help="Share processes in the copy (default).")
+    ] = None
     replace: Annotated[bool, Option("--replace", help="Delete the pod when its copy is created.")] = False
     labels: Annotated[bool, Option("--keep-labels", help="Keep the labels: services select the copy, too.")] = False
     annotations: Annotated[bool, Option("--keep-annotations", help="Keep the annotations.")] = False
@@ -57,119 +112,148 @@ class Copying(msgspec.Struct, OptionGroup, frozen=True):
         bool, Option("--keep-init-containers/--no-keep-init-containers", help="Keep the init containers (default).")
     ] = True
 
-    def copy(self, pod: Object, *, tools: bool) -> Object:
-        """The pod again. With `tools` in it, it goes without labels and probes, unless they are to be kept."""
-        spec: dict[str, Any] = deepcopy(pod["spec"])
-        dropped = {"ephemeralContainers": True, "nodeName": not self.same_node, "initContainers": not self.init}
-        probes = {"livenessProbe": self.liveness, "readinessProbe": self.readiness, "startupProbe": self.startup}
-        for field in [name for name, gone in dropped.items() if gone]:
-            spec.pop(field, None)
-        for each in spec["containers"]:
-            for field in [name for name, kept in probes.items() if tools and not kept]:
-                each.pop(field, None)
-        if tools or not self.share:
+    def copy(self, pod: Object) -> Object:
+        """The pod under its new name, with the new images. Raises UsageError."""
+        spec = deepcopy(pod["spec"])
+        spec.pop("ephemeralContainers", None)
+        if not self.same_node:
+            spec.pop("nodeName", None)
+        if self.share is not None:
             spec["shareProcessNamespace"] = self.share
-        wanted = [name for name, kept in (("labels", self.labels), ("annotations", self.annotations)) if kept or not tools]
-        meta = {name: pod["metadata"][name] for name in wanted if name in pod["metadata"]}
+        images = parse_pairs(split_commas(self.images), _HINT)
+        names = {"*", *(each["name"] for each in spec["containers"])}
+        refuse_if({f"{name_of(pod)} has no container {name}": name not in names for name in images}, _HINT)
+        for each in spec["containers"]:
+            if image := images.get(each["name"], images.get("*")):
+                check_image(image, _HINT)
+                each["image"] = image
+        meta = {key: pod["metadata"][key] for key in ("namespace", "labels", "annotations") if key in pod["metadata"]}
         return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": self.name, **meta}, "spec": spec}
+
+    def isolate(self, pod: Object, profile: Profile) -> None:
+        """Remove what would let services select the copy and probes restart it, unless it is to be kept."""
+        meta, spec = pod["metadata"], pod["spec"]
+        if profile == "legacy":
+            meta.pop("labels", None)
+            return
+        kept = [(meta, "labels", self.labels), (meta, "annotations", self.annotations), (spec, "initContainers", self.init)]
+        probes = {"livenessProbe": self.liveness, "readinessProbe": self.readiness, "startupProbe": self.startup}
+        kept += [(each, field, keep) for each in spec["containers"] for field, keep in probes.items()]
+        for part, field, keep in kept:
+            if not keep:
+                part.pop(field, None)
+        spec.setdefault("shareProcessNamespace", True)
 
 
 @verb("debug", "sloth kube debug -it web-0 --image busybox --target web", "sloth kube debug -it node/work-1 --image busybox")
 def debug(
     target: KubeTarget,
-    what: What,
+    what: What = "",
     command: Command = None,
     *,
-    image: Image = "",
-    container: Container = "",
-    process: Target = "",
-    env: Env = None,
-    pull: Pull = "",
-    args_only: ArgsOnly = False,
-    attach: Attach = False,
-    stdin: Stdin = False,
-    tty: Tty = False,
+    debugger: Debugger,
+    attaching: Attaching,
     copying: Copying,
+    files: Filenames,
 ) -> Outcome:
     """Run a container with tools in a running pod, in a copy of the pod, or on a node."""
-    kind, _, name = what.rpartition("/")
-    if (not image and not copying.images) or (tty and not stdin) or (copying != Copying() and not copying.name):
-        raise UsageError("kube/target", "--image is missing, or -t without -i, or an option that needs --copy-to", hint=_HINT)
-    tools: Object = {"name": container or f"debugger-{_ending()}", "image": image, "terminationMessagePolicy": "File"}
-    variables = [{"name": key, "value": value} for key, value in pairs(env or (), _HINT)[1].items()]
-    more = {"args" if args_only else "command": command, "imagePullPolicy": pull, "env": variables, "stdin": stdin, "tty": tty}
-    tools |= {key: value for key, value in more.items() if value}
-    if kind in ("node", "nodes", "no"):
-        return _on_node(target, name, tools, attach=attach)
-    if kind not in ("", "pod", "pods", "po"):
-        raise UsageError("kube/target", f"cannot debug {what}: name a pod or a node", hint=_HINT)
-    if copying.name:
-        return _in_copy(target, name, tools, copying, attach=attach)
-    tools |= {"targetContainerName": process} if process else {}
-    tools |= _TRACE
+    changes_existing = copying.name and (copying.images or (command and debugger.name))
+    problems = {
+        "--image is missing": not (debugger.image or changes_existing),
+        "a command needs --image or --container": command and not (debugger.image or debugger.name),
+        "one of these options needs --copy-to": not copying.name and msgspec.structs.replace(copying, share=None) != Copying(),
+        "--target does not go with --copy-to, whose containers share their processes": debugger.process and copying.name,
+    }
+    refuse_if(problems, _HINT)
+    if debugger.image:
+        check_image(debugger.image, _HINT)
+    results = Results(target)
     with target.client() as client:
-        patch = {"spec": {"ephemeralContainers": [tools]}}
-        client.patch("pods", name, patch, how="strategic", subresource="ephemeralcontainers")
-    target.say(f"container {tools['name']} is added to pod {name}")
-    return _attached(target, name, tools, "ephemeralContainerStatuses", attach=attach)
+
+        def debug_one(item: Object) -> None:
+            session = _Session(target, client, debugger, attaching, command)
+            problems = {
+                f"cannot debug {name_of(item)}: name a pod or a node": item["kind"] not in ("Pod", "Node"),
+                "--copy-to and --target need a pod": item["kind"] == "Node" and (copying.name or debugger.process),
+            }
+            refuse_if(problems, _HINT)
+            if item["kind"] == "Node":
+                pod, container = session.on_node(item["metadata"]["name"])
+            else:
+                pod, container = session.in_copy(item, copying) if copying.name else session.in_pod(item)
+            meta = pod["metadata"]
+            if attaching.wanted:
+                attaching.attach_when_started(
+                    msgspec.structs.replace(target, namespace=meta["namespace"]), meta["name"], container
+                )
+            else:
+                results.lines.append(name_of(pod))
+
+        words = [what if "/" in what else f"pods/{what}"] if what else []
+        results.for_each(Selection.of(files).objects(target, client, words, results, _HINT), debug_one)
+    return results.outcome()
 
 
-def _ending() -> str:
-    return secrets.token_hex(3)[:5]
+class _Session(msgspec.Struct):
+    """Each method creates a container, and returns its pod and its name."""
 
+    target: KubeTarget
+    client: Client
+    debugger: Debugger
+    attaching: Attaching
+    command: list[str] | None
 
-def _on_node(target: KubeTarget, node: str, tools: Object, *, attach: bool) -> Outcome:
-    """A pod that sees the node's processes, network and files (below /host)."""
-    tools = {**tools, "name": "debugger", "volumeMounts": [{"name": "host-root", "mountPath": "/host"}]}
-    spec = {
-        "nodeName": node, "containers": [tools], "restartPolicy": "Never", "tolerations": [{"operator": "Exists"}],
-        "hostIPC": True, "hostNetwork": True, "hostPID": True, "volumes": [{"name": "host-root", "hostPath": {"path": "/"}}],
-    }  # fmt: skip
-    name = f"node-debugger-{node}-{_ending()}"
-    with target.client() as client:
-        client.get("nodes", node)  # a pod for a node that does not exist would wait for ever
-        client.create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": _LABELS}, "spec": spec})
-    target.say(f"pod {name} is created; delete it afterwards: sloth kube delete pod {name}")
-    return _attached(target, name, tools, "containerStatuses", attach=attach)
+    def in_pod(self, pod: Object) -> tuple[Object, str]:
+        shared = {"targetContainerName": self.debugger.process} if self.debugger.process else {}
+        container = self.debugger.fill({**self._new_container(), **shared}, self.command, self.attaching)
+        order = [{"name": each["name"]} for each in (*pod["spec"].get("ephemeralContainers", ()), container)]
+        meta, patch = (
+            pod["metadata"],
+            {"spec": {"ephemeralContainers": [container], "$setElementOrder/ephemeralContainers": order}},
+        )
+        self.client.patch("pods", meta["name"], patch, meta["namespace"], how="strategic", subresource="ephemeralcontainers")
+        self.attaching.say(self.target, f"container {container['name']} is added to pod {meta['name']}")
+        return pod, container["name"]
 
+    def on_node(self, node: str) -> tuple[Object, str]:
+        """A pod that sees the node's processes, network and files (below /host), as far as the profile allows."""
+        container = {**self._new_container(), "name": self.debugger.name or "debugger"}
+        spec: Object = {"nodeName": node, "restartPolicy": "Never", "tolerations": [{"operator": "Exists"}]}
+        if self.debugger.profile not in ("baseline", "restricted"):
+            spec |= {"hostIPC": True, "hostNetwork": True, "hostPID": True}
+        if self.debugger.profile in ("general", "sysadmin", "legacy"):
+            spec["volumes"] = [{"name": "host-root", "hostPath": {"path": "/"}}]
+            container["volumeMounts"] = [{"name": "host-root", "mountPath": "/host"}]
+        spec["containers"] = [self.debugger.fill(container, self.command, self.attaching, on_node=True)]
+        name = f"node-debugger-{node}-{_suffix()}"
+        pod = self.client.create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": _LABELS}, "spec": spec})
+        self.attaching.say(self.target, f"pod {name} is created; delete it afterwards: sloth kube delete pod {name}")
+        return pod, container["name"]
 
-def _in_copy(target: KubeTarget, name: str, tools: Object, copying: Copying, *, attach: bool) -> Outcome:
-    """A copy of the pod that no service selects and no probe restarts, with the tools in it."""
-    images = pairs(copying.images or (), _HINT)[1]
-    with target.client() as client:
-        pod = client.get("pods", name)
-        copy = copying.copy(pod, tools=bool(tools["image"]))
-        containers: list[Object] = copy["spec"]["containers"]
-        for each in containers:
-            if image := images.get(each["name"], images.get("*")):
-                each["image"] = image
-        existing = next((each for each in containers if each["name"] == tools["name"]), None)
-        given = {key: value for key, value in tools.items() if value} | _TRACE
-        if existing is not None:
-            existing |= given
-        elif tools["image"]:
-            containers.append(given)
-        client.create(copy)
+    def in_copy(self, pod: Object, copying: Copying) -> tuple[Object, str]:
+        copy, name = copying.copy(pod), self.debugger.name
+        spec = copy["spec"]
+        existing = next((each for each in [*spec["containers"], *spec.get("initContainers", ())] if each["name"] == name), None)
+        refuse_if({f"{name_of(pod)} has no container {name}: add --image": name and not (existing or self.debugger.image)}, _HINT)
+        container = existing or spec["containers"][0]
+        if existing or self.debugger.image:
+            container = self.debugger.fill(existing or self._new_container(), self.command, self.attaching)
+            if existing:
+                existing.clear()
+                existing |= container
+            else:
+                spec["containers"].append(container)
+            copying.isolate(copy, self.debugger.profile)
+        created = self.client.create(copy)
+        meta = pod["metadata"]
         if copying.replace:
-            client.delete("pods", name)
-    target.say(f"pod {copying.name} is created as a copy of {name}")
-    shown = tools if existing is not None or tools["image"] else {**tools, "name": containers[0]["name"]}
-    return _attached(target, copying.name, shown, "containerStatuses", attach=attach)
+            self.client.delete("pods", meta["name"], meta["namespace"], uid=meta["uid"])
+        self.attaching.say(self.target, f"pod {copying.name} is created as a copy of {meta['name']}")
+        return created, container["name"]
+
+    def _new_container(self) -> Object:
+        return {"name": self.debugger.name or f"debugger-{_suffix()}", "terminationMessagePolicy": "File"}
 
 
-def _attached(target: KubeTarget, pod: str, tools: Object, statuses: str, *, attach: bool) -> Outcome:
-    """Attach to the container once it runs, if that is wanted."""
-    stdin, tty = bool(tools.get("stdin")), bool(tools.get("tty"))
-    if not (stdin or attach):
-        return Outcome("KubeDebug", text=f"pod/{pod}")
-    with target.client() as client:
-        client.wait("pods", pod, until=_runs(tools["name"], statuses), seconds=_START)
-    return talk(target, lambda client: client.attach(pod, container=tools["name"], stdin=stdin, tty=tty), stdin, tty)
-
-
-def _runs(name: str, statuses: str) -> Callable[[Object], bool]:
-    def holds(item: Object) -> bool:
-        found = (item.get("status") or {}).get(statuses) or ()
-        return any(each["name"] == name and "running" in (each.get("state") or {}) for each in found)
-
-    return holds
+def _suffix() -> str:
+    return secrets.token_hex(3)[:5]

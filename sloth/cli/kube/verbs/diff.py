@@ -9,6 +9,8 @@ from sloth.cli.kube.arguments import Option, verb
 from sloth.cli.kube.sources import ManifestOptions
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.apply import (
+    Allowlist,
+    Every,
     Force,
     How,
     Labels,
@@ -19,10 +21,9 @@ from sloth.cli.kube.verbs.apply import (
     ServerSide,
     SetName,
     TakeOver,
-    Validate,
     show,
-    strictness,
 )
+from sloth.cli.kube.writing import Validate, Writing
 from sloth.model.options import Outcome
 
 Out = Annotated[Path | None, Option("--out", help="Save the plan to this file, for `apply FILE`.")]
@@ -39,11 +40,13 @@ def diff(
     recreate: Recreate = False,
     prune: Prune = False,
     prune_guarded: PruneGuarded = False,
+    every: Every = False,
+    allowlist: Allowlist = None,
     manager: Manager = "",
     take_over: TakeOver = None,
     validate: Validate = "strict",
     out: Out = None,
-    server_side: ServerSide = True,
+    server_side: ServerSide = None,
 ) -> Outcome:
     """Show what `apply` would change, field by field. Values of Secrets are masked."""
     how = How(
@@ -52,9 +55,11 @@ def diff(
         recreate=recreate,
         prune=prune or prune_guarded,
         guarded=prune_guarded,
-        manager=manager,
+        every=every,
+        allowlist=tuple(allowlist or ()),
         take_over=tuple(take_over or ()),
-        strict=strictness(validate),
+        server_side=server_side,
+        writing=Writing(manager=manager, validate=validate),
         labels=labels,
     )
     return show(target, given.sources(target, set_name), how, out)

@@ -6,20 +6,25 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.durations import seconds
+from sloth.cli.kube.checks import refuse_if
+from sloth.cli.kube.durations import WEEK, seconds
+from sloth.cli.kube.printing import Results
+from sloth.cli.kube.selection import parse_targets
 from sloth.cli.kube.target import KubeTarget
-from sloth.errors import KubernetesError, UsageError
+from sloth.cli.kube.writing import ServerDryRun
+from sloth.errors import KubernetesError
 from sloth.model.options import Outcome
-from sloth.model.words import pluralize
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.kube.workloads.drain_rules import Rules
 
 Nodes = Annotated[list[str] | None, Argument("NODE", "Names of nodes.")]
 Those = Annotated[str, Option("--selector", "-l", help="Nodes with these labels, instead of names.")]
 # Always true here; accepted because scripts written for kubectl have it.
 DaemonSets = Annotated[bool, Option("--ignore-daemonsets", hidden=True)]
+Stuck = Annotated[
+    int, Option("--skip-wait-for-delete-timeout", help="Do not wait for pods whose deletion is overdue by this many seconds.")
+]
 Lose = Annotated[
     list[str] | None,
     Option("--lose", help="NAMESPACE/POD that may be evicted although it has an emptyDir or no controller; repeatable."),
@@ -32,18 +37,19 @@ Budgets = Annotated[
 ]
 Labels = Annotated[str, Option("--pod-selector", help="Only pods with these labels.")]
 Grace = Annotated[int, Option("--grace-period", help="Seconds each pod has to terminate. Default: its own setting.")]
-Timeout = Annotated[float, Option("--timeout", read=seconds, metavar="TIME", help="Time limit for each node: 90s, 5m, 1h.")]
-DryRun = Annotated[bool, Option("--dry-run", help="Server-side dry run: change nothing.")]
+Timeout = Annotated[
+    float, Option("--timeout", read=seconds, metavar="TIME", help="Time limit for each node: 90s, 5m; 0 for none.")
+]
 
 
 @verb("cordon", "sloth kube cordon work-1")
-def cordon(target: KubeTarget, nodes: Nodes = None, *, those: Those = "", dry_run: DryRun = False) -> Outcome:
+def cordon(target: KubeTarget, nodes: Nodes = None, *, those: Those = "", dry_run: ServerDryRun = "none") -> Outcome:
     """Mark nodes as unschedulable."""
     return mark(target, nodes or (), those, on=True, dry_run=dry_run)
 
 
 @verb("uncordon", "sloth kube uncordon work-1")
-def uncordon(target: KubeTarget, nodes: Nodes = None, *, those: Those = "", dry_run: DryRun = False) -> Outcome:
+def uncordon(target: KubeTarget, nodes: Nodes = None, *, those: Those = "", dry_run: ServerDryRun = "none") -> Outcome:
     """Mark nodes as schedulable."""
     return mark(target, nodes or (), those, on=False, dry_run=dry_run)
 
@@ -61,44 +67,58 @@ def drain(
     labels: Labels = "",
     grace: Grace = -1,
     timeout: Timeout = 300.0,
+    stuck: Stuck = 0,
     daemon_sets: DaemonSets = True,
-    dry_run: DryRun = False,
+    dry_run: ServerDryRun = "none",
 ) -> Outcome:
     """Cordon nodes and evict their pods, one node after the other; disruption budgets are respected."""
     from sloth.kube.workloads.drain_rules import Rules
     from sloth.kube.workloads.triage import Allow
 
-    allow = Allow(tuple(lose or ()), empty_dirs, force)
-    rules = Rules(allow, timeout, None if grace < 0 else grace, labels, dry_run, budgets=tuple(budgets or ()))
-    return drain_nodes(target, nodes or (), those, rules)
+    refuse_if({"pods of DaemonSets always stay: --ignore-daemonsets cannot be turned off": not daemon_sets}, "leave it out")
+    rules = Rules(
+        Allow(tuple(lose or ()), empty_dirs, force),
+        seconds=timeout or WEEK,
+        grace=None if grace < 0 else grace,
+        labels=labels,
+        dry_run=dry_run != "none",
+        budgets=tuple(budgets or ()),
+        overdue=stuck,
+    )
+    results = Results(target, dry_run=dry_run)
+    with target.client() as client:
+        before = client.get_many("nodes", _names(client, nodes or (), those))
+        done = client.maintenance.drain_many([node["metadata"]["name"] for node in before], rules, target.say)
+    for node in before:
+        results.add(node, "already cordoned" if (node.get("spec") or {}).get("unschedulable") else "cordoned")
+    for name, found in done:
+        for pod in found.evict:
+            results.add_line(f"pod/{pod['metadata']['name']} evicted")
+        results.add_line(f"node/{name} drained")
+    return results.outcome()
 
 
-def _found(client: Client, nodes: Sequence[str], labels: str) -> list[str]:
+def _names(client: Client, nodes: Sequence[str], labels: str) -> list[str]:
     """Their names. Raises UsageError (names and a selector, or neither), KubernetesError (it finds none), ApiError."""
-    if bool(nodes) == bool(labels):
-        raise UsageError("kube/target", "name nodes, or use a selector", hint="sloth kube get nodes")
+    refuse_if({"name nodes, or use a selector": bool(nodes) == bool(labels)}, "sloth kube get nodes")
     if nodes:
-        return [name.removeprefix("nodes/").removeprefix("node/") for name in nodes]
+        named = parse_targets(client, [name if "/" in name else f"nodes/{name}" for name in nodes])
+        refuse_if({f"a {kind.kind} is not a node": kind.kind != "Node" for kind, _ in named}, "sloth kube get nodes")
+        return [name for _, names in named for name in names]
     found = [item["metadata"]["name"] for item in client.list("nodes", labels=labels)]
     if not found:
         raise KubernetesError("kube/nothing-there", f"no node matches {labels}", hint="sloth kube get nodes --show-labels")
     return found
 
 
-def mark(target: KubeTarget, nodes: Sequence[str], labels: str = "", *, on: bool, dry_run: bool) -> Outcome:
-    """The verbs cordon and uncordon without their command line. Raises SlothError."""
-    word, lines = "cordoned" if on else "uncordoned", []
+def mark(target: KubeTarget, nodes: Sequence[str], labels: str, *, on: bool, dry_run: str) -> Outcome:
+    """Cordon or uncordon nodes. Raises SlothError."""
+    word, results = "cordoned" if on else "uncordoned", Results(target, dry_run=dry_run)
     with target.client() as client:
-        for node in _found(client, nodes, labels):
-            changed = (client.cordon if on else client.uncordon)(node, dry_run=dry_run)
-            lines.append(f"{node} {'would be' if dry_run else 'is'} {word}" if changed else f"{node} already {word}")
-    return Outcome("KubeCordon", text="\n".join(lines))
 
+        def mark_one(node: str) -> None:
+            changed = (client.cordon if on else client.uncordon)(node, dry_run=dry_run != "none")
+            results.add_line(f"node/{node} {'' if changed else 'already '}{word}")
 
-def drain_nodes(target: KubeTarget, nodes: Sequence[str], labels: str, rules: Rules) -> Outcome:
-    """The verb without its command line. Raises SlothError."""
-    with target.client() as client:
-        done = client.maintenance.drain_many(_found(client, nodes, labels), rules, target.say)
-    word = "would be drained (dry run)" if rules.dry_run else "is drained"
-    lines = [f"{node} {word}: {pluralize(len(found.evict), 'pod')} evicted, {len(found.left)} left" for node, found in done]
-    return Outcome("KubeDrain", text="\n".join(lines))
+        results.for_each(_names(client, nodes, labels), mark_one)
+    return results.outcome()

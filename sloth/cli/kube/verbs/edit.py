@@ -11,11 +11,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, verb
+from sloth.cli.kube.printing import name_of
 from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Object, Writing, name_of
+from sloth.cli.kube.writing import Writing
 from sloth.errors import KubernetesError, SlothError, UsageError
 from sloth.kube.merge_patch import common, difference
+from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 
 if TYPE_CHECKING:
@@ -24,6 +26,7 @@ if TYPE_CHECKING:
 What = Annotated[list[str] | None, Argument("KIND/NAME", "KIND NAME..., or KIND/NAME...")]
 Part = Annotated[str, Option("--subresource", metavar="NAME", help="Edit this subresource: status, scale.")]
 
+_HINT = "sloth kube edit deploy/web"
 _TRIES = 5  # times that a change is sent, if others change the object at the same moment
 _HEAD = "# Save and close to apply your changes; an empty file cancels. Lines that begin with # are ignored.\n"
 
@@ -31,15 +34,18 @@ _HEAD = "# Save and close to apply your changes; an empty file cancels. Lines th
 @verb("edit", "sloth kube edit deploy/web", "KUBE_EDITOR='code --wait' sloth kube edit cm app -n shop")
 def edit(target: KubeTarget, what: What = None, *, part: Part = "", selection: Selection, writing: Writing) -> Outcome:
     """Edit objects in the editor of $KUBE_EDITOR or $EDITOR, one after the other."""
-    done = []
+    results = writing.results(target)
     with writing.client(target) as client:
-        for item in selection.objects(target, client, what or (), "sloth kube edit deploy/web"):
+
+        def edit_one(item: Object) -> None:
             new = _Session(client, writing, part, target.say).edit(item)
             if new is None:
                 target.say(f"{name_of(item)}: edit cancelled, no changes made")
             else:
-                done.append((new, "edited"))
-    return writing.outcome(done)
+                results.add(new if part else writing.record_change(target, client, new), "edited")
+
+        results.for_each(selection.objects(target, client, what or (), results, _HINT, whole_kind=True), edit_one)
+    return results.outcome()
 
 
 def open_editor(path: Path) -> None:
@@ -65,7 +71,8 @@ class _Session:
         from sloth.cli.kube.formats.objects import without_managers
         from sloth.files.yaml_text import yaml_text
 
-        before = without_managers(item)
+        kind, meta = f"{item['apiVersion']}/{item['kind']}", item["metadata"]
+        before = without_managers(self._get(kind, meta) if self.part else item)
         text, note = yaml_text(before), ""
         with _file(f"{item['metadata']['name']}.yaml", text, self.say) as path:
             while True:
@@ -81,17 +88,20 @@ class _Session:
                 text = edited
                 try:
                     patch = difference(before, _read(text, before))
-                    return self._send(before, patch) if patch else None
+                    return self._send(kind, before, patch) if patch else None
                 except SlothError as error:
                     note = "".join(f"# {line}\n" for line in f"{error.summary}\n{error.detail}".strip().splitlines())
 
-    def _send(self, before: Object, patch: Object) -> Object:
+    def _get(self, kind: str, meta: Object) -> Object:
+        return self.client.get(kind, meta["name"], meta.get("namespace"), subresource=self.part)
+
+    def _send(self, kind: str, before: Object, patch: Object) -> Object:
         """Send the change, unless somebody else has changed the same fields meanwhile. Raises SlothError."""
         from sloth.cli.kube.formats.objects import without_managers
 
-        meta, kind = before["metadata"], f"{before['apiVersion']}/{before['kind']}"
+        meta = before["metadata"]
         for left in reversed(range(_TRIES)):
-            live = without_managers(self.client.get(kind, meta["name"], meta.get("namespace"), subresource=self.part))
+            live = without_managers(self._get(kind, meta))
             clash = common(patch, difference(before, live))
             if clash:
                 raise KubernetesError("kube/conflict", f"somebody else has changed {', '.join(clash)}", hint="edit it again")
@@ -103,6 +113,7 @@ class _Session:
                     meta["name"],
                     whole,
                     meta.get("namespace"),
+                    how="merge",
                     subresource=self.part,
                     dry_run=self.writing.dry_run != "none",
                 )

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Annotated
 
 from sloth.cli.kube.arguments import Option, verb
+from sloth.cli.kube.checks import refuse_if, split_commas
+from sloth.cli.kube.formats.objects import without_managers
+from sloth.cli.kube.printing import Printing
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
 from sloth.model.options import Outcome
+from sloth.runtime.run_command import show_outcome
 
 if TYPE_CHECKING:
     import threading
@@ -19,10 +23,9 @@ if TYPE_CHECKING:
     from sloth.kube.workloads.events import About
 
 For = Annotated[str, Option("--for", help="Events of this object only: KIND/NAME.")]
-Types = Annotated[str, Option("--types", help="Events of these types only: Warning, or Normal,Warning.")]
+Types = Annotated[list[str] | None, Option("--types", help="Events of these types only: Warning, or Normal,Warning.")]
 Watch = Annotated[bool, Option("--watch", "-w", help="Keep following until Ctrl-C.")]
 Everywhere = Annotated[bool, Option("--all-namespaces", "-A", help="In all namespaces.")]
-Form = Annotated[str, Option("--output", "-o", help="Output format: text, json, yaml, name, jsonpath=...")]
 NoHead = Annotated[bool, Option("--no-headers", help="Omit the header row.")]
 
 
@@ -31,19 +34,19 @@ def events(
     target: KubeTarget,
     *,
     about: For = "",
-    types: Types = "",
+    types: Types = None,
     watch: Watch = False,
     everywhere: Everywhere = False,
-    output: Form = "text",
     no_headers: NoHead = False,
+    printing: Printing,
 ) -> Outcome:
     """Show events, latest last."""
-    wanted = Wanted(about, _words(types), "*" if everywhere else "", output, not no_headers)
+    names = [each.strip() for each in split_commas(types)]
+    refuse_if(
+        {f"`{name}` is not a type of events": name.lower() not in ("normal", "warning") for name in names}, "--types Warning"
+    )
+    wanted = Wanted(about, names, "*" if everywhere else "", printing, not no_headers)
     return follow_events(target, wanted) if watch else show_events(target, wanted)
-
-
-def _words(text: str) -> list[str]:
-    return [each.strip() for each in text.split(",") if each.strip()]
 
 
 @dataclass(frozen=True)
@@ -53,25 +56,22 @@ class Wanted:
     about: str = ""
     types: Sequence[str] = ()
     namespace: str = ""
-    form: str = "text"
+    printing: Printing = field(default_factory=Printing)
     head: bool = True
 
 
 def show_events(target: KubeTarget, wanted: Wanted) -> Outcome:
     """The verb without its command line. Raises SlothError."""
     from sloth.cli.kube.multi_cluster import tabled
-    from sloth.cli.kube.output import exactly, is_exact, renderer
-    from sloth.cli.kube.query import word
 
-    render = renderer(wanted.form)
     with target.client() as client:
         found = _list_events(client, wanted, _about(client, wanted))
-        kind = client.resource("events")
-    if render:
-        text = render(found, False, wanted.head)
-        return exactly("KubeEvents", text) if is_exact(wanted.form) else Outcome("KubeEvents", text=text)
-    if wanted.form == "name":
-        return Outcome("KubeEvents", text="\n".join(f"{word(kind)}/{each['metadata']['name']}" for each in found))
+    if wanted.printing.form.startswith(("name", "custom-columns")):
+        return wanted.printing.render(found)
+    if wanted.printing.form:
+        hide = wanted.printing.form in ("json", "yaml") and not wanted.printing.managers
+        items = [without_managers(each) for each in found] if hide else found
+        return wanted.printing.render([{"apiVersion": "v1", "kind": "EventList", "metadata": {}, "items": items}])
     if not found:
         target.say("no events")
     return tabled("KubeEvents", rows_of(found, wanted.namespace), head=wanted.head) if found else Outcome("")
@@ -111,15 +111,15 @@ def follow_events(target: KubeTarget, wanted: Wanted, stop: threading.Event | No
     """Print what there is, then each new one as it comes, until Ctrl-C or `stop`. Raises SlothError."""
     from sloth.kube.workloads.events import wanted as of_types
 
-    if wanted.form != "text":
-        raise UsageError("kube/output", "`events --watch` only prints text", hint="sloth kube get events --watch -o json")
     with target.client() as client:
         about = _about(client, wanted)
         found = _list_events(client, wanted, about)
         _write(target, wanted, found, head=wanted.head)
         seen = {(each["metadata"]["uid"], each["metadata"]["resourceVersion"]) for each in found}
         place = "*" if about and not about.resource.namespaced else wanted.namespace or None
-        for event in client.watch("events", place, fields=about.fields() if about else "", stop=stop):
+        for event in client.watch(
+            "events", place, fields=about.fields() if about else "", stop=stop, seconds=target.patience or None
+        ):
             meta = event.object["metadata"]
             known = (meta["uid"], meta["resourceVersion"]) in seen
             if event.type != "DELETED" and not known and of_types(event.object, wanted.types):
@@ -133,6 +133,13 @@ def _write(target: KubeTarget, wanted: Wanted, found: Sequence[Object], *, head:
 
     from sloth.kube.plain_table import aligned
 
+    if wanted.printing.form:
+        with target.once.lock:
+            for each in found:
+                sys.stdout.write("---\n" if wanted.printing.form == "yaml" else "")
+                show_outcome(target.options, wanted.printing.render([each]))
+            sys.stdout.flush()
+        return
     rows = rows_of(found, wanted.namespace)
     if target.label:
         rows = [["CLUSTER", *rows[0]], *([target.label, *row] for row in rows[1:])]

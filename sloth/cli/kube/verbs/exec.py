@@ -10,9 +10,16 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Annotated, Any
 
-from sloth.cli.kube.arguments import Argument, Option, verb
+import msgspec
+
+from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
+from sloth.cli.kube.checks import refuse_if
+from sloth.cli.kube.durations import USUAL, seconds
 from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.verbs.logs import PodTimeout, Which, print_logs, wait_for_pods
 from sloth.errors import SlothError
+from sloth.kube.wire import Object
+from sloth.kube.workloads.log_lines import LogOptions
 from sloth.model.options import Outcome
 
 if TYPE_CHECKING:
@@ -23,8 +30,50 @@ Pod = Annotated[str, Argument("POD", "Name of a pod, or of its owner: deploy/NAM
 Container = Annotated[str, Option("--container", "-c", help="Container. Default: the pod's default container.")]
 Stdin = Annotated[bool, Option("--stdin", "-i", help="Pass stdin to the container.")]
 Tty = Annotated[bool, Option("--tty", "-t", help="Allocate a terminal.")]
+Quiet = Annotated[bool, Option("--quiet", "-q", help="Print only the output of the container.")]
 _BLOCK = 64 * 1024
 _DOWN = (signal.SIGTERM, signal.SIGHUP)
+_STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
+
+
+class Attaching(msgspec.Struct, OptionGroup, frozen=True):
+    """Whether and how `run` and `debug` attach to their new container."""
+
+    stdin: Annotated[bool, Option("--stdin", "-i", help="Keep stdin of the container open, and attach to it.")] = False
+    tty: Tty = False
+    attach: Annotated[bool | None, Option("--attach/--no-attach", help="Attach and show the output. Default: with -i.")] = None
+    quiet: Quiet = False
+    timeout: Annotated[
+        float, Option("--pod-running-timeout", read=seconds, metavar="TIME", help="Time for the container to start. Default: 5m.")
+    ] = USUAL
+
+    def __post_init__(self) -> None:
+        refuse_if({"-t needs -i": self.tty and not self.stdin}, "add -i")
+
+    @property
+    def wanted(self) -> bool:
+        return self.stdin if self.attach is None else self.attach
+
+    def say(self, target: KubeTarget, text: str) -> None:
+        if not self.quiet:
+            target.say(text)
+
+    def attach_when_started(self, target: KubeTarget, pod: str, container: str) -> None:
+        """Attach once the container runs; print its log if it has ended already. Raises SlothError."""
+
+        def state(item: Object) -> Object:
+            statuses = (each for field in _STATUSES for each in (item.get("status") or {}).get(field) or ())
+            return next((each.get("state") or {} for each in statuses if each["name"] == container), {})
+
+        with target.client() as client:
+            [item] = client.wait("pods", pod, until=lambda item: bool(state(item).keys() - {"waiting"}), seconds=self.timeout)
+        if "terminated" in state(item):
+            print_logs(target, Which(pod), LogOptions(container))
+            return
+        if self.tty:
+            self.say(target, "press Enter if there is no prompt")
+        stdin, tty = self.stdin, self.tty
+        talk(target, lambda client: client.attach(pod, container=container, stdin=stdin, tty=tty), stdin, tty, quiet=self.quiet)
 
 
 @verb("exec", "sloth kube exec -it web-0 -- sh")
@@ -36,21 +85,36 @@ def execute(
     container: Container = "",
     stdin: Stdin = False,
     tty: Tty = False,
+    quiet: Quiet = False,
+    timeout: PodTimeout = 0.0,
 ) -> Outcome:
     """Run a command in a container, and exit with its exit code."""
-    return talk(target, lambda client: client.start(pod, command, container=container, stdin=stdin, tty=tty), stdin, tty)
+    wait_for_pods(target, pod, timeout)
+    return talk(
+        target, lambda client: client.start(pod, command, container=container, stdin=stdin, tty=tty), stdin, tty, quiet=quiet
+    )
 
 
 @verb("attach", "sloth kube attach -it web-0")
-def attach(target: KubeTarget, pod: Pod, *, container: Container = "", stdin: Stdin = False, tty: Tty = False) -> Outcome:
+def attach(
+    target: KubeTarget,
+    pod: Pod,
+    *,
+    container: Container = "",
+    stdin: Stdin = False,
+    tty: Tty = False,
+    quiet: Quiet = False,
+    timeout: PodTimeout = 0.0,
+) -> Outcome:
     """Attach to the main process of a container."""
-    return talk(target, lambda client: client.attach(pod, container=container, stdin=stdin, tty=tty), stdin, tty)
+    wait_for_pods(target, pod, timeout)
+    return talk(target, lambda client: client.attach(pod, container=container, stdin=stdin, tty=tty), stdin, tty, quiet=quiet)
 
 
-def talk(target: KubeTarget, begin: Callable[[Client], Process], stdin: bool, tty: bool) -> Outcome:
+def talk(target: KubeTarget, begin: Callable[[Client], Process], stdin: bool, tty: bool, *, quiet: bool = False) -> Outcome:
     """The verbs without their command line: output as it comes, exit code of the command. Raises SlothError."""
     screen = tty and stdin and sys.stdin.isatty()
-    if tty and not screen:
+    if tty and not screen and not quiet:
         sys.stderr.write("stdin is not a terminal; the container gets one anyway\n")
     failures: list[SlothError] = []
     with target.client() as client, begin(client) as process:

@@ -3,27 +3,84 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.selection import Selection
+import msgspec
+
+from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
+from sloth.cli.kube.checks import parse_pairs, refuse_if, split_commas
+from sloth.cli.kube.printing import name_of
+from sloth.cli.kube.selection import Every, Everywhere, Fields, Filenames, Selected, Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.verbs.label import pairs
-from sloth.cli.kube.writing import Object, Writing, name_of
+from sloth.cli.kube.verbs.patch import Overrides
+from sloth.cli.kube.writing import Creating
 from sloth.errors import UsageError
+from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 
 What = Annotated[list[str] | None, Argument("KIND/NAME", "Deployment, pod, service or another owner of pods.")]
-Port = Annotated[str, Option("--port", metavar="PORT", help="Port of the service. Default: the ports of the containers.")]
-TargetPort = Annotated[str, Option("--target-port", metavar="PORT", help="Port of the pods, by number or name. Default: --port.")]
-Name = Annotated[str, Option("--name", metavar="NAME", help="Name of the service. Default: that of the object.")]
-Type = Annotated[Literal["", "ClusterIP", "NodePort", "LoadBalancer"], Option("--type", help="Type of the service.")]
-Protocol = Annotated[Literal["", "TCP", "UDP", "SCTP"], Option("--protocol", help="Protocol of the port. Default: TCP.")]
-Labels = Annotated[str, Option("--labels", metavar="A=B,C=D", help="Labels of the service. Default: those of the object.")]
-ClusterIp = Annotated[str, Option("--cluster-ip", metavar="ADDRESS", help="Fixed cluster IP, or None for a headless service.")]
-External = Annotated[str, Option("--external-ip", metavar="ADDRESS", help="Also accept traffic for this address.")]
-Affinity = Annotated[Literal["", "None", "ClientIP"], Option("--session-affinity", help="Send a client to the same pod.")]
 _HINT = "sloth kube expose --help"
+_LONGEST_NAME = 63
+
+
+class ServiceOptions(msgspec.Struct, OptionGroup, frozen=True):
+    """What the service has, other than what the object says."""
+
+    port: Annotated[str, Option("--port", metavar="PORT", help="Port of the service. Default: the ports of the containers.")] = ""
+    target_port: Annotated[
+        str, Option("--target-port", metavar="PORT", help="Port of the pods, by number or name. Default: --port.")
+    ] = ""
+    name: Annotated[str, Option("--name", metavar="NAME", help="Name of the service. Default: that of the object.")] = ""
+    type: Annotated[Literal["", "ClusterIP", "NodePort", "LoadBalancer"], Option("--type", help="Type of the service.")] = ""
+    protocol: Annotated[
+        Literal["", "TCP", "UDP", "SCTP"], Option("--protocol", help="Default: that of the container's port, else TCP.")
+    ] = ""
+    labels: Annotated[
+        str, Option("--labels", "-l", metavar="A=B,C=D", help="Labels of the service. Default: those of the object.")
+    ] = ""
+    selector: Annotated[
+        str, Option("--selector", metavar="A=B,C=D", help="Labels of the pods. Default: the selector of the object.")
+    ] = ""
+    cluster_ip: Annotated[
+        str, Option("--cluster-ip", metavar="ADDRESS", help="Fixed cluster IP, or None for a headless service.")
+    ] = ""
+    external_ip: Annotated[str, Option("--external-ip", metavar="ADDRESS", help="Also accept traffic for this address.")] = ""
+    balancer_ip: Annotated[str, Option("--load-balancer-ip", metavar="ADDRESS", help="Address of the load balancer.")] = ""
+    affinity: Annotated[Literal["", "None", "ClientIP"], Option("--session-affinity", help="Send a client to the same pod.")] = ""
+
+    def service(self, item: Object) -> Object:
+        """The service for an object. Raises UsageError."""
+        labels = parse_pairs(split_commas([self.labels]), _HINT) or item["metadata"].get("labels")
+        metadata = {"name": self.name or item["metadata"]["name"][:_LONGEST_NAME], **({"labels": labels} if labels else {})}
+        spec = {
+            "selector": parse_pairs(split_commas([self.selector]), _HINT) or _selector(item),
+            "ports": self._ports(item),
+            "type": self.type,
+            "clusterIP": self.cluster_ip,
+            "externalIPs": [self.external_ip] if self.external_ip else None,
+            "loadBalancerIP": self.balancer_ip,
+            "sessionAffinity": self.affinity,
+        }
+        spec = {key: value for key, value in spec.items() if value}
+        return {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}
+
+    def _ports(self, item: Object) -> list[Object]:
+        """The ports of --port, else those of the object; a port that it has with several protocols gets each."""
+        known = _protocols(item)
+        words = self.port.split(",") if self.port else [str(number) for number in known]
+        problems = {
+            f"`{self.port}` is not a port number": not all(word.isdecimal() for word in words),
+            f"{name_of(item)} names no port: use --port NUMBER": not words and self.cluster_ip != "None",
+        }
+        refuse_if(problems, _HINT)
+        ports = []
+        for index, number in enumerate(map(int, words), 1):
+            protocols = [self.protocol] if self.protocol else known.get(number, ["TCP"])
+            there = int(self.target_port) if self.target_port.isdecimal() else self.target_port or number
+            for protocol in protocols:
+                name = f"port-{index}-{protocol.lower()}" if len(protocols) > 1 else f"port-{index}" if len(words) > 1 else ""
+                ports.append({**({"name": name} if name else {}), "port": number, "protocol": protocol, "targetPort": there})
+        return ports
 
 
 @verb("expose", "sloth kube expose deploy/web --port 80 --target-port 8080", many=True)
@@ -31,71 +88,54 @@ def expose(
     target: KubeTarget,
     what: What = None,
     *,
-    port: Port = "",
-    target_port: TargetPort = "",
-    name: Name = "",
-    kind: Type = "",
-    protocol: Protocol = "",
-    labels: Labels = "",
-    address: ClusterIp = "",
-    external: External = "",
-    affinity: Affinity = "",
-    selection: Selection,
-    writing: Writing,
+    options: ServiceOptions,
+    overrides: Overrides,
+    files: Filenames,
+    fields: Fields = "",
+    every: Every = False,
+    everywhere: Everywhere = False,
+    writing: Creating,
 ) -> Outcome:
     """Create a service for the pods of a workload."""
-    done = []
-    more: Object = {
-        "type": kind,
-        "clusterIP": address,
-        "externalIPs": [external] if external else None,
-        "sessionAffinity": affinity,
-    }
+    refuse_if({"--load-balancer-ip needs --type LoadBalancer": options.balancer_ip and options.type != "LoadBalancer"}, _HINT)
+    # --selector and -l are about the service here, as in kubectl.
+    selection = Selection(files.files, files.kustomize, files.recursive, "", fields, every, everywhere)
+    results = writing.results(target)
     with writing.client(target) as client:
-        for item in selection.objects(target, client, what or (), _HINT):
-            ports = _ports(item, port, target_port, protocol)
-            spec = {"selector": _selector(item), "ports": ports, **{key: value for key, value in more.items() if value}}
-            metadata: Object = {"name": name or item["metadata"]["name"]}
-            found = pairs(labels.split(","), _HINT)[1] if labels else item["metadata"].get("labels")
-            metadata |= {"labels": found} if found else {}
-            service: Object = {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}
-            space = item["metadata"].get("namespace")
-            new = service if writing.dry_run == "client" else client.create(service, space, dry_run=writing.on_server)
-            done.append((new, "exposed"))
-    return writing.outcome(done)
+
+        def expose_one(each: Selected) -> None:
+            service = options.service(each.manifest or each.get(client))
+            if target.namespace or each.namespace != client.namespace:
+                service["metadata"]["namespace"] = each.namespace
+            results.add(writing.create(target, client, overrides.apply(service)), "exposed")
+
+        results.for_each(selection.resolve(target, client, what or (), results, _HINT), expose_one)
+    return results.outcome()
 
 
 def _selector(item: Object) -> Mapping[str, str]:
     """The labels of its pods. Raises UsageError."""
+    spec = item.get("spec") or {}
     if item["kind"] == "Pod":
         found, rules = item["metadata"].get("labels"), None
     else:
-        selector = (item.get("spec") or {}).get("selector") or {}
+        selector = spec.get("selector") or ((spec.get("template") or {}).get("metadata") or {}).get("labels") or {}
         found, rules = selector.get("matchLabels", selector), selector.get("matchExpressions")
     if not found or rules:
         why = "a service cannot select by expressions" if rules else "it has no labels to select its pods by"
-        raise UsageError(
-            "kube/target", f"cannot expose {name_of(item)}: {why}", hint="write the service, then `sloth kube apply -f FILE`"
-        )
+        raise UsageError("kube/target", f"cannot expose {name_of(item)}: {why}", hint="name the labels with --selector")
     return dict(found)
 
 
-def _ports(item: Object, port: str, target_port: str, protocol: str) -> list[Object]:
-    """The port that is named, else all of the containers or of the service. Raises UsageError."""
-    given = [(int(each), protocol or "TCP") for each in port.split(",") if each.isdecimal()] if port else _known(item)
-    if not given or (port and len(given) != len(port.split(","))):
-        raise UsageError("kube/target", f"{name_of(item)} names no port: use --port NUMBER", hint=_HINT)
-    ports = []
-    for at, (number, kind) in enumerate(given, 1):
-        there: Any = int(target_port) if target_port.isdecimal() else target_port or number
-        named = {"name": f"port-{at}"} if len(given) > 1 else {}
-        ports.append({**named, "port": number, "protocol": protocol or kind, "targetPort": there})
-    return ports
-
-
-def _known(item: Object) -> list[tuple[int, str]]:
+def _protocols(item: Object) -> dict[int, list[str]]:
+    """The protocols of each port of a service or of the containers."""
     spec = item.get("spec") or {}
     if item["kind"] == "Service":
-        return [(each["port"], each.get("protocol", "TCP")) for each in spec.get("ports") or ()]
-    containers = (spec if item["kind"] == "Pod" else (spec.get("template") or {}).get("spec") or {}).get("containers") or ()
-    return [(each["containerPort"], each.get("protocol", "TCP")) for one in containers for each in one.get("ports") or ()]
+        ports = [(each["port"], each) for each in spec.get("ports") or ()]
+    else:
+        pod = spec if item["kind"] == "Pod" else (spec.get("template") or {}).get("spec") or {}
+        ports = [(each["containerPort"], each) for one in pod.get("containers") or () for each in one.get("ports") or ()]
+    found: dict[int, list[str]] = {}
+    for number, port in ports:
+        found[number] = list(dict.fromkeys([*found.get(number, ()), port.get("protocol") or "TCP"]))
+    return found

@@ -5,7 +5,12 @@ from __future__ import annotations
 from typing import Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, count, verb
-from sloth.cli.kube.query import Question, get_objects, print_raw
+from sloth.cli.kube.checks import refuse_if, split_commas
+from sloth.cli.kube.output import TABLES
+from sloth.cli.kube.printing import output_format
+from sloth.cli.kube.query import Question, get_objects
+from sloth.cli.kube.raw import send_raw
+from sloth.cli.kube.selection import Filenames, Selection
 from sloth.cli.kube.target import Clusters, KubeTarget
 from sloth.kube.api import Select
 from sloth.model.options import Outcome
@@ -30,11 +35,11 @@ Columns = Annotated[list[str] | None, Option("--label-columns", "-L", help="Show
 AllLabels = Annotated[bool, Option("--show-labels", help="Show all labels in a column.")]
 Chunk = Annotated[int, Option("--chunk-size", read=count, metavar="NUMBER", help="Objects per request; 0 for all at once.")]
 MissingOk = Annotated[bool, Option("--ignore-not-found", help="Exit 0 if the object does not exist.")]
-Files = Annotated[list[str] | None, Option("--filename", "-f", help="Use the objects named in these manifests; - for stdin.")]
 Part = Annotated[str, Option("--subresource", help="Subresource of the object: status, scale.")]
 Managers = Annotated[bool, Option("--show-managed-fields", help="Include managedFields in whole objects.")]
 Kinds = Annotated[bool, Option("--show-kind", help="Show the kind before each name.")]
 Raw = Annotated[str, Option("--raw", help="Print the server's response to this path: /readyz?verbose")]
+_HINT = "sloth kube get --help"
 
 
 @verb("get", "sloth kube get pods -A -o wide", "sloth kube get deploy web -o yaml", "sloth kube get pods -l app=web --watch")
@@ -42,7 +47,7 @@ def get(
     target: KubeTarget,
     what: What = None,
     *,
-    files: Files = None,
+    files: Filenames,
     everywhere: Everywhere = False,
     labels: Labels = "",
     fields: Fields = "",
@@ -64,18 +69,21 @@ def get(
     clusters: Clusters,
 ) -> Outcome:
     """Show objects as a table, or whole as YAML or JSON."""
-    if template:
-        output = f"{'go-template' if output == 'text' else output}={template}"
+    output = output_format(output, template) or "text"
     if raw:
-        return print_raw(target, raw, what or files or ())
+        others = what or files.has_files or labels or fields or output != "text" or watch or watch_only or clusters != Clusters()
+        return send_raw(target, "GET", raw, None, other_options=others)
+    refuse_if({"--output-watch-events needs --watch or --watch-only": watch_words and not (watch or watch_only)}, _HINT)
+    refuse_if({"--show-labels is for tables": all_labels and output not in TABLES}, _HINT)
+    selection = Selection(files.files, files.kustomize, files.recursive, labels, fields, everywhere=everywhere)
     question = Question(
         what or (),
         "*" if everywhere else "",
         Select(labels, fields),
         output,
         not no_headers,
-        files or (),
-        [name for each in columns or () for name in each.split(",") if name],
+        selection if files.has_files else None,
+        split_commas(columns),
         all_labels,
         sort,
         chunk,
@@ -84,7 +92,7 @@ def get(
         managers,
         kinds,
     )
-    if watch or watch_only or watch_words:
+    if watch or watch_only:
         from sloth.cli.kube.watch import watch_objects
 
         return watch_objects(target, question, clusters, only=watch_only, words=watch_words)

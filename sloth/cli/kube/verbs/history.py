@@ -7,11 +7,12 @@ from typing import Annotated
 from sloth.cli.kube.arguments import Argument, Option, verb
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.apply import Force, How, Manager, Recreate, Wait, Yes, finish, key_seal, planned
+from sloth.cli.kube.writing import ServerDryRun, Writing
+from sloth.kube.applying.proposal import Proposal
 from sloth.model.options import Outcome
 
 SetName = Annotated[str, Argument("SET", "Name of the set, as given to `apply --set`.")]
 To = Annotated[int, Option("--to", help="Number of the apply. Default: the last complete one before the latest.")]
-DryRun = Annotated[bool, Option("--dry-run", help="Show the changes; change nothing.")]
 
 
 @verb("history", "sloth kube history shop", many=True)
@@ -29,13 +30,13 @@ def rollback(
     force: Force = False,
     recreate: Recreate = False,
     manager: Manager = "",
-    dry_run: DryRun = False,
+    dry_run: ServerDryRun = "none",
     wait: Wait = 0.0,
     yes: Yes = False,
 ) -> Outcome:
     """Restore a set to an earlier apply. Objects added since then are deleted."""
-    how = How(set_name, force=force, recreate=recreate, prune=True, manager=manager)
-    return roll_back(target, how, to, dry_run=dry_run, yes=yes, wait=wait)
+    how = How(set_name, force=force, recreate=recreate, prune=True, writing=Writing(dry_run=dry_run, manager=manager))
+    return roll_back(target, how, to, yes=yes, wait=wait)
 
 
 def list_history(target: KubeTarget, set_name: str) -> Outcome:
@@ -55,17 +56,13 @@ def list_history(target: KubeTarget, set_name: str) -> Outcome:
     return tabled("KubeHistory", rows)
 
 
-def roll_back(target: KubeTarget, how: How, number: int, *, dry_run: bool, yes: bool, wait: float) -> Outcome:
+def roll_back(target: KubeTarget, how: How, number: int, *, yes: bool, wait: float) -> Outcome:
     """The verb without its command line. Raises SlothError."""
-    from sloth.cli.kube.plan_text import render
     from sloth.kube.applying.history import chosen_one, objects
-    from sloth.kube.applying.proposal import Proposal
 
     with how.client(target) as client:
         chosen = how.chosen(client.namespace)
         assert chosen is not None  # noqa: S101  the name of the set is an argument
         kept = chosen_one(client.manifests.history(chosen.name, chosen.namespace), chosen, number)
         plan = planned(client, objects(kept, chosen, key_seal(target)), chosen, how)
-        if dry_run:
-            return Outcome("KubeDiff", text=render(plan))
-        return finish(target, client, Proposal(plan, chosen, how.force, f"rollback to {kept.number}"), yes=yes, wait=wait)
+        return finish(target, client, Proposal(plan, chosen, how.force, f"rollback to {kept.number}"), how, yes=yes, wait=wait)

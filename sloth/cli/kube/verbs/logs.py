@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+import queue
+import threading
+import time
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Annotated
+
+import msgspec
 
 from sloth.cli.kube.arguments import Argument, Option, verb
 from sloth.cli.kube.durations import seconds
 from sloth.cli.kube.target import KubeTarget
+from sloth.errors import KubernetesError, UsageError
+from sloth.kube.wire import Request
 from sloth.model.options import Outcome
 
 if TYPE_CHECKING:
@@ -32,6 +39,10 @@ Since = Annotated[
     Option("--since", read=seconds, metavar="TIME", help="Only logs newer than this: 30s, 5m, 3h."),
 ]
 SinceTime = Annotated[str, Option("--since-time", help="Only logs since this time: 2026-01-31T08:00:00Z.")]
+AllPods = Annotated[bool | None, Option("--all-pods", help="All pods of a workload (always so), with --prefix.")]
+PodTimeout = Annotated[
+    float, Option("--pod-running-timeout", read=seconds, metavar="TIME", help="Wait this long until a workload has a pod.")
+]
 Limit = Annotated[int, Option("--limit-bytes", help="Maximum bytes of each log.")]
 
 
@@ -42,6 +53,8 @@ class Which:
     what: str = ""
     labels: str = ""
     prefix: bool = False
+    ignore_errors: bool = False
+    insecure_backend: bool = False
 
 
 @verb("logs", "sloth kube logs -f deploy/web", "sloth kube logs web-0 --previous --tail 100", many=True)
@@ -61,9 +74,14 @@ def logs(
     since: Since = 0.0,
     since_time: SinceTime = "",
     limit: Limit = 0,
+    all_pods: AllPods = None,
+    ignore_errors: Annotated[bool, Option("--ignore-errors", help="Go on if one of the logs cannot be read.")] = False,
+    insecure: Annotated[
+        bool, Option("--insecure-skip-tls-verify-backend", help="Let the server skip the check of the kubelet's certificate.")
+    ] = False,
+    timeout: PodTimeout = 0.0,
 ) -> Outcome:
     """Print the logs of a pod, or of all pods of a workload, service or selector."""
-    from sloth.errors import UsageError
     from sloth.kube.workloads.log_lines import ALL, LogOptions
 
     if (every and (container or box)) or (container and box):
@@ -72,17 +90,36 @@ def logs(
         )
     if since and since_time:
         raise UsageError("kube/which-logs", "use --since or --since-time, not both", hint="leave one of them out")
+    if all_pods is False:
+        raise UsageError("kube/which-logs", "the logs of a workload are always those of all its pods", hint="name one pod")
+    wait_for_pods(target, pod, timeout)
     begin = _time(since_time) if since_time else since or None
     options = LogOptions(
         ALL if every else container or box, follow, previous, timestamps, tail if tail >= 0 else None, begin, limit or None
     )
-    return print_logs(target, Which(pod, labels, prefix), options)
+    return print_logs(target, Which(pod, labels, prefix or bool(all_pods), ignore_errors, insecure), options)
+
+
+def wait_for_pods(target: KubeTarget, what: str, timeout: float) -> None:
+    """Wait until a workload has a pod. What is still wrong after that is reported by the verb."""
+    from sloth.kube.workloads.log_lines import LogOptions
+
+    if not timeout or "/" not in what:
+        return
+    deadline = time.monotonic() + timeout
+    with target.client() as client:
+        while time.monotonic() < deadline:
+            try:
+                client.log_sources(what, LogOptions())
+                return
+            except KubernetesError as error:
+                if error.code != "kube/no-pods":
+                    return
+            time.sleep(1)
 
 
 def _time(text: str) -> datetime:
     from datetime import UTC, datetime
-
-    from sloth.errors import UsageError
 
     try:
         found = datetime.fromisoformat(text)
@@ -95,11 +132,45 @@ def print_logs(target: KubeTarget, which: Which, options: LogOptions) -> Outcome
     """The verb without its command line: logs go to stdout as they come. Raises SlothError."""
     with target.client() as client:
         found = client.log_sources(which.what, options, labels=which.labels)
-        if len(found) == 1 and not (which.prefix or target.label):
+        if which.insecure_backend:
+            found = [replace(each, request=_with_query(each.request, "insecureSkipTLSVerifyBackend", "true")) for each in found]
+        if (options.follow and target.patience) or which.ignore_errors:
+            _each_in_thread(target, client, found, which, options)
+        elif len(found) == 1 and not (which.prefix or target.label):
             _as_it_is(client, found[0], options)
         else:
             _lines(target, client, found, which, options)
     return Outcome("")
+
+
+def _with_query(request: Request, name: str, value: str) -> Request:
+    return msgspec.structs.replace(request, query=(*request.query, (name, value)))
+
+
+def _each_in_thread(target: KubeTarget, client: Client, found: Sequence[Source], which: Which, options: LogOptions) -> None:
+    """So that one log can fail alone, and --request-timeout can end a silent one: closing the client ends the threads."""
+    ended: queue.SimpleQueue[Exception | None] = queue.SimpleQueue()
+    deadline = time.monotonic() + target.patience if options.follow and target.patience else None
+
+    def read(sources: Sequence[Source]) -> None:
+        for source in sources:
+            try:
+                _lines(target, client, [source], which, options)
+                ended.put(None)
+            except Exception as error:
+                ended.put(error)
+
+    for sources in [[each] for each in found] if options.follow else [found]:
+        threading.Thread(target=read, args=(sources,), name="logs", daemon=True).start()
+    for _ in found:
+        try:
+            error = ended.get(timeout=deadline and max(0, deadline - time.monotonic()))
+        except queue.Empty:
+            return
+        if isinstance(error, KubernetesError) and which.ignore_errors:
+            target.say(f"error: {error.summary}")
+        elif error:
+            raise error
 
 
 def _as_it_is(client: Client, source: Source, options: LogOptions) -> None:

@@ -2,20 +2,29 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.selection import Selection
+import msgspec
+
+from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
+from sloth.cli.kube.checks import parse_document, read_file, refuse_if
+from sloth.cli.kube.selection import Selected, Selection
+from sloth.cli.kube.sources import require_objects
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Writing
+from sloth.cli.kube.writing import Local, Writing
 from sloth.errors import UsageError
+from sloth.kube.json_patch import json_patch
+from sloth.kube.merge_patch import patched
+from sloth.kube.strategic_merge import PatchError, strategic_merge, supports_strategic_merge
+from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 
 What = Annotated[list[str] | None, Argument("KIND/NAME", "KIND NAME..., or KIND/NAME...")]
 Patch = Annotated[str, Option("--patch", "-p", metavar="PATCH", help="The patch, as JSON or YAML.")]
 PatchFile = Annotated[Path | None, Option("--patch-file", help="Read the patch from this file; - for stdin.")]
-How = Annotated[
+Type = Annotated[
     Literal["strategic", "merge", "json"], Option("--type", help="Kind of patch. Custom resources take merge or json only.")
 ]
 Part = Annotated[str, Option("--subresource", metavar="NAME", help="Subresource to patch: status, scale.")]
@@ -34,52 +43,73 @@ def patch(
     *,
     text: Patch = "",
     file: PatchFile = None,
-    how: How = "strategic",
+    how: Type = "strategic",
     part: Part = "",
+    local: Local = False,
     selection: Selection,
     writing: Writing,
 ) -> Outcome:
     """Change fields of objects by a strategic merge patch, a JSON merge patch or a JSON patch."""
-    from sloth.kube.merge_patch import patched
-
     if bool(text) == bool(file):
         raise UsageError("kube/patch", "give the patch with --patch or --patch-file", hint=_HINT)
-    change = _read(target.shared("patch", lambda: _text(file)) if file else text, how)
-    if writing.dry_run == "client" and how != "merge":
-        raise UsageError("kube/patch", f"only the server can apply a {how} patch", hint="use --dry-run=server")
-    done = []
+    refuse_if({"--subresource needs a cluster, so it does not go with --local": part and local}, _HINT)
+    change = parse_patch(target.shared("patch", lambda: read_file(file)) if file else os.fsencode(text), how, "the patch")
+    results = writing.results(target)
+
+    def report(old: Object, new: Object) -> None:
+        results.add(new, "patched (no change)" if new == old else "patched")
+
+    if local:
+        items = selection.local_objects(target, what or (), _HINT, on_server=writing.on_server)
+        results.for_each(items, lambda item: report(item, writing.annotate(target, apply_patch(item, change, how))))
+        return results.outcome()
     with writing.client(target) as client:
-        for item in selection.objects(target, client, what or (), _HINT):
-            meta, kind = item["metadata"], f"{item['apiVersion']}/{item['kind']}"
+
+        def patch_one(each: Selected) -> None:
+            resource, namespace, name = each.place
+            old = client.get(resource, name, namespace or None, subresource=part)
             if writing.dry_run == "client":
-                new = patched(item, change)
+                new = apply_patch(old, change, how)
             else:
                 new = client.patch(
-                    kind, meta["name"], change, meta.get("namespace"), how=how, subresource=part, dry_run=writing.on_server
+                    resource, name, change, namespace or None, how=how, subresource=part, dry_run=writing.on_server
                 )
-            same = new["metadata"].get("resourceVersion") == meta.get("resourceVersion") and not writing.on_server
-            done.append((new, "patched (no change)" if same else "patched"))
-        return writing.outcome(done)
+            report(old, new if part else writing.record_change(target, client, new))
+
+        found = selection.resolve(target, client, what or (), results, _HINT)
+        results.for_each(found if results.errors else require_objects(found, "patch"), patch_one)
+    return results.outcome()
 
 
-def _text(file: Path) -> str:
-    import sys
-
-    try:
-        return sys.stdin.read() if str(file) == "-" else file.read_text(encoding="utf-8")
-    except (OSError, UnicodeDecodeError) as error:
-        raise UsageError("kube/no-file", f"cannot read {file}", detail=str(error), hint=f"ls {file}") from error
-
-
-def _read(text: str, how: str) -> Any:
-    """The patch. Raises UsageError."""
-    import yaml
-
-    try:
-        found = yaml.safe_load(text)
-    except yaml.YAMLError as error:
-        raise UsageError("kube/patch", "the patch is neither JSON nor YAML", detail=str(error), hint=_HINT) from error
+def parse_patch(text: bytes, how: str, what: str) -> Any:
+    """Parse a patch of this type. Raises UsageError."""
+    found = parse_document(text, what, _HINT)
     if not isinstance(found, list if how == "json" else dict):
         wanted = "a list of operations" if how == "json" else "an object"
         raise UsageError("kube/patch", f"a {how} patch is {wanted}", hint=_HINT)
     return found
+
+
+def apply_patch(item: Object, change: Any, how: str) -> Object:
+    """Patch an object without a server. Raises UsageError."""
+    if how == "strategic" and not supports_strategic_merge(item):
+        raise UsageError("kube/patch", f"a {item.get('kind')} takes no strategic merge patch", hint="use --type merge")
+    try:
+        new = {"merge": patched, "json": json_patch, "strategic": strategic_merge}[how](item, change)  # type: ignore[operator]
+    except PatchError as error:
+        raise UsageError("kube/patch", "the patch cannot be applied", detail=str(error), hint=_HINT) from error
+    if not isinstance(new, dict) or not {"apiVersion", "kind"} <= new.keys():
+        raise UsageError("kube/patch", "the patch leaves no object", hint=_HINT)
+    return new
+
+
+class Overrides(msgspec.Struct, OptionGroup, frozen=True):
+    """A patch for the object that `run` or `expose` generates."""
+
+    text: Annotated[str, Option("--overrides", metavar="JSON", help="A patch for the new object.")] = ""
+    how: Annotated[Literal["merge", "strategic", "json"], Option("--override-type", help="Kind of that patch.")] = "merge"
+
+    def apply(self, item: Object) -> Object:
+        if not self.text:
+            return item
+        return apply_patch(item, parse_patch(os.fsencode(self.text), self.how, "--overrides"), self.how)

@@ -8,6 +8,7 @@ from typing import Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, verb
 from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.verbs.logs import PodTimeout, wait_for_pods
 from sloth.errors import SlothError
 from sloth.model.options import Outcome
 
@@ -19,8 +20,10 @@ def port_forward(
     ports: Annotated[list[str], Argument("PORT", "PORT, LOCAL:PORT, or :PORT for any free local port. PORT may be a name.")],
     *,
     address: Annotated[str, Option("--address", help="Local address to listen on.")] = "127.0.0.1",
+    timeout: PodTimeout = 0.0,
 ) -> Outcome:
     """Forward local ports to a pod until Ctrl-C."""
+    wait_for_pods(target, pod, timeout)
     return forward(target, pod, ports, address)
 
 

@@ -2,36 +2,102 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
-from sloth.cli.kube.arguments import Option, verb
-from sloth.cli.kube.sources import ManifestOptions, manifests
+import msgspec
+
+from sloth.cli.kube.arguments import Option, OptionGroup, verb
+from sloth.cli.kube.checks import refuse_if
+from sloth.cli.kube.durations import USUAL, seconds, wait_until
+from sloth.cli.kube.printing import Results
+from sloth.cli.kube.raw import Raw, send_raw
+from sloth.cli.kube.selection import Selected
+from sloth.cli.kube.sources import ManifestOptions, manifests, require_objects, warn_of_subfolders
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Writing
-from sloth.errors import UsageError
+from sloth.cli.kube.verbs.delete import PROPAGATION, Cascade, Grace, delete_selected, grace_period
+from sloth.cli.kube.writing import Creating, check_creation, with_last_applied
+from sloth.kube.applying.handover import LAST
+from sloth.kube.applying.manifests import Manifest, as_new
+from sloth.kube.merge_patch import patched
+from sloth.kube.wire import Object
+from sloth.kube.workloads.deleting import How
 from sloth.model.options import Outcome
 
-Force = Annotated[bool, Option("--force", help="Delete the object and create it again.")]
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
 Part = Annotated[str, Option("--subresource", metavar="NAME", help="Subresource to replace: status, scale.")]
-_GONE = 300.0  # seconds for an object to be gone
+_HINT = "sloth kube replace --help"
+
+
+class Forcing(msgspec.Struct, OptionGroup, frozen=True):
+    """The options of --force."""
+
+    force: Annotated[bool, Option("--force", help="Delete the object and create it again.")] = False
+    cascade: Cascade = "background"
+    grace: Grace = -1
+    timeout: Annotated[
+        float, Option("--timeout", read=seconds, metavar="TIME", help="Time limit for the old object to go. Default: 5m.")
+    ] = 0.0
+    wait: Annotated[float, wait_until("the old object is gone")] = 0.0
 
 
 @verb("replace", "sloth kube replace -f web.yaml", many=True)
-def replace(target: KubeTarget, *, force: Force = False, part: Part = "", given: ManifestOptions, writing: Writing) -> Outcome:
+def replace(
+    target: KubeTarget, *, forcing: Forcing, part: Part = "", raw: Raw = "", given: ManifestOptions, writing: Creating
+) -> Outcome:
     """Replace whole objects: fields that the manifest lacks are removed. `apply` keeps what others have set."""
-    if given == ManifestOptions():
-        raise UsageError("kube/target", "name a manifest with --filename", hint="sloth kube replace --help")
-    done = []
+    if raw:
+        others = part or forcing != Forcing() or writing != Creating() or given != ManifestOptions(given.files)
+        return send_raw(target, "PUT", raw, given.files, other_options=others)
+    problems = {
+        "name a manifest with --filename": given == ManifestOptions(),
+        "--grace-period and --timeout need --force": not forcing.force and (forcing.grace >= 0 or forcing.timeout),
+        "--force does not go with --subresource": forcing.force and part,
+    }
+    refuse_if(problems, _HINT)
+    sources = given.sources(target)
+    found = manifests(target, sources)
+    if forcing.force:
+        require_objects(found, "replace")
+    elif not found:
+        target.say("Warning: the input has no objects")
+    if given.below is None:
+        warn_of_subfolders(target, sources, found)
+    results = writing.results(target)
     with writing.client(target) as client:
-        for each in manifests(target, given.sources(target)):
-            item, space = each.object, each.namespace or None
+
+        def replace_one(manifest: Manifest) -> None:
+            item = writing.annotate(target, manifest.object)
+            if LAST in (item["metadata"].get("annotations") or {}):
+                item = with_last_applied(item)
             if writing.dry_run == "client":
-                new = item
-            elif force and not writing.on_server:
-                client.delete(each.kind, each.name, space)
-                client.wait(each.kind, each.name, space, until="delete", seconds=_GONE)
-                new = client.create(item, space)
+                results.add(item, "replaced")
+            elif forcing.force:
+                _recreate(client, manifest, as_new(item), forcing, results, dry_run=writing.on_server)
             else:
-                new = client.replace(item, space, subresource=part, dry_run=writing.on_server)
-            done.append((new, "replaced"))
-    return writing.outcome(done)
+                results.add(_put(client, manifest, item, part, dry_run=writing.on_server), "replaced")
+
+        results.for_each(found, replace_one)
+    return results.outcome()
+
+
+def _put(client: Client, manifest: Manifest, item: Object, part: str, *, dry_run: bool) -> Object:
+    """Replace the object. Custom resources need a resource version, so a manifest without one gets the current one."""
+    if not item["metadata"].get("resourceVersion"):
+        live = client.get(manifest.kind, manifest.name, manifest.namespace or None)
+        item = patched(item, {"metadata": {"resourceVersion": live["metadata"]["resourceVersion"]}})
+    return client.replace(item, subresource=part, dry_run=dry_run)
+
+
+def _recreate(client: Client, manifest: Manifest, item: Object, forcing: Forcing, results: Results, *, dry_run: bool) -> None:
+    """Delete the object and create it again, if the server would accept the new one. Raises ApiError."""
+    check_creation(client, item)
+    resource = client.resource(manifest.kind)
+    old = Selected(resource, client.place(resource, manifest.namespace or None), manifest.name)
+    how = How(PROPAGATION[forcing.cascade], grace_period(forcing.grace), dry_run=dry_run, missing_ok=True)
+    failures, printed = len(results.errors), len(results.items)
+    delete_selected(client, [old], how, results, 0.0 if dry_run else forcing.timeout or forcing.wait or USUAL)
+    del results.items[printed:]  # --output prints only the new object
+    if len(results.errors) == failures:
+        results.add(item if dry_run else client.create(item), "replaced")

@@ -2,138 +2,194 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Annotated, Any
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Annotated
 
 from sloth.cli.kube.arguments import GROUPS, Argument, Option, verb
+from sloth.cli.kube.checks import refuse_if
 from sloth.cli.kube.durations import wait_until
-from sloth.cli.kube.selection import Labels, Seconds, chosen
+from sloth.cli.kube.printing import Printing, Results, name_of
+from sloth.cli.kube.selection import Seconds, Selected, Selection
 from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.writing import Writing
+from sloth.errors import KubernetesError
+from sloth.kube.plain_table import aligned, cell
+from sloth.kube.wire import Object
+from sloth.kube.workloads import revisions
+from sloth.kube.workloads.rollout_status import not_done, status_line
 from sloth.model.options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.kube.resource import Resource
 
 What = Annotated[
-    list[str],
-    Argument("KIND/NAME", "KIND NAME..., KIND/NAME..., or KIND with --selector: deployments, statefulsets, daemonsets."),
+    list[str] | None,
+    Argument("KIND/NAME", "KIND NAME..., KIND/NAME..., or KIND for all: deployments, statefulsets, daemonsets."),
 ]
 Number = Annotated[int, Option("--revision", help="Show the pod template of this revision.")]
+Expected = Annotated[int, Option("--revision", help="Fail if the Deployment is at another revision.")]
 To = Annotated[int, Option("--to-revision", help="Revision to restore. Default: the previous one.")]
-DryRun = Annotated[bool, Option("--dry-run", help="Server-side dry run: change nothing.")]
 Watch = Annotated[bool, Option("--watch/--no-watch", "-w", help="Wait until the rollout ends (default); --no-watch looks once.")]
 Wait = Annotated[float, wait_until("it is rolled out")]
-
+_HINT = "sloth kube rollout status deploy/web"
 
 GROUPS["rollout"] = "Follow and control the rollouts of workloads."
 
 
 @verb("rollout status", "sloth kube rollout status deploy/web", many=True)
-def status(target: KubeTarget, what: What, *, labels: Labels = "", timeout: Seconds = 300.0, watch: Watch = True) -> Outcome:
+def status(
+    target: KubeTarget,
+    what: What = None,
+    *,
+    timeout: Seconds = 300.0,
+    watch: Watch = True,
+    revision: Expected = 0,
+    selection: Selection,
+) -> Outcome:
     """Wait for a rollout to complete. Exit code 15: it failed or timed out."""
-    long = timeout if watch else 0.0
-    return _each(target, what, labels, lambda client, kind, name: _status(target, client, kind, name, long))
+    results = Results(target)
+    with target.client() as client:
+
+        def report(each: Selected) -> None:
+            _check_revision(client, each, revision)
+            line = _wait(target, client, each, timeout if watch else None)
+            _check_revision(client, each, revision)
+            results.add_line(line)
+
+        results.for_each(_select(target, client, what, selection, results), report)
+    return results.outcome()
 
 
 @verb("rollout history", "sloth kube rollout history deploy/web", many=True)
-def history(target: KubeTarget, what: What, *, labels: Labels = "", revision: Number = 0) -> Outcome:
+def history(target: KubeTarget, what: What = None, *, revision: Number = 0, selection: Selection, printing: Printing) -> Outcome:
     """List the revisions of a workload, or show one."""
-    return _each(target, what, labels, lambda client, kind, name: _history(client, kind, name, revision))
+    results = Results(target, printing)
+    with target.client() as client:
+
+        def report(each: Selected) -> None:
+            found, name = client.rollout.history(each.resource, each.name, each.namespace), name_of(each.stub)
+            found = [revisions.chosen(found, revision, name)] if revision else found
+            results.items += [one.kept_in for one in found]
+            results.lines.append(_template(name, found[0]) if revision else _table(name, found))
+
+        results.for_each(_select(target, client, what, selection, results), report)
+    return results.outcome()
 
 
 @verb("rollout undo", "sloth kube rollout undo deploy/web", many=True)
 def undo(
-    target: KubeTarget, what: What, *, labels: Labels = "", to: To = 0, dry_run: DryRun = False, wait: Wait = 0.0
+    target: KubeTarget, what: What = None, *, to: To = 0, wait: Wait = 0.0, selection: Selection, writing: Writing
 ) -> Outcome:
     """Roll back to the previous revision, or to a given one."""
-    return _each(
-        target, what, labels, lambda client, kind, name: _undo(target, client, kind, name, to, dry_run=dry_run, wait=wait)
-    )
+
+    def act(client: Client, each: Selected, dry_run: bool) -> str:
+        revision, changed = client.rollout.undo(each.resource, each.name, each.namespace, to=to, dry_run=dry_run)
+        return "rolled back" if changed else f"skipped rollback (current template already matches revision {revision.number})"
+
+    return _change(target, what, selection, writing, act, wait=wait)
 
 
 @verb("rollout restart", "sloth kube rollout restart deploy/web", many=True)
-def restart(target: KubeTarget, what: What, *, labels: Labels = "", dry_run: DryRun = False, wait: Wait = 0.0) -> Outcome:
+def restart(target: KubeTarget, what: What = None, *, wait: Wait = 0.0, selection: Selection, writing: Writing) -> Outcome:
     """Restart all pods of a workload, following its update strategy."""
-    return _each(
-        target, what, labels, lambda client, kind, name: _restart(target, client, kind, name, dry_run=dry_run, wait=wait)
-    )
+
+    def act(client: Client, each: Selected, dry_run: bool) -> str:
+        client.rollout.restart(each.resource, each.name, each.namespace, dry_run=dry_run)
+        return "restarted"
+
+    return _change(target, what, selection, writing, act, wait=wait)
 
 
 @verb("rollout pause", "sloth kube rollout pause deploy/web", many=True)
-def pause(target: KubeTarget, what: What, *, labels: Labels = "", dry_run: DryRun = False) -> Outcome:
+def pause(target: KubeTarget, what: What = None, *, selection: Selection, writing: Writing) -> Outcome:
     """Pause the rollout of a Deployment; changes wait until it is resumed."""
-    return _each(target, what, labels, lambda client, kind, name: _pause(client, kind, name, True, dry_run))
+
+    def act(client: Client, each: Selected, dry_run: bool) -> str:
+        return "paused" if client.rollout.pause(each.resource, each.name, each.namespace, dry_run=dry_run) else "already paused"
+
+    return _change(target, what, selection, writing, act)
 
 
 @verb("rollout resume", "sloth kube rollout resume deploy/web", many=True)
-def resume(target: KubeTarget, what: What, *, labels: Labels = "", dry_run: DryRun = False) -> Outcome:
+def resume(target: KubeTarget, what: What = None, *, selection: Selection, writing: Writing) -> Outcome:
     """Resume the rollout of a Deployment."""
-    return _each(target, what, labels, lambda client, kind, name: _pause(client, kind, name, False, dry_run))
+
+    def act(client: Client, each: Selected, dry_run: bool) -> str:
+        changed = client.rollout.resume(each.resource, each.name, each.namespace, dry_run=dry_run)
+        return "resumed" if changed else "already resumed"
+
+    return _change(target, what, selection, writing, act)
 
 
-def _each(target: KubeTarget, what: Sequence[str], labels: str, act: Callable[[Client, Resource, str], str]) -> Outcome:
-    """One after the other. Raises SlothError of the first that fails."""
-    with target.client() as client:
-        found = chosen(client, what, labels, "sloth kube rollout status deploy/web")
-        texts = [act(client, kind, name) for kind, name in found]
-    if not found:
+def _select(target: KubeTarget, client: Client, what: list[str] | None, selection: Selection, results: Results) -> list[Selected]:
+    found = selection.resolve(target, client, what or (), results, _HINT, whole_kind=True)
+    if not found and not results.errors:
         target.say("nothing found")
-    return Outcome("KubeRollout", text="\n".join(texts))
+    return found
 
 
-def _word(kind: Resource, name: str) -> str:
-    return f"{kind.singular or kind.plural}/{name}"
+def _change(
+    target: KubeTarget,
+    what: list[str] | None,
+    selection: Selection,
+    writing: Writing,
+    act: Callable[[Client, Selected, bool], str],
+    *,
+    wait: float = 0.0,
+) -> Outcome:
+    """Act on all objects, then wait for each. `act` returns the word for what it did."""
+    results, dry_run = writing.results(target), writing.dry_run != "none"
+    refuse_if({"a dry run has no object to print": dry_run and writing.form not in ("", "name")}, "leave --output out")
+    changed: list[Selected] = []
+    with writing.client(target) as client:
+
+        def change_one(each: Selected) -> None:
+            action = act(client, each, dry_run)
+            item = client.get(each.resource, each.name, each.namespace) if writing.form else each.stub
+            results.add(writing.record_change(target, client, item), action)
+            changed.append(each)
+
+        results.for_each(_select(target, client, what, selection, results), change_one)
+        if wait and not dry_run:
+            results.for_each(changed, lambda each: results.add_line(_wait(target, client, each, wait)))
+    return results.outcome()
 
 
-def _status(target: KubeTarget, client: Client, kind: Resource, name: str, seconds: float) -> str:
-    from sloth.kube.plain_table import cell
+def _wait(target: KubeTarget, client: Client, each: Selected, timeout: float | None) -> str:
+    """The line that says how far the rollout is. Raises KubernetesError if it is not complete in time; None only looks."""
+    kind, namespace, name = each.place
+    state = client.rollout.status(kind, name, namespace, seconds=timeout or 0, say=lambda text: target.say(cell(text)))
+    item = client.get(kind, name, namespace)
+    if timeout is not None and not state.done:
+        raise not_done(item, state, timeout, [])
+    return status_line(item, state)
 
-    found = client.rollout.status(kind, name, seconds=seconds, say=lambda text: target.say(cell(text)))
-    return f"{_word(kind, name)}: {cell(found.text)}"
+
+def _check_revision(client: Client, each: Selected, expected: int) -> None:
+    """Raise KubernetesError if another rollout has overtaken the one that is meant."""
+    if not expected:
+        return
+    found = client.rollout.history(each.resource, each.name, each.namespace)
+    running = max((one.number for one in found), default=0)
+    if running != expected:
+        name = name_of(each.stub)
+        summary = f"{name} is at revision {running}, not {expected}"
+        raise KubernetesError("kube/rollout-failed", summary, hint=f"sloth kube rollout history {name}")
 
 
-def _history(client: Client, kind: Resource, name: str, number: int) -> str:
+def _template(name: str, revision: revisions.Revision) -> str:
     from sloth.cli.kube.formats.objects import documents
-    from sloth.kube.plain_table import aligned, cell
-    from sloth.kube.workloads import revisions
 
-    found = client.rollout.history(kind, name)
-    if number:
-        one = revisions.chosen(found, number, _word(kind, name))
-        return f"{_word(kind, name)} revision {number}\n{documents([one.template], 'yaml', single=True)}"
+    return f"{name} with revision #{revision.number}\n{documents([revision.template], 'yaml', single=True)}"
+
+
+def _table(name: str, found: list[revisions.Revision]) -> str:
     rows = [["REVISION", "CURRENT", "IMAGES", "CHANGE-CAUSE"]]
     rows += [
         [str(each.number), "*" if each.current else "", _images(each.template), cell(each.cause or "<none>")] for each in found
     ]
-    return f"{_word(kind, name)}\n{aligned(rows)}"
+    return f"{name}\n{aligned(rows)}"
 
 
-def _images(template: dict[str, Any]) -> str:
-    return ",".join(str(each.get("image", "")) for each in (template.get("spec") or {}).get("containers") or ())
-
-
-def _then(target: KubeTarget, client: Client, kind: Resource, name: str, *, text: str, seconds: float) -> str:
-    """The text, and after a wait that it is rolled out."""
-    return f"{text}\n{_status(target, client, kind, name, seconds)}" if seconds else text
-
-
-def _undo(target: KubeTarget, client: Client, kind: Resource, name: str, to: int, *, dry_run: bool, wait: float) -> str:
-    revision, changed = client.rollout.undo(kind, name, to=to, dry_run=dry_run)
-    word = "would go" if dry_run else "goes"
-    text = f"{word} back to revision {revision.number}" if changed else f"is as in revision {revision.number}: nothing to do"
-    return _then(target, client, kind, name, text=f"{_word(kind, name)} {text}", seconds=0 if dry_run else wait)
-
-
-def _restart(target: KubeTarget, client: Client, kind: Resource, name: str, *, dry_run: bool, wait: float) -> str:
-    client.rollout.restart(kind, name, dry_run=dry_run)
-    text = "would restart (dry run)" if dry_run else "restarts"
-    return _then(target, client, kind, name, text=f"{_word(kind, name)} {text}", seconds=0 if dry_run else wait)
-
-
-def _pause(client: Client, kind: Resource, name: str, paused: bool, dry_run: bool) -> str:
-    changed = (client.rollout.pause if paused else client.rollout.resume)(kind, name, dry_run=dry_run)
-    state = "paused" if paused else "resumed"
-    if not changed:
-        return f"{_word(kind, name)} already {state}"
-    return f"{_word(kind, name)} {'would be ' if dry_run else 'is '}{state}"
+def _images(template: Object) -> str:
+    return ",".join(cell(each.get("image", "")) for each in (template.get("spec") or {}).get("containers") or ())

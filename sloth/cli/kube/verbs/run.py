@@ -2,40 +2,62 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, Any, Literal
+from typing import TYPE_CHECKING, Annotated, Literal
 
-from sloth.cli.kube.arguments import Argument, Option, verb
+import msgspec
+
+from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
+from sloth.cli.kube.checks import check_image, parse_pairs, refuse_if, split_commas
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.verbs.create import Name, made
-from sloth.cli.kube.verbs.exec import talk
-from sloth.cli.kube.verbs.label import pairs
-from sloth.cli.kube.writing import Object, Writing
-from sloth.errors import UsageError
-from sloth.kube.merge_patch import patched
+from sloth.cli.kube.verbs.create import Name, create_objects
+from sloth.cli.kube.verbs.exec import Attaching
+from sloth.cli.kube.verbs.patch import Overrides
+from sloth.cli.kube.writing import Creating
+from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube.client import Client
 
 _MANY = list[str] | None
-Words = Annotated[_MANY, Argument("-- ARG", "Arguments of the image's entrypoint, or with --command the command.")]
-Image = Annotated[str, Option("--image", metavar="IMAGE", help="Image of the container.")]
-Env = Annotated[_MANY, Option("--env", metavar="NAME=VALUE", help="Environment variable; repeatable.")]
-Labels = Annotated[str, Option("--labels", "-l", metavar="A=B,C=D", help="Labels of the pod. Default: run=NAME.")]
-Notes = Annotated[_MANY, Option("--annotations", metavar="KEY=VALUE", help="Annotation of the pod; repeatable.")]
-Port = Annotated[int, Option("--port", help="Port that the container listens on.")]
-Expose = Annotated[bool, Option("--expose", help="Also create a ClusterIP service for --port.")]
-Restart = Annotated[Literal["Always", "OnFailure", "Never"], Option("--restart", help="Restart policy of the pod.")]
-Pull = Annotated[Literal["", "Always", "IfNotPresent", "Never"], Option("--image-pull-policy", help="When to pull the image.")]
-IsCommand = Annotated[bool, Option("--command", help="Replace the entrypoint of the image.")]
-Privileged = Annotated[bool, Option("--privileged", help="Run the container in privileged mode.")]
-Overrides = Annotated[str, Option("--overrides", metavar="JSON", help="JSON merge patch for the pod.")]
-Stdin = Annotated[bool, Option("--stdin", "-i", help="Attach, and pass stdin to the container.")]
-Tty = Annotated[bool, Option("--tty", "-t", help="Allocate a terminal.")]
-Attach = Annotated[bool, Option("--attach", help="Attach to the container and show its output.")]
-Remove = Annotated[bool, Option("--rm", help="Delete the pod at the end; needs --stdin or --attach.")]
 _HINT = "sloth kube run --help"
-_START = 300.0  # seconds for the image to be pulled and the container to start
+Words = Annotated[_MANY, Argument("-- ARG", "Arguments of the image's entrypoint, or with --command the command.")]
+Env = Annotated[_MANY, Option("--env", metavar="NAME=VALUE", help="Environment variable; repeatable.")]
+Pull = Annotated[Literal["", "Always", "IfNotPresent", "Never"], Option("--image-pull-policy", help="When to pull the image.")]
+
+
+class PodOptions(msgspec.Struct, OptionGroup, frozen=True):
+    """What the pod is made of."""
+
+    image: Annotated[str, Option("--image", metavar="IMAGE", help="Image of the container.")]
+    env: Env = None
+    labels: Annotated[str, Option("--labels", "-l", metavar="A=B,C=D", help="Labels of the pod. Default: run=NAME.")] = ""
+    notes: Annotated[_MANY, Option("--annotations", metavar="KEY=VALUE", help="Annotation of the pod; repeatable.")] = None
+    port: Annotated[int, Option("--port", help="Port that the container listens on.")] = 0
+    restart: Annotated[Literal["Always", "OnFailure", "Never"], Option("--restart", help="Restart policy of the pod.")] = "Always"
+    pull: Pull = ""
+    command: Annotated[bool, Option("--command", help="Replace the entrypoint of the image.")] = False
+    privileged: Annotated[bool, Option("--privileged", help="Run the container in privileged mode.")] = False
+    keep_stdin: Annotated[bool, Option("--leave-stdin-open", help="Keep the container's stdin open after detaching.")] = False
+
+    def pod(self, name: str, words: list[str] | None, attaching: Attaching) -> Object:
+        """The pod. Raises UsageError."""
+        check_image(self.image, _HINT)
+        optional = {
+            "imagePullPolicy": self.pull,
+            "command" if self.command else "args": words,
+            "ports": [{"containerPort": self.port}] if self.port else None,
+            "env": [{"name": key, "value": value} for key, value in parse_pairs(self.env, _HINT).items()],
+            "securityContext": {"privileged": True} if self.privileged else None,
+            "stdin": attaching.stdin,
+            "stdinOnce": attaching.stdin and not self.keep_stdin,
+            "tty": attaching.tty,
+        }
+        container = {"name": name, "image": self.image, **{key: value for key, value in optional.items() if value}}
+        metadata: Object = {"name": name, "labels": parse_pairs(split_commas([self.labels]), _HINT) or {"run": name}}
+        metadata |= {"annotations": parse_pairs(self.notes, _HINT)} if self.notes else {}
+        spec = {"containers": [container], "dnsPolicy": "ClusterFirst", "restartPolicy": self.restart}
+        return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
 @verb("run", "sloth kube run web --image nginx --port 80", "sloth kube run -it --rm shell --image busybox --restart Never -- sh")
@@ -44,98 +66,43 @@ def run(
     name: Name,
     words: Words = None,
     *,
-    image: Image,
-    env: Env = None,
-    labels: Labels = "",
-    notes: Notes = None,
-    port: Port = 0,
-    expose: Expose = False,
-    restart: Restart = "Always",
-    pull: Pull = "",
-    command: IsCommand = False,
-    privileged: Privileged = False,
-    overrides: Overrides = "",
-    stdin: Stdin = False,
-    tty: Tty = False,
-    attach: Attach = False,
-    remove: Remove = False,
-    writing: Writing,
+    options: PodOptions,
+    overrides: Overrides,
+    expose: Annotated[bool, Option("--expose", help="Also create a ClusterIP service for --port.")] = False,
+    attaching: Attaching,
+    remove: Annotated[bool, Option("--rm", help="Delete the pod at the end; needs --stdin or --attach.")] = False,
+    writing: Creating,
 ) -> Outcome:
     """Run a pod with one container."""
-    attached = stdin or attach
-    wrong = {
-        "--rm needs --attach or -i": remove and not attached,
-        "--dry-run does not go with --attach or -i": attached and writing.dry_run != "none",
-        "--expose needs --port": expose and not port,
-        "-t needs -i": tty and not stdin,
+    problems = {
+        "--rm needs --attach or -i": remove and not attaching.wanted,
+        "--dry-run and --output do not go with --attach or -i": attaching.wanted and (writing.dry_run != "none" or writing.form),
+        "--expose needs --port": expose and not options.port,
     }
-    if any(wrong.values()):
-        raise UsageError("kube/target", next(text for text, so in wrong.items() if so), hint=_HINT)
-    container: Object = {"name": name, "image": image}
-    more = {
-        "imagePullPolicy": pull, "command" if command else "args": words, "ports": [{"containerPort": port}] if port else None,
-        "env": [{"name": key, "value": value} for key, value in pairs(env or (), _HINT)[1].items()],
-        "securityContext": {"privileged": True} if privileged else None, "stdin": stdin, "stdinOnce": stdin, "tty": tty,
-    }  # fmt: skip
-    container |= {key: value for key, value in more.items() if value}
-    metadata: Object = {"name": name, "labels": pairs(labels.split(","), _HINT)[1] if labels else {"run": name}}
-    metadata |= {"annotations": pairs(notes, _HINT)[1]} if notes else {}
-    spec = {"containers": [container], "restartPolicy": restart}
-    pod = patched({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}, _overrides(overrides))
-    outcome = made(target, writing, pod)
-    if expose:
-        ports = [{"port": port, "protocol": "TCP", "targetPort": port}]
-        service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": {"ports": ports}}
-        service["spec"]["selector"] = metadata["labels"]  # type: ignore[index]
-        return Outcome(outcome.kind, text=f"{made(target, writing, service).text}\n{outcome.text}")
-    return _attached(target, name, stdin=stdin, tty=tty, remove=remove) if attached else outcome
-
-
-def _overrides(text: str) -> dict[str, Any]:
-    import json
-
+    refuse_if(problems, _HINT)
+    pod = overrides.apply(options.pod(name, words, attaching))
+    ports = [{"port": options.port, "protocol": "TCP", "targetPort": options.port}]
+    spec = {"ports": ports, "selector": pod["metadata"].get("labels")}
+    metadata = {"name": name, **({"labels": spec["selector"]} if options.labels else {})}
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}
+    outcome = create_objects(target, writing, *([service] if expose else []), pod)
+    if not attaching.wanted or outcome.exit:
+        return outcome
+    name = pod["metadata"]["name"]
     try:
-        found = json.loads(text or "{}")
-    except ValueError as error:
-        raise UsageError("kube/patch", "--overrides is not JSON", detail=str(error), hint=_HINT) from error
-    if not isinstance(found, dict):
-        raise UsageError("kube/patch", "--overrides is not an object", hint=_HINT)
-    return found
-
-
-def _attached(target: KubeTarget, name: str, *, stdin: bool, tty: bool, remove: bool) -> Outcome:
-    """Attach once the container has started; what it wrote if it has ended already. The exit code is the container's."""
-    try:
+        attaching.attach_when_started(target, name, pod["spec"]["containers"][0]["name"])
         with target.client() as client:
-            pod = client.wait("pods", name, until=_started, seconds=_START)[0]
-            ended = pod["status"].get("phase") in ("Succeeded", "Failed")
-        if ended:
-            from sloth.cli.kube.verbs.logs import Which, print_logs
-            from sloth.kube.workloads.log_lines import LogOptions
-
-            print_logs(target, Which(name), LogOptions())
-        else:
-            if tty:
-                target.say("press Enter if there is no prompt")
-            talk(target, lambda client: client.attach(name, stdin=stdin, tty=tty), stdin, tty)
-        with target.client() as client:
-            return Outcome("", exit=_exit_code(client, name))
+            return Outcome("", exit=_exit_code(client, name, wait=not options.keep_stdin))
     finally:
-        if remove:
-            with target.client() as client:
-                client.delete("pods", name)
-            target.say(f'pod "{name}" deleted')
+        with target.client() as client:
+            for kind in ["pod", *(["service"] if expose else [])] if remove else ():
+                client.delete(kind, name)
+                attaching.say(target, f'{kind} "{name}" deleted')
 
 
-def _started(pod: Object) -> bool:
-    states = [each.get("state") or {} for each in (pod.get("status") or {}).get("containerStatuses") or ()]
-    return any("running" in each or "terminated" in each for each in states)
-
-
-def _exit_code(client: Client, name: str) -> int:
-    """Of a container that ended for good, else 0: the pod starts it again."""
-    pod = client.get("pods", name)
-    if pod["spec"].get("restartPolicy") == "Always":
+def _exit_code(client: Client, name: str, *, wait: bool) -> int:
+    """That of a container which is not started again, else 0."""
+    if not wait or client.get("pods", name)["spec"].get("restartPolicy") == "Always":
         return 0
     pod = client.wait("pods", name, until=lambda item: item["status"].get("phase") in ("Succeeded", "Failed"), seconds=60)[0]
     return int(pod["status"]["containerStatuses"][0]["state"]["terminated"]["exitCode"])

@@ -1,34 +1,35 @@
-"""`sloth kube set`: image, environment and resources of the containers of a workload."""
+"""`sloth kube set`: image, resources and service account of a workload, the selector of a service, subjects of a binding."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Mapping, Sequence
 from fnmatch import fnmatchcase
 from typing import Annotated, Any
 
 from sloth.cli.kube.arguments import GROUPS, Argument, Option, verb
+from sloth.cli.kube.checks import parse_pairs, refuse_if, split_commas
+from sloth.cli.kube.printing import name_of
 from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.verbs.label import pairs
-from sloth.cli.kube.writing import Object, Writing, name_of
+from sloth.cli.kube.verbs.create_rbac import Subjects
+from sloth.cli.kube.verbs.label import Version, split_changes
+from sloth.cli.kube.writing import Local, Writing, edit_objects
 from sloth.errors import UsageError
+from sloth.kube.label_selectors import parse_selector
+from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 
-Words = Annotated[list[str], Argument("KIND/NAME ... NAME=VALUE", "Objects, then the changes.")]
+Images = Annotated[list[str], Argument("KIND/NAME ... CONTAINER=IMAGE", "Objects, then the images.")]
 What = Annotated[list[str] | None, Argument("KIND/NAME", "KIND NAME..., or KIND/NAME...")]
 Containers = Annotated[str, Option("--containers", "-c", metavar="NAME", help="Only these containers; * matches any text.")]
-From = Annotated[str, Option("--from", metavar="KIND/NAME", help="Take all keys of this ConfigMap or Secret.")]
-Keys = Annotated[str, Option("--keys", metavar="A,B", help="Take only these keys with --from.")]
-Prefix = Annotated[str, Option("--prefix", metavar="TEXT", help="Put this before the names that --from takes.")]
-Amounts = Annotated[str, Option("--limits", metavar="cpu=1,memory=1Gi", help="New limits.")]
+Limits = Annotated[str, Option("--limits", metavar="cpu=1,memory=1Gi", help="New limits.")]
 Requests = Annotated[str, Option("--requests", metavar="cpu=100m,memory=128Mi", help="New requests.")]
 
-GROUPS["set"] = "Set image, environment or resources of containers."
-_PLACES = {"Pod": ("spec",), "CronJob": ("spec", "jobTemplate", "spec", "template", "spec")}
-_USUAL = ("spec", "template", "spec")
-Change = Callable[[Object], Object]
-"""A container: what a strategic merge patch says of it; nothing if it stays."""
+GROUPS["set"] = "Set image, environment, resources, service account, selector or subjects."
+_POD_SPECS = {
+    "Pod": ("spec",),
+    "PodTemplate": ("template", "spec"),
+    "CronJob": ("spec", "jobTemplate", "spec", "template", "spec"),
+}
 
 
 @verb(
@@ -37,48 +38,24 @@ Change = Callable[[Object], Object]
     "sloth kube set image deploy -l app=web '*=nginx:1.29'",
     many=True,
 )
-def set_image(target: KubeTarget, words: Words, *, selection: Selection, writing: Writing) -> Outcome:
+def set_image(target: KubeTarget, words: Images, *, local: Local = False, selection: Selection, writing: Writing) -> Outcome:
     """Set the image of containers: CONTAINER=IMAGE, or *=IMAGE for all."""
-    what, images = pairs(words, "sloth kube set image --help")
-    if not images or None in images.values():
-        raise UsageError("kube/target", "name the images as CONTAINER=IMAGE", hint="sloth kube set image --help")
+    hint = "sloth kube set image --help"
+    what, images = split_changes(words, hint)
+    problems = {
+        "name the images as CONTAINER=IMAGE": not images or not all(images.values()),
+        "* sets all containers, so it must stand alone": "*" in images and len(images) > 1,
+    }
+    refuse_if(problems, hint)
 
-    def change(container: Object) -> Object:
-        image = images.get(container["name"], images.get("*"))
-        return {"image": image} if image else {}
+    def edit(item: Object) -> str:
+        chosen = [(container, image) for name, image in images.items() for container in require_containers(item, name)]
+        changed = any(container.get("image") != image for container, image in chosen)
+        for container, image in chosen:
+            container["image"] = image
+        return "image updated" if changed else ""
 
-    return _set(target, what, selection, writing, change, "image updated", {each for each in images if each != "*"})
-
-
-@verb(
-    "set env", "sloth kube set env deploy/web LOG_LEVEL=debug OLD-", "sloth kube set env deploy/web --from secret/db", many=True
-)
-def set_env(
-    target: KubeTarget,
-    words: Words,
-    *,
-    containers: Containers = "*",
-    source: From = "",
-    keys: Keys = "",
-    prefix: Prefix = "",
-    selection: Selection,
-    writing: Writing,
-) -> Outcome:
-    """Set or remove environment variables of containers: NAME=VALUE, NAME-."""
-    what, changes = pairs(words, "sloth kube set env --help")
-    if bool(changes) == bool(source):
-        raise UsageError("kube/target", "name variables as NAME=VALUE or NAME-, or use --from", hint="sloth kube set env --help")
-    variables = _from(target, source, keys, prefix) if source else [_variable(name, value) for name, value in changes.items()]
-
-    def change(container: Object) -> Object:
-        if not fnmatchcase(container["name"], containers):
-            return {}
-        # New ones go to the end, where $(NAME) may refer to those before; a strategic merge patch would put them first.
-        order = dict.fromkeys(each["name"] for each in [*(container.get("env") or ()), *variables])
-        gone = {each["name"] for each in variables if "$patch" in each}
-        return {"env": variables, "$setElementOrder/env": [{"name": name} for name in order if name not in gone]}
-
-    return _set(target, what, selection, writing, change, "env updated", {containers})
+    return edit_objects(target, what, selection, writing, edit, hint=hint, local=local)
 
 
 @verb("set resources", "sloth kube set resources deploy/web --limits cpu=1,memory=512Mi --requests cpu=100m", many=True)
@@ -87,89 +64,115 @@ def set_resources(
     what: What = None,
     *,
     containers: Containers = "*",
-    limits: Amounts = "",
+    limits: Limits = "",
     requests: Requests = "",
+    local: Local = False,
     selection: Selection,
     writing: Writing,
 ) -> Outcome:
     """Set the resource limits and requests of containers."""
-    wanted = {key: _amounts(text) for key, text in (("limits", limits), ("requests", requests)) if text}
-    if not wanted:
-        raise UsageError("kube/target", "name --limits or --requests", hint="sloth kube set resources --help")
-    change = _only(containers, {"resources": wanted})
-    return _set(target, what or (), selection, writing, change, "resource requirements updated", {containers})
-
-
-def _only(containers: str, change: Object) -> Change:
-    """The same change for each container of that name."""
-    return lambda each: change if fnmatchcase(each["name"], containers) else {}
-
-
-def _variable(name: str, value: str | None) -> Object:
-    # A value in place of a reference: the API refuses a variable that has both.
-    return {"name": name, "$patch": "delete"} if value is None else {"name": name, "value": value, "valueFrom": None}
-
-
-def _from(target: KubeTarget, source: str, keys: str, prefix: str) -> list[Object]:
-    """References to all keys of a ConfigMap or Secret, named as variables are. Raises UsageError, ApiError."""
-    with target.client() as client:
-        kind, _, name = source.partition("/")
-        item = client.get(kind, name)
-    field = {"ConfigMap": "configMapKeyRef", "Secret": "secretKeyRef"}.get(str(item.get("kind")))
-    if field is None:
-        raise UsageError("kube/target", f"{source} is neither a ConfigMap nor a Secret", hint="sloth kube set env --help")
-    wanted = keys.split(",") if keys else sorted(item.get("data") or {})
-    return [
-        {"name": prefix + re.sub(r"[^a-zA-Z0-9_]", "_", key).upper(), "valueFrom": {field: {"name": name, "key": key}}}
-        for key in wanted
-    ]
-
-
-def _amounts(text: str) -> dict[str, str]:
-    found = dict(each.partition("=")[::2] for each in text.split(","))
-    if not all(found) or not all(found.values()):
-        raise UsageError("kube/target", f"`{text}` is not like cpu=1,memory=1Gi", hint="sloth kube set resources --help")
-    return found
-
-
-def _set(  # noqa: PLR0917
-    target: KubeTarget, what: Sequence[str], selection: Selection, writing: Writing, change: Change, word: str, names: set[str]
-) -> Outcome:
-    """Change the containers whose names match, in all objects. Raises UsageError: one of them has no such container."""
-    with writing.client(target) as client:
-        items = selection.objects(target, client, what, "sloth kube set --help")
-        patches = [_patch(item, change, names) for item in items]
-        done = []
-        for item, (place, patch) in zip(items, patches, strict=True):
-            meta, kind = item["metadata"], f"{item['apiVersion']}/{item['kind']}"
-            whole: Any = patch
-            for step in reversed(place):
-                whole = {step: whole}
-            # Without a dry run that the server sees, a strategic merge patch has no result.
-            new = client.patch(
-                kind, meta["name"], whole, meta.get("namespace"), how="strategic", dry_run=writing.dry_run != "none"
-            )
-            done.append((new, word))
-        return writing.outcome(done)
-
-
-def _patch(item: Object, change: Change, names: set[str]) -> tuple[tuple[str, ...], Mapping[str, Any]]:
-    place = _PLACES.get(item["kind"], _USUAL)
-    spec: Any = item
-    for step in place:
-        spec = (spec or {}).get(step)
-    there = {field: (spec or {}).get(field) or [] for field in ("initContainers", "containers")}
-    found = [each["name"] for field in there.values() for each in field]
-    missing = [name for name in names if not any(fnmatchcase(each, name) for each in found)]
-    if missing or not found:
-        raise UsageError(
-            "kube/target",
-            f"{name_of(item)} has no container {' or '.join(sorted(missing))}".rstrip(),
-            detail=f"containers: {', '.join(found) or 'none'}",
-            hint="sloth kube set --help",
-        )
-    patch = {
-        field: [{"name": each["name"], **change(each)} for each in containers if change(each)]
-        for field, containers in there.items()
+    hint = "sloth kube set resources --help"
+    wanted = {key: parse_pairs(split_commas([text]), hint) for key, text in (("limits", limits), ("requests", requests)) if text}
+    problems = {
+        "name --limits or --requests": not wanted,
+        "an amount is empty: write it like cpu=1,memory=1Gi": not all(all(each.values()) for each in wanted.values()),
     }
-    return place, {field: changes for field, changes in patch.items() if changes}
+    refuse_if(problems, hint)
+
+    def edit(item: Object) -> str:
+        for container in require_containers(item, containers):
+            resources = container["resources"] = container.get("resources") or {}
+            for key, amounts in wanted.items():
+                resources[key] = {**(resources.get(key) or {}), **amounts}
+        return "resource requirements updated"
+
+    return edit_objects(target, what or (), selection, writing, edit, hint=hint, local=local)
+
+
+@verb("set serviceaccount", "sloth kube set serviceaccount deploy/web robot", many=True)
+def set_serviceaccount(
+    target: KubeTarget,
+    words: Annotated[list[str], Argument("KIND/NAME ... ACCOUNT", "Objects, then the name of the service account.")],
+    *,
+    local: Local = False,
+    selection: Selection,
+    writing: Writing,
+) -> Outcome:
+    """Set the service account of a workload's pods."""
+    *what, account = words
+
+    def edit(item: Object) -> str:
+        spec = pod_spec(item)
+        spec["serviceAccountName"] = account
+        spec.pop("serviceAccount", None)  # the old name of the field: the server would restore an empty account from it
+        return "serviceaccount updated"
+
+    return edit_objects(target, what, selection, writing, edit, hint="sloth kube set serviceaccount --help", local=local)
+
+
+@verb("set selector", "sloth kube set selector svc/web app=web,track=stable", many=True)
+def set_selector(
+    target: KubeTarget,
+    words: Annotated[list[str], Argument("KIND/NAME ... SELECTOR", "Services, then the labels of their pods.")],
+    *,
+    version: Version = "",
+    local: Local = False,
+    selection: Selection,
+    writing: Writing,
+) -> Outcome:
+    """Replace the selector of a service."""
+    hint = "sloth kube set selector --help"
+    *what, text = words
+    selector = parse_selector(text)
+    refuse_if({"a service selects by KEY=VALUE only": "matchExpressions" in selector or not selector}, hint)
+
+    def edit(item: Object) -> str:
+        refuse_if({f"{name_of(item)} is not a service": item["kind"] != "Service"}, hint)
+        item.setdefault("spec", {})["selector"] = selector["matchLabels"]
+        return "selector updated"
+
+    return edit_objects(target, what, selection, writing, edit, hint=hint, local=local, version=version)
+
+
+@verb("set subject", "sloth kube set subject rolebinding/admins --user anna", many=True)
+def set_subject(
+    target: KubeTarget, what: What = None, *, subjects: Subjects, local: Local = False, selection: Selection, writing: Writing
+) -> Outcome:
+    """Add users, groups or service accounts to a RoleBinding or ClusterRoleBinding."""
+    hint = "sloth kube set subject --help"
+    refuse_if({"name --user, --group or --serviceaccount": subjects == Subjects()}, hint)
+
+    def edit(item: Object) -> str:
+        refuse_if({f"{name_of(item)} is not a binding": item["kind"] not in ("RoleBinding", "ClusterRoleBinding")}, hint)
+        old = item.get("subjects") or []
+        wanted = subjects.listed(item["metadata"].get("namespace", ""), sort=True)
+        item["subjects"] = [*old, *(each for each in wanted if each not in old)]
+        return "subjects updated" if item["subjects"] != old else ""
+
+    return edit_objects(target, what or (), selection, writing, edit, hint=hint, local=local)
+
+
+def pod_spec(item: Object) -> Object:
+    """The spec of a pod, or that in a workload's template. Raises UsageError."""
+    spec: Any = item
+    for step in _POD_SPECS.get(item["kind"], ("spec", "template", "spec")):
+        spec = spec.get(step) if isinstance(spec, dict) else None
+    if not isinstance(spec, dict):
+        raise UsageError("kube/target", f"{name_of(item)} has no pod template", hint="sloth kube set --help")
+    return spec
+
+
+def find_containers(item: Object, pattern: str) -> list[Object]:
+    """The containers and init containers whose names match. Raises UsageError."""
+    spec = pod_spec(item)
+    containers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
+    return [each for each in containers if fnmatchcase(each.get("name", ""), pattern)]
+
+
+def require_containers(item: Object, pattern: str) -> list[Object]:
+    found = find_containers(item, pattern)
+    if not found:
+        names = ", ".join(each.get("name", "") for each in find_containers(item, "*")) or "none"
+        summary = f"{name_of(item)} has no container {pattern}"
+        raise UsageError("kube/target", summary, detail=f"containers: {names}", hint="sloth kube set --help")
+    return found

@@ -7,10 +7,12 @@ from collections.abc import Sequence
 from typing import Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, verb
+from sloth.cli.kube.printing import name_of
 from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Object, Writing, name_of
-from sloth.errors import KubernetesError, UsageError
+from sloth.cli.kube.writing import Writing, edit_objects
+from sloth.errors import UsageError
+from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 
 Words = Annotated[
@@ -20,7 +22,6 @@ Words = Annotated[
 Overwrite = Annotated[bool, Option("--overwrite", help="Replace the value of a taint that is already set.")]
 _TAINT = re.compile(r"(?P<key>[^=:]+?)(?:=(?P<value>[^:]*))?(?::(?P<effect>NoSchedule|PreferNoSchedule|NoExecute))?(?P<gone>-)?")
 _HINT = "sloth kube taint --help"
-_TRIES = 5
 
 
 @verb("taint", "sloth kube taint node work-1 gpu=yes:NoSchedule", "sloth kube taint nodes --all gpu-", many=True)
@@ -30,26 +31,15 @@ def taint(target: KubeTarget, words: Words, *, overwrite: Overwrite = False, sel
     changes = [_read(word) for word in words[at:]]
     if not changes:
         raise UsageError("kube/target", "name the taints as KEY=VALUE:EFFECT or KEY-", hint=_HINT)
-    done = []
-    with writing.client(target) as client:
-        for node in selection.objects(target, client, words[:at], _HINT):
-            if node["kind"] != "Node":
-                raise UsageError("kube/target", f"{name_of(node)} is not a node", hint=_HINT)
-            item = node
-            for left in reversed(range(_TRIES)):
-                taints = _changed(item, changes, overwrite=overwrite)
-                # The list is replaced whole, and controllers change it, too: only if the node has not changed since.
-                patch = {"metadata": {"resourceVersion": item["metadata"]["resourceVersion"]}, "spec": {"taints": taints}}
-                try:
-                    if writing.dry_run != "client":
-                        client.patch("nodes", item["metadata"]["name"], patch, dry_run=writing.on_server)
-                    break
-                except KubernetesError as error:
-                    if error.code != "kube/conflict" or not left:
-                        raise
-                    item = {**client.get("nodes", item["metadata"]["name"]), "apiVersion": "v1", "kind": "Node"}
-            done.append(({**item, "spec": {**item["spec"], "taints": taints}}, _word(item, changes)))
-    return writing.outcome(done)
+
+    def edit(node: Object) -> str:
+        if node["kind"] != "Node":
+            raise UsageError("kube/target", f"{name_of(node)} is not a node", hint=_HINT)
+        action = "modified" if overwrite else _word(changes)
+        node.setdefault("spec", {})["taints"] = _changed(node, changes, overwrite=overwrite)
+        return action
+
+    return edit_objects(target, words[:at], selection, writing, edit, hint=_HINT)
 
 
 def _read(word: str) -> dict[str, str]:
@@ -68,6 +58,7 @@ def _read(word: str) -> dict[str, str]:
 def _changed(node: Object, changes: Sequence[dict[str, str]], *, overwrite: bool) -> list[Object]:
     """The taints after the changes. Raises UsageError: one is set already, or not there to be removed."""
     taints: list[Object] = list((node.get("spec") or {}).get("taints") or ())
+    added: list[Object] = []
     for each in changes:
         same = [one for one in taints if one["key"] == each["key"] and each["effect"] in ("", one["effect"])]
         if each["gone"] and not same:
@@ -80,13 +71,11 @@ def _changed(node: Object, changes: Sequence[dict[str, str]], *, overwrite: bool
             )
         taints = [one for one in taints if one not in same]
         if not each["gone"]:
-            taints.append({"key": each["key"], "effect": each["effect"], **({"value": each["value"]} if each["value"] else {})})
-    return taints
+            added.append({"key": each["key"], "effect": each["effect"], **({"value": each["value"]} if each["value"] else {})})
+    return [*added, *taints]
 
 
-def _word(node: Object, changes: Sequence[dict[str, str]]) -> str:
+def _word(changes: Sequence[dict[str, str]]) -> str:
     """What kubectl says of it."""
     kinds = {bool(each["gone"]) for each in changes}
-    there = {(each["key"], each["effect"]) for each in (node.get("spec") or {}).get("taints") or ()}
-    replaced = any((each["key"], each["effect"]) in there for each in changes if not each["gone"])
-    return "modified" if len(kinds) == 2 or replaced else "untainted" if True in kinds else "tainted"
+    return "modified" if len(kinds) == 2 else "untainted" if True in kinds else "tainted"

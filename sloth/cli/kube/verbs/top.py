@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Literal
 
 from sloth.cli.kube.arguments import Argument, Option, verb
+from sloth.cli.kube.checks import refuse_if
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import KubernetesError, UsageError
 from sloth.model.options import Outcome
@@ -44,6 +45,11 @@ def top(
     kind = _WORDS.get(what.lower())
     if kind is None:
         raise UsageError("kube/top-what", f"`top` shows nodes or pods, not {what}", hint="sloth kube top nodes")
+    problems = {
+        "--containers, --sum and --all-namespaces are for pods": kind == "nodes" and (containers or total or everywhere),
+        "use names or a selector, not both": names and labels,
+    }
+    refuse_if(problems, "sloth kube top --help")
     with target.client() as client:
         if kind == "nodes":
             rows = node_rows(ordered(_named(top_nodes(client, labels), names or (), "node"), sort))

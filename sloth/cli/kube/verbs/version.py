@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from typing import Annotated, Any, Literal
 
 from sloth.cli.kube.arguments import Option, verb
@@ -21,17 +20,11 @@ def version(target: KubeTarget, *, client: Client = False, form: Form = "text") 
     found: dict[str, Any] = {"clientVersion": {"gitVersion": f"v{__version__}"}}
     lines = [f"Client Version: sloth {__version__}"]
     if not client:
-        found["serverVersion"] = _of_server(target)
+        with target.client() as server:
+            found["serverVersion"] = server.version()
         lines.append(f"Server Version: {found['serverVersion']['gitVersion']}")
     if form == "text":
         return Outcome("KubeVersion", text="\n".join(lines))
     from sloth.cli.kube.formats.objects import documents
 
     return Outcome("KubeVersion", text=documents([found], form, single=True))
-
-
-def _of_server(target: KubeTarget) -> dict[str, Any]:
-    from sloth.kube.wire import Request
-
-    with target.client() as client, client.open(Request("GET", "/version", what="get /version")) as chunks:
-        return dict(json.loads(b"".join(chunks)))

@@ -14,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from sloth.testing.kube_protobuf.messages import Descriptor, Field, records
+from sloth.kube.protobuf.messages import Descriptor, Field, records
 
 VERSION = "v0.36.0"  # of those modules: Kubernetes 1.36
 DIGEST = "efd282633fc00d0031e0d0477186ae302310009d60f4ff012f6d192356e230ae"
@@ -61,6 +61,15 @@ class Descriptions:
         with self._lock:
             self._make(self._names.get(name.rpartition(".")[0], ""))
             return self._types.get(name)
+
+    def files_of(self, message: str) -> list[bytes]:
+        """The serialized file descriptors that a message needs, each after those that it imports."""
+
+        def with_imports(name: str) -> list[str]:
+            return [*(each for needed in self._files[name][1] for each in with_imports(needed)), name]
+
+        package = max((each for each in self._names if message.startswith(f"{each}.")), key=len)
+        return [self._files[name][2] for name in dict.fromkeys(with_imports(self._names[package]))]
 
     def traits_of(self, message: Descriptor) -> dict[int, str]:
         """What is to be done with fields that are empty, by number; see `convert`."""

@@ -12,10 +12,10 @@ from base64 import b64encode
 from collections.abc import Callable
 from typing import Any
 
-from sloth.testing.kube_protobuf import values
-from sloth.testing.kube_protobuf.descriptions import META, RUNTIME, Descriptions
-from sloth.testing.kube_protobuf.messages import BYTES, DOUBLE, Descriptor, Field
-from sloth.testing.kube_protobuf.values import Take
+from sloth.kube.protobuf import values
+from sloth.kube.protobuf.descriptions import META, RUNTIME, Descriptions
+from sloth.kube.protobuf.messages import BYTES, DOUBLE, Descriptor, Field
+from sloth.kube.protobuf.values import Take
 
 _SCHEMAS = "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions."
 _ONE: dict[str, Take] = {
@@ -48,15 +48,15 @@ class Plan:
     __slots__ = ("nulls", "takes")
 
     def __init__(self) -> None:
-        self.takes: dict[Field, tuple[str, Take | None, bool, bool]] = {}
+        self.takes: dict[int, tuple[str, Take | None, bool, bool]] = {}
         self.nulls: tuple[tuple[str, type[list[Any]] | None], ...] = ()
 
     def __call__(self, message: Any) -> dict[str, Any]:
         """One message."""
         found: dict[str, Any] = {}
         takes = self.takes
-        for field, value in message.present.items():
-            name, take, dropped, inline = takes[field]
+        for field, value in message.ListFields():
+            name, take, dropped, inline = takes[field.number]
             if take:
                 value = take(value)  # noqa: PLW2901  what it is in JSON
             if dropped and not value:
@@ -120,7 +120,7 @@ class Converter:
             if trait == "n":
                 # Lists of objects come from the server itself, which never has none there.
                 nulls.append((name, list if (name == "items" and descriptor.full_name.endswith("List")) else None))
-            plan.takes[field] = (name, self._take(field), trait == "z", trait == "i")
+            plan.takes[field.number] = (name, self._take(field), trait == "z", trait == "i")
         plan.nulls = tuple(nulls)
 
     def _take(self, field: Field) -> Take | None:

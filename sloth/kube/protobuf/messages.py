@@ -1,6 +1,6 @@
 """Reads messages in protobuf's wire format (protobuf.dev, "Encoding"), as far as Kubernetes' kinds use it.
 
-The library would add 2.3 MB to every installation, for the fake API server alone. Tests compare this reader with it.
+It stands in for Google's library, which would add 2.3 MB to every installation, and has the same methods. Tests compare the two.
 """
 
 from __future__ import annotations
@@ -59,7 +59,10 @@ class Message:
             else:
                 self.present[known] = value
 
-    def has(self, name: str) -> bool:
+    def ListFields(self) -> list[tuple[Field, Any]]:
+        return list(self.present.items())
+
+    def HasField(self, name: str) -> bool:
         return self._descriptor.named(name) in self.present
 
     def __getattr__(self, name: str) -> Any:

@@ -30,12 +30,12 @@ def _moment(seconds: int) -> str:
 
 def time(message: Any) -> str | None:
     """RFC 3339 to the second, in UTC; none is the zero time."""
-    return f"{_moment(message.seconds)}Z" if message.present else None
+    return f"{_moment(message.seconds)}Z" if message.ListFields() else None
 
 
 def micro_time(message: Any) -> str | None:
     """RFC 3339 to the microsecond, in UTC; none is the zero time."""
-    return f"{_moment(message.seconds)}.{message.nanos // 1000:06}Z" if message.present else None
+    return f"{_moment(message.seconds)}.{message.nanos // 1000:06}Z" if message.ListFields() else None
 
 
 def duration(message: Any) -> str:
@@ -82,21 +82,21 @@ def schema_or_array(schema: Take) -> Take:
     """One schema, or several."""
 
     def take(message: Any) -> Any:
-        return [schema(each) for each in message.jSONSchemas] or (schema(message.schema) if message.has("schema") else None)
+        return [schema(each) for each in message.jSONSchemas] or (schema(message.schema) if message.HasField("schema") else None)
 
     return take
 
 
 def schema_or_bool(schema: Take) -> Take:
     """A schema, or yes or no."""
-    return lambda message: schema(message.schema) if message.has("schema") else message.allows
+    return lambda message: schema(message.schema) if message.HasField("schema") else message.allows
 
 
 def schema_or_texts(schema: Take) -> Take:
     """A schema, or names of properties."""
 
     def take(message: Any) -> Any:
-        return list(message.property) or (schema(message.schema) if message.has("schema") else None)
+        return list(message.property) or (schema(message.schema) if message.HasField("schema") else None)
 
     return take
 

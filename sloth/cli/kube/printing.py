@@ -1,0 +1,146 @@
+"""How a verb reports on its objects: kubectl's lines or `--output`, and the objects for which it failed."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Annotated, TypeVar
+
+import msgspec
+
+from sloth.cli.kube.arguments import Option, OptionGroup
+from sloth.cli.kube.hints import guide
+from sloth.cli.kube.output import exactly, is_exact, renderer
+from sloth.errors import KubernetesError, ManyErrors, SlothError, UsageError, flat, raise_all
+from sloth.kube.wire import Object
+from sloth.model.options import Options, Outcome
+from sloth.model.words import printable
+
+if TYPE_CHECKING:
+    from sloth.cli.kube.target import KubeTarget
+
+T = TypeVar("T")
+_DRY_RUN_NOTES = {"client": " (dry run)", "server": " (server dry run)"}
+_FORMAT_ALIASES = {"template": "go-template", "templatefile": "go-template-file"}
+
+
+class Printing(msgspec.Struct, OptionGroup, frozen=True):
+    """The options of every verb that can print its objects."""
+
+    output: Annotated[
+        str, Option("--output", "-o", metavar="FORMAT", help="Print the objects: name, yaml, json, jsonpath=..., go-template=...")
+    ] = ""
+    template: Annotated[
+        str, Option("--template", metavar="TEMPLATE", help="The template for -o go-template (default) or -o jsonpath.")
+    ] = ""
+    managers: Annotated[bool, Option("--show-managed-fields", help="Include managedFields in JSON and YAML.")] = False
+
+    def __post_init__(self) -> None:
+        # Refused before anything is changed.
+        if self.form not in ("", "name") and renderer(self.form) is None:
+            raise UsageError("kube/output", f"only `get` has the output format `{self.form}`", hint="-o name")
+
+    @property
+    def form(self) -> str:
+        """The format with its template; empty for lines of text."""
+        form = output_format(self.output, self.template)
+        return "" if form == "text" else form
+
+    def render(self, items: Sequence[Object], *, as_list: bool = False) -> Outcome:
+        """The objects one after the other, or as one List."""
+        from sloth.cli.kube.formats.objects import without_managers
+
+        render = renderer(self.form)
+        if render is None:
+            return Outcome("KubeChange", text="\n".join(map(name_of, items)))
+        if self.form in ("json", "yaml") and not self.managers:
+            items = [without_managers(item) if "metadata" in item else item for item in items]
+        if as_list or self.form.startswith("custom-columns"):
+            texts = [render(items, False, True)]
+        else:
+            texts = [render([item], True, True) for item in items]
+        if is_exact(self.form):
+            return exactly("KubeChange", "".join(texts))
+        separator = "\n---\n" if self.form == "yaml" else "\n"
+        return Outcome("KubeChange", text=separator.join(text.rstrip("\n") for text in texts))
+
+
+def output_format(output: str, template: str) -> str:
+    """Join `--output` and `--template` to one word such as `go-template={{.kind}}`. Raises UsageError."""
+    name, sign, text = output.partition("=")
+    name = _FORMAT_ALIASES.get(name, name)
+    if not template:
+        return f"{name}{sign}{text}"
+    name = "go-template" if name in ("", "text") else name
+    if text or not name.startswith(("go-template", "jsonpath")):
+        raise UsageError("kube/output", f"--template does not go with -o {output}", hint="-o go-template --template TEMPLATE")
+    return f"{name}={template}"
+
+
+def kind_of(item: Object) -> str:
+    """`deployment.apps`."""
+    return f"{item['kind'].lower()}.{str(item['apiVersion']).rpartition('/')[0]}".rstrip(".")
+
+
+def name_of(item: Object) -> str:
+    """`deployment.apps/web`."""
+    return f"{kind_of(item)}/{(item.get('metadata') or {}).get('name') or '<unknown>'}"
+
+
+class Results:
+    """Collects what a verb did. A failure of one object does not stop the others, and is reported after them."""
+
+    def __init__(self, target: KubeTarget, printing: Printing | None = None, dry_run: str = "none") -> None:
+        self._target, self._printing, self._note = target, printing or Printing(), _DRY_RUN_NOTES.get(dry_run, "")
+        self.items: list[Object] = []
+        self.lines: list[str] = []
+        self.errors: list[SlothError] = []
+
+    def add(self, item: Object, action: str) -> None:
+        """Note an object with what happened to it; without an action it gets no line."""
+        self.items.append(item)
+        if action:
+            self.add_line(f"{name_of(item)} {action}")
+
+    def add_line(self, line: str) -> None:
+        self.lines.append(printable(line) + self._note)
+
+    def for_each(self, things: Iterable[T], act: Callable[[T], object]) -> None:
+        """Act on each and keep its failure. Stops early only if the cluster cannot be used any more."""
+        for thing in things:
+            try:
+                act(thing)
+            except (SlothError, ManyErrors) as error:
+                self.errors += flat([error])
+                if not isinstance(error, KubernetesError | UsageError | ManyErrors):
+                    return
+
+    def outcome(self) -> Outcome:
+        """What was done, then the failures. Raises them if nothing was done."""
+        if self._printing.form:
+            done = self._printing.render(self.items) if self.items else Outcome("KubeChange")
+        else:
+            done = Outcome("KubeChange", text="\n".join(self.lines))
+        return with_errors(self._target, done, self.errors)
+
+
+def with_errors(target: KubeTarget, done: Outcome, errors: Sequence[SlothError]) -> Outcome:
+    """An outcome that prints `done` and then fails with the errors. Raises them if there is nothing to print."""
+    if not errors:
+        return done
+    title = f"{len(errors)} objects failed"
+    if not (done.text or done.show):
+        raise_all(title, errors)
+    failure = errors[0] if len(errors) == 1 else ManyErrors(title, errors)
+
+    def show(options: Options) -> None:
+        from sloth.runtime.report import report
+        from sloth.runtime.run_command import show_outcome
+
+        show_outcome(options, done)
+        sys.stdout.flush()
+        guide(target, failure)
+        report(failure, options)
+
+    return replace(done, kind=done.kind or "KubeChange", data=None, show=show, exit=failure.exit)

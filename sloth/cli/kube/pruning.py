@@ -1,0 +1,53 @@
+"""`apply --prune` with `--selector` or `--all`: what was applied before and is not among the manifests any more."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from sloth.kube.applying.handover import LAST, entries
+from sloth.kube.applying.inventory import asks_to_be_kept
+from sloth.kube.applying.plan import GUARDED, Change, Plan, entry_of
+from sloth.kube.resource import Resource
+from sloth.kube.wire import Object
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+# The default allowlist of kubectl (pkg/util/prune/prune.go); the last two only without --namespace.
+_KINDS = (
+    "configmaps endpoints persistentvolumeclaims pods replicationcontrollers secrets services jobs cronjobs ingresses "
+    "daemonsets deployments replicasets statefulsets namespaces persistentvolumes"
+)
+# Sets, their history, addons and tenants are pruned by their own commands.
+_FOREIGN_LABELS = ("applyset.kubernetes.io/", "sloth.dev/")
+
+
+def find_prunable(
+    client: Client, plan: Plan, labels: str, allowlist: Sequence[str], *, namespace: str, guarded: bool
+) -> list[Change]:
+    """Search the namespaces of the manifests, and `namespace`. `guarded`: delete namespaces and CRDs too. Raises SlothError."""
+    kinds = [client.resource(name.removeprefix("core/")) for name in allowlist or _KINDS.split()]
+    namespaces = sorted({each.entry.namespace for each in plan.changes if each.entry.namespace} | {namespace} - {""})
+    seen = {each.entry.key for each in plan.changes}
+    changes = []
+    for kind in kinds:
+        places = namespaces if kind.namespaced else [] if namespace and not allowlist else [""]
+        for item in (item for place in places for item in client.list(kind, place or None, labels=labels)):
+            entry = entry_of(item, item)
+            if entry.key not in seen and _was_applied(item, client.manager):
+                seen.add(entry.key)
+                changes.append(Change("keep" if _is_kept(kind, item, guarded=guarded) else "delete", entry))
+    return changes
+
+
+def _was_applied(item: Object, manager: str) -> bool:
+    meta = item["metadata"]
+    if meta.get("ownerReferences") or any(key.startswith(_FOREIGN_LABELS) for key in meta.get("labels") or ()):
+        return False
+    ours = any((each.get("manager"), each.get("operation")) == (manager, "Apply") for each in entries(item))
+    return ours or LAST in (meta.get("annotations") or {})
+
+
+def _is_kept(kind: Resource, item: Object, *, guarded: bool) -> bool:
+    return asks_to_be_kept(item) or (kind.kind in GUARDED and not guarded)

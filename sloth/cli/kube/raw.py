@@ -1,0 +1,42 @@
+"""`--raw`: one request to a path of the API, and the server's answer byte by byte."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from typing import Annotated
+from urllib.parse import parse_qsl
+
+from sloth.cli.kube.arguments import Option
+from sloth.cli.kube.checks import read_file
+from sloth.cli.kube.target import KubeTarget
+from sloth.errors import UsageError
+from sloth.kube.wire import JSON, Request, ok
+from sloth.model.options import Outcome
+
+Raw = Annotated[str, Option("--raw", metavar="PATH", help="Send the request to this path of the API, and print the answer.")]
+
+
+def send_raw(target: KubeTarget, method: str, path: str, files: Sequence[str] | None, *, other_options: object) -> Outcome:
+    """Send the request, with the one file as its body. Raises SlothError.
+
+    `other_options` is true if the command line has more. That is refused: a --dry-run would not reach the server.
+    """
+    wanted = {"GET": (0,), "DELETE": (0, 1)}.get(method, (1,))
+    if other_options or not path.startswith("/") or len(files or ()) not in wanted:
+        summary = f"--raw takes one path{'' if method == 'GET' else ' and one --filename'}, without other arguments"
+        raise UsageError("kube/raw-path", summary, hint="sloth kube get --raw /readyz?verbose")
+    address, _, query = path.partition("?")
+    body = target.shared("body", lambda: read_file(files[0])) if files else b""
+    headers = {"Content-Type": JSON if body.lstrip().startswith(b"{") else "application/yaml"} if body else {}
+    words = tuple(parse_qsl(query, keep_blank_values=True))
+    request = Request(method, address, words, headers, body, what=f"{method.lower()} {address}")
+    with target.client() as client:
+        if method != "GET":
+            sys.stdout.buffer.write(ok(client.send(request), request).body)
+            return Outcome("")
+        with client.open(request) as chunks:
+            for chunk in chunks:
+                sys.stdout.buffer.write(chunk)
+                sys.stdout.buffer.flush()
+    return Outcome("")

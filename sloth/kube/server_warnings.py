@@ -1,0 +1,24 @@
+"""The `Warning` headers of the API server: deprecated APIs, Pod Security, dropped fields (RFC 7234, 5.5; KEP-1693)."""
+
+from __future__ import annotations
+
+import re
+
+from sloth.model.secret import mask
+from sloth.model.words import printable
+
+_WARNING = re.compile(r'(?:^|,)\s*299 \S+ "((?:[^"\\]|\\.)*)"')
+
+
+def parse_warnings(header: str) -> list[str]:
+    """The texts of the header, whose values are joined by commas."""
+    texts = (re.sub(r"\\(.)", r"\1", text) for text in _WARNING.findall(header))
+    return [printable(mask(_as_utf8(text))) for text in texts if text]
+
+
+def _as_utf8(text: str) -> str:
+    """The server sends UTF-8, and http.client decodes headers as Latin-1."""
+    try:
+        return text.encode("latin-1").decode()
+    except UnicodeError:
+        return text

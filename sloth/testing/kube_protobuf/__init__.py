@@ -1,1 +1,0 @@
-"""Reads Kubernetes' protobuf form, in which kubectl sends objects of built-in kinds to the fake API server."""

@@ -1,0 +1,1 @@
+"""`sloth kube` beside the real kubectl, on the real API server."""
