@@ -13,6 +13,7 @@ from typing import Any
 from sloth.contracts.secret_ref import resolve
 from sloth.errors import ConfigError, KubernetesError
 from sloth.manifests.chart_files import read_documents
+from sloth.manifests.sources import read_limited
 from sloth.model.secret import learn
 from sloth.model.spec import AddonSpec
 
@@ -36,7 +37,7 @@ class ChartValues:
         found = []
         for path in map(self.locate, self.spec.values_files):
             try:
-                found.append((path, path.read_bytes()))
+                found.append((path, read_limited(path)))
             except OSError as error:
                 why = f"{self.spec.name}: cannot read the values file {path}: {error.strerror}"
                 raise ConfigError("addons/values-file", why, hint=f"ls -l {path}") from None

@@ -116,12 +116,17 @@ def _folder(path: Path, *, below: bool) -> Iterator[Text]:
         yield str(each), _content(each)
 
 
+def read_limited(path: Path) -> bytes:
+    """Read a file of at most `MAX_BYTES`. Raises UsageError for a larger one, OSError."""
+    with path.open("rb") as stream:  # a pipe or a device has no size to ask for
+        if os.fstat(stream.fileno()).st_size > MAX_BYTES or len(text := stream.read(MAX_BYTES + 1)) > MAX_BYTES:
+            raise too_large(str(path))
+    return text
+
+
 def _content(path: Path) -> bytes:
     try:
-        with path.open("rb") as stream:  # a pipe or a device has no size to ask for
-            if os.fstat(stream.fileno()).st_size > MAX_BYTES:
-                raise too_large(str(path))
-            return stream.read(MAX_BYTES + 1)
+        return read_limited(path)
     except OSError as error:
         raise UsageError(
             "kube/no-file", f"cannot read {path}: {error.strerror or error}", where=str(path), hint=f"ls -l {path}"

@@ -34,7 +34,7 @@ def create_bundle(options: Options, file: Path | None, lines: int) -> Outcome:
         *of_nodes(answers),
         *([("health.json", health)] if health else []),
     ]
-    learn_references(loaded.spec)
+    learn_references(loaded)
     texts = {place: redact_text(text) for place, text in found}
     path = file or Path(f"{name}-support-{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}.sloth")
     passphrase = secrets.token_urlsafe(18)  # shown once, here

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
+from pathlib import Path
 from typing import Any
 
 from sloth.catalogue.folder import addon_of
@@ -13,9 +15,12 @@ from sloth.config.load import Loaded
 from sloth.config.show import effective
 from sloth.contracts.secret_ref import resolve
 from sloth.errors import SlothError
+from sloth.manifests.chart_values import ChartValues
+from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.secret import MASK, learn, mask
-from sloth.model.secret_fields import find_in_text, hide_secrets
-from sloth.model.spec import ClusterSpec
+from sloth.model.secret_fields import find_in_text, hide_secrets, learn_secrets
+from sloth.model.spec import AddonSpec
+from sloth.runtime.artifacts import spec_folder
 
 # Secrets that have a form of their own: private keys, tokens of Kubernetes, headers, logins in addresses.
 _KNOWN_FORMS = re.compile(
@@ -51,19 +56,25 @@ def redact_spec(loaded: Loaded) -> str:
     return effective(replace(loaded, raw=document))
 
 
-def learn_references(spec: ClusterSpec) -> None:
+def learn_references(loaded: Loaded) -> None:
     """Read the secrets that the spec puts into the cluster, where possible: logs of pods and events may repeat them."""
-    references = [spec.backup.access_key, spec.backup.secret_key]
+    spec, addons = loaded.spec, ExternalAddons(spec_folder(loaded))
+    reads: list[Callable[[], object]] = [partial(each.read, each.source) for each in spec.node_references()]
+    reads += [partial(resolve, each) for each in (spec.backup.access_key, spec.backup.secret_key) if each]
     for addon in spec.addons:
-        references += addon.secrets.values()
         with suppress(SlothError):  # a plugin that is no longer installed
-            references += [addon.values.get(name, {}) for name in addon_of(addon).secrets()]
-    for reference in filter(None, references):
+            references = [*addon.secrets.values(), *map(addon.values.get, addon_of(addon).secrets())]
+            reads += [partial(addons.secret, each) for each in references if each]
+        reads.append(partial(_learn_values_files, addon, spec_folder(loaded) or Path()))
+    for read in reads:
         with suppress(SlothError):
-            resolve(reference)
-    for each in spec.node_references():
-        with suppress(SlothError):
-            each.value.reveal()
+            read()
+
+
+def _learn_values_files(addon: AddonSpec, folder: Path) -> None:
+    values = ChartValues(replace(addon, secrets={}), lambda name: folder / Path(name).expanduser(), str)
+    learn_secrets(values.content())
+    values.secrets()  # decrypts those of SOPS
 
 
 def _hide_texts(value: Any) -> Any:

@@ -11,6 +11,8 @@ import yaml
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
+from sloth.config.load import load
+from sloth.operations.support.redact import learn_references, redact_text
 from tests.kube.addons.helm import helm
 
 # `@NAME` becomes a marked value. Each is different, so that knowing one does not mask another.
@@ -25,6 +27,7 @@ SPEC = """
       chart: chart
       secrets: {fromEnv: {env: PASSWORD}, fromFile: {file: password.txt}, fromCommand: {command: [cat, command.txt]}}
       values:
+        file: values.yaml
         auth: {password: "2024: @quoted", apiKey: "@key", clientSecret: "@client"}
         credentials: {cloud: "@map"}
         database: "postgres://app:@address@db/app"
@@ -39,19 +42,30 @@ apiVersion: v1
 kind: Secret
 metadata: {name: shop}
 stringData: {all: {{ .Values | toJson | quote }}}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: shop}
+data:
+  plain: {{ .Values | toYaml | quote }}
+  encoded: {{ printf "app:%s" .Values.fromEnv | b64enc }}
 """
+# What Helm and sloth say about these repeats the values.
+FAILURES = {
+    "chart": "{{ fail (toJson .Values) }}",
+    "object": "apiVersion: v1\nkind: {{ .Values.fromEnv }}\nmetadata: {name: '{{ .Values.auth.apiKey }}'}",
+}
 COMMANDS = """
 validate
 config show
 plan --out change.plan
+addons plan
 addons list
 addons show hello
 addons show hello --manifests
 addons show shop
-up --yes
-addons apply
-status
 status --drift
+up --yes
 health
 state show
 state diff 1
@@ -86,6 +100,7 @@ def write_spec(world, monkeypatch):
         world.spec.write_text(world.spec.read_text() + re.sub(r"@(?!db)([a-z]+)", rf"MARK-\1-{generation}", SPEC))
         monkeypatch.setenv("REGISTRY", f"MARK-registry-{generation}")
         monkeypatch.setenv("PASSWORD", f"MARK-env-{generation}")
+        (world.directory / "values.yaml").write_text(f"smtp: {{password: MARK-values-{generation}}}")
         for name, mark in (("password.txt", "file"), ("command.txt", "command")):
             (world.directory / name).write_text(f"MARK-{mark}-{generation}")
 
@@ -114,7 +129,25 @@ def test_no_output_has_a_secret(world, write_spec, fake_client, monkeypatch):
     texts |= {str(path): path.read_text("latin-1") for path in [*files, world.directory / "change.plan"] if path.is_file()}
     assert {name: marks for name, text in texts.items() if (marks := find_marks(text))} == {}
     arrived = find_marks(json.dumps(fake_client.get("secrets", "shop", "default")))
-    assert {"MARK-env-2", "MARK-quoted-2", "MARK-patch-2"} <= arrived
+    assert {"MARK-env-2", "MARK-quoted-2", "MARK-patch-2", "MARK-values-2"} <= arrived
+
+
+@pytest.mark.parametrize(("failure", "generation"), [("chart", 4), ("object", 5)])
+def test_no_error_has_a_secret(world, write_spec, failure, generation):
+    write_spec(generation)
+    (world.directory / "chart/templates/wrong.yaml").write_text(FAILURES[failure])
+    done = sloth("up --yes --debug")
+    assert done.exit_code not in (0, 70) and "shop" in done.output
+    logs = [path.read_text() for path in (world.directory / "data").rglob("*.log")]
+    assert find_marks("".join([done.output, *logs])) == set()
+
+
+def test_support_file_masks_what_nodes_repeat(world, write_spec, monkeypatch):
+    """In a process that has not applied the spec, and in another folder."""
+    write_spec(6)
+    monkeypatch.chdir(world.directory / "chart")
+    learn_references(load([world.spec]))
+    assert find_marks(redact_text(" ".join(f"MARK-{each}-6" for each in ("env", "file", "values", "registry", "key")))) == set()
 
 
 def test_support_file_has_no_text_of_values_and_patches(world, monkeypatch):
