@@ -38,8 +38,8 @@ def network(plan: CloudPlan) -> Shared:
 
     def part(name: str, firewall: str, half: str) -> Any:
         subnet = az.Subnet(**plan.called(name), address_prefixes=[half], **inside).id
-        hook = az.SubnetNetworkSecurityGroupAssociation(firewall, subnet_id=subnet, network_security_group_id=guard)
-        return hook.subnet_id  # the association's word for it: so machines come after the firewall
+        # The id comes from the association, so that machines are created after the firewall.
+        return az.SubnetNetworkSecurityGroupAssociation(firewall, subnet_id=subnet, network_security_group_id=guard).subnet_id
 
     spread = compute.AvailabilitySet(**plan.called("spread"), platform_fault_domain_count=2, managed=True, **there).id
     shared = {"group": group, "network": net.id, "subnet": part("subnet", "subnet-firewall", first), "spread": spread}
