@@ -187,6 +187,7 @@ def test_kustomization_with_a_chart(chart, kubectl_path, tmp_path, monkeypatch):
     (tmp_path / "bin").mkdir()
     (tmp_path / "bin" / "kubectl").symlink_to(kubectl_path)
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}{os.pathsep}{helm_folder()}")
+    (chart / "values.yaml").write_text("{}")  # kustomize wants one
     (tmp_path / "kustomization.yaml").write_text("helmGlobals: {chartHome: .}\nhelmCharts: [{name: chart, releaseName: web}]\n")
     assert "b" in [each.name for each in read([kustomize(str(tmp_path))])]
 
