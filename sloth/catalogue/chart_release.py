@@ -193,4 +193,5 @@ class ChartRelease:
         """Helm refuses to touch objects without these (pkg/action/validate.go), and some charts look them up."""
         meta = item["metadata"]
         annotations = {**(meta.get("annotations") or {}), _RELEASE_NAME: self.spec.name, _RELEASE_NAMESPACE: self.namespace}
-        return {**item, "metadata": {**meta, "labels": {**meta["labels"], MANAGED_BY: "Helm"}, "annotations": annotations}}
+        labels = {**(meta.get("labels") or {}), MANAGED_BY: "Helm"}
+        return {**item, "metadata": {**meta, "labels": labels, "annotations": annotations}}

@@ -14,9 +14,10 @@ from sloth.catalogue.hooks import hooks_for, run_hooks
 from sloth.catalogue.installation import Earlier, ExternalInstallation, has_written_secrets
 from sloth.catalogue.namespaces import DEFAULT, SharedNamespace, bare_namespace, create_namespace, find_shared, is_namespace
 from sloth.catalogue.patches import patched
-from sloth.catalogue.placement import defined_kinds, group_kind, look_up, name_of, place_objects, served_kinds
+from sloth.catalogue.placement import defined_kinds, group_kind, identify, look_up, name_of, place_objects, served_kinds
+from sloth.catalogue.random_fields import with_changes_of
 from sloth.catalogue.refusals import explain_refusal, unknown_kinds, waits_for_others
-from sloth.catalogue.releases import Releases
+from sloth.catalogue.releases import Release, Releases
 from sloth.catalogue.render import labelled, restarting
 from sloth.catalogue.source import Object, Say
 from sloth.errors import ManyErrors, SlothError, flat, raise_all
@@ -168,8 +169,25 @@ class ExternalAddon:
                 run_hooks(self._name, f"pre-{revision.operation}", before, self._client, say)
             entries = self._apply(None if before else comparison.proposal, seal)
             run_hooks(self._name, f"post-{revision.operation}", self._hooks("post"), self._client, say)
-        releases.complete(self._chart.with_fingerprint(revision.release), revision.earlier)
+        release = self._accept_changes_of_hooks(revision.release) if self._hooks("post") else revision.release
+        releases.complete(self._chart.with_fingerprint(release), revision.earlier)
         return entries
+
+    def _accept_changes_of_hooks(self, release: Release) -> Release:
+        """A post hook may patch the chart's objects, such as a webhook's `failurePolicy`. The next run must not undo that."""
+        changes = [each for each in self._propose(lambda _: None).changes if each.action == "change" and each.result]
+        applied = {identify(each.result): each.result for each in changes if each.result}
+        patched_by_hooks = [each for each in release.objects if identify(each) in applied]
+        accepted = {
+            identify(item): with_changes_of(live, item, applied[identify(item)])
+            for item, live in zip(patched_by_hooks, look_up(patched_by_hooks, self._client), strict=True)
+            if live
+        }
+        if not accepted:
+            return release
+        self._objects = [accepted.get(identify(each), each) for each in self._objects]
+        self._apply(None, None)  # changes only who owns these fields
+        return replace(release, objects=[accepted.get(identify(each), each) for each in release.objects])
 
     def _apply(self, proposal: Proposal | None, seal: Seal | None) -> list[Entry]:
         def attempt(first: bool) -> list[Entry]:

@@ -1,4 +1,4 @@
-"""Fields of a chart that differ from one rendering to the next: passwords, certificates, timestamps."""
+"""Fields of a chart that differ from one rendering to the next (passwords, certificates, timestamps), and their live values."""
 
 from __future__ import annotations
 
@@ -53,6 +53,29 @@ def keep_value(item: Object, live: Object, path: Path) -> bool:
     except (*_ABSENT, UnicodeDecodeError):
         return False
     return True
+
+
+def with_changes_of(live: Object, item: Object, applied: Object) -> Object:
+    """The manifest `item`, which the server would make `applied`, with the other values that its fields have in `live`."""
+    before, after, found = (copy.deepcopy(item) for _ in range(3))
+    for path in _leaves(item):
+        keep_value(before, applied, path)
+        keep_value(after, live, path)
+    for path in find_random(before, after):
+        keep_value(found, live, path)
+    return found
+
+
+def _leaves(value: Any, path: Path = ()) -> Iterator[Path]:
+    """A list is one value, unless its items have names."""
+    if isinstance(value, dict):
+        for key, inner in value.items():
+            yield from _leaves(inner, (*path, key))
+    elif isinstance(value, list) and all(isinstance(each, dict) and "name" in each for each in value):
+        for index, inner in enumerate(value):
+            yield from _leaves(inner, (*path, index))
+    else:
+        yield path
 
 
 def _set_field(root: Any, path: Path, value: Any) -> None:

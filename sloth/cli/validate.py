@@ -15,9 +15,11 @@ def register(app: typer.Typer) -> None:
     @verb(app, "validate")
     def validate(options: Options) -> Outcome:
         """Check the cluster spec and report all problems."""
+        from sloth.runtime.addon_paths import require_addon_paths
         from sloth.runtime.spec import load
 
         loaded = load(options)
+        require_addon_paths(loaded)
         spec = loaded.spec
         count = sum(pool.count for pool in spec.pools)
         data = {"cluster": spec.name, "nodes": count, "pools": [pool.name for pool in spec.pools]}

@@ -135,6 +135,7 @@ def _addons(addons: Iterable[dict[str, Any]], *, full: bool) -> list[Row]:
 
 def _addon_object(addon: str, change: dict[str, Any], *, predicted: bool) -> Row:
     fields = [each for each in change["fields"] if each not in change["random"]]
+    fields.sort(key=lambda path: "metadata." in path)  # labels and checksums say least
     more = [f"{len(fields) - _FIELDS} more"] if len(fields) > _FIELDS else []
     details = [f"{change['hook']} hook" if change["hook"] else "", ", ".join([*fields[:_FIELDS], *more])]
     details += [f"new random value: {', '.join(change['random'])}" if change["random"] else ""]

@@ -23,6 +23,7 @@ from sloth.model.volume import Volume
 from sloth.model.words import pluralize
 from sloth.phases.plan import with_counts
 from sloth.phases.preflight import Preflight
+from sloth.runtime.addon_paths import require_addon_paths
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.spec import load
@@ -110,6 +111,7 @@ def _run(
                 question = f"These nodes are no longer in the spec and will be drained and deleted: {', '.join(going)}."
                 confirm(options.user, f"{loss.text}{question} Continue?")
         if not context.record.founded:
+            require_addon_paths(loaded)  # before machines are paid for
             context.remember_document()  # what the cluster is founded with, should this run be cut off
             cluster = replace(cluster, record=context.record)
         cluster = context.run(phases, replace(cluster, lose_volumes=lose_volumes))

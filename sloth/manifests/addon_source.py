@@ -16,7 +16,7 @@ from sloth.kube.applying.manifests import read
 from sloth.manifests.chart import HelmChart
 from sloth.manifests.chart_files import read_chart, read_documents
 from sloth.manifests.chart_values import ChartValues
-from sloth.manifests.downloads import OCI, Downloads
+from sloth.manifests.downloads import Downloads
 from sloth.manifests.rendered import kustomize
 from sloth.manifests.repository import clone, fetch_submodule, overlaps, submodules
 from sloth.manifests.source_pins import SourcePins
@@ -56,7 +56,7 @@ class AddonSource:
         if spec.files:
             return _write_files(spec.files, self.folder / "chart")
         if spec.chart:
-            if not spec.chart.startswith((OCI, "https://", "http://")) and self._is_local(spec.chart):
+            if spec.has_local_chart or ("://" not in spec.chart and self.locate(spec.chart).exists()):
                 return self.locate(spec.chart)
             place = self._downloads.chart()
             self.pins.check(spec.chart, spec.version, place)
@@ -70,10 +70,6 @@ class AddonSource:
             charts = [] if spec.path else [each for each in root.iterdir() if (each / "Chart.yaml").is_file()]
             return charts[0] if charts and charts == list(root.iterdir()) else self._within(root)  # as `helm push` packs it
         return self.locate(spec.path)
-
-    def _is_local(self, chart: str) -> bool:
-        """Else it is REPOSITORY/NAME."""
-        return chart.count("/") != 1 or chart[0] in "./~" or self.locate(chart).exists()
 
     def _within(self, root: Path) -> Path:
         place = root / self.spec.path.lstrip("/")

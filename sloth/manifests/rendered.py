@@ -6,8 +6,9 @@ template"). Hooks and tests belong to Helm's life cycle and are omitted; charts 
 
 from __future__ import annotations
 
+import json
 import shutil
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -36,6 +37,7 @@ class Chart:
     values: Sequence[str] = ()
     settings: Sequence[str] = ()
     client: Client | None = None  # of the cluster that its templates see
+    warn: Callable[[str], None] = lambda _: None
 
 
 def capabilities(client: Client) -> Capabilities:
@@ -71,10 +73,13 @@ def kustomize(folder: str) -> tuple[str, bytes]:
 
 
 def helm(chart: Chart) -> tuple[str, bytes]:
-    """Render a chart, including custom resource definitions, without hooks and tests. Raises KubernetesError."""
+    """Render a chart with its definitions, without tests; hooks are left out and named. Raises KubernetesError."""
+    from sloth.catalogue.hooks import events_of
+    from sloth.catalogue.placement import name_of
+    from sloth.manifests.chart_files import read_objects
     from sloth.manifests.helm import dry_run
 
-    words = ["template", chart.release, chart.chart, "--include-crds", "--no-hooks", "--skip-tests"]
+    words = ["template", chart.release, chart.chart, "--include-crds", "--skip-tests"]
     words += ["--namespace", chart.namespace or (chart.client.namespace if chart.client else "default")]
     if chart.version:
         words += ["--version", chart.version]
@@ -82,4 +87,7 @@ def helm(chart: Chart) -> tuple[str, bytes]:
         words += ["--values", file]
     for setting in chart.settings:
         words += ["--set", setting]
-    return f"helm {chart.chart}", dry_run(words, chart.client)
+    objects = read_objects(f"the output of {chart.chart}", dry_run(words, chart.client))
+    if hooks := ", ".join(f"{each['kind']} {name_of(each)}" for each in objects if events_of(each)):
+        chart.warn(f"warning: hooks run only for a chart in spec.addons, so these are left out: {hooks}")
+    return f"helm {chart.chart}", "\n".join(json.dumps(each) for each in objects if not events_of(each)).encode()

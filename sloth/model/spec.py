@@ -216,6 +216,11 @@ class AddonSpec:
         return bool(self.chart or self.path or self.git or self.oci)
 
     @property
+    def has_local_chart(self) -> bool:
+        """Whether `chart` can only be a path. `a/b` is one if it exists, else REPOSITORY/NAME."""
+        return bool(self.chart) and "://" not in self.chart and (self.chart.count("/") != 1 or self.chart[0] in "./~")
+
+    @property
     def values_files(self) -> list[str]:
         """Files with values of its chart: `file` in `values` is one path, or a list of them."""
         given = self.values.get("file") if self.external else None

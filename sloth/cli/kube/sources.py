@@ -74,7 +74,7 @@ def manifests(target: KubeTarget, sources: Sources, *, check_namespace: bool = T
     from sloth.manifests.sources import Sources
 
     with target.client() as client:
-        rendered = Sources(charts=[replace(chart, client=client) for chart in sources.charts]).read()
+        rendered = Sources(charts=[replace(chart, client=client, warn=target.say) for chart in sources.charts]).read()
     return read([*texts, *rendered], need_names=need_names)
 
 

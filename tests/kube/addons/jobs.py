@@ -18,7 +18,7 @@ def _status(succeeded):
 
 
 class JobRunner:
-    """For namespaces that end in `suffix`. A Job fails if its image is `fail`.
+    """For namespaces that end in `suffix`. A Job fails if its image is `fail`; with `patch` it changes the ConfigMap `shop`.
 
     `ran`: namespace -> name of each Job, with the namespace's ConfigMaps at that time.
     """
@@ -46,5 +46,8 @@ class JobRunner:
     def _end(self, job):
         name, namespace = job["metadata"]["name"], job["metadata"]["namespace"]
         self.ran[namespace].append((name, [each["metadata"]["name"] for each in self._client.list("configmaps", namespace)]))
-        status = _status(job["spec"]["template"]["spec"]["containers"][0]["image"] != "fail")
+        image = job["spec"]["template"]["spec"]["containers"][0]["image"]
+        if image == "patch":
+            self._client.patch("configmaps", "shop", {"data": {"text": "patched"}}, namespace)
+        status = _status(image != "fail")
         self._client.patch("jobs", name, {"status": status}, namespace, subresource="status")

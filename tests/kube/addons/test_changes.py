@@ -91,6 +91,13 @@ def test_edit_while_a_saved_plan_is_applied_is_refused(shop, tmp_path, monkeypat
     assert fake_client.get("configmaps", "shop", "shop")["data"] == {"text": "one"}
 
 
+def test_missing_path_is_refused_before_machines_exist(world):
+    specify(world, "missing")
+    with pytest.raises(ConfigError) as caught:
+        up(world)
+    assert (caught.value.code, list(world.machines.survey())) == ("addons/no-path", [])
+
+
 def test_empty_source_deletes_nothing(shop, fake_client):
     (shop.directory / "shop.yaml").write_text("# the export failed\n---\n")
     with pytest.raises(ConfigError) as caught:

@@ -163,6 +163,14 @@ def test_failed_hook_stops_the_install_and_the_next_run_installs(shop, jobs):
     assert ([name[:5] for name in jobs()], shop.revisions()) == (["prepa", "prepa", "done-"], ["deployed"])
 
 
+def test_change_that_a_post_hook_makes_is_no_drift(shop, jobs):
+    shop.write(CONFIG % "one", HOOK % ("name: patch", "post-install"))
+    shop.specify(values={"image": "patch"})
+    up(shop.world)
+    assert show_plan(shop.world.options, exit_code=True).exit == 0
+    assert (shop.get("configmaps", "shop")["data"], jobs()) == ({"text": "patched"}, ["patch"])
+
+
 def test_rollback_is_a_revision_with_hooks_and_removal_can_skip_them(shop, jobs, run_helm):
     failing = (HOOK % ("name: refuse", "pre-delete")).replace('"fine"', '"fail"')
     shop.write(CONFIG % "{{ .Values.text }}", HOOK % ("name: back", "pre-rollback"), failing)

@@ -156,7 +156,7 @@ def chart(tmp_path):
     seen = '{{ .Release.Namespace }} {{ .Values.x }}{{ .Values.y }} {{ (lookup "v1" "Namespace" "" "default").kind }}'
     hook = TEXT.decode().replace("name: a", "name: hook, annotations: {helm.sh/hook: pre-install}")
     (tmp_path / "chart" / "templates" / "all.yaml").write_text(
-        f'{TEXT.decode().replace("name: a", "name: b")}data: {{seen: "{seen}"}}\n---\n{hook}'
+        f'{TEXT.decode().replace("name: a", "name: b, labels: {a: b, a: c}")}data: {{seen: "{seen}"}}\n---\n{hook}'
     )
     return tmp_path / "chart"
 
@@ -188,8 +188,9 @@ def test_kustomization_with_a_chart(chart, kubectl_path, tmp_path, monkeypatch):
     (tmp_path / "bin" / "kubectl").symlink_to(kubectl_path)
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}{os.pathsep}{helm_folder()}")
     (chart / "values.yaml").write_text("{}")  # kustomize wants one
+    (chart / "templates" / "all.yaml").write_bytes(TEXT)
     (tmp_path / "kustomization.yaml").write_text("helmGlobals: {chartHome: .}\nhelmCharts: [{name: chart, releaseName: web}]\n")
-    assert "b" in [each.name for each in read([kustomize(str(tmp_path))])]
+    assert [each.name for each in read([kustomize(str(tmp_path))])] == ["a"]
 
 
 @pytest.mark.kube
@@ -216,6 +217,7 @@ def test_on_the_command_line(run, client, space, chart, monkeypatch, request):
     words = ("-k", "overlay", "--helm", str(chart), "--set", "app", "--namespace", space)
     code, _, err = run("apply", *words, "-f", "-", stdin=TEXT.decode().replace("name: a", "name: c"))
     assert code == 0, err
+    assert "left out: ConfigMap hook" in err
     assert {"a", "b", "c"} <= {item["metadata"]["name"] for item in client.list("cm", space)}
     assert client.get("cm", "b", space)["data"] == {"seen": f"{space}  Namespace"}
     code, _, err = run("apply", "-f", "http://127.0.0.1:9/x.yaml")

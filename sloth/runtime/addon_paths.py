@@ -1,0 +1,23 @@
+"""Checks that the files of addons exist, which the spec's rules cannot know."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from sloth.config.load import Loaded
+from sloth.errors import ConfigError, raise_all
+
+
+def require_addon_paths(loaded: Loaded) -> None:
+    """Folders, charts and values files next to the spec. Raises ConfigError, ManyErrors."""
+    file = Path(loaded.files[0])
+    if not file.is_file():  # the spec comes from the record
+        return
+    folder, problems = file.resolve().parent, []
+    for addon in (each for each in loaded.spec.addons if each.enabled):
+        paths = [*addon.values_files, addon.chart if addon.has_local_chart else "", "" if addon.git or addon.oci else addon.path]
+        for path in filter(None, paths):
+            place = folder / Path(path).expanduser()
+            if not place.exists() and not set(path) & set("*?[,"):  # patterns and lists, as for `kubectl apply`
+                problems.append(ConfigError("addons/no-path", f"{addon.name}: {place} not found", hint=f"ls {place.parent}"))
+    raise_all("files of addons are missing", problems)
