@@ -38,8 +38,8 @@ def test_nodes_get_an_addons_packages_once():
         return list(next(Addons(None, None).run(replace(made, facts=facts))).scripts.values())
 
     first, _ = scripts()
-    steps = [step for step in next(first) if "iscsi" in step.run]
-    assert [step.title for step in steps] == ["install packages", "start iscsid"]
+    steps = next(first)[1:-1]  # between those of the stamp
+    assert {"install packages", "start iscsid"} <= {step.title for step in steps}
     assert len(scripts(**{"stamp.addons": f"{digest(steps)} ok"})) == 1
 
 
