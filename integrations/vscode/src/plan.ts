@@ -54,7 +54,7 @@ export class Plans implements vscode.CodeLensProvider, vscode.Disposable {
     }
     const results = this.results;
     const { code, stdout, stderr } = await runSloth(document, ["plan", "--exit-code"], signal);
-    const changes = stdout.match(/\d+ to create.*?unchanged/)?.[0] ?? "changes";
+    const changes = stdout.match(/\d+ (?:to create|nodes? to change).*?unchanged(?:; objects of addons: \d+ to \w+(?:, \d+ to \w+)*)?/)?.[0] ?? "changes";
     results.set(document.fileName, code === 0 ? "nothing to change" : code === CHANGES ? changes : "failed");
     this.output.replace((stderr + stdout).replace(/ +$/gm, "")); // padded lines would wrap
     this.output.show(true);

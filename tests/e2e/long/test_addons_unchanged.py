@@ -47,7 +47,7 @@ def test_each_node_is_asked_once_and_it_takes_less_than_a_second_more(tmp_path, 
     world.addons(EIGHT)
     up(world)
     assert len(world.state.load().addons) == 8
-    monkeypatch.delattr("sloth.phases.addons.install")  # nothing may be applied again
+    monkeypatch.delattr("sloth.catalogue.live.Installer.install")  # nothing may be applied again
     cpu, clock = (more - less for more, less in zip(cost(world), without, strict=True))
     print(f"eight addons: {cpu:.2f} s of CPU, {clock:.2f} s on the clock")
     assert cpu < 1
