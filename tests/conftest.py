@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import gc
 import os
-import shutil
 import signal
 import sys
 from collections.abc import Callable, Iterator
@@ -17,6 +16,7 @@ import typer.testing
 
 from sloth.model import secret
 from tests.goyaml import GoYaml
+from tests.tools import require
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     # A shell starts background jobs so (POSIX sh, 2.11), and children inherit it: Ctrl-C would be tried in vain.
@@ -63,8 +63,7 @@ def secrets_of_a_test_are_not_masked_in_the_next() -> Iterator[None]:
 @pytest.fixture(scope="session")
 def go_yaml(tmp_path_factory: pytest.TempPathFactory) -> Iterator[GoYaml]:
     """Kubernetes' own YAML readers."""
-    if shutil.which("go") is None:
-        pytest.skip("no Go on this machine")
+    require("go")
     made = GoYaml(tmp_path_factory.mktemp("goyaml"))
     yield made
     made.close()

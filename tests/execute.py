@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -21,6 +22,8 @@ from tests.suites import Suite
 
 BIN = Path(sys.executable).parent
 CLEANUP = 90  # seconds for fixtures to delete their clusters
+# Linux then sends a suite Ctrl-C when the runner is killed.
+ENDS_WITH_RUNNER = ("setpriv", "--pdeathsig", "INT") if shutil.which("setpriv") else ()
 
 Verdict = Literal["passed", "failed", "timed out", "skipped"]
 
@@ -46,7 +49,7 @@ class Shell:
 
     def __call__(self, command: list[str]) -> int:
         print("+ " + " ".join(command), flush=True)
-        program = [str(BIN / command[0]), *command[1:]]
+        program = [*ENDS_WITH_RUNNER, str(BIN / command[0]), *command[1:]]
         with subprocess.Popen(program, cwd=self.root, env=self.env, stdin=subprocess.DEVNULL, start_new_session=True) as process:
             try:
                 return process.wait(None if self.deadline is None else self.deadline - time.monotonic())
@@ -67,6 +70,7 @@ def execute(suite: Suite, root: Path, limit: float | None, *, repeat: bool = Tru
                 code, unsteady = max(shell(list(command)) != 0 for command in suite.commands), []
             else:
                 env.pop("PYTHONDONTWRITEBYTECODE", None)  # else every worker compiles the tests and pytest's plugins again
+                env.pop("PYTEST_ADDOPTS", None)  # with `-k` there, a part of the suite would pass for the whole
                 code, unsteady = _pytest(suite, report, shell, repeat)
         except subprocess.TimeoutExpired:
             return Result("timed out", round(time.monotonic() - started))

@@ -5,6 +5,8 @@ from __future__ import annotations
 import fcntl
 import hashlib
 import subprocess
+from collections.abc import Collection, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -33,35 +35,48 @@ class Ledger:
 
     def entries(self) -> dict[str, Entry]:
         """By the suite's name."""
-        return _parse(self.path.read_text("utf-8")) if self.path.exists() else {}
+        if not self.path.exists():
+            return {}
+        with self.path.open(encoding="utf-8") as file:
+            fcntl.flock(file, fcntl.LOCK_SH)
+            return _parse(file.read())
 
     def digest(self, suite: Suite) -> str | None:
-        """Of the suite's inputs; None while they have changes that are not committed.
+        """Of the suite's inputs; None while they have changes that are not committed, and outside a repository.
 
         It covers contents, not history, so it survives a rebase.
         """
-        if self._git("status", "--porcelain", "--", *suite.watched()):
+        try:
+            if self._git("status", "--porcelain", "--untracked-files=all", "--", *suite.watched()):
+                return None
+            return hashlib.sha256(self._git("ls-tree", "-r", "HEAD", "--", *suite.watched())).hexdigest()[:16]
+        except subprocess.CalledProcessError:
             return None
-        return hashlib.sha256(self._git("ls-tree", "-r", "HEAD", "--", *suite.watched())).hexdigest()[:16]
 
-    def record(self, name: str, entry: Entry) -> None:
-        """Replace the suite's line. Another runner may be doing the same."""
+    def record(self, name: str, entry: Entry, known: Collection[str]) -> None:
+        """Replace the suite's line, and drop those of suites that are not `known`. Another runner may be doing the same."""
         with self.path.open("a+", encoding="utf-8") as file:
             fcntl.flock(file, fcntl.LOCK_EX)
             file.seek(0)
-            entries = _parse(file.read()) | {name: entry}
+            entries = {key: each for key, each in _parse(file.read()).items() if key in known} | {name: entry}
             file.truncate(0)
             file.write(HEADING)
             file.writelines(f"{key} {each.digest} {each.ended:{TIME}} {each.seconds}\n" for key, each in sorted(entries.items()))
 
     def _git(self, *words: str) -> bytes:
-        return subprocess.run(["git", *words], cwd=self.root, capture_output=True, check=True).stdout
+        """The same output with anyone's settings. It takes no lock, which would fail a commit made at that moment."""
+        command = ["git", "--no-optional-locks", "-c", "core.quotePath=true", *words]
+        return subprocess.run(command, cwd=self.root, capture_output=True, check=True).stdout
 
 
 def _parse(text: str) -> dict[str, Entry]:
     """A merge may leave two lines for one suite (.gitattributes): the later pass counts."""
-    rows = sorted((line.split() for line in text.splitlines() if line and not line.startswith("#")), key=lambda row: row[2])
-    return {
-        name: Entry(digest, datetime.strptime(ended, TIME).replace(tzinfo=UTC), int(seconds))
-        for name, digest, ended, seconds in rows
-    }
+    return dict(sorted(_passes(text), key=lambda row: row[1].ended))
+
+
+def _passes(text: str) -> Iterator[tuple[str, Entry]]:
+    """Other lines, such as the markers of a conflict, are left out: at worst a suite runs again."""
+    for line in text.splitlines():
+        with suppress(ValueError):
+            name, digest, ended, seconds = line.split()
+            yield name, Entry(digest, datetime.strptime(ended, TIME).replace(tzinfo=UTC), int(seconds))

@@ -7,16 +7,18 @@ import sys
 from collections.abc import Iterable
 from pathlib import Path
 
+import pytest
+
 from tests.suites import ROOT, SUITES
 
 
 def tests_of(changed: Iterable[str]) -> list[str]:
-    """A changed test file itself; for a source file, the tests in the folder that is named like its own."""
+    """A changed test file itself; for a fixture, the tests beside it; for source, those in the folder named like its own."""
     [unit] = (suite for suite in SUITES if suite.name == "unit")
     found: set[Path] = set()
     for path in map(Path, changed):
         if path.parts[0] == "tests":
-            found.update(ROOT.glob(str(path)) if path.match("test_*.py") else ())
+            found.update((ROOT / path.parent).glob(path.name if path.match("test_*.py") else "test_*.py"))
             continue
         names = [name for name in path.parent.parts if name not in ("sloth", "operations")]
         folders = ("/".join(names[:end]) for end in range(len(names), 0, -1))
@@ -34,7 +36,8 @@ def main() -> int:
         print("no unit tests belong to the changed files")
         return 0
     parallel = ["-n", "2"] if len(tests) > 3 else []
-    return subprocess.call([sys.executable, "-m", "pytest", "-q", "-m", "not kube", *parallel, *tests], cwd=ROOT)
+    code = subprocess.call([sys.executable, "-m", "pytest", "-q", "-m", "not kube", *parallel, *tests], cwd=ROOT)
+    return 0 if code == pytest.ExitCode.NO_TESTS_COLLECTED else code  # they all need the API server
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 import signal
 import sys
 import time
@@ -60,8 +61,20 @@ class Run:
                         self.reasons[turn.suite.name] = turn.reason
                         if turn.runs:
                             print(f"\n=== {turn.suite.name} ({turn.reason})", flush=True)
-                            ready = all(self._start(need, stack) for need in turn.suite.needs)
-                            self.results[turn.suite.name] = self._execute(turn) if ready else Result("failed")
+                            self.results[turn.suite.name] = self._attempt(turn, stack)
+
+    def _attempt(self, turn: Turn, stack: ExitStack) -> Result:
+        try:
+            if all(self._start(need, stack) for need in turn.suite.needs):
+                return self._execute(turn)
+            self.reasons[turn.suite.name] += f"; needs {' and '.join(turn.suite.needs)}"
+        except KeyboardInterrupt:
+            self.reasons[turn.suite.name] += "; interrupted"
+            raise
+        except Exception as error:  # a full disk, say: the other suites still run
+            traceback.print_exc()
+            self.reasons[turn.suite.name] += f"; {error}"
+        return Result("failed")
 
     def _turns(self, selection: str) -> Iterator[Turn]:
         if selection in ("always", "ci"):
@@ -93,6 +106,9 @@ class Run:
         if result.verdict == "timed out" and by_budget:
             self.reasons[suite.name] += f"; stopped at minute {BUDGET // MINUTE}"
             return replace(result, verdict="skipped")
+        if result.verdict == "skipped" and suite.kind != "rotation" and os.environ.get("CI"):
+            self.reasons[suite.name] += "; in CI its tests must run"
+            return replace(result, verdict="failed")
         if result.verdict == "passed" and suite.kind != "always":
             self._record(suite, digest, result)
         return result
@@ -100,7 +116,8 @@ class Run:
     def _record(self, suite: Suite, digest: str | None, result: Result) -> None:
         (self.markers / suite.name).mkdir(parents=True, exist_ok=True)
         if digest and digest == self.ledger.digest(suite):
-            self.ledger.record(suite.name, Entry(digest, datetime.now(UTC), result.seconds))
+            known = {each.name for each in self.suites}
+            self.ledger.record(suite.name, Entry(digest, datetime.now(UTC), result.seconds), known)
         else:
             self.reasons[suite.name] += "; not recorded: commit its inputs first"
 
@@ -139,6 +156,22 @@ class Run:
         return f"{suite.kind}: passed {entry.ended:%Y-%m-%d} in {entry.seconds} s{changed}"
 
 
+def _interrupt_on_signals() -> None:
+    """Only Ctrl-C cuts the cleaning up short: SIGTERM often comes twice, because make passes it on."""
+    stopping = False
+
+    def interrupt(number: int, _frame: object) -> None:
+        nonlocal stopping
+        if number == signal.SIGINT or not stopping:
+            stopping = True
+            raise KeyboardInterrupt
+
+    signal.signal(signal.SIGINT, interrupt)  # a shell starts background jobs with it ignored
+    signal.signal(signal.SIGTERM, interrupt)
+    if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:  # as under nohup
+        signal.signal(signal.SIGHUP, interrupt)
+
+
 def main(words: Sequence[str]) -> int:
     """The exit code: 1 if a suite failed, 130 after Ctrl-C."""
     choices = "; ".join(f"{name}: {meaning}" for name, meaning in SELECTIONS.items())
@@ -149,8 +182,7 @@ def main(words: Sequence[str]) -> int:
     asked = parser.parse_args(words)
     if unknown := set(asked.selections) - {*SELECTIONS, *(name for suite in SUITES for name in (suite.name, suite.group))}:
         parser.error(f"no such suite: {', '.join(sorted(unknown))}; `make suites` lists them")
-    for number in (signal.SIGINT, signal.SIGTERM):  # a shell starts background jobs with SIGINT ignored
-        signal.signal(number, signal.default_int_handler)
+    _interrupt_on_signals()
     run = Run(SUITES, ROOT, limits=not asked.no_limits, repeat=not asked.no_repeat)
     try:
         run.perform(asked.selections)

@@ -76,9 +76,9 @@ class Schedule:
             yield turn
 
     def has_rotated(self, now: datetime) -> bool:
-        """Whether a suite of the rotation has passed in the last hours."""
+        """Whether a suite of the rotation has passed in the last hours. A date from a wrong clock must not pause it for years."""
         passes = [self.entries[suite.name].ended for suite in self._oldest_first() if suite.kind == "rotation"]
-        return bool(passes) and now - passes[-1] < ROTATION_PAUSE
+        return any(abs(now - ended) < ROTATION_PAUSE for ended in passes)
 
     def _oldest_first(self) -> list[Suite]:
         """A suite joins the rotation once it has passed."""

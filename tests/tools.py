@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import fcntl
+import os
 import shutil
 import subprocess
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
+from typing import NoReturn
 
 import pytest
 
@@ -14,6 +17,32 @@ from sloth.artifacts.build_from_source.debian import write_layer
 from sloth.files.paths import cache_dir
 
 _ROOT = cache_dir().resolve() / "test-tools"  # read now: tests change the environment
+
+
+def missing(reason: str) -> NoReturn:
+    """Skip the test for want of a tool. CI has them all, so there a skip would hide a broken setup."""
+    if os.environ.get("CI"):
+        pytest.fail(reason, pytrace=False)
+    pytest.skip(reason)
+
+
+def require(program: str) -> str:
+    """The path of a program that the machine must bring."""
+    return shutil.which(program) or missing(f"{program} is not installed")
+
+
+def system(program: str, package: str) -> str:
+    """The path of a program that only works where Debian puts it. Installs its package on this machine if need be."""
+    if not shutil.which(program):
+        if os.geteuid():
+            missing(f"only root can install {package}")
+        apt = [require("apt-get"), "-q", "-o", "DPkg::Lock::Timeout=120"]
+        run = partial(subprocess.run, env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"}, capture_output=True, text=True)
+        run([*apt, "update"])
+        done = run([*apt, "install", "--yes", "--no-install-recommends", package])
+        if done.returncode:
+            missing(f"{package} cannot be installed: {done.stderr.strip()[-300:]}")
+    return require(program)
 
 
 def cache(name: str, install: Callable[[Path], object]) -> Path:
@@ -30,10 +59,10 @@ def cache(name: str, install: Callable[[Path], object]) -> Path:
 
 
 def conda(package: str, version: str) -> Path:
-    """The folder with the programs of a conda-forge package. Skips the test on a machine without micromamba."""
+    """The folder with the programs of a conda-forge package."""
 
     def install(folder: Path) -> None:
-        mamba = shutil.which("micromamba") or pytest.skip(f"micromamba is needed to install {package}")
+        mamba = require("micromamba")
         command = [mamba, "create", "-y", "-q", "-r", _ROOT / "mamba", "-p", folder, "-c", "conda-forge", f"{package}={version}"]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
@@ -68,8 +97,7 @@ def debian_layer(*packages: str) -> Path:
 
 
 def _download(folder: Path, packages: Sequence[str]) -> None:
-    if not shutil.which("apt-get"):
-        pytest.skip(f"apt-get is needed to download {', '.join(packages)}")
+    require("apt-get")
     (folder / "lists/partial").mkdir(parents=True)
     apt = ["apt-get", "-qq", "-o", f"Dir::State::lists={folder / 'lists'}", "-o", f"Dir::Cache={folder / 'lists'}"]
     subprocess.run([*apt, "update"], check=True)

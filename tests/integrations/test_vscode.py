@@ -4,7 +4,6 @@ import json
 import os
 import re
 import secrets
-import shutil
 import signal
 import subprocess
 import sys
@@ -15,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from sloth.config.templates import first_spec
-from tests.tools import conda
+from tests.tools import conda, system
 from tools.release import facts, vscode
 
 ROOT = Path(__file__).parents[2]
@@ -52,9 +51,7 @@ def env(tmp_path_factory):
 
 @pytest.fixture
 def chromium():
-    if not shutil.which("chromium") and os.geteuid() == 0 and shutil.which("apt-get"):
-        subprocess.run("apt-get update && apt-get install -y --no-install-recommends chromium", shell=True, check=True)
-    return shutil.which("chromium") or pytest.skip("chromium is not installed")
+    return system("chromium", "chromium")
 
 
 @pytest.fixture

@@ -24,6 +24,7 @@ from tests.e2e.cluster import newest
 from tests.kube.trust.loopback import authority
 from tests.lab.company import LOGIN, NAMES, PROXY_LOGIN, company_network
 from tests.lab.mesh_lab import Bare, Lab, LogIn, docker
+from tests.tools import missing
 
 pytestmark = pytest.mark.lab
 NODE = "n-1"
@@ -69,7 +70,7 @@ def pull(lab, image):
 @pytest.fixture(scope="module")
 def lab():
     if not (cache_dir() / "mirror/containerd").is_dir():
-        pytest.skip("the mirror has no containerd: sloth mirror create")
+        missing("the mirror has no containerd: sloth mirror create")
     made = Lab()
     try:
         made.cluster(1)

@@ -3,12 +3,13 @@
 import json
 import os
 import re
-import shutil
 import subprocess
 import tomllib
 from pathlib import Path
 
 import pytest
+
+from tests.tools import system
 
 ROOT = Path(__file__).resolve().parents[2]
 FLAKE = ROOT / "flake.nix"
@@ -31,16 +32,7 @@ in (import flake).outputs { self = "checkout"; nixpkgs = { inherit lib legacyPac
 @pytest.fixture(scope="session")
 def nix():
     """`nix-instantiate`: there, or installed from Debian where that is possible."""
-    if shutil.which("nix-instantiate") is None:
-        if os.geteuid() or not shutil.which("apt-get"):
-            pytest.skip("no nix-instantiate here, and it cannot be installed: that takes root and apt-get")
-        quiet = {"env": {**os.environ, "DEBIAN_FRONTEND": "noninteractive"}, "capture_output": True, "text": True}
-        apt = ["apt-get", "-q", "-o", "DPkg::Lock::Timeout=120"]
-        subprocess.run([*apt, "update"], check=False, **quiet)
-        done = subprocess.run([*apt, "install", "--yes", "--no-install-recommends", "nix-bin"], check=False, **quiet)
-        if done.returncode:
-            pytest.skip(f"nix-bin cannot be installed: {done.stderr.strip()[-300:]}")
-    return "nix-instantiate"
+    return system("nix-instantiate", "nix-bin")
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.tools import cache
+from tests.tools import cache, missing
 from tools.release import __main__ as release
 from tools.release import image, terraform, vscode
 
@@ -46,7 +46,7 @@ def dist(tmp_path_factory):
     if earlier := os.environ.get("SLOTH_TEST_DIST"):
         return Path(earlier)
     if why := image.why_not():
-        pytest.skip(why)
+        missing(why)
     out = tmp_path_factory.mktemp("release") / "dist"
     with pytest.MonkeyPatch.context() as patch:
         for who in ("AUTHOR", "COMMITTER"):

@@ -1,6 +1,5 @@
 import json
 import os
-import shutil
 import signal
 import subprocess
 import sys
@@ -20,6 +19,7 @@ from sloth.artifacts.full import explain_full_disk
 from sloth.artifacts.store import Store
 from sloth.errors import MachinesError
 from sloth.model.artifact import Need
+from tests.tools import require
 
 ROOT = Path(__file__).resolve().parents[3]
 A = Need(
@@ -331,9 +331,9 @@ def test_estimates_come_from_what_was_measured_then_from_the_pace(monkeypatch):
     assert len(said) == 2
 
 
-@pytest.mark.skipif(shutil.which("go") is None, reason="no Go on this machine")
 def test_a_real_build_of_pause(store, tmp_path):
     """The module folder of the product itself, by the real toolchain: a static program that ends on SIGTERM."""
+    require("go")
     sources = ROOT / "distributions/kubeadm/source"
     need = Need(name="pause", version="3", kind="binary", source="pause", package="sloth.dev/source/pause")
     ((_, blob),) = GoBuilder(store, sources, lambda event: None).build([need])

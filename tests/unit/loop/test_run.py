@@ -1,19 +1,43 @@
 """The runner, on a small repository with real Git and pytest."""
 
 import os
+import shutil
+import signal
 import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from datetime import UTC, datetime
 
 import pytest
 
 from tests import run as runner
+from tests import tools
 from tests.execute import execute
 from tests.ledger import Entry, Ledger
-from tests.suites import Suite
+from tests.suites import ROOT, Suite
 
 FINE = Suite("fine", "due", inputs=("src",), commands=(("python", "-c", "pass"),))
 BROKEN = Suite("broken", "due", commands=(("python", "-c", "raise SystemExit(3)"), ("python", "-c", "pass")))
+
+# The command, with one suite that cleans up after Ctrl-C until the file `done` exists.
+RUNNER = """
+import pathlib, sys
+from tests import run
+from tests.suites import Suite
+WAITS = '''
+import os, time
+try:
+    print("started", flush=True)
+    time.sleep(60)
+except KeyboardInterrupt:
+    print("cleaning", flush=True)
+    any(os.path.exists("done") or time.sleep(0.01) for _ in range(6000))
+    print("cleaned", flush=True)
+'''
+run.ROOT, run.SUITES = pathlib.Path(sys.argv[1]), [Suite("waits", "due", commands=(("python", "-c", WAITS),))]
+sys.exit(run.main(["due"]))
+"""
 
 
 def commit(root, files):
@@ -31,6 +55,7 @@ def root(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
     for name in [name for name in os.environ if name.startswith(("PYTEST", "COV"))]:
         monkeypatch.delenv(name)
+    monkeypatch.delenv("CI", raising=False)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     (tmp_path / "repo").mkdir()
     commit(tmp_path / "repo", {"src/a.py": "1", "tests/other.txt": "", "pytest.ini": "[pytest]\n"})
@@ -84,10 +109,49 @@ def test_missing_service_fails_only_the_suites_that_need_it(root, monkeypatch):
     assert {name: result.verdict for name, result in run.results.items()} == {"nodes": "failed", "fine": "passed"}
 
 
-def test_suite_whose_tests_all_skip_is_not_recorded(root):
+def test_suite_whose_tests_all_skip_is_not_recorded_and_fails_in_ci(root, monkeypatch):
     commit(root, {"tests/test_it.py": "import pytest\ndef test_it():\n    pytest.skip('no tool')\n"})
     run = perform(root, [Suite("idle", "due", ("tests/test_it.py",))], "due")
     assert run.report(every_suite=False).endswith("0 passed, 0 failed, 1 skipped")
+    assert Ledger(root).entries() == {}
+    monkeypatch.setenv("CI", "true")
+    assert perform(root, run.suites, "due").failures() == 1
+
+
+@pytest.mark.parametrize(("ci", "outcome"), [("", pytest.skip.Exception), ("true", pytest.fail.Exception)])
+def test_missing_tool_fails_in_ci(ci, outcome, monkeypatch):
+    monkeypatch.setenv("CI", ci)
+    with pytest.raises(BaseException, match="no-such-tool is not installed") as caught:
+        tools.require("no-such-tool")
+    assert caught.type is outcome
+
+
+def test_run_goes_on_after_an_error_of_the_runner(root):
+    run = perform(root, [Suite("wrong", "due", commands=FINE.commands, env={"A=B": ""}), FINE], "due")
+    assert [result.verdict for result in run.results.values()] == ["failed", "passed"]
+    assert "illegal environment variable name" in run.reasons["wrong"]
+
+
+def test_options_in_the_environment_do_not_narrow_a_suite(root, monkeypatch):
+    commit(root, {"tests/test_it.py": "def test_good():\n    pass\ndef test_bad():\n    assert False\n"})
+    monkeypatch.setenv("PYTEST_ADDOPTS", "-k good")
+    assert execute(Suite("both", "due", ("tests/test_it.py",)), root, None, repeat=False).verdict == "failed"
+
+
+@pytest.mark.parametrize("first", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGKILL], ids=lambda each: each.name)
+def test_suite_cleans_up_when_the_runner_is_ended(root, first, request):
+    before = signal.signal(signal.SIGHUP, signal.SIG_DFL)  # the tests may run under nohup
+    request.addfinalizer(lambda: signal.signal(signal.SIGHUP, before))
+    command, env = [sys.executable, "-c", RUNNER, root], {**os.environ, "TMPDIR": str(root.parent)}
+    with subprocess.Popen(command, cwd=ROOT, env=env, stdout=subprocess.PIPE, text=True) as process:
+        assert "started\n" in process.stdout
+        process.send_signal(first)
+        assert process.stdout.readline() == "cleaning\n"
+        process.terminate()  # as make does when it gets the signal too
+        (root / "done").touch()
+        rest = process.stdout.read()
+    assert rest.startswith("cleaned\n")
+    assert first == signal.SIGKILL or (process.returncode == 130 and "inputs changed; interrupted" in rest)
     assert Ledger(root).entries() == {}
 
 
@@ -100,6 +164,36 @@ def test_later_pass_wins_after_a_merge(root):
     ledger = Ledger(root)
     ledger.path.write_text("a new 2026-12-02T10:00 5\na old 2026-12-01T10:00 7\n")
     assert ledger.entries() == {"a": Entry("new", datetime(2026, 12, 2, 10, tzinfo=UTC), 5)}
+
+
+def test_next_pass_drops_conflict_markers_and_removed_suites(root):
+    ledger = Ledger(root)
+    lines = ["<<<<<<< HEAD", "broken a 2026-12-02T10:00 5", "=======", "removed b 2026-12-01T10:00 7", ">>>>>>> 1a (a b)", "cu"]
+    ledger.path.write_text("\n".join(lines))
+    perform(root, [BROKEN, FINE], "fine")
+    assert [line.split()[0] for line in ledger.path.read_text().splitlines()] == ["#", "broken", "fine"]
+
+
+def test_runners_at_once_keep_each_others_passes(root):
+    names, entry = [f"s{number}" for number in range(20)], Entry("a", datetime(2026, 12, 2, tzinfo=UTC), 5)
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda name: Ledger(root).record(name, entry, names), names))
+    assert Ledger(root).entries() == dict.fromkeys(names, entry)
+
+
+def test_digest_is_the_same_in_a_shallow_clone_with_other_settings(root, tmp_path):
+    commit(root, {"src/é.py": ""})
+    settings = ["-c", "core.quotePath=false", "-c", "status.showUntrackedFiles=no"]
+    subprocess.run(["git", "clone", "-q", "--depth=1", *settings, root.as_uri(), tmp_path / "clone"], check=True)
+    assert Ledger(tmp_path / "clone").digest(FINE) == Ledger(root).digest(FINE) is not None
+    (tmp_path / "clone/src/new.py").touch()
+    assert Ledger(tmp_path / "clone").digest(FINE) is None
+
+
+def test_suites_run_outside_a_repository(root):
+    shutil.rmtree(root / ".git")
+    assert perform(root, [FINE], "due").results["fine"].verdict == "passed"
+    assert Ledger(root).entries() == {}
 
 
 def test_unknown_suite_is_refused(capsys):

@@ -69,6 +69,10 @@ def test_rotation_pauses_after_a_recent_pass():
     assert not Loop({"a": ("rotation", 7, 1), "due": ("due", 1, 1)}).schedule.has_rotated(NOW)
 
 
+def test_pass_dated_in_the_future_does_not_pause_the_rotation():
+    assert not Loop({"a": ("rotation", -9000, 1)}).schedule.has_rotated(NOW)
+
+
 def test_limit_is_three_times_the_last_pass():
     schedule = Loop({"a": ("due", 1, 7), "quick": ("due", 1, 1), "new": ("due", None, 0)}).schedule
     assert [schedule.limit(suite) / 60 for suite in schedule.suites] == [21, 10, 60]

@@ -49,6 +49,7 @@ def test_ledger_is_readable():
         ("providers/local/docker.py", "tests/unit/providers/local/"),
         ("sloth/kube/applying/work.py", "tests/kube/applying/"),
         ("tests/cli/test_init.py", "tests/cli/test_init.py"),
+        ("tests/unit/app/world.py", "tests/unit/app/"),
     ],
 )
 def test_quick_finds_the_tests_of_a_file(changed, folder):
