@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import secrets
 import subprocess
 import tempfile
 import time
@@ -98,16 +99,26 @@ def engine_stopped_after(python: Path, env: Mapping[str, str]) -> Iterator[None]
             subprocess.run([str(python), "-c", STOP], env=env, check=False)
 
 
+def rename_demo(clone: Path) -> str:
+    """The developer may have a cluster `demo` on the same engine, which this run must not delete."""
+    name, spec = f"demo-{secrets.token_hex(3)}", clone / "templates/specs/demo.yaml"
+    text, count = re.subn(r"(?m)^  name: demo\b", f"  name: {name}", spec.read_text("utf-8"))
+    assert count == 1, f"{spec} names no cluster `demo`"
+    spec.write_text(text, "utf-8")
+    return name
+
+
 def from_the_readme(folder: Path, env: Mapping[str, str], umask: int = 0o002) -> None:
     """The README's first block in a new clone."""
     clone = folder / "sloth"
     read(["git", "clone", "--quiet", str(ROOT), str(clone)], folder, env)
     commands = first_block((clone / "README.md").read_text("utf-8"))
     assert commands[0] == "make up" and commands[-1] == "make down", commands
-    with engine_stopped_after(clone / ".venv/bin/python", env), leaving_nothing("demo", env):
+    name = rename_demo(clone)
+    with engine_stopped_after(clone / ".venv/bin/python", env), leaving_nothing(name, env):
         for command in commands[:-1]:
-            shell(command, clone, env, umask)
-        healthy(clone / ".venv/bin/sloth", clone, env, "--cluster", "demo")
+            shell(command.replace("--cluster demo", f"--cluster {name}"), clone, env, umask)
+        healthy(clone / ".venv/bin/sloth", clone, env, "--cluster", name)
         installed_compiled(clone / ".venv/bin/python", clone, env)
         shell(commands[-1], clone, env, umask)
 

@@ -132,6 +132,8 @@ class Run:
         lines = ["{:30} {:9} {:>7} {:>6} {:>7}  {}".format(*row) for row in rows]
         if unsteady := [test for result in self.results.values() for test in result.unsteady]:
             lines += ["", "Passed at the second try only; mend these before new work:", *unsteady]
+        if postponed := [suite.name for suite in shown if self._is_postponed(suite)]:
+            lines += ["", f"Still due, for lack of time or tools; run `make due`: {' '.join(postponed)}"]
         for kinds, aim in AIMS:
             seconds = sum(self.results[each.name].seconds for each in shown if each.kind in kinds and each.name in self.results)
             if seconds > aim * MINUTE:
@@ -140,6 +142,11 @@ class Run:
         count = Counter(result.verdict for result in self.results.values())
         skipped = f", {count['skipped']} skipped" if count["skipped"] else ""
         return "\n".join(["", *lines, "", f"{count['passed']} passed, {self.failures()} failed{skipped}"])
+
+    def _is_postponed(self, suite: Suite) -> bool:
+        result = self.results.get(suite.name, Result("skipped"))
+        is_due = suite.kind == "due" and suite.name in self.reasons and not self.schedule.is_current(suite)
+        return is_due and result.verdict == "skipped"
 
     def _row(self, suite: Suite) -> tuple[object, ...]:
         reason = self.reasons.get(suite.name) or self._state(suite)

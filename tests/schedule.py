@@ -10,7 +10,7 @@ from tests.ledger import Entry
 from tests.suites import Suite
 
 MINUTE = 60
-LAST_END = 70 * MINUTE  # no suite of the rotation starts that is expected to end later
+LAST_END = 70 * MINUTE  # apart from `make test`, no suite starts that is expected to end later
 BUDGET = 73 * MINUTE  # one that still runs then is stopped; `make setup` and its cleaning up take the rest of 75 minutes
 ROTATION = 12 * MINUTE
 ROTATION_PAUSE = timedelta(hours=6)
@@ -38,8 +38,9 @@ class Schedule:
     elapsed: Callable[[], float]
 
     def expected(self, suite: Suite) -> float:
-        """Seconds, for a suite that has passed before."""
-        return self.entries[suite.name].seconds + (0 if suite.name in self.built else suite.builds * MINUTE)
+        """Seconds, as far as they are known."""
+        last = self.entries[suite.name].seconds if suite.name in self.entries else 0
+        return last + (0 if suite.name in self.built else suite.builds * MINUTE)
 
     def limit(self, suite: Suite) -> float:
         """Seconds after which it has failed."""
@@ -54,11 +55,11 @@ class Schedule:
         return (Turn(suite, "always") for suite in self.suites if suite.kind == "always")
 
     def due(self) -> Iterator[Turn]:
-        """Suites whose inputs changed. Those of the rotation come last, and only as far as the budget goes."""
+        """Suites whose inputs changed, as far as the budget goes. Those of the rotation come last."""
         for suite in self.suites:
             if suite.kind == "due":
                 current = self.is_current(suite)
-                yield Turn(suite, "inputs unchanged" if current else "inputs changed", runs=not current)
+                yield Turn(suite, "inputs unchanged", runs=False) if current else self._if_it_fits(suite, "inputs changed")
         for suite in self._oldest_first():
             if suite.kind == "rotation" and not self.is_current(suite):
                 yield self._if_it_fits(suite, "inputs changed")

@@ -7,6 +7,7 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
@@ -200,3 +201,9 @@ def test_unknown_suite_is_refused(capsys):
     with pytest.raises(SystemExit):
         runner.main(["lnog"])
     assert "no such suite: lnog" in capsys.readouterr().err
+
+
+def test_due_suite_beyond_the_budget_is_named(root):
+    run = perform(root, [replace(FINE, builds=71)], "due")
+    assert "run `make due`: fine" in run.report(every_suite=False)
+    assert run.results == {}

@@ -37,11 +37,11 @@ def test_due_runs_changed_and_new_suites_only():
     assert loop.run(loop.schedule.due()) == ["changed", "new"]
 
 
-def test_budget_drops_changed_suites_of_the_rotation_but_no_due_one():
+def test_budget_goes_to_due_suites_first():
     passes = {"long": ("rotation", 9, 5), "short": ("rotation", 1, 2), "due": ("due", 1, 8)}
     early, late = Loop(passes, changed=passes, minute=59), Loop(passes, changed=passes, minute=80)
     assert early.run(early.schedule.due()) == ["due", "short"]
-    assert late.run(late.schedule.due()) == ["due"]
+    assert late.run(late.schedule.due()) == []
 
 
 def test_rotation_takes_the_oldest_for_twelve_minutes():
