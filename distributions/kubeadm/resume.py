@@ -15,7 +15,7 @@ def read_state() -> Script[list[str]]:
     `member`; `answers` or `slow` (its API server); `left` (incomplete data); `started` (kubeadm got as far as the kubelet);
     `attempt ID` (of an unfinished init or join); `port N NAME`.
     """
-    seen = (yield from run_step(_look())).out.splitlines()
+    seen = (yield from run_step(_ask_state())).out.splitlines()
     if "member" in seen or "left" not in seen:
         return seen
     # The kubeadm of a killed run may still be at work. A batch with a change waits for it, and then the state is another one.
@@ -25,10 +25,10 @@ def read_state() -> Script[list[str]]:
         run="systemctl start kubelet",
         hint="journalctl -u kubelet -n 100",
     )
-    return (yield from run_steps([start, _look()]))[1].out.splitlines()
+    return (yield from run_steps([start, _ask_state()]))[1].out.splitlines()
 
 
-def _look() -> Ask:
+def _ask_state() -> Ask:
     return Ask(
         title="read the node's state",
         run=f"test -s {MEMBER} && echo member; "

@@ -130,12 +130,12 @@ class Upstream:
     def _teller(self, title: str) -> Callable[[int, int], None]:
         last = [-_STEP]
 
-        def told(done: int, total: int) -> None:
+        def report_progress(done: int, total: int) -> None:
             if done - last[0] >= _STEP or done == total:
                 last[0] = done
                 self._emit(Event(kind="progress", title=f"download {title}", done=done, total=total))
 
-        return told
+        return report_progress
 
 
 def is_not_found(error: MachinesError) -> bool:

@@ -51,7 +51,7 @@ def log_in(
     The spec's options select the way, else the environment. Raises CredentialsError that names everything missing.
     """
     ways = list(dict.fromkeys(way for each in credentials for way in each.ways)) or [""]
-    told = next(_told(credentials, ways, options), "")
+    told = next(_configured_ways(credentials, ways, options), "")
     missing: list[list[_Missing]] = []
     for way in [told] if told else ways:
         found, lacking = _collect([each for each in credentials if not each.ways or way in each.ways], options)
@@ -67,7 +67,7 @@ def others(credentials: Iterable[Credential], found: Mapping[str, Any]) -> dict[
     return dict.fromkeys(sorted(name for name in names - {*found} if name in os.environ), "")
 
 
-def _told(credentials: Sequence[Credential], ways: Sequence[str], options: Mapping[str, Any]) -> Iterator[str]:
+def _configured_ways(credentials: Sequence[Credential], ways: Sequence[str], options: Mapping[str, Any]) -> Iterator[str]:
     """Ways whose first own credential is set."""
     signs = {way: next(each for each in credentials if each.ways == (way,)) for way in ways if way}
     yield from (way for way, sign in signs.items() if options.get(sign.option))

@@ -67,7 +67,7 @@ class Connect:
         # From here on the machine may show either; the connection in hand goes on.
         yield Each(title="activate the host keys", scripts={node.name: _activate() for node in new})
         yield Use(logins=tuple(replace(self._login(node, record), host_keys=made[node.name]) for node in new))
-        yield Each(title="read the new host keys", scripts={node.name: _look() for node in new})
+        yield Each(title="read the new host keys", scripts={node.name: _check_own_keys() for node in new})
         return replace(cluster, record=(yield UpdateRecord(change=lambda record: _without_boot_keys(record, made))))
 
     def _patient(self, node: Node, cluster: Cluster) -> Login:
@@ -117,7 +117,7 @@ def _activate() -> Script[None]:
     )
 
 
-def _look() -> Script[Result]:
+def _check_own_keys() -> Script[Result]:
     result = yield from run_step(Ask(title="read the host's own keys", run="test -d /etc/ssh"))
     return result
 

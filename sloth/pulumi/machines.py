@@ -55,7 +55,7 @@ class CloudMachines(Machines):
 
     def survey(self) -> Sequence[Machine]:
         """Every server with the cluster's tag, as listed by the cloud."""
-        return [found.machine for found in self._look() if found.machine is not None]
+        return [found.machine for found in self._find_resources() if found.machine is not None]
 
     def preflight(self, new: Sequence[str], known: Mapping[str, Mapping[str, object]]) -> Mapping[str, Mapping[str, object]]:
         """Choose size, location and image of each new node. Raises ConfigError."""
@@ -81,7 +81,7 @@ class CloudMachines(Machines):
         requests = {request.name: request for request in wanted}
         off = self._off(requests)
         # One of the others that has no server gets none: it leaves, and this run has no user-data for it.
-        there = {found.node for found in self._look() if found.kind == "server"}
+        there = {found.node for found in self._find_resources() if found.kind == "server"}
         others = {name: place for name, place in self._recorded().items() if name in there}
         placements = {**others, **{name: request.placement for name, request in requests.items()}}
         self._staying = frozenset(requests)
@@ -96,7 +96,7 @@ class CloudMachines(Machines):
         if not placements:
             self.destroy()
             return
-        later = self._spared([one for one in self._look() if one.node in names and one.token in self.cloud.clinging])
+        later = self._spared([one for one in self._find_resources() if one.node in names and one.token in self.cloud.clinging])
         self._bring(self._plans(placements, {}), gone=frozenset(names), leaving=frozenset(placements) - self._staying)
         if later:
             self._delete_strays(later)
@@ -111,18 +111,18 @@ class CloudMachines(Machines):
             placements.pop(name, None)
         plans = self._plans(placements, requests)
         gone = frozenset(leaving)
-        reports, answers = self._look_at(self._tasks({0: plans[0]}, None, gone=gone))
+        reports, answers = self._preview_stacks(self._tasks({0: plans[0]}, None, gone=gone))
         self._balancer = answers.balancer
         # Servers beyond the first stack need ids that may not exist yet: unknown ones in a plan.
-        reports += self._look_at(self._tasks(self._others(plans), answers.shared, gone=gone))[0]
+        reports += self._preview_stacks(self._tasks(self._others(plans), answers.shared, gone=gone))[0]
         known = {*placements, *leaving}
         return starts + [self._in_plan(change, known, placements) for report in reports for change in report.changes.values()]
 
     def destroy(self) -> None:
         """Delete every stack, then everything else with the cluster's tag."""
         # In another account nothing is there, and the engine would forget all of it.
-        lasting = [one for one in self._look() if one.stays]
-        later = self._spared([one for one in self._look() if one.token in self.cloud.clinging])
+        lasting = [one for one in self._find_resources() if one.stays]
+        later = self._spared([one for one in self._find_resources() if one.token in self.cloud.clinging])
         self._spared(lasting)
         stacks = self._stacks()
         for group in ([name for name in stacks if name != self.cloud.name], [self.cloud.name]):
@@ -134,7 +134,7 @@ class CloudMachines(Machines):
                 raise
         self._refuse_strange()
         # What is only a part of something goes with it.
-        whole = [one for one in self._look() if one.token and not one.stays and one.token not in self.cloud.tagless]
+        whole = [one for one in self._find_resources() if one.token and not one.stays and one.token not in self.cloud.tagless]
         left = {**later, **_keys(whole)}
         if left:
             self._delete_strays(left)
@@ -163,7 +163,7 @@ class CloudMachines(Machines):
 
     def leftovers(self) -> Sequence[str]:
         """Remaining resources with the cluster's tag that cost money or would block a new cluster with that name."""
-        return [f"{one.kind} {one.name} ({self.cloud.name}, {one.id})" for one in self._look() if not one.stays]
+        return [f"{one.kind} {one.name} ({self.cloud.name}, {one.id})" for one in self._find_resources() if not one.stays]
 
     def balance(self, targets: Sequence[str]) -> str:
         """Address of the API's load balancer if the spec has one; `apply` has created it."""
@@ -173,7 +173,7 @@ class CloudMachines(Machines):
         """Address of an existing load balancer, after `preview`."""
         return f"{self._balancer}:6443" if self._balancer else ""
 
-    def _look(self) -> Sequence[Found]:
+    def _find_resources(self) -> Sequence[Found]:
         if self._found is None:
             asks = bool(self._accounts)
             account, found = ask(
@@ -250,9 +250,9 @@ class CloudMachines(Machines):
         boot = {name: self.user_data(request) for name, request in requests.items()}
         return layout.plans(self.cloud, self.spec, placements, access=self.access(), ssh_public_key=key, user_data=boot)
 
-    def _look_at(self, tasks: Mapping[str, Task]) -> tuple[list[Report], Answers]:
+    def _preview_stacks(self, tasks: Mapping[str, Task]) -> tuple[list[Report], Answers]:
         """Preview these stacks; return the changes and the outputs of the first."""
-        jobs = {name: lambda task=task: settle.look(task) for name, task in tasks.items()}
+        jobs = {name: lambda task=task: settle.preview_changes(task) for name, task in tasks.items()}
         seen = supervise(jobs, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)
         return [report for report, _ in seen.values()], next((answers for _, answers in seen.values()), Answers())
 
@@ -265,7 +265,7 @@ class CloudMachines(Machines):
         leaving: frozenset[str] = frozenset(),
         off: frozenset[str] = frozenset(),
     ) -> dict[str, Task]:
-        found = self._look()
+        found = self._find_resources()
         tasks = {}
         for number, plan in plans.items():
             name = layout.stack_name(self.cloud.name, number)
@@ -369,7 +369,7 @@ class CloudMachines(Machines):
     def _refuse_strange(self) -> None:
         """Report resources that block the deletion and that sloth cannot delete. Raises MachinesError."""
         self._found = None
-        strange = [one for one in self._look() if not one.token] if self.cloud.clear else []
+        strange = [one for one in self._find_resources() if not one.token] if self.cloud.clear else []
         if strange:
             raise MachinesError(
                 "cloud/in-the-way",

@@ -48,7 +48,7 @@ class Task:
         self.stack.refresh(but=[(one.token, one.node) for one in self.found if one.kind == "server" and one.node in mine])
 
 
-def look(task: Task) -> tuple[Report, Answers]:
+def preview_changes(task: Task) -> tuple[Report, Answers]:
     """Preview the changes."""
     note = notes.read(task.folder, task.stack.name)
     if note is not None and note.digest == task.digest() and not _missing(task, note.servers):

@@ -117,9 +117,9 @@ class Connector:
                 return wire
             shown.append(wire.host_key_line)
             self._drop(wire, login)
-        raise trust.mismatch(shown or self._look(login, banner))
+        raise trust.mismatch(shown or self._read_host_keys(login, banner))
 
-    def _look(self, login: Login, banner: float) -> list[str]:
+    def _read_host_keys(self, login: Login, banner: float) -> list[str]:
         """The host's actual keys, as evidence for the error only."""
         wire = self._handshake(login, (), banner)
         shown = wire.host_key_line

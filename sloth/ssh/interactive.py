@@ -39,12 +39,12 @@ def interact(wire: Wire, login: Login, command: str, streams: Streams) -> int:
     try:
         channel = wire.open_session(timeout=stretched(30))
         is_terminal = streams.stdin.isatty() and streams.stdout.isatty()
-        with _terminal(channel, streams.stdin) if is_terminal else contextlib.nullcontext(_nothing) as look:
+        with _terminal(channel, streams.stdin) if is_terminal else contextlib.nullcontext(_nothing) as forward_resize:
             if text:
                 channel.exec_command(text)
             else:
                 channel.invoke_shell()
-            return _pump(wire, channel, streams, look)
+            return _pump(wire, channel, streams, forward_resize)
     except (paramiko.SSHException, EOFError, OSError) as cause:
         raise lost(login, text or "a shell", str(cause) or type(cause).__name__) from cause
 
@@ -73,7 +73,7 @@ def _terminal(channel: Any, stdin: TextIO) -> Iterator[Callable[[], None]]:
     channel.get_pty(os.environ.get("TERM", "xterm"), *told)
     before = termios.tcgetattr(stdin)
 
-    def look() -> None:
+    def forward_resize() -> None:
         nonlocal told
         now = os.get_terminal_size(stdin.fileno())
         if now != told:
@@ -82,12 +82,12 @@ def _terminal(channel: Any, stdin: TextIO) -> Iterator[Callable[[], None]]:
 
     tty.setraw(stdin)
     try:
-        yield look
+        yield forward_resize
     finally:
         termios.tcsetattr(stdin, termios.TCSADRAIN, before)
 
 
-def _pump(wire: Wire, channel: Any, streams: Streams, look: Callable[[], None]) -> int:
+def _pump(wire: Wire, channel: Any, streams: Streams, forward_resize: Callable[[], None]) -> int:
     import paramiko
 
     # The reader of stdin may wait for a key for ever: a daemon thread, so that the far end's exit ends the program.
@@ -103,7 +103,7 @@ def _pump(wire: Wire, channel: Any, streams: Streams, look: Callable[[], None]) 
         receivers[0].join(_LOOK)
         receivers[1].join(0 if receivers[0].is_alive() else _LOOK)
         with contextlib.suppress(OSError, EOFError, paramiko.SSHException):  # the far end may have ended meanwhile
-            look()
+            forward_resize()
     if broken:
         raise broken[0]
     code = channel.recv_exit_status()

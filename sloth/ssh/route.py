@@ -236,7 +236,7 @@ class Bridge:
             try:
                 data = self._channel.recv(_BLOCK)
             except TimeoutError:
-                self._look()
+                self._check_alive()
                 continue
             if not data:
                 return
@@ -249,13 +249,13 @@ class Bridge:
                 try:
                     sent = self._channel.send(view.tobytes())
                 except TimeoutError:
-                    self._look()
+                    self._check_alive()
                     continue
                 if not sent:
                     return
                 view = view[sent:]
 
-    def _look(self) -> None:
+    def _check_alive(self) -> None:
         """Raise EOFError if the host was silent for so long that the connection counts as dead."""
         if self._wire.silence > DEAF:
             raise EOFError

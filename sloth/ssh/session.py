@@ -245,7 +245,7 @@ class Exchange:
                     self._renew()
                 else:
                     self._bell.next(_WINDOW_POLL)
-                    self._look(channel)
+                    self._poll_channel(channel)
             if channel.closed or channel.eof_received:
                 return  # it ended without reading all: its exit and stderr say why
         channel.shutdown_write()
@@ -254,9 +254,9 @@ class Exchange:
         # End of file closes both buffers; a closed channel also (or the loss of the connection) sets the status event.
         while not (channel.eof_received or channel.closed):
             self._bell.next(self._tick())
-            self._look(channel)
+            self._poll_channel(channel)
         while not channel.status_event.wait(self._tick()):
-            self._look(channel)
+            self._poll_channel(channel)
         self._drain(channel)
         if channel.exit_status == -1 and self._wire.has_ended():
             raise Lost("the connection ended")
@@ -268,7 +268,7 @@ class Exchange:
     def _tick(self) -> float:
         return max(0.01, min(_TICK, self._until - time.monotonic()))
 
-    def _look(self, channel: Any) -> None:
+    def _poll_channel(self, channel: Any) -> None:
         if channel.recv_ready():
             self._renew()
         self._drain(channel)

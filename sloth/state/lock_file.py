@@ -128,7 +128,7 @@ class LockFile:
     def _claimed(self, refusal: Callable[[Owner], StateError]) -> Iterator[Owner | None]:
         """Hold the guard while no living run has the lock; yield its last owner. Raises `refusal(owner)` if one is alive."""
         while True:
-            seen, living = self._look()
+            seen, living = self._read_owner()
             if living:
                 raise refusal(living)
             with self._guarded():
@@ -136,7 +136,7 @@ class LockFile:
                     yield parse_owner(seen)
                     return
 
-    def _look(self) -> tuple[bytes, Owner | None]:
+    def _read_owner(self) -> tuple[bytes, Owner | None]:
         """Content of the file, and its owner if alive. Never under the guard, which heartbeats need."""
         before = self._read()
         held = parse_owner(before)

@@ -30,7 +30,7 @@ def release(name: str, kubectl: str) -> Do:
 
 def release_all(names: Sequence[str], kubectl: str) -> Script[None]:
     """Uncordon all nodes that sloth has cordoned."""
-    seen = yield from _look(names, kubectl)
+    seen = yield from _read_cordons(names, kubectl)
     mine = [name for name in names if seen[name] not in ("", "somebody")]
     if mine:
         listed = " ".join(mine)
@@ -44,7 +44,7 @@ def abbreviate_names(names: Sequence[str]) -> str:
     return ", ".join(names) if len(names) < 4 else f"{names[0]} and {len(names) - 1} more"
 
 
-def _look(names: Sequence[str], kubectl: str) -> Script[dict[str, str]]:
+def _read_cordons(names: Sequence[str], kubectl: str) -> Script[dict[str, str]]:
     """Node -> reason of the cordon, `somebody` if it is not by sloth, "" if not cordoned."""
     columns = f"NAME:.metadata.name,CORDONED:.spec.unschedulable,BY:.metadata.annotations.{HELD_PATH}"
     what = f"get nodes {' '.join(names)} --no-headers -o custom-columns='{columns}'"

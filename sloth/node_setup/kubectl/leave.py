@@ -30,7 +30,7 @@ def leave(server: Node, name: str, cluster: Cluster, *, kubectl: str, etcd: Etcd
             "node/evicts-itself", f"{name} cannot remove itself from the cluster", where=name, hint="sloth status"
         )
     own = addresses_of(name, cluster)
-    there, members = yield from _look(server, name, cluster, kubectl, etcd)
+    there, members = yield from _read_membership(server, name, cluster, kubectl, etcd)
     leaving = find_member(members, [etcd.peer(address) for address in own]) if etcd else None
     if leaving:
         verdict = check_removal(members, [leaving])
@@ -47,7 +47,9 @@ def leave(server: Node, name: str, cluster: Cluster, *, kubectl: str, etcd: Etcd
         yield last
 
 
-def _look(server: Node, name: str, cluster: Cluster, kubectl: str, etcd: EtcdAccess | None) -> Script[tuple[bool, list[Member]]]:
+def _read_membership(
+    server: Node, name: str, cluster: Cluster, kubectl: str, etcd: EtcdAccess | None
+) -> Script[tuple[bool, list[Member]]]:
     """Whether the node exists in Kubernetes, and etcd's members. One round trip."""
     known = addresses(cluster)
     if known.keys().isdisjoint(addresses_of(name, cluster)):  # a worker

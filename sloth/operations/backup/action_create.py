@@ -31,11 +31,11 @@ def create_backup(options: Options) -> Outcome:
         "name": manifest.name,
         "place": place.address,
         "seconds": seconds,
-        **_told(asdict(manifest)),
+        **_summarize(asdict(manifest)),
     }
     text = f"{manifest.name} is at {place.address}: revision {manifest.revision}, {manifest.keys} keys ({seconds} s)"
     return Outcome("Backup", data=data, text=f"{text}\nnext: sloth backup verify")
 
 
-def _told(manifest: dict[str, Any]) -> dict[str, Any]:
+def _summarize(manifest: dict[str, Any]) -> dict[str, Any]:
     return {key: manifest[key] for key in ("node", "revision", "keys", "hash", "data_size", "archive_size")}

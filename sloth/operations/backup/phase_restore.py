@@ -56,7 +56,7 @@ class RestoreData:
         restore = unfinished_restore(cluster.record)
         assert restore is not None  # noqa: S101  Begin comes first
         first = cluster.node(restore.node)
-        seen = yield Each(title="check whether it is done", scripts={first.name: _look(restore)})
+        seen = yield Each(title="check whether it is done", scripts={first.name: _is_restored(restore)})
         if not seen[first.name]:
             cluster = yield from self._put_back(restore, first, cluster)
             yield Each(title="record that it is done", scripts={first.name: _note(restore)})
@@ -139,7 +139,7 @@ class FinishRestore:
         return replace(cluster, record=(yield UpdateRecord(change=lambda record: with_restoring(record, None))))
 
 
-def _look(restore: Restoring) -> Script[bool]:
+def _is_restored(restore: Restoring) -> Script[bool]:
     ask = Ask(title="check whether the data is restored", run=f"cat {NOTE} 2>/dev/null", check=False)
     return (yield from run_step(ask)).out.strip() == restore.id
 

@@ -19,19 +19,19 @@ from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 
 
-def _look(tools: Tools) -> list[Phase]:
+def _inspect_phases(tools: Tools) -> list[Phase]:
     return [Survey(), Connect(tools.login_for, rotate=False), Inspect(tools.distribution)]
 
 
 def leaves(tools: Tools) -> list[Phase]:
     """Renew all certificates except authorities, and the administrator's kubeconfig."""
-    return [*_look(tools), RenewCertificates(tools.distribution), ReadKubeconfig(tools.distribution)]
+    return [*_inspect_phases(tools), RenewCertificates(tools.distribution), ReadKubeconfig(tools.distribution)]
 
 
 def authorities(tools: Tools, make: MakeAuthority, sign: CrossSign) -> list[Phase]:
     """Replace the certificate authorities. The record's kubeconfig trusts both as soon as all nodes do."""
     return [
-        *_look(tools),
+        *_inspect_phases(tools),
         RotateAuthorities(tools.distribution, make, sign, until="trust", title="Trust new certificate authorities"),
         ReadKubeconfig(tools.distribution),
         RotateAuthorities(tools.distribution, make, sign),
@@ -43,12 +43,12 @@ def join_tokens(tools: Tools) -> list[Phase]:
     """Revoke all join tokens."""
     kept = isinstance(tools.distribution, RotatesTokens)
     change = RotateTokens(tools.distribution, tools.make_seed) if kept else RevokeTokens(tools.distribution)
-    return [*_look(tools), change]
+    return [*_inspect_phases(tools), change]
 
 
 def mesh_keys(tools: Tools, nodes: Sequence[str]) -> list[Phase]:
     """Replace the WireGuard key of these nodes, one after the other, and test all pairs before the next."""
-    found = _look(tools)
+    found = _inspect_phases(tools)
     for name in nodes:
         found += [RotateMeshKey(name), Inspect(tools.distribution)]
     return found
@@ -56,13 +56,13 @@ def mesh_keys(tools: Tools, nodes: Sequence[str]) -> list[Phase]:
 
 def ssh_key(tools: Tools) -> list[Phase]:
     """Replace the key that sloth logs in with on machines that it created."""
-    return [*_look(tools), RotateSshKey(tools.make_key, tools.login_for)]
+    return [*_inspect_phases(tools), RotateSshKey(tools.make_key, tools.login_for)]
 
 
 def encryption_key(tools: Tools) -> list[Phase]:
     """Replace the key for Secrets at rest, or continue an interrupted rotation."""
     return [
-        *_look(tools),
+        *_inspect_phases(tools),
         RotateOwnKeys(tools.distribution),
         EncryptionKey(tools.distribution, tools.make_seed, renew=True),
         EncryptSecrets(tools.distribution),

@@ -104,7 +104,7 @@ class RotateSshKey:
             yield Each(title="add the new key", scripts={node.name: once(_allow(line)) for node in nodes})
             cluster = replace(cluster, record=(yield UpdateRecord(change=_promoted)))
         yield UseLogins(logins=tuple(replace(self.login_for(n, cluster.record), host_keys=_known(n, cluster)) for n in nodes))
-        yield Each(title="log in with the new key", scripts={node.name: once(_look()) for node in nodes})
+        yield Each(title="log in with the new key", scripts={node.name: once(_check_login()) for node in nodes})
         old = cluster.record.ssh_old_public
         yield Each(title="remove the old key", scripts={node.name: once(_forbid(old)) for node in nodes})
         record = yield UpdateRecord(change=lambda record: replace(record, ssh_old_public=""))
@@ -178,5 +178,5 @@ def _forbid(line: str) -> Do:
     )
 
 
-def _look() -> Ask:
+def _check_login() -> Ask:
     return Ask(title="log in with the new key", run="true")

@@ -43,7 +43,7 @@ def add_nodes(options: Options, name: str, count: int, *, yes: bool, lose_volume
     change = edit(loaded, {name: pool.count + count})
     grow = partial(_grow, change=change, lose_volumes=lose_volumes)
     done = bring_up(options, yes=yes, lose_volumes=lose_volumes, loaded=change.loaded, prepare=grow)
-    return _told(done, change)
+    return _with_spec_notes(done, change)
 
 
 def remove_nodes(options: Options, names: Sequence[str], *, yes: bool, lose_volumes: bool = False) -> Outcome:
@@ -54,7 +54,7 @@ def remove_nodes(options: Options, names: Sequence[str], *, yes: bool, lose_volu
     change = without(loaded, record, names)
     leave = partial(_leave, change=change, names=names, yes=yes, lose_volumes=lose_volumes)
     done = bring_up(options, yes=yes, lose_volumes=lose_volumes, loaded=change.loaded, prepare=leave)
-    return _told(done, change)
+    return _with_spec_notes(done, change)
 
 
 def replace_nodes(options: Options, names: Sequence[str], *, yes: bool, lose_volumes: bool = False) -> Outcome:
@@ -124,6 +124,6 @@ def _write(context: RunContext, change: Edit) -> None:
         context.adapters.emit(Event(kind="note", title=note))
 
 
-def _told(done: Outcome, change: Edit) -> Outcome:
+def _with_spec_notes(done: Outcome, change: Edit) -> Outcome:
     data: Mapping[str, object] = {**done.data, "spec": list(change.notes)}
     return changed(done, data=data)

@@ -27,7 +27,7 @@ class FinishUpgrade:
         """Raises KubernetesError `upgrade/unfinished` with the missing parts, `upgrade/halted` if workloads do not recover."""
         server = server_of(cluster)
         stopping = halt_on_failure("the cluster has problems", cluster)
-        answers = yield from stopping(each(Each(title=self.title, scripts={server.name: self._look(cluster)})))
+        answers = yield from stopping(each(Each(title=self.title, scripts={server.name: self._read_final_state(cluster)})))
         missing = unfinished(read(answers[server.name], server.name), names(cluster), cluster.version)
         if missing:
             raise KubernetesError(
@@ -42,6 +42,6 @@ class FinishUpgrade:
 
         return replace(cluster, record=(yield UpdateRecord(change=change)))
 
-    def _look(self, cluster: Cluster) -> Script[str]:
+    def _read_final_state(self, cluster: Cluster) -> Script[str]:
         yield wait_for_workloads(self.distribution, cluster)
         return (yield from ask(self.distribution, cluster))

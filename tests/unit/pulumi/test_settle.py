@@ -10,7 +10,7 @@ from sloth.errors import MachinesError
 from sloth.pulumi import notes
 from sloth.pulumi import settle as module
 from sloth.pulumi.events import UNKNOWN
-from sloth.pulumi.settle import Task, look, node_of, settle
+from sloth.pulumi.settle import Task, node_of, preview_changes, settle
 from tests.unit.pulumi.engine import CLOUD, NETWORK, SERVER, Cut, Declared, Stack, World, plan
 
 
@@ -55,7 +55,7 @@ def test_nothing_to_do_needs_no_call_and_gives_the_same_answers(stack):
     changed, again = settle(task(stack, "work-1"))
     assert (changed, again.shared) == (False, first.shared)
     assert stack.calls == []
-    report, seen = look(task(stack, "work-1"))
+    report, seen = preview_changes(task(stack, "work-1"))
     assert (report.changes, seen.shared, stack.calls) == ({}, first.shared, [])
 
 
@@ -153,7 +153,7 @@ def test_a_plan_shows_replacements_that_the_guard_would_refuse(stack, world):
     settle(task(stack, "work-1", "work-2"))
     before = dict(world.ids)
     stack.odd = {"work-2": "replace"}
-    report, _ = look(task(stack, "work-1", "work-2", "work-3"))
+    report, _ = preview_changes(task(stack, "work-1", "work-2", "work-3"))
     told = {(change.action, change.name) for change in report.changes.values()}
     assert told == {("create", "work-3"), ("replace", "work-2")}
     assert world.ids == before
