@@ -21,13 +21,13 @@ _SOPS_KEY = r"""[\w-]+(\.[\w-]+)*|(\[("[^"\]]+"|\d+)\])+"""  # db.password, or a
 def resolve(ref: Mapping[str, Any], *, exact: bool = False) -> Secret:
     """The secret for a reference in one of the `FORMS`. Raises CredentialsError.
 
-    A single line of a file or command loses its newline. Unless `exact`, a variable also loses blanks at both ends, and a text of
+    A single line loses its newline. Unless `exact`, a variable also loses blanks at both ends, and a text of
     several lines ends with one newline, as keys need it.
     """
     text = _read(ref)
     lines = text.rstrip("\r\n")
-    if "env" in ref:
-        return Secret(text if exact else text.strip())
+    if "env" in ref and not exact:
+        return Secret(text.strip())
     return Secret(lines if "\n" not in lines else text if exact else f"{lines}\n")
 
 

@@ -26,6 +26,12 @@ def test_env(monkeypatch):
     assert "s3cret" not in f"{secret!r}{secret}"
 
 
+@pytest.mark.parametrize(("value", "secret"), [("s3cret\n", "s3cret"), (" s3cret ", " s3cret "), ("one\ntwo", "one\ntwo")])
+def test_exact_env_loses_only_the_newline_of_a_single_line(monkeypatch, value, secret):
+    monkeypatch.setenv("SLOTH_TEST_TOKEN", value)
+    assert resolve({"env": "SLOTH_TEST_TOKEN"}, exact=True).reveal() == secret
+
+
 @pytest.mark.parametrize("value", [None, "", "  "])
 def test_env_missing_or_empty(monkeypatch, value):
     monkeypatch.delenv("SLOTH_TEST_TOKEN", raising=False)
