@@ -111,16 +111,15 @@ class ChartRelease:
         number = here[-1].revision + 1 if upgrade else 1
         sample = self._sample(number)
         operation = "upgrade" if upgrade else "install"
-        adopting = not upgrade and bool(history) and any(map(self._predates_releases, sample.live))
-        if adopting and history[0].note.why == self.version:
+        # An adoption that was cut off may have marked every object already. It must not end as an install.
+        begun = any(each.revision > 1 or (each.state and each.state.adopted) for each in here)
+        adopting = not upgrade and (begun or (bool(history) and any(map(self._predates_releases, sample.live))))
+        if adopting and not begun and history[0].note.why == self.version:
             operation = "adopt"
         elif adopting:
             operation, number, sample = "upgrade", 2, self._sample(2)
-        previous = here[-1].state if here else None
-        # As under Helm, an upgrade makes new random values, but only one that the user has asked for.
-        keep = not upgrade or previous is None or previous.inputs == self._inputs
         digest = keyed_digest(self.key, [self._inputs, blank_fields(sample.objects, sample.random), self._definitions])
-        random = sample.keep_random(here[-1].objects if here else ()) if keep else sample.random
+        random = self._settle_random(sample, here)
         objects = self._adopt(sample.objects) if adopting else sample.objects
         definitions, objects, hooks = self._finish(objects)
         state = State(
@@ -141,6 +140,20 @@ class ChartRelease:
             confidential=adopting or state.confidential or any(not each.state or each.state.confidential for each in here[-2:]),
         )
 
+    def _settle_random(self, sample: Sample, here: Sequence[Release]) -> list[Path]:
+        """Returns the fields that get new values. As under Helm, an upgrade makes them, but only one that the user asked for."""
+        deployed = max((index for index, each in enumerate(here) if each.succeeded), default=None)
+        if deployed is None or here[-1].state is None:
+            return sample.keep_random(here[-1].objects if here else ())
+        same = [each for each in here[deployed:] if each.state and each.state.inputs == self._inputs]
+        if not same:
+            return sample.random
+        if here[-1].succeeded:
+            return sample.keep_random(here[-1].objects)
+        # A failed upgrade is repeated or taken back. The cluster may have fields of both revisions, and a random field may
+        # depend on the values too, as the salted hash of a password does.
+        return sample.restore_random([*same[-1].objects, *same[-1].hooks])
+
     def _sample(self, revision: int) -> Sample:
         coming = [*self.coming, *self._definitions]
         first = self.chart.render(self.client, revision, coming)
@@ -149,8 +162,11 @@ class ChartRelease:
 
     def _predates_releases(self, live: Object | None) -> bool:
         """Whether a sloth that kept no releases has applied this object."""
-        meta = live["metadata"] if live and live["kind"] not in ("Namespace", "CustomResourceDefinition") else {}
-        return (meta.get("labels") or {}).get(LABEL) == self.spec.name and _RELEASE_NAME not in (meta.get("annotations") or {})
+        return live is not None and self._is_member(live) and _RELEASE_NAME not in (live["metadata"].get("annotations") or {})
+
+    def _is_member(self, live: Object) -> bool:
+        shared = live["kind"] in ("Namespace", "CustomResourceDefinition")
+        return not shared and (live["metadata"].get("labels") or {}).get(LABEL) == self.spec.name
 
     def _adopt(self, objects: Sequence[Object]) -> list[Object]:
         """That sloth rendered without `lookup`. What was random then keeps its value, and what it created stays."""
@@ -168,7 +184,7 @@ class ChartRelease:
             if item and live and path:
                 keep_value(item, live, path)
         pairs = zip(before.objects, before.live, strict=True)
-        return [*objects, *(item for item, live in pairs if identify(item) not in found and self._predates_releases(live))]
+        return [*objects, *(item for item, live in pairs if identify(item) not in found and live and self._is_member(live))]
 
     def _finish(self, objects: Sequence[Object]) -> tuple[list[Object], list[Object], list[Object]]:
         """Definitions, other objects and hooks: patched and labelled."""

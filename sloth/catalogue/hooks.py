@@ -6,7 +6,8 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from sloth.catalogue.apply_set import delete_object, retry_until_admitted
-from sloth.catalogue.placement import DEFINITION, name_of
+from sloth.catalogue.namespaces import SharedNamespace, is_namespace
+from sloth.catalogue.placement import DEFINITION, look_up, name_of
 from sloth.catalogue.source import Object, Say
 from sloth.errors import KubernetesError
 from sloth.model.limits import stretched
@@ -18,6 +19,8 @@ HOOK = "helm.sh/hook"
 SECONDS = 300.0  # for each hook; Helm's default
 _EVERY = 0.25  # seconds between two looks
 _BEFORE, _SUCCEEDED, _FAILED = "before-hook-creation", "hook-succeeded", "hook-failed"
+_RUNNING = ("batch/v1/Job", "v1/Pod")
+_WITH_DATA = ("v1/Namespace", "v1/PersistentVolumeClaim")
 
 
 def events_of(item: Object) -> list[str]:
@@ -55,6 +58,14 @@ def run_hooks(addon: str, event: str, hooks: Sequence[Object], client: Client, s
     done: list[Object] = []
     for hook in hooks_for(event, hooks):
         say(f"{addon}: {event} hook {hook['kind']} {name_of(hook)}")
+        (live,) = look_up([hook], client)
+        if live and _resource(hook) in _WITH_DATA and not live["metadata"].get("deletionTimestamp"):
+            # Helm would delete it first, with the data of an earlier installation or of others.
+            if is_namespace(hook):
+                SharedNamespace(hook, live).complete(client)
+            continue
+        if live and _resource(hook) in _RUNNING and events_of(live) and _why_failed(live):
+            _delete(hook, client)  # whatever its policy: it would fail every later run
         _delete_by_policy(hook, _BEFORE, client)
         created = _create(hook, client)
         if why := _wait_for_end(created, client):
@@ -84,7 +95,7 @@ def _wait_for_end(hook: Object, client: Client) -> str:
     """Why it failed, or nothing. A Job that is gone has ended: it had a time to live."""
     from sloth.kube.threads import sleep
 
-    if _resource(hook) not in ("batch/v1/Job", "v1/Pod"):
+    if _resource(hook) not in _RUNNING:
         return ""
     target = (client.resource(_resource(hook)), hook["metadata"]["namespace"], name_of(hook))
     seconds = stretched(SECONDS)
@@ -93,21 +104,37 @@ def _wait_for_end(hook: Object, client: Client) -> str:
         if live is None:
             return "" if "ttlSecondsAfterFinished" in hook["spec"] else "it was deleted"
         status = live.get("status") or {}
-        conditions = {each["type"]: each for each in status.get("conditions") or () if each["status"] == "True"}
-        if "Complete" in conditions or status.get("phase") == "Succeeded":
+        if "Complete" in _conditions(status) or status.get("phase") == "Succeeded":
             return ""
-        if "Failed" in conditions or status.get("phase") == "Failed":
-            return str(conditions.get("Failed", {}).get("message") or status.get("message") or "it failed")
+        if why := _why_failed(live):
+            return why
         sleep(_EVERY)
     return f"timed out after {seconds:g} s"
 
 
+def _conditions(status: Object) -> dict[str, Object]:
+    return {each["type"]: each for each in status.get("conditions") or () if each["status"] == "True"}
+
+
+def _why_failed(live: Object) -> str:
+    """Nothing for a Job or Pod that has not failed."""
+    status = live.get("status") or {}
+    condition = _conditions(status).get("Failed", {})
+    if condition or status.get("phase") == "Failed":
+        return str(condition.get("message") or status.get("message") or "it failed")
+    return ""
+
+
 def _delete_by_policy(hook: Object, policy: str, client: Client) -> None:
     """Definitions are never deleted: all their objects would go too."""
-    name, namespace = hook["metadata"].get("name"), hook["metadata"].get("namespace")
-    if name and policy in policies_of(hook) and hook["kind"] != DEFINITION:
-        delete_object(client, _resource(hook), name, namespace)
-        client.wait(_resource(hook), name, namespace, until="delete", seconds=stretched(SECONDS), every=_EVERY)
+    if hook["metadata"].get("name") and policy in policies_of(hook) and hook["kind"] != DEFINITION:
+        _delete(hook, client)
+
+
+def _delete(hook: Object, client: Client) -> None:
+    target = (_resource(hook), name_of(hook), hook["metadata"].get("namespace"))
+    delete_object(client, *target)
+    client.wait(*target, until="delete", seconds=stretched(SECONDS), every=_EVERY)
 
 
 def _hook_failed(addon: str, event: str, hook: Object, why: str) -> KubernetesError:

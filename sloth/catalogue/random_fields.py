@@ -6,7 +6,7 @@ import base64
 import copy
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from sloth.catalogue.placement import Identity, identify, look_up, place_objects
@@ -78,10 +78,14 @@ def _leaves(value: Any, path: Path = ()) -> Iterator[Path]:
         yield path
 
 
-def _set_field(root: Any, path: Path, value: Any) -> None:
-    for step in path[:-1]:
+def _get_field(root: Any, path: Path) -> Any:
+    for step in path:
         root = root[step]
-    root[path[-1]] = value
+    return root
+
+
+def _set_field(root: Any, path: Path, value: Any) -> None:
+    _get_field(root, path[:-1])[path[-1]] = value
 
 
 def _follow(item: Any, live: Any, path: Path) -> Any:
@@ -132,6 +136,13 @@ class Sample:
             return live is not None and keep_value(self.objects[path[0]], live, path[1:])
 
         return [path for path in self.random if not keep(path)]
+
+    def restore_random(self, stored: Sequence[Object]) -> list[Path]:
+        """Give random fields the values of a `stored` revision; returns the fields that have another value in the cluster."""
+        new = self.keep_random()
+        present = copy.deepcopy(self.objects)
+        replace(self, live=[None] * len(self.objects)).keep_random(stored)
+        return [path for path in self.random if path in new or _get_field(present, path) != _get_field(self.objects, path)]
 
     def by_object(self, paths: Sequence[Path]) -> dict[Identity, list[str]]:
         found: dict[Identity, list[str]] = {}

@@ -4,6 +4,7 @@ import base64
 import gzip
 import json
 import secrets
+from unittest.mock import Mock
 
 import pytest
 
@@ -35,6 +36,7 @@ kind: Secret
 metadata: {name: kept}
 data: {password: {{ if $old }}{{ $old.data.password }}{{ else }}{{ randAlphaNum 20 | b64enc }}{{ end }}}
 """
+ONCE = '{{ if not (lookup "v1" "Secret" .Release.Namespace "once") }}' + RANDOM.replace("db", "once") + "{{ end }}"
 CONFIG = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: shop}\ndata: {text: %s}\n"
 HOOK = """
 apiVersion: batch/v1
@@ -126,18 +128,21 @@ def test_changed_lookup_is_an_upgrade_that_keeps_random_values(shop):
     assert (shop.password(), shop.password("kept")) == (first, "rotated by hand")
 
 
-def test_installation_without_a_release_is_adopted_without_restart_or_new_secret(shop, run_helm, capsys):
-    once = '{{ if not (lookup "v1" "Secret" .Release.Namespace "once") }}' + RANDOM.replace("db", "once") + "{{ end }}"
-    shop.write(LOOKUP, RANDOM, once, DEPLOYMENT, HOOK % ("name: initialize", "pre-install"))
+def install_without_release(shop, run_helm, version):
+    """What sloth did before it kept releases."""
     shop.world.addons("[]")
     up(shop.world)
-    # What sloth did before it kept releases.
     rendered = read_objects("chart", run_helm("template", shop.name, shop.folder, "--no-hooks").encode())
     objects = [{**each, "metadata": {**each["metadata"], "namespace": shop.name}} for each in rendered]
     objects.append({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": shop.name}})
     objects = restarting([labelled(each, shop.name) for each in objects], digest_key(shop.world.state.load()))
     seal = type("Plain", (), {"close": staticmethod(lambda plain, _: plain)})
-    Installer(seal).start([Installation(name=shop.name, version="folder", objects=lambda _: objects)], shop.client, print)
+    Installer(seal).start([Installation(name=shop.name, version=version, objects=lambda _: objects)], shop.client, print)
+
+
+def test_installation_without_a_release_is_adopted_without_restart_or_new_secret(shop, run_helm, capsys):
+    shop.write(LOOKUP, RANDOM, ONCE, DEPLOYMENT, HOOK % ("name: initialize", "pre-install"))
+    install_without_release(shop, run_helm, "folder")
 
     def state():
         return shop.get("deployments", "db")["spec"], [shop.password(each) for each in ("db", "kept", "once")]
@@ -148,6 +153,56 @@ def test_installation_without_a_release_is_adopted_without_restart_or_new_secret
     assert "install hooks do not run: Job initialize" in capsys.readouterr().err
     assert up(shop.world)["changed"] == []
     assert (state(), shop.revisions(), shop.client.list("jobs", shop.name)) == (before, ["deployed"], [])
+
+
+def test_adoption_that_failed_as_an_upgrade_is_repeated_as_one(shop, jobs, run_helm):
+    shop.write(RANDOM, ONCE, HOOK % ("name: initialize", "pre-install"), HOOK % ("name: migrate", "post-upgrade"))
+    install_without_release(shop, run_helm, "0.9.0")
+    first = shop.password("once")
+    shop.specify(values={"image": "fail"})
+    with pytest.raises(KubernetesError, match="post-upgrade"):
+        up(shop.world)
+    shop.specify()
+    up(shop.world)
+    assert (jobs(), shop.password("once"), shop.revisions()) == (["migrate", "migrate"], first, ["deployed"])
+
+
+def test_failed_upgrade_can_be_taken_back_or_repeated(shop, monkeypatch):
+    def fail_upgrade():
+        shop.specify(values={"text": "two"})
+        with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+            patch.setattr("sloth.catalogue.external.ExternalAddon._apply", Mock(side_effect=KeyboardInterrupt))
+            up(shop.world)
+
+    shop.write(RANDOM.replace("{{ randAlphaNum 20 }}", '"{{ .Values.text }}-{{ randAlphaNum 20 }}"'))
+    shop.specify(values={"text": "one"})
+    up(shop.world)
+    first = shop.password()
+    fail_upgrade()
+    shop.specify(values={"text": "one"})
+    up(shop.world)
+    assert shop.password() == first
+    fail_upgrade()
+    assert shop.planned()["change", "Secret", "db"]["random"] == ["stringData.password"]
+    up(shop.world)
+    assert shop.password().startswith("two-")
+
+
+def test_repeated_hooks_keep_namespace_and_claim_and_replace_a_failed_job(shop, jobs):
+    hook = "annotations: {helm.sh/hook: pre-install, helm.sh/hook-weight: '-1'}"
+    namespace = f"apiVersion: v1\nkind: Namespace\nmetadata: {{name: {shop.name}, labels: {{team: shop}}, {hook}}}\n"
+    claim = f"apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {{name: data, {hook}}}\n"
+    claim += "spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}\n"
+    job = HOOK % ("name: fill", 'post-install", helm.sh/hook-delete-policy: "hook-succeeded')
+    shop.write(namespace, claim, job, CONFIG % "one")
+    shop.specify(values={"image": "fail"})
+    with pytest.raises(KubernetesError, match="post-install"):
+        up(shop.world)
+    before = shop.get("persistentvolumeclaims", "data")
+    shop.specify()
+    up(shop.world)
+    assert (shop.get("persistentvolumeclaims", "data"), jobs()) == (before, ["fill", "fill"])
+    assert shop.client.get("namespaces", shop.name)["metadata"]["labels"]["team"] == "shop"
 
 
 def test_failed_hook_stops_the_install_and_the_next_run_installs(shop, jobs):
