@@ -265,6 +265,8 @@ def connection_of(name: str, cluster: Mapping[str, Any], user: Mapping[str, Any]
     certificate, key = content_of(user, "client-certificate", name), content_of(user, "client-key", name)
     if certificate and not key:
         raise broken(name, "its user has a `client-certificate` and no `client-key`")
+    if not user.get("as") and any(user.get(field) for field in ("as-groups", "as-uid", "as-user-extra")):
+        raise broken(name, "its user impersonates groups, a UID or extras, but has no `as`: it would act with its own rights")
     token, file, password = user.get("token"), user.get("tokenFile"), user.get("password")
     found = Connection(
         server=server.rstrip("/"),

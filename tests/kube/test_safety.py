@@ -112,15 +112,29 @@ def test_cluster_beside_a_context_is_not_dropped(run):
     assert run("get", "cm", "--context", "here", "--cluster", "other")[0] == 2
 
 
-def test_tls_secret_from_pipes(run):
-    paths = []
-    for content in pair():
+def test_groups_without_a_user_in_the_kubeconfig_are_refused(run, fake_client, tmp_path):
+    document = yaml.safe_load((tmp_path / "config").read_text())
+    document["users"][0]["user"]["as-groups"] = ["interns"]
+    (tmp_path / "config").write_text(yaml.safe_dump(document))
+    assert (run("create", "cm", "a")[0], names(fake_client)) == (15, [])
+
+
+def test_empty_file_name_is_not_the_current_folder(run, fake_client, tmp_path):
+    (tmp_path / "app.json").write_text(json.dumps(fake_client.create(config("app"))))
+    assert (run("delete", "-f", "")[0], names(fake_client)) == (2, ["app"])
+
+
+def test_pipes_are_read_once(run):
+    readers = []
+    for content in (*pair(), b"{{.type}}"):
         reader, writer = os.pipe()
         os.write(writer, content)
         os.close(writer)
-        paths.append(reader)
+        readers.append(reader)
+    certificate, key, template = (f"/dev/fd/{each}" for each in readers)
     try:
-        assert run("create", "secret", "tls", "web", f"--cert=/dev/fd/{paths[0]}", f"--key=/dev/fd/{paths[1]}")[0] == 0
+        done = run("create", "secret", "tls", "web", f"--cert={certificate}", f"--key={key}", f"-o=go-template-file={template}")
     finally:
-        for each in paths:
+        for each in readers:
             os.close(each)
+    assert done == (0, "kubernetes.io/tls", "")

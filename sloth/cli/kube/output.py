@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Sequence
+from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -74,9 +75,15 @@ def custom(form: str) -> list[tuple[str, tuple[Part, ...]]] | None:
 
 def _read(name: str) -> str:
     try:
-        return Path(name).read_text(encoding="utf-8")
+        return Path(name).read_text(encoding="utf-8") if Path(name).is_file() else _read_pipe(name)
     except (OSError, UnicodeDecodeError) as error:
         raise UsageError("kube/no-file", f"cannot read {name}", detail=str(error), hint=f"ls {name}") from error
+
+
+@cache
+def _read_pipe(name: str) -> str:
+    """A format is checked before it is used, and a pipe can be read only once."""
+    return Path(name).read_text(encoding="utf-8")
 
 
 def _filled(template: Sequence[Part], items: Sequence[Object], single: bool, *, as_json: bool) -> str:

@@ -69,7 +69,7 @@ class Printing(msgspec.Struct, OptionGroup, frozen=True):
 def output_format(output: str, template: str) -> str:
     """Join `--output` and `--template` to one word such as `go-template={{.kind}}`. Raises UsageError."""
     name, sign, text = output.partition("=")
-    name = _FORMAT_ALIASES.get(name, name)
+    name = _FORMAT_ALIASES.get(name.lower(), name.lower())
     if not template:
         return f"{name}{sign}{text}"
     name = "go-template" if name in ("", "text") else name

@@ -32,7 +32,7 @@ def send_raw(target: KubeTarget, method: str, path: str, files: Sequence[str] | 
     words = tuple(parse_qsl(query, keep_blank_values=True))
     request = Request(method, address, words, headers, body, what=f"{method.lower()} {address}")
     with target.client() as client:
-        if method != "GET":
+        if method != "GET" or {"watch", "follow"}.isdisjoint(dict(words)):
             sys.stdout.buffer.write(ok(client.send(request), request).body)
             return Outcome("")
         with client.open(request) as chunks:

@@ -64,6 +64,8 @@ def manifests(target: KubeTarget, sources: Sources, *, check_namespace: bool = T
     """
     from sloth.kube.applying.manifests import read
 
+    if not all((*sources.files, *sources.kustomize)):  # an unset variable in a script must not mean the current folder
+        raise UsageError("kube/no-file", "the name of a file or folder is empty", hint="--filename FILE")
     files = replace(sources, charts=())
     texts = target.shared("texts", files.read) if files.named or not sources.charts else []
     found = read(texts, need_names=need_names)

@@ -65,7 +65,7 @@ class AsyncKinds:
         from sloth.kube.kinds_file import KindsFile
 
         folder = self._cache() if callable(self._cache) else self._cache
-        return KindsFile(folder, self._connection.cluster_id())
+        return KindsFile(Path(folder), self._connection.cluster_id())
 
     async def _discover(self, before: Found | None = None) -> Found:
         """Ask the server. `before`: what it said last, with the tags by which it knows whether that is still so."""

@@ -96,6 +96,8 @@ empty words: app web
     rollout restart deployment ""
     rollout restart deployment/
     delete cm -l ""
+    delete -f ""
+    apply -f ""
 null values:
     apply -f quota.yaml
 impersonation without a user:
@@ -162,7 +164,7 @@ templates: app data
     get cm app -o 'jsonpath={.metadata.managedFields[*].manager}'
     get cm -o 'go-template={{range.items}}{{if(eq .metadata.name "app")}}{{.data.a}}{{end}}{{end}}'
     get cm app -o template --template '{{.metadata.name}}'
-    get cm app data -o json
+    get cm app data -o JSON
     get cm -l none=1 -o yaml
     get cm none1 none2 --ignore-not-found -o yaml
     get -f two.yaml -o custom-columns=NAME:.metadata.name

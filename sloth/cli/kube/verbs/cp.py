@@ -49,6 +49,8 @@ def copy(target: KubeTarget, source: str, destination: str, *, container: str, f
 
     away, back = _REMOTE.fullmatch(destination), _REMOTE.fullmatch(source)
     found = away or back
+    if not (source and destination):
+        raise UsageError("kube/copy-path", "a path is empty", hint="fill in `sloth kube cp FILE POD:/PATH`")
     if found is None or (away and back):
         raise UsageError(
             "kube/copy-path", "exactly one of the two paths must be in a pod", hint="fill in `sloth kube cp FILE POD:/PATH`"

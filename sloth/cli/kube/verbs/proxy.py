@@ -152,6 +152,8 @@ class _Handler(BaseHTTPRequestHandler):
         self.send_response(status)
         self.send_header("Content-Type", headers.get("content-type", "text/plain"))
         self.send_header("Content-Length", str(len(body)))
+        if "warning" in headers:
+            self.send_header("Warning", headers["warning"])
         self.end_headers()
         with suppress(OSError):  # whoever asked is gone
             self.wfile.write(b"" if self.command == "HEAD" else body)
