@@ -124,6 +124,8 @@ def test_every_verb_and_option_of_kubectl_is_known(kubectl_path, tmp_path):
             checked += 1
             if option in parser.by_name:
                 known = not short or parser.by_name.get(short) is parser.by_name[option]
+            elif option == "--append-server-path":  # off by default there; the guide lists the difference
+                known = option in words.ALWAYS_ON
             elif default in ("true", "false"):
                 known = option in (*words.NO_MEANING_FLAGS, *(words.ALWAYS_ON if default == "true" else words.ALWAYS_OFF))
             else:

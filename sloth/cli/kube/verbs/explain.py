@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from sloth.kube.resource import Resource
 
 Field = Annotated[str, Argument("KIND[.FIELD]", "Kind, or a field of it: pods, deployment.spec.strategy.")]
-Deep = Annotated[bool, Option("--recursive", help="List all fields below, without their descriptions.")]
+Deep = Annotated[bool, Option("--recursive", "-R", help="List all fields below, without their descriptions.")]
 Version = Annotated[str, Option("--api-version", metavar="GROUP/VERSION", help="This version of the kind: apps/v1.")]
 _WIDTH = 80  # as kubectl
 
