@@ -1,6 +1,6 @@
 """Applies the spec's patches to the objects of an addon, as `kubectl patch` does.
 
-Built-in kinds take strategic merge patches. Custom kinds have no merge keys, so they take JSON merge patches (`--type merge`).
+Built-in kinds take strategic merge patches. kubectl refuses those for custom kinds: see `custom_patch`.
 """
 
 from __future__ import annotations
@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from sloth.catalogue.custom_patch import merge_custom
 from sloth.errors import ConfigError
-from sloth.kube import merge_patch
 from sloth.kube.strategic_merge import PatchError, find_directives, strategic_merge, supports_strategic_merge
 from sloth.model.spec import AddonSpec
 
@@ -59,8 +59,8 @@ def _apply_patch(item: dict[str, Any], patch: Mapping[str, Any]) -> dict[str, An
             raise PatchError(path, "this directive has no effect here: the list is replaced as a whole, or the item is new")
     else:
         if path := next(find_directives(patch), ""):
-            raise PatchError(path, "a custom kind takes a JSON merge patch, which has no directives: write the whole list")
-        found = merge_patch.patched(item, patch)
+            raise PatchError(path, "a custom kind takes no directives")
+        found = merge_custom(item, patch)
     meta = found.get("metadata")
     if not (found.get("apiVersion") and found.get("kind") and isinstance(meta, dict) and meta.get("name")):
         raise PatchError("", "a patch cannot delete its object, nor its `apiVersion`, `kind` or `metadata.name`")

@@ -55,7 +55,7 @@ def plan_lines(data: dict[str, Any]) -> list[str]:
 def up_lines(data: dict[str, Any], nodes: Sequence[dict[str, str]]) -> list[str]:
     """Completed changes, and the current nodes."""
     addons = [f"addon {each['name']}" for each in data.get("addons", ())]
-    changed = set(data["changed"]).difference(addons)
+    changed = set(data["changed"])
     count = pluralize(len(nodes), "node")
     gone = sorted(changed - {row["node"] for row in nodes})
     news = plain(", ".join(filter(None, (summarize_names(sorted(changed)), *addons)))) or "nothing"

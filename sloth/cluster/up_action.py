@@ -65,11 +65,11 @@ def bring_up(
             from sloth.cluster.summary import up_lines, volume_lines
 
             page.lines = [*up_lines(data, nodes), *volume_lines(lost)]
-    changed = data["changed"]
+    changed = [*data["changed"], *(f"addon {name}" for name in data["changed_addons"])]
     what = f"{data['cluster']}: {pluralize(len(nodes), 'node')} Ready, Kubernetes {data['kubernetes']}"
     news = f"changed: {', '.join(changed)}" if changed else "nothing to change"
     unscheduled = _without_schedule(loaded, record, nodes, changed)
-    objects = [line for each in data["addons"] if f"addon {each['name']}" in changed for line in result_lines(each)]
+    objects = [line for each in data["addons"] if each["name"] in data["changed_addons"] for line in result_lines(each)]
     text = "\n".join([*objects, f"{what}; {news} ({data['seconds']} s)", *unscheduled, "next: sloth kubeconfig --merge"])
     return with_advice(Outcome("Up", data=data, text=text, warnings=tuple(unscheduled)), lost)
 
@@ -121,8 +121,9 @@ def _run(
         addons = [each for each in cluster.addon_plans.values() if each.changes]
         data = {
             "cluster": cluster.spec.name,
+            "changed": sorted(cluster.changed),
             # Everything in a new cluster is new, and its nodes say so.
-            "changed": [*sorted(cluster.changed), *(f"addon {each.name}" for each in addons if before.founded)],
+            "changed_addons": [each.name for each in addons if before.founded],
             "addons": [each.as_result() for each in addons],
             "nodes": [node.name for node in cluster.nodes],
             "kubernetes": cluster.version,

@@ -16,10 +16,16 @@ def apply(objects, patch, **target):
     return patched(objects, AddonSpec(name="shop", namespace="shop", patches=(entry,)))
 
 
-def test_lists_are_merged_only_in_built_in_kinds():
+def test_containers_are_merged_in_built_in_and_custom_kinds():
     patch = {"spec": {"containers": [{"name": "a", "image": "y"}], "tolerations": None}}
     assert apply([POD], patch)[0]["spec"] == {"containers": [{"name": "a", "image": "y"}, {"name": "b"}]}
-    assert apply([WIDGET], patch)[0]["spec"] == {"containers": [{"name": "a", "image": "y"}]}
+    assert apply([WIDGET], patch)[0]["spec"] == apply([POD], patch)[0]["spec"]
+
+
+def test_custom_kind_appends_new_items_and_replaces_unknown_lists():
+    patch = {"spec": {"containers": [{"name": "c"}], "tolerations": [{"key": "b"}]}}
+    merged = {"containers": [*SPEC["containers"], {"name": "c"}], "tolerations": [{"key": "b"}]}
+    assert apply([WIDGET], patch)[0]["spec"] == merged
 
 
 @pytest.mark.parametrize(("namespace", "changed"), [("", [True, True]), ("shop", [True, False]), ("other", [False, True])])

@@ -57,7 +57,7 @@ def test_plan_summary_and_result_name_each_object(shop, tmp_path, capsys):
         assert "0 to delete" not in text
         assert "predicted" not in text
     done = bring_up(shop.options, yes=False, summary=tmp_path / "up.md")
-    assert done.data["changed"] == ["addon shop"]
+    assert done.data["changed_addons"] == ["shop"]
     assert done.data["addons"][0]["objects"] == planned.data["addons"][0]["objects"]
     assert "shop: deleted ConfigMap shop/orders" in done.text
     assert "| delete | shop | ConfigMap | shop | orders |" in (tmp_path / "up.md").read_text()
@@ -168,7 +168,7 @@ def test_own_namespace_gets_its_labels_after_another_addon_created_it(world, fak
     specify(world, "cache", "web")
     up(world)
     assert fake_client.get("namespaces", "shop")["metadata"]["labels"]["level"] == "restricted"
-    assert up(world)["changed"] == []
+    assert up(world)["changed_addons"] == []
 
 
 def test_addon_uses_the_kinds_of_an_earlier_one(shop, fake_client):

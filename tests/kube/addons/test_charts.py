@@ -106,9 +106,9 @@ def test_random_values_and_times_change_only_in_an_upgrade_whose_plan_names_them
     shop.write(RANDOM, CONFIG % '"{{ now | unixEpoch }}", day: "{{ now | date "Jan 2" }}"')
     up(shop.world)
     first = shop.password()
-    assert up(shop.world)["changed"] == []
+    assert up(shop.world)["changed_addons"] == []
     shop.client.delete("secrets", "db", shop.name)
-    assert up(shop.world)["changed"] == [f"addon {shop.name}"]
+    assert up(shop.world)["changed_addons"] == [shop.name]
     assert (shop.password(), shop.revisions()) == (first, ["deployed"])
     shop.specify(values={"text": "new"})
     (addon,) = show_plan(shop.world.options, out=tmp_path / "saved.plan").data["addons"]
@@ -151,7 +151,7 @@ def test_installation_without_a_release_is_adopted_without_restart_or_new_secret
     shop.specify()
     up(shop.world)
     assert "install hooks do not run: Job initialize" in capsys.readouterr().err
-    assert up(shop.world)["changed"] == []
+    assert up(shop.world)["changed_addons"] == []
     assert (state(), shop.revisions(), shop.client.list("jobs", shop.name)) == (before, ["deployed"], [])
 
 
@@ -237,7 +237,7 @@ def test_rollback_is_a_revision_with_hooks_and_removal_can_skip_them(shop, jobs,
     assert json.loads(run_helm("get", "values", shop.name, "-n", shop.name, "-o", "json")) == {"text": "one"}
     shop.specify(values={"text": "one"})
     run_helm("test", shop.name, "-n", shop.name)  # rewrites the release
-    assert up(shop.world)["changed"] == []
+    assert up(shop.world)["changed_addons"] == []
     shop.world.addons("[]")
     with pytest.raises(KubernetesError, match="pre-delete"):
         remove_addon(shop.world.options, shop.name, yes=True)

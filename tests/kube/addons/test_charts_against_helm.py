@@ -95,7 +95,7 @@ def test_install_upgrade_and_removal_match_helm(real_world, admin, run_helm, mon
             deploy_with_sloth(real_world, ours, stage)
             deploy_with_helm(run_helm, theirs, stage)
             assert_same()
-            assert up(real_world)["changed"] == []
+            assert up(real_world)["changed_addons"] == []
             assert_same()
         assert show_plan(real_world.options, exit_code=True).exit == 0
         assert not (ours.folder / "values" / "charts").exists()

@@ -37,7 +37,8 @@ def test_a_folder_next_to_the_spec(world, deploy, fake_client, monkeypatch, tmp_
     monkeypatch.chdir(tmp_path)
     up(world)
     assert data(fake_client, "shop")["text"] == "one"
-    assert up(world)["changed"] == []
+    again = up(world)
+    assert again["changed"] == again["changed_addons"] == []
     (deploy / "shop.yaml").write_text(CONFIG % "two")
     assert [(each["addon"], each["action"]) for each in plan_addons(world.options, ()).data["changes"]][-1] == ("shop", "change")
     up(world)

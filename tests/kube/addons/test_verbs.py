@@ -34,7 +34,7 @@ def test_up_installs_what_the_spec_names_and_then_has_nothing_to_do(world, fake,
     assert world.state.load().addons == {"hello": "v1.2.0"}
     sent = len(fake.requests)
     again = up(world)
-    assert again["changed"] == []
+    assert again["changed"] == again["changed_addons"] == []
     assert set(again["round_trips"].values()) == {1}
     assert {method for method, _ in fake.requests[sent:]} == {"GET"}
     assert show_plan(world.options).data["steps"] == []
@@ -58,7 +58,7 @@ def test_a_changed_value_is_planned_and_applied_alone(world, fake_client):
     assert apply_addons(world.options, ["hello"]).data["addons"] == {"hello": "v1.2.0"}
     assert (text(fake_client), text(fake_client, "again")) == ("good day", "good day")
     world.addons("[{name: hello, values: {text: good day}}]")
-    assert up(world)["changed"] == ["addon hello"]
+    assert up(world)["changed_addons"] == ["hello"]
     with pytest.raises(ApiError):
         text(fake_client, "again")
 
@@ -116,7 +116,8 @@ def test_a_default_addon_comes_with_new_clusters_only_and_can_be_switched_off(wo
     up(world)
     assert text(fake_client) == "hello"
     assert list_addons(world.options).data["addons"][0]["state"] == "installed v1.2.0"
-    assert up(world)["changed"] == []
+    again = up(world)
+    assert again["changed"] == again["changed_addons"] == []
     world.addons("[{name: hello, enabled: false}]")
     remove_addon(world.options, "hello", yes=True)
     up(world)

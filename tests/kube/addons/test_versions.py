@@ -39,7 +39,8 @@ def newer(world, hello):
 
 
 def test_a_newer_sloth_upgrades_nothing_by_itself(newer, fake_client):
-    assert up(newer)["changed"] == []
+    again = up(newer)
+    assert again["changed"] == again["changed_addons"] == []
     assert version(fake_client) == "from v1.2.0"
     assert verbs.list_outdated(newer.options).data["addons"] == [{"name": "hello", "installed": "v1.2.0", "newest": "v1.3.0"}]
 
@@ -48,7 +49,8 @@ def test_an_upgrade_stays_and_a_rollback_brings_back_the_settings_as_well(newer,
     newer.addons("[{name: hello, values: {text: two}}]")
     verbs.upgrade_addon(newer.options, "hello", to="", back=False)
     assert (version(fake_client), text(fake_client)) == ("from v1.3.0", "two")
-    assert up(newer)["changed"] == []
+    again = up(newer)
+    assert again["changed"] == again["changed_addons"] == []
     assert verbs.list_outdated(newer.options).data["addons"] == []
     verbs.roll_back(newer.options, "hello", yes=True)
     assert (version(fake_client), text(fake_client)) == ("from v1.2.0", "one")

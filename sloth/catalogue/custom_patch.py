@@ -1,0 +1,42 @@
+"""Patches of custom kinds: a JSON merge patch, except that the lists of pods and Services are merged by their usual keys.
+
+Operators embed pod templates in their kinds. A patch of one container must not drop the others.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+_KEYS = {
+    **dict.fromkeys(("containers", "initContainers", "ephemeralContainers", "env", "volumes", "imagePullSecrets"), ("name",)),
+    "volumeMounts": ("mountPath",),
+    "volumeDevices": ("devicePath",),
+    "hostAliases": ("ip",),
+    "topologySpreadConstraints": ("topologyKey",),
+    "ports": ("port", "containerPort"),  # of a Service, of a container
+}
+
+
+def merge_custom(value: Any, patch: Any, field: str = "") -> Any:
+    """The value with the patch on top. New items of a list come last."""
+    if isinstance(patch, Mapping):
+        old = value if isinstance(value, Mapping) else {}
+        kept = {key: item for key, item in old.items() if key not in patch}
+        return kept | {key: merge_custom(old.get(key), item, key) for key, item in patch.items() if item is not None}
+    if isinstance(value, list) and isinstance(patch, list) and (key := _find_key(field, patch)):
+        found = list(value)
+        for item in patch:
+            places = (at for at, old in enumerate(value) if isinstance(old, Mapping) and old.get(key) == item[key])
+            if (place := next(places, None)) is None:
+                found.append(item)
+            else:
+                found[place] = merge_custom(found[place], item)
+        return found
+    return patch
+
+
+def _find_key(field: str, patch: Sequence[Any]) -> str:
+    """The field that tells the items of this list apart, if all items of the patch have it."""
+    keys = _KEYS.get(field, ())
+    return next((key for key in keys if all(isinstance(item, Mapping) and key in item for item in patch)), "")
