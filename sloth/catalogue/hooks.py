@@ -139,10 +139,11 @@ def _delete(hook: Object, client: Client) -> None:
 
 def _hook_failed(addon: str, event: str, hook: Object, why: str) -> KubernetesError:
     namespace = hook["metadata"]["namespace"]
-    command = "get events" if _FAILED in policies_of(hook) else f"logs {hook['kind'].lower()}/{name_of(hook)}"
+    events = f"sloth kube get events --namespace {namespace}"
+    logs = f"sloth kube logs {hook['kind'].lower()}/{name_of(hook)} --namespace {namespace}"
     return KubernetesError(
         "addons/hook-failed",
         f"{addon}: the {event} hook {hook['kind']} {name_of(hook)} failed",
         detail=why,
-        hint=f"sloth kube {command} --namespace {namespace}",
+        hint=events if _FAILED in policies_of(hook) else logs,
     )

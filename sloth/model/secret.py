@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import binascii
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from typing import Any
@@ -92,15 +92,28 @@ def mask(text: str) -> str:
     """Replace every known secret in `text` with `***`. The time depends on the length of the text, not on the number of
     secrets.
     """
-    parts, begin, at = [], 0, 0
+    return mask_spans(text, find_known(text))
+
+
+def find_known(text: str) -> Iterator[tuple[int, int]]:
+    """Yield start and end of each known secret."""
+    at = 0
     while at <= len(text) - _SHORTEST_MASKED:
         candidates = _by_head.get(text[at : at + _SHORTEST_MASKED])
         found = next((x for x in candidates if text.startswith(x, at)), "") if candidates else ""
         if found:
-            parts += [text[begin:at], MASK]
-            begin = at + len(found)
-        at = begin if found else at + 1
-    return "".join([*parts, text[begin:]]) if parts else text
+            yield at, at + len(found)
+        at += len(found) or 1
+
+
+def mask_spans(text: str, spans: Iterable[tuple[int, int]]) -> str:
+    """Replace these parts, which may overlap, with `***`."""
+    parts, done = [], 0
+    for start, end in sorted(spans):
+        if start >= done:
+            parts += [text[done:start], MASK]
+        done = max(done, end)
+    return "".join([*parts, text[done:]]) if parts else text
 
 
 def known_values() -> frozenset[str]:

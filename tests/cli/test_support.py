@@ -7,6 +7,7 @@ import re
 
 import pytest
 
+from sloth.model.secret import learn
 from sloth.operations.support.redact import redact_text
 
 TOKEN = "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJzeXN0ZW0ifQ.c2lnbmF0dXJlLXNpZ25hdHVyZQ"
@@ -33,6 +34,11 @@ TOKEN = "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJzeXN0ZW0ifQ.c2lnbmF0dXJlLXNpZ25hdHVyZQ"
 def test_what_looks_like_a_secret_is_removed(text):
     left = redact_text(f"before {text}\nafter")
     assert "before" in left and not any(each in left for each in ("TOPSECRET", "0123456789abcdef", TOKEN.split(".")[2]))
+
+
+def test_known_secret_inside_a_name_does_not_hide_its_value():
+    learn("client-secret")
+    assert "TOPSECRET" not in redact_text("--oidc-client-secret=TOPSECRET")
 
 
 def test_ordinary_lines_stay():

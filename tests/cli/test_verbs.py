@@ -532,7 +532,7 @@ def test_an_outcome_with_nothing_to_say_says_nothing(capsys):
         ("list", "sloth state list"),
         ("logs web", "sloth kube logs"),
         ("destroy", "sloth down"),
-        ("status ops-1", "--cluster NAME"),
+        ("status ops-1", "Name the cluster with --cluster"),
     ],
 )
 def test_what_other_tools_call_it_is_told(typed, told):

@@ -17,7 +17,7 @@ from sloth.contracts.secret_ref import resolve
 from sloth.errors import SlothError
 from sloth.manifests.chart_values import ChartValues
 from sloth.manifests.external_addon import ExternalAddons
-from sloth.model.secret import MASK, learn, mask
+from sloth.model.secret import MASK, find_known, learn, mask_spans
 from sloth.model.secret_fields import find_in_text, hide_secrets, learn_secrets
 from sloth.model.spec import AddonSpec
 from sloth.runtime.artifacts import spec_folder
@@ -36,13 +36,9 @@ _RANDOM_WORD = re.compile(r"(?=\S*\d)(?=\S*[A-Za-z])[\w+=-]{12,}")
 
 def redact_text(text: str) -> str:
     """Remove the secrets that sloth knows, and what looks like another one."""
-    text = _KNOWN_FORMS.sub(MASK, mask(text))
-    parts, done = [], 0
-    for start, end in find_in_text(text):
-        if start >= done:
-            parts += [text[done:start], MASK]
-        done = max(done, end)
-    return "".join([*parts, text[done:]])
+    # All are found in the original: a known secret that is masked first may be part of the name that gives another away.
+    forms = (found.span() for found in _KNOWN_FORMS.finditer(text))
+    return mask_spans(text, [*find_known(text), *forms, *find_in_text(text)])
 
 
 def redact_spec(loaded: Loaded) -> str:

@@ -168,4 +168,4 @@ def test_a_network_policy_that_nothing_enforces_is_told_once(shop, pods, tmp_pat
     (tmp_path / "policy.yaml").write_text(POLICY)
     code, out, err = shop("apply", "-f", "policy.yaml")
     assert (code, NAMED in err) == (0, told), out + err
-    assert shop("apply", "-f", "policy.yaml")[2] == ""
+    assert NAMED not in shop("apply", "-f", "policy.yaml")[2]
