@@ -43,7 +43,7 @@ up: install ## set up this machine and create the demo cluster (1 control plane 
 down: install ## delete the demo cluster
 	$(BIN)/sloth down --file $(DEMO) --yes
 
-test: setup ## checks, a first run, unit tests, one real cluster (15 minutes); or other suites: make test SUITES=long/backup
+test: setup ## checks, a first run, unit tests, one real cluster; or other suites: make test SUITES=long/backup
 	$(BIN)/python -m tests.run $(SUITES)
 
 due: setup ## the suites whose inputs changed since they last passed
