@@ -253,15 +253,19 @@ class Fake(base.Fake):
             refs={"vpcId": Ref(token=VPC)},
             replaces=frozenset({"vpcId", "port", "protocol", "targetType"}),
         ),
+        # Elastic Load Balancing API reference: CreateListener is idempotent.
         LISTENER: Rules(
-            id=lambda fake, item: f"arn:aws:elasticloadbalancing:{REGION}:{ACCOUNT}:listener/net/{fake.number():x}",
+            id=lambda fake, item: f"{item['loadBalancerArn'].replace(':loadbalancer/', ':listener/')}/{int(item['port']):016x}",
+            again=True,
             outputs=lambda fake, item: {"arn": item.id},
             refs={"loadBalancerArn": Ref(token=BALANCER, by="arn", holds=False),
                   "defaultActions[].targetGroupArn": Ref(token=TARGETS, by="arn")},
             replaces=frozenset({"loadBalancerArn"}),
         ),
+        # The same reference: a target is its id and port, and RegisterTargets has no error for one that is registered.
         TARGET: Rules(
-            id=_prefixed("target"),
+            id=lambda fake, item: f"{item['targetGroupArn']},{item['targetId']},{int(item['port'])}",
+            again=True,
             refs={"targetGroupArn": Ref(token=TARGETS, by="arn", holds=False), "targetId": Ref(token=INSTANCE, holds=False)},
             replaces=frozenset({"targetGroupArn", "targetId", "port"}),
         ),
