@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-import fcntl
 import hashlib
 import json
 import os
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from functools import cache
 from importlib.resources import files
 from pathlib import Path
 from typing import Any
 
-from sloth.api import Artifact, Delivery, Emit, Event, MachinesError, private
+from sloth.api import Artifact, Delivery, Emit, Event, MachinesError, hold_flock, private
 
 from .bake import bake, tree
 from .docker import Docker
@@ -61,7 +59,7 @@ class NodeImage:
             self._packages()
 
     def _alone(self) -> AbstractContextManager[None]:
-        return file_lock(cache_folder() / "bake.lock", lambda: self._tell("wait for another run that builds an image", 0, 1))
+        return hold_flock(cache_folder() / "bake.lock", lambda: self._tell("wait for another run that builds an image", 0, 1))
 
     def _make(self) -> None:
         wanted = [each for each in self.delivery.artifacts if each.roles]  # the mesh installs the others
@@ -129,18 +127,6 @@ def cache_folder() -> Path:
     home = os.environ.get("SLOTH_CACHE_DIR")
     root = Path(home) if home else Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "sloth"
     return private(root / "local")
-
-
-@contextmanager
-def file_lock(path: Path, waiting: Callable[[], None] = lambda: None) -> Iterator[None]:
-    """Hold the file's lock; the kernel releases it when the process ends."""
-    with path.open("a") as handle:
-        try:
-            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            waiting()
-            fcntl.flock(handle, fcntl.LOCK_EX)
-        yield
 
 
 def _digest(value: object) -> str:

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from ipaddress import IPv4Address
 
-from sloth.api import ClusterSpec
+from sloth.api import ClusterSpec, hold_flock
 
 from . import network
 from .docker import Docker
-from .image import cache_folder, file_lock
+from .image import cache_folder
 from .labels import CLUSTER, Container
 
 _PREFIX = "sloth-link."
@@ -89,4 +89,4 @@ def _remove_unused(docker: Docker, cluster: str) -> None:
 
 def _alone() -> AbstractContextManager[None]:
     """Both clusters may run `up` at once, and Docker before version 25 then creates two networks with one name."""
-    return file_lock(cache_folder() / "links.lock")
+    return hold_flock(cache_folder() / "links.lock")

@@ -8,6 +8,7 @@ from sloth.contracts.parallel import answers, one, together
 from sloth.contracts.provider import Balancer, Emit, LoginOptions, Machines, MakesMachines, Provider
 from sloth.contracts.secret_ref import resolve as resolve_secret
 from sloth.errors import ConfigError, CredentialsError, KubernetesError, MachinesError, SlothError, StepError, TooSlow
+from sloth.files.durable import hold_flock
 from sloth.files.folders import private
 from sloth.model.artifact import Artifact, Delivery, Need
 from sloth.model.cluster import Cluster
@@ -64,6 +65,7 @@ __all__ = [
     "answers",
     "deliver",
     "delivery_error",
+    "hold_flock",
     "mark_delivered",
     "mask",
     "one",

@@ -17,12 +17,13 @@ import os
 import shutil
 import tempfile
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 from sloth.artifacts.oci import open_replacement
 from sloth.errors import MachinesError
+from sloth.files.durable import hold_flock
 from sloth.files.folders import private
 
 log = logging.getLogger(__name__)
@@ -118,16 +119,9 @@ class Store:
                 stream.write(text.encode())
         return path.read_text() if path.exists() else ""
 
-    @contextmanager
-    def alone(self, name: str, waiting: Callable[[], None] = lambda: None) -> Iterator[None]:
+    def alone(self, name: str, waiting: Callable[[], None] = lambda: None) -> AbstractContextManager[None]:
         """Hold a named lock. Others call `waiting`, then wait until the block ends."""
-        with (self._root / "locks" / name).open("w") as stream:
-            try:
-                fcntl.flock(stream, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError:
-                waiting()
-                fcntl.flock(stream, fcntl.LOCK_EX)
-            yield
+        return hold_flock(self._root / "locks" / name, waiting)
 
     @contextmanager
     def scratch(self) -> Iterator[Path]:

@@ -8,7 +8,7 @@ import os
 import re
 import secrets
 import shlex
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -97,8 +97,11 @@ def sync_folder(folder: Path) -> None:
 
 
 @contextmanager
-def hold_flock(path: Path) -> Iterator[None]:
-    """Hold flock(2) on `path`, which is created if missing. If it was deleted while waiting, a new one is taken."""
+def hold_flock(path: Path, waiting: Callable[[], None] = lambda: None) -> Iterator[None]:
+    """Hold flock(2) on `path`, which is created if missing. Calls `waiting` before it waits for another holder.
+
+    If the file was deleted while waiting, a new one is taken.
+    """
     while True:
         private(path.parent)
         try:
@@ -106,7 +109,11 @@ def hold_flock(path: Path) -> Iterator[None]:
         except FileNotFoundError:  # the folder was deleted in between
             continue
         try:
-            fcntl.flock(handle, fcntl.LOCK_EX)
+            try:
+                fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                waiting()
+                fcntl.flock(handle, fcntl.LOCK_EX)
             if _is_still(path, handle):
                 yield
                 return
