@@ -98,9 +98,9 @@ class Lab(Bed):
 
     @contextmanager
     def installed(self, name, *, newest=False, **entry):
-        """The addon in the version before its newest. `entry`: its fields in the spec."""
+        """The addon in a version before its newest. `entry`: its fields in the spec."""
         try:
-            self.install(name, addon(name).releases[0 if newest else 1], **entry)
+            self.install(name, None if newest else _older_release(name), **entry)
             yield
         finally:
             if self.addons.pop(name, None):
@@ -121,7 +121,7 @@ class Lab(Bed):
 
     def upgrade(self, name):
         """Afterwards only the newest version runs, and a second run would change nothing."""
-        newest, before = addon(name).releases[:2]
+        newest, before = addon(name).releases[0], _older_release(name)
         self._publish(name, newest)
         del self.addons[name]["version"]
         self.save()
@@ -163,6 +163,12 @@ class Lab(Bed):
                 with self.store.scratch() as folder:
                     blob = self.store.adopt(IMAGES[variant.need.name](variant.version).write(variant.ref, folder))
                 self.mirror.publish([(variant.artifact(sha256=blob.sha256, size=blob.size), blob)])
+
+
+def _older_release(name):
+    """The last before the newest whose files this machine can have."""
+    older = addon(name).releases[1:]
+    return next((each for each in older if release_files.available(addon(name).needs(each))), older[0])
 
 
 def _main_image(name, release):

@@ -43,10 +43,13 @@ def test_an_application_in_the_spec_becomes_objects(lab):
     becomes(lambda: refreshed(lab, "blog"), {"post": "one", "draft": "one"})
 
 
-def test_an_upgrade_keeps_the_password_and_follows_commits(lab, git):
+def test_an_upgrade_keeps_the_password(lab):
     before = lab.get("secret", "argocd-secret", "-n", "argocd")["data"]["admin.password"]
     lab.upgrade("argocd")
     assert lab.get("secret", "argocd-secret", "-n", "argocd")["data"]["admin.password"] == before
+
+
+def test_a_commit_changes_and_deletes_objects(lab, git):
     git.commit({"blog/post.yaml": note("post", "two"), "blog/draft.yaml": None})
     becomes(lambda: refreshed(lab, "blog"), {"post": "two"}, timeout=240)
 
