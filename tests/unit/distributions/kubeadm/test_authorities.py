@@ -2,6 +2,7 @@
 
 import base64
 import os
+import re
 import subprocess
 
 import pytest
@@ -223,15 +224,19 @@ esac"""
 
 WORKLOADS = """case "$*" in
 *custom-columns*) cat list ;;
-*patch*) echo "$*" >>patched ;;
+*patch*) echo "$*" | tee -a calls >>patched ;;
 *updateStrategy*) case "$*" in *manual*) printf OnDelete ;; *) printf RollingUpdate ;; esac ;;
-*'rollout status'*) echo "$*" >>waited; case "$*" in *stuck*) exit 1 ;; esac ;;
+*'rollout status'*) echo "$*" | tee -a calls >>waited; case "$*" in *stuck*) exit 1 ;; esac ;;
 esac"""
 
 
 @pytest.mark.parametrize(("name", "code"), [("web", 0), ("stuck", 1)])
 def test_workloads_come_back_and_those_that_were_recreated_are_left_alone(name, code, shell, tmp_path):
-    rows = [f"Deployment shop {name} <none>", "DaemonSet kube-system kube-proxy 20260102T030405Z", "DaemonSet shop manual <none>"]
+    rows = [
+        f"Deployment shop {name} <none> <none>",
+        "DaemonSet kube-system kube-proxy 20260102T030405Z true",
+        "DaemonSet shop manual <none> <none>",
+    ]
     (tmp_path / "list").write_text("\n".join(rows) + "\n")
     text = run(KUBEADM.spread_authorities(OF.nodes[0], OF, rotation("trust"))).text("roll the pods")
     done = shell(text, kubectl=WORKLOADS)
@@ -243,3 +248,17 @@ def test_workloads_come_back_and_those_that_were_recreated_are_left_alone(name, 
     else:
         assert "kube-proxy" in (tmp_path / "waited").read_text(), "an earlier run may not have waited for it"
         assert "manual" not in (tmp_path / "waited").read_text(), "nothing but a person recreates those pods"
+
+
+def test_kube_proxy_is_back_before_the_pods_behind_services_go(shell, tmp_path):
+    rows = [
+        "Deployment   shop          web          <none>   <none>",
+        "DaemonSet    kube-system   kube-proxy   <none>   true",
+        "DaemonSet    shop          ingress      <none>   <none>",
+    ]
+    (tmp_path / "list").write_text("\n".join(rows) + "\n")
+    text = run(KUBEADM.spread_authorities(OF.nodes[0], OF, rotation("trust"))).text("roll the pods")
+    assert shell(text, kubectl=WORKLOADS).returncode == 0
+    calls = re.findall(r"(patch|status) \w+[ /](\S+)", (tmp_path / "calls").read_text())
+    assert calls[:2] == [("patch", "kube-proxy"), ("status", "kube-proxy")]
+    assert calls[2:] == [("patch", "web"), ("patch", "ingress"), ("status", "web"), ("status", "ingress")]
