@@ -230,6 +230,13 @@ def processes() -> list[int]:
     return [int(path.name) for path in Path("/proc").iterdir() if path.name.isdigit()]
 
 
+def kill(pids: Sequence[int]) -> None:
+    """One may be gone by its turn: the engine's processes end with each other."""
+    for pid in pids:
+        with suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
+
+
 def _is_engine(pid: int, ports: str) -> bool:
     mark = f"PULUMI_DEBUG_PROVIDERS={ports}".encode()
     try:
@@ -255,6 +262,4 @@ def bed(folder: Path, forks: Forks, spec: str = "") -> Iterator[Bed]:
             yield made
         finally:
             made.gate.open()
-            for pid in made.engines():
-                with suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGKILL)
+            kill(made.engines())

@@ -17,7 +17,7 @@ from math import ceil
 
 import pytest
 
-from tests.clouds.runs.bed import bed, until
+from tests.clouds.runs.bed import bed, kill, until
 from tests.clouds.runs.gate import Moment
 
 NODES = {
@@ -98,8 +98,7 @@ class Killer:
         run = self.begin(number)
         engines = self.shop.engines()
         assert engines
-        for pid in engines if number % 2 else engines[:1]:
-            os.kill(pid, signal.SIGKILL)
+        kill(engines if number % 2 else engines[:1])
         self.shop.gate.open(lost=number % 4 > 1 and number % 2 == 1)
         done = run.end()
         assert done.code == 12, done.text
@@ -207,8 +206,7 @@ def test_what_a_killed_engine_was_just_making_is_found_again_or_made(shop, kind,
     shop.gate.arm(Moment("create", number, kind=kind))
     run = shop.start("up")
     assert shop.gate.reached(lambda: run.over)
-    for pid in shop.engines():
-        os.kill(pid, signal.SIGKILL)
+    kill(shop.engines())
     shop.gate.open(lost=lost)
     assert run.end().code == 12
     shop.gate.settled()
