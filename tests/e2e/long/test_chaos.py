@@ -287,8 +287,9 @@ def test_a_control_plane_node_that_is_killed_in_mid_upgrade_halts_it_and_resume_
     assert ha.json("upgrade", "plan", code=None)["data"]["under_way"] == NEW
     if not docker("ps", "-q", "--filter", f"id={ha.container('control-2')}"):
         ha.sloth("up", "--yes")
-    done = ha.json("upgrade", "apply", "--resume", "--yes", timeout=1200)["data"]
-    assert done["to"] == NEW and "control-1" not in done["changed"]
+    serving = ha.inside("control-1", "pidof kube-apiserver")
+    assert ha.json("upgrade", "apply", "--resume", "--yes", timeout=1200)["data"]["to"] == NEW
+    assert ha.inside("control-1", "pidof kube-apiserver") == serving, "a node that is done is not upgraded again"
     assert kubelets(ha) == dict.fromkeys(NODES, NEW)
     well(ha)
 
