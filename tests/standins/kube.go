@@ -245,12 +245,13 @@ func (s *Server) forgetPasswords(here map[string]bool) {
 	}
 }
 
-// apiServers are the control-plane nodes whose API port answers.
+// apiServers are the control-plane nodes whose API port answers. A server that cannot read them names none, so that agents keep
+// the ones they know: the real ones follow the endpoints of Service `kubernetes` (k3s-io/k3s pkg/agent/tunnel/tunnel.go).
 func (s *Server) apiServers() []string {
 	found := []string{net.JoinHostPort(s.address, fmt.Sprint(s.apiPort()))}
 	nodes, err := s.kube.nodes()
 	if err != nil {
-		return found
+		return nil
 	}
 	for _, node := range nodes {
 		address := net.JoinHostPort(node.address(), fmt.Sprint(s.apiPort()))
@@ -276,6 +277,9 @@ func (s *Server) publishAPIServers() {
 	for _, each := range s.apiServers() {
 		host, _, _ := net.SplitHostPort(each)
 		addresses = append(addresses, map[string]string{"ip": host})
+	}
+	if addresses == nil {
+		return
 	}
 	object := map[string]any{
 		"apiVersion": "v1", "kind": "Endpoints",

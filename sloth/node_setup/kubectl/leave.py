@@ -12,12 +12,8 @@ from sloth.etcd.quorum import check_removal, refusal
 from sloth.etcd.steps import ask_members, members_of, remove_member
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Do, Retry, Script, Step, run_steps
+from sloth.model.step import Do, Retry, Script, Step, Wait, run_steps
 from sloth.node_setup.kubectl.api import PATIENT, addresses_of, ask_node, wait_api
-
-# A control-plane node of K3s or RKE2 is gone when one of their controllers has taken its etcd member out (its finalizer is
-# wrangler.cattle.io/managed-etcd-controller, k3s-io/k3s pkg/etcd/member_controller.go), which takes its time on a busy machine.
-_SLOWLY = Retry(attempts=3, reason="waiting for a finalizer of the node")
 
 
 def leave(server: Node, name: str, cluster: Cluster, *, kubectl: str, etcd: EtcdAccess | None) -> Script[None]:
@@ -36,15 +32,36 @@ def leave(server: Node, name: str, cluster: Cluster, *, kubectl: str, etcd: Etcd
         verdict = check_removal(members, [leaving])
         if not verdict.allowed:
             raise refusal(verdict, [name], members)
-    last: list[Step] = []
-    if there:
-        delete = f"{kubectl} delete node {name} --ignore-not-found --timeout=50s {PATIENT}"
-        last.append(Do(title=f"delete node {name}", run=delete, retry=_SLOWLY, hint="sloth status"))
+    last = _delete_node(name, kubectl) if there else []
     if leaving and etcd:  # after the node: its API server fails as soon as its etcd is out, and might be the one that is asked
         others = [address for address in addresses(cluster) if address not in own]
         last += [remove_member(etcd, leaving, others), wait_api(kubectl, 120.0)]
     if last:
         yield last
+
+
+def _delete_node(name: str, kubectl: str) -> list[Step]:
+    """K3s and RKE2 hold a node by a finalizer until its etcd member is out (k3s-io/k3s pkg/etcd/member_controller.go).
+
+    That ends the node's API server. If kubectl's own wait watches there, it misses the deletion and hangs for minutes, while
+    workers that use this server turn NotReady. So the wait polls.
+    """
+    read = f"{kubectl} get node {name} --ignore-not-found -o jsonpath"
+    return [
+        Do(
+            title=f"delete node {name}",
+            run=f"{kubectl} delete node {name} --ignore-not-found --wait=false {PATIENT}",
+            retry=Retry(attempts=3, reason="the API server may be busy"),
+            hint="sloth status",
+        ),
+        Wait(
+            title=f"wait until node {name} is deleted",
+            until=f"""since=$({read}='{{.metadata.deletionTimestamp}}' 2>/dev/null) && [ -z "$since" ]""",
+            timeout=180.0,
+            diagnose=f"{read}='finalizers: {{.metadata.finalizers}}' 2>&1",
+            hint="sloth status",
+        ),
+    ]
 
 
 def _read_membership(

@@ -35,7 +35,7 @@ def evict(name: str, **answers: Answer) -> Run:
 def test_a_server_is_forgotten_then_taken_out_of_etcd() -> None:
     done = run(KUBEADM.evict(SERVER, "control-2", OF), {"read node control-2": "control-2 True", **etcd(3)})
     assert done.error is None
-    assert done.titles[5:] == [DELETE, LEAVE, "wait for the Kubernetes API"]
+    assert done.titles[5:] == [DELETE, "wait until node control-2 is deleted", LEAVE, "wait for the Kubernetes API"]
     assert "member remove a2" in done.text(LEAVE) and "https://10.90.0.2:2379" not in done.text(LEAVE)
 
 
