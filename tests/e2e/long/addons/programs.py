@@ -17,8 +17,17 @@ SOURCE = Path(__file__).parent / "source"
 # These programs run for a minute, which does not repay the time that optimising takes.
 FLAGS = ("-trimpath", "-gcflags=all=-N -l -dwarf=false", "-gcflags=std=-dwarf=false")
 _KUBERNETES = "api apimachinery apiserver client-go cloud-provider component-base component-helpers controller-manager kms"
+_KUBECTL = "apiextensions-apiserver cli-runtime kube-aggregator kubectl streaming"
 # Libraries that a module, or one version of it, needs in another version than the shared one.
 OWN = {
+    "github.com/argoproj/argo-cd/v3@v3.5.1": [
+        # Argo CD builds its engine from its own folder; the version that its go.mod names is a placeholder.
+        "github.com/argoproj/argo-cd/gitops-engine@v0.0.0-20260914071520-c9c369efcc5b",
+        "github.com/gobwas/glob@v0.2.3",
+        "k8s.io/kubernetes@v1.36.1",
+        "sigs.k8s.io/controller-runtime@v0.24.1",
+        *(f"k8s.io/{name}@v0.36.1" for name in f"{_KUBERNETES} {_KUBECTL}".split()),
+    ],
     "github.com/prometheus/prometheus": ["github.com/gobwas/glob@v0.2.3"],
     "github.com/vmware-tanzu/velero": ["github.com/gobwas/glob@v0.2.3"],
     "github.com/vmware-tanzu/velero@v1.18.1": [
