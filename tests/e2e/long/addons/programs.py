@@ -21,7 +21,7 @@ _KUBECTL = "apiextensions-apiserver cli-runtime kube-aggregator kubectl streamin
 # Libraries that a module, or one version of it, needs in another version than the shared one.
 OWN = {
     "github.com/argoproj/argo-cd/v3@v3.5.1": [
-        # Argo CD builds its engine from its own folder; the version that its go.mod names is a placeholder.
+        # Argo CD builds its engine from its own folder, which its module lacks. This commit is a month newer than the release.
         "github.com/argoproj/argo-cd/gitops-engine@v0.0.0-20260914071520-c9c369efcc5b",
         "github.com/gobwas/glob@v0.2.3",
         "k8s.io/kubernetes@v1.36.1",
