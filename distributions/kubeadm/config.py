@@ -99,13 +99,13 @@ def flags(part: str, cluster: Cluster) -> dict[str, str]:
 
 
 def _api_server(cluster: Cluster) -> dict[str, Any]:
-    told = API_FLAGS | flags("apiServer", cluster)
+    arguments = API_FLAGS | flags("apiServer", cluster)
     if cluster.record.encryption is not None:
-        told = {"encryption-provider-config": ENCRYPTION, **told}
+        arguments = {"encryption-provider-config": ENCRYPTION, **arguments}
     volume = {"name": "sloth", "hostPath": API_FILES, "mountPath": API_FILES, "readOnly": True, "pathType": "Directory"}
     audit = {"name": "sloth-audit", "hostPath": AUDIT_FOLDER, "mountPath": AUDIT_FOLDER, "pathType": "DirectoryOrCreate"}
     volumes = [volume, audit] if cluster.record.hardening else [volume]
-    return {"certSANs": names(cluster), "extraArgs": _args(told), "extraVolumes": volumes}
+    return {"certSANs": names(cluster), "extraArgs": _args(arguments), "extraVolumes": volumes}
 
 
 def names(cluster: Cluster) -> list[str]:
@@ -156,8 +156,8 @@ def _endpoint(node: Node) -> dict[str, Any]:
     return {"advertiseAddress": node.mesh_address, "bindPort": API_PORT}
 
 
-def _args(told: Mapping[str, str]) -> list[dict[str, str]]:
-    return [{"name": name, "value": value} for name, value in sorted(told.items())]
+def _args(arguments: Mapping[str, str]) -> list[dict[str, str]]:
+    return [{"name": name, "value": value} for name, value in sorted(arguments.items())]
 
 
 def _tag(cluster: Cluster, image: str) -> dict[str, str]:

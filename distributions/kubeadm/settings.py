@@ -50,12 +50,12 @@ def digest(pod: str, cluster: Cluster) -> str:
 
     The API server would reload its providers by itself, but refuse a file in silence; a restart shows that it is in force.
     """
-    told = sorted(flags(_PODS[pod][0], cluster).items())
+    settings = sorted(flags(_PODS[pod][0], cluster).items())
     if pod == "kube-apiserver" and cluster.spec.access.oidc:
-        told.append(("authentication", authentication_text(cluster.spec)))
+        settings.append(("authentication", authentication_text(cluster.spec)))
     if pod == "kube-apiserver":
-        told += [(each.path, str(each.content)) for each in api_server_files(cluster)]
-    return hashlib.sha256(json.dumps(told).encode()).hexdigest()[:16]
+        settings += [(each.path, str(each.content)) for each in api_server_files(cluster)]
+    return hashlib.sha256(json.dumps(settings).encode()).hexdigest()[:16]
 
 
 def patches(cluster: Cluster) -> list[Step]:
@@ -80,8 +80,8 @@ def _applied(pod: str, facts: Facts, cluster: Cluster) -> bool:
 
 
 def _plain(pod: str, cluster: Cluster) -> list[str]:
-    told: Mapping[str, str] = flags(_PODS[pod][0], cluster)
-    return [f"--{name}={value}" for name, value in sorted(told.items()) if _PLAIN.match(value)]
+    settings: Mapping[str, str] = flags(_PODS[pod][0], cluster)
+    return [f"--{name}={value}" for name, value in sorted(settings.items()) if _PLAIN.match(value)]
 
 
 def apply(node: Node, cluster: Cluster) -> Script[None]:

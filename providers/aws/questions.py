@@ -75,10 +75,10 @@ def _found(kind: str, ident: str, tags: dict[str, str]) -> Found:
 
 
 def _machine(cloud: Cloud, item: Found, vpc: str) -> Machine:
-    told = aws.ec2.get_instance(instance_id=item.id)
-    where = {"network": vpc, "region": told.availability_zone[:-1], "zone": told.availability_zone}
-    runs = told.instance_state in ("pending", "running")
-    return cloud.machine(item.node, item.id, address=told.public_ip, private=told.private_ip, running=runs, **where)
+    reply = aws.ec2.get_instance(instance_id=item.id)
+    where = {"network": vpc, "region": reply.availability_zone[:-1], "zone": reply.availability_zone}
+    runs = reply.instance_state in ("pending", "running")
+    return cloud.machine(item.node, item.id, address=reply.public_ip, private=reply.private_ip, running=runs, **where)
 
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
@@ -101,17 +101,17 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
 def quotas(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> list[Quota]:
     """VCPU quotas of the standard families, on demand and spot. Other families (G, P, X, …) have their own."""
     ask, codes = aws.servicequotas.get_service_quota, {False: "L-1216C47A", True: "L-34B43A08"}
-    told = {spot: ask(service_code="ec2", quota_code=code).value for spot, code in codes.items()}
-    return [Quota(what="vCPUs", limit=limit, spot=spot, sizes=_STANDARD) for spot, limit in told.items()]
+    reply = {spot: ask(service_code="ec2", quota_code=code).value for spot, code in codes.items()}
+    return [Quota(what="vCPUs", limit=limit, spot=spot, sizes=_STANDARD) for spot, limit in reply.items()]
 
 
 def _size(name: str, zones: set[str]) -> Size:
-    told = aws.ec2.get_instance_type(instance_type=name)
+    reply = aws.ec2.get_instance_type(instance_type=name)
     return Size(
         name=name,
-        cpus=told.default_vcpus,
-        memory=told.memory_size,
-        architecture=hardware(*told.supported_architectures),
+        cpus=reply.default_vcpus,
+        memory=reply.memory_size,
+        architecture=hardware(*reply.supported_architectures),
         locations=frozenset(zones),
     )
 

@@ -65,8 +65,8 @@ def _subnets(group: str, items: Sequence[Any]) -> list[Found]:
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     """Regions with their zones, and images. These functions return no prices or quotas, and sizes are not verified."""
     regions = sorted({cloud.region(place) for place in wanted.locations})
-    told = answers({region: partial(core.get_location, location=region) for region in regions}, _ABSENT)
-    known = {region: [row.logical_zone for row in item.zone_mappings or ()] for region, item in told.items()}
+    locations = answers({region: partial(core.get_location, location=region) for region in regions}, _ABSENT)
+    known = {region: [row.logical_zone for row in item.zone_mappings or ()] for region, item in locations.items()}
     places = {*known, *(f"{region}-{zone}" for region, zones in known.items() for zone in zones)}
     sizes = {name: _size(name) for name in wanted.sizes}
     names = cloud.image_names(wanted, sizes, every=True) if known else {}

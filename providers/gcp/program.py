@@ -92,8 +92,8 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         opts=pulumi.ResourceOptions(ignore_changes=pinned, additional_secret_outputs=["metadata"]),
     )
     # Groups of machines take ids when they are made, and only links when they are changed.
-    told = {"id": machine.id, "link": machine.self_link, "private_address": machine.network_interfaces[0].network_ip}
-    return {**told, "address": address if server.public else ""}
+    outputs = {"id": machine.id, "link": machine.self_link, "private_address": machine.network_interfaces[0].network_ip}
+    return {**outputs, "address": address if server.public else ""}
 
 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:

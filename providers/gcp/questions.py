@@ -44,8 +44,8 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
             nodes.setdefault(f"projects/{project}/{place}/{collection}/{spec.name}-{part}", "")
     for path in [path for path in nodes if "/instances/" in path]:
         nodes.pop(path.replace("/instances/", "/disks/"), None)  # a boot disk comes and goes with its machine
-    told = answers({path: _question(path, spec.name) for path in nodes}, _ABSENT)
-    there = {path: item for path, item in told.items() if _ours(item, spec.name)}
+    replies = answers({path: _question(path, spec.name) for path in nodes}, _ABSENT)
+    there = {path: item for path, item in replies.items() if _ours(item, spec.name)}
     ways = reached({path: _machine(cloud, nodes[path], path, item) for path, item in there.items() if "/instances/" in path})
     return [_found(path, nodes[path], ways.get(path)) for path in there]
 
@@ -62,8 +62,8 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
         for item in found.machine_types:
             places = sizes[item.name].locations if item.name in sizes else frozenset[str]()
             sizes[item.name] = _size(item, places | {zone})
-    told = answers({key: _image(name) for key, name in cloud.image_names(wanted, sizes, every=True).items()}, _ABSENT)
-    images = {name: _path(item.self_link) for name, item in told.items()}
+    replies = answers({key: _image(name) for key, name in cloud.image_names(wanted, sizes, every=True).items()}, _ABSENT)
+    images = {name: _path(item.self_link) for name, item in replies.items()}
     return Catalogue(locations=frozenset(zones) or regions, sizes=sizes or None, images=images)
 
 

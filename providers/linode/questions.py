@@ -119,8 +119,8 @@ def _size(item: Any, regions: dict[str, set[str]]) -> Size:
 def _images(names: tuple[str, ...]) -> Iterator[tuple[str, str]]:
     """Name -> id. `debian-12` is `linode/debian12`; a custom image has its label or id. Images need cloud-init."""
     images = linode.get_images().images if names else []
-    able = [item for item in images if item.status == "available" and "cloud-init" in (item.capabilities or ())]
+    usable = [item for item in images if item.status == "available" and "cloud-init" in (item.capabilities or ())]
     for name in names:
         public = f"linode/{name.replace('-', '', 1)}"
-        fitting = [item.id for item in able if item.id in (name, public) or (not item.is_public and item.label == name)]
+        fitting = [item.id for item in usable if item.id in (name, public) or (not item.is_public and item.label == name)]
         yield from ((name, found) for found in fitting[:1])

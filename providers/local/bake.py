@@ -22,7 +22,7 @@ from sloth.api import Artifact, MachinesError, mark_delivered, stretched
 
 from .docker import Docker, failure
 from .labels import IMAGE, MODE
-from .packages import Tell, text
+from .packages import Reporter, text
 from .profile import CAPABILITIES, PRIVILEGED, run_options
 
 ENTRYPOINT = "/usr/local/sbin/sloth-node"
@@ -79,17 +79,17 @@ class Oven:
             )
 
 
-def bake(docker: Docker, base: str, ref: str, goods: Sequence[tuple[Artifact, Path]], *, key: str, tell: Tell) -> None:
+def bake(docker: Docker, base: str, ref: str, goods: Sequence[tuple[Artifact, Path]], *, key: str, report: Reporter) -> None:
     """Build image `ref` from `base` with `goods`. The tag is set last. Raises MachinesError."""
     sweep(docker)
     mode = probe_mode(docker, base)
     total = float(sum(artifact.size for artifact, _ in goods)) + 1
     with _oven(docker, base, mode) as oven:
-        tell("node image: set up", 0, total)
+        report("node image: set up", 0, total)
         oven.put([(path, source, 0o644) for path, source in tree(files("sloth.templates") / "node" / "files")])
         oven.run("setup.sh")
-        _deliver(oven, goods, tell, total)
-        tell("node image: save", total - 1, total)
+        _deliver(oven, goods, report, total)
+        report("node image: save", total - 1, total)
         docker.call(
             "commit",
             "--change",
@@ -104,20 +104,20 @@ def bake(docker: Docker, base: str, ref: str, goods: Sequence[tuple[Artifact, Pa
             ref,
             timeout=_SLOW,
         )
-    tell("node image: ready", total, total)
+    report("node image: ready", total, total)
 
 
-def _deliver(oven: Oven, goods: Sequence[tuple[Artifact, Path]], tell: Tell, total: float) -> None:
+def _deliver(oven: Oven, goods: Sequence[tuple[Artifact, Path]], report: Reporter, total: float) -> None:
     binaries = [(artifact, path) for artifact, path in goods if artifact.kind == "binary"]
     images = [(artifact, path) for artifact, path in goods if artifact.kind == "image"]
-    tell(f"node image: {len(binaries)} binaries", 0, total)
+    report(f"node image: {len(binaries)} binaries", 0, total)
     oven.put([(artifact.path, path, 0o755) for artifact, path in binaries])
     done = float(sum(artifact.size for artifact, _ in binaries))
     if not images:
         return
     oven.run("containerd.sh")
     for artifact, path in images:
-        tell(f"node image: {artifact.ref}", done, total)
+        report(f"node image: {artifact.ref}", done, total)
         oven.load(artifact, path)
         done += artifact.size
     oven.run("pack.sh")

@@ -59,20 +59,20 @@ class NodeImage:
             self._packages()
 
     def _alone(self) -> AbstractContextManager[None]:
-        return hold_flock(cache_folder() / "bake.lock", lambda: self._tell("wait for another run that builds an image", 0, 1))
+        return hold_flock(cache_folder() / "bake.lock", lambda: self._report("wait for another run that builds an image", 0, 1))
 
     def _make(self) -> None:
         wanted = [each for each in self.delivery.artifacts if each.roles]  # the mesh installs the others
         goods = []
         for number, artifact in enumerate(wanted):
-            self._tell(f"check {artifact.name}", number, len(wanted))
+            self._report(f"check {artifact.name}", number, len(wanted))
             goods.append((artifact, self._file(artifact)))
-        bake(self.docker, self._packages(), self.ref, goods, key=self.key, tell=self._tell)
+        bake(self.docker, self._packages(), self.ref, goods, key=self.key, report=self._report)
 
     def _packages(self) -> str:
         base = f"sloth-packages:{packages_key()}"
         if not self._labels(base):
-            build(self.docker, base, cache_folder(), self._tell)
+            build(self.docker, base, cache_folder(), self._report)
         return base
 
     def _file(self, artifact: Artifact) -> Path:
@@ -105,7 +105,7 @@ class NodeImage:
         done = self.docker.attempt("image", "inspect", "--format", "{{json .Config.Labels}}", ref)
         return {"": "", **(json.loads(done.stdout) or {})} if done.returncode == 0 else None
 
-    def _tell(self, what: str, done: float, total: float) -> None:
+    def _report(self, what: str, done: float, total: float) -> None:
         self.emit(Event(kind="progress", title="node image", detail=what, done=done, total=total))
 
 

@@ -211,9 +211,9 @@ class LocalMachines(Machines):
         else:
             stopped = have[todo[0].name]
             prepare_kernel(self.docker, stopped.image_ref, stopped.mode)
-        _in_parallel([partial(self._bring_one, request, have.get(request.name), where) for request in todo])
+        _in_parallel([partial(self._bring_up_node, request, have.get(request.name), where) for request in todo])
 
-    def _bring_one(self, request: MachineRequest, known: Container | None, where: dict[str, Place]) -> None:
+    def _bring_up_node(self, request: MachineRequest, known: Container | None, where: dict[str, Place]) -> None:
         if known is None:
             create(self.docker, self.spec, request, self.image, where[request.name])
             detail = "created"

@@ -23,7 +23,7 @@ _REGISTRY = ("registry-1.docker.io", 443)
 _PROBE_TIMEOUT = 3.0  # seconds; longer and a machine without internet waits for nothing
 _BUILD_TIMEOUT = 1800.0  # seconds
 _STAGES = 10  # lines that mmdebstrap says in an undisturbed run
-Tell = Callable[[str, float, float], None]  # what, done, total
+Reporter = Callable[[str, float, float], None]  # what, done, total
 
 
 def text(name: str) -> str:
@@ -36,17 +36,17 @@ def package_names() -> list[str]:
     return [line for line in lines if line]
 
 
-def build(docker: Docker, tag: str, cache: Path, tell: Tell) -> None:
+def build(docker: Docker, tag: str, cache: Path, report: Reporter) -> None:
     """Build image `tag`. The tag is set last, so a killed build leaves none. Raises MachinesError."""
     problem: MachinesError | None = None
     if registry_reachable(docker):
         try:
-            return _dockerfile(docker, tag, tell)
+            return _dockerfile(docker, tag, report)
         except MachinesError as error:  # an engine may be cut off from what this machine can reach
             log.info("the Dockerfile could not be built, next is mmdebstrap: %s", error.detail)
             problem = error
     if shutil.which("mmdebstrap"):
-        return _mmdebstrap(docker, tag, cache, tell)
+        return _mmdebstrap(docker, tag, cache, report)
     raise problem or MachinesError(
         "local/no-base-image",
         "cannot build the node image: no registry can be reached, and `mmdebstrap` is not installed",
@@ -68,16 +68,16 @@ def registry_reachable(docker: Docker) -> bool:
     return True
 
 
-def _dockerfile(docker: Docker, tag: str, tell: Tell) -> None:
-    tell("packages: docker build", 0, 1)
+def _dockerfile(docker: Docker, tag: str, report: Reporter) -> None:
+    report("packages: docker build", 0, 1)
     with tempfile.TemporaryDirectory(prefix="sloth-build-") as folder:
         for name in ("Dockerfile", "packages.txt"):
             (Path(folder) / name).write_text(text(name), encoding="utf-8")
         docker.call("build", "--quiet", "--tag", tag, folder, timeout=_BUILD_TIMEOUT)
-    tell("packages: docker build", 1, 1)
+    report("packages: docker build", 1, 1)
 
 
-def _mmdebstrap(docker: Docker, tag: str, cache: Path, tell: Tell) -> None:
+def _mmdebstrap(docker: Docker, tag: str, cache: Path, report: Reporter) -> None:
     """Pipe a root file system from mmdebstrap into `docker import`."""
     with tempfile.TemporaryDirectory(prefix="mmdebstrap-", dir=cache) as folder:
         # For an engine of another architecture the kernel needs an emulator. mmdebstrap's check for one needs more packages.
@@ -91,14 +91,14 @@ def _mmdebstrap(docker: Docker, tag: str, cache: Path, tell: Tell) -> None:
             env={**os.environ, "TMPDIR": folder},
         )
         try:
-            _import(docker, tag, source, tell)
+            _import(docker, tag, source, report)
         finally:
             if source.poll() is None:
                 source.terminate()
                 source.wait()
 
 
-def _import(docker: Docker, tag: str, source: subprocess.Popen[bytes], tell: Tell) -> None:
+def _import(docker: Docker, tag: str, source: subprocess.Popen[bytes], report: Reporter) -> None:
     assert source.stdout and source.stderr  # noqa: S101 — pipes were asked for
     command = ("import", "--platform", f"linux/{docker.architecture()}", "--change", 'CMD ["/sbin/init"]', "-", f"{tag}-part")
     sink = subprocess.Popen([docker.program, *command], stdin=source.stdout, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
@@ -107,7 +107,7 @@ def _import(docker: Docker, tag: str, source: subprocess.Popen[bytes], tell: Tel
     for raw in source.stderr:
         said.append(raw.decode(errors="replace").strip())
         stages = sum(line.startswith("I: ") for line in said)
-        tell(f"packages: {said[-1].removeprefix('I: ')}"[:120], min(stages, _STAGES), _STAGES)
+        report(f"packages: {said[-1].removeprefix('I: ')}"[:120], min(stages, _STAGES), _STAGES)
     source.stderr.close()
     _, error = sink.communicate()
     if source.wait() != 0:

@@ -144,5 +144,5 @@ def _image(name: str) -> str:
 def quotas(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> list[Quota]:
     """Quotas of the project. Only administrators can query their use (`get_limits_v2`)."""
     mine = compute.get_quota_set_v2(project_id=identity.get_auth_scope(name="sloth").project_id)
-    told = {"servers": mine.instances, "vCPUs": mine.cores, "memory (MiB)": mine.ram}
-    return [Quota(what=what, limit=limit) for what, limit in told.items() if limit >= 0]  # -1: no limit
+    limits = {"servers": mine.instances, "vCPUs": mine.cores, "memory (MiB)": mine.ram}
+    return [Quota(what=what, limit=limit) for what, limit in limits.items() if limit >= 0]  # -1: no limit

@@ -28,22 +28,22 @@ class Bar:
         self._known = pace
         self._check = check  # raises what went wrong beside the build
         self._began = time.monotonic()
-        self._told = 0.0
+        self._reported_at = 0.0
         self.done = 0.0
 
     def add(self, work: float, what: str) -> None:
         """Record finished work and the current item. Reports at most twice a second."""
         self.done = min(self.done + work, self._total)
         now = time.monotonic()
-        if now - self._told >= _EVERY:
-            self._told = now
-            self.tell(what)
+        if now - self._reported_at >= _EVERY:
+            self._reported_at = now
+            self.report(what)
 
     def correct(self, more: float) -> None:
         """Correct the expected total."""
         self._total += more
 
-    def tell(self, what: str) -> None:
+    def report(self, what: str) -> None:
         """Report the current item. Raises the failure of a background job."""
         self._check()
         left = words(self.left())

@@ -20,7 +20,7 @@ from sloth.net.requests import InsecureUrl, Rules, open_url
 log = logging.getLogger(__name__)
 _CHUNK = 1 << 18  # bytes
 LIMIT = 1 << 31  # bytes of one file: the largest image is a tenth of it
-Told = Callable[[int, int], None]  # bytes so far, bytes in all (0 = unknown)
+OnProgress = Callable[[int, int], None]  # bytes so far, bytes in all (0 = unknown)
 _TRANSIENT = (OSError, http.client.HTTPException)
 _WORTH_AGAIN = frozenset({408, 425, 429, 500, 502, 503, 504})
 
@@ -51,7 +51,7 @@ class Http:
     sleep: Callable[[float], None] = field(default=time.sleep, repr=False)
 
     def chunks(
-        self, url: str, *, headers: Mapping[str, str] | None = None, limit: int = LIMIT, told: Told | None = None
+        self, url: str, *, headers: Mapping[str, str] | None = None, limit: int = LIMIT, progress: OnProgress | None = None
     ) -> Iterator[bytes]:
         """Yield the body in chunks. Resumes an interrupted transfer if the server supports it.
 
@@ -60,8 +60,8 @@ class Http:
         transfer = _Transfer(self, url, dict(headers or {}), limit)
         for chunk in transfer.run():
             yield chunk
-            if told:
-                told(transfer.done, transfer.total)
+            if progress:
+                progress(transfer.done, transfer.total)
 
     def read(self, url: str, *, headers: Mapping[str, str] | None = None, limit: int = 1 << 22) -> bytes:
         """Return a small body. Raises Refused, or MachinesError."""

@@ -17,7 +17,7 @@ from typing import Any
 from urllib.parse import urljoin
 
 from sloth.artifacts import oci
-from sloth.artifacts.fetch import Http, Refused, Told
+from sloth.artifacts.fetch import Http, OnProgress, Refused
 from sloth.artifacts.registry_access import Endpoint, Registries, own_endpoint
 from sloth.errors import MachinesError
 
@@ -54,7 +54,7 @@ def pull(
     *,
     http: Http,
     arch: str,
-    told: Told | None = None,
+    progress: OnProgress | None = None,
     digest: str = "",
     registries: Registries | None = None,
 ) -> None:
@@ -62,7 +62,7 @@ def pull(
 
     With the `digest` of its manifest, the tag is only its name. The registry's mirrors are tried first.
     """
-    _from_first(ref, http, registries, lambda source: replace(source, told=told).write(target, arch, digest))
+    _from_first(ref, http, registries, lambda source: replace(source, progress=progress).write(target, arch, digest))
 
 
 def _from_first(ref: str, http: Http, registries: Registries | None, work: Callable[[_Pull], None]) -> None:
@@ -114,7 +114,7 @@ class _Pull:
     ref: str
     endpoint: Endpoint
     registries: Registries
-    told: Told | None = None
+    progress: OnProgress | None = None
     token: dict[str, str] = field(default_factory=dict, repr=False)
 
     def write(self, target: Path, arch: str, digest: str) -> None:
@@ -200,7 +200,7 @@ class _Pull:
     def _receive(self, digest: str, size: int, path: Path, extra: Mapping[str, str]) -> str:
         seen = hashlib.sha256()
         with path.open("wb") as stream:
-            for chunk in self.endpoint.http.chunks(self._url("blobs", digest), headers=extra, limit=size, told=self.told):
+            for chunk in self.endpoint.http.chunks(self._url("blobs", digest), headers=extra, limit=size, progress=self.progress):
                 seen.update(chunk)
                 stream.write(chunk)
         return seen.hexdigest()

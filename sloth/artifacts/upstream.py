@@ -104,8 +104,16 @@ class Upstream:
         if not pin and variant.need.name not in self._update and (known := self._store.recall(key)):
             return known
         with self._store.scratch() as folder:
-            archive, digest, told = folder / "image.tar", pin.digest if pin else "", self._teller(variant.ref)
-            pull(variant.ref, archive, http=self._http, arch=self._arch, told=told, digest=digest, registries=self._registries)
+            archive, digest, progress = folder / "image.tar", pin.digest if pin else "", self._progress_reporter(variant.ref)
+            pull(
+                variant.ref,
+                archive,
+                http=self._http,
+                arch=self._arch,
+                progress=progress,
+                digest=digest,
+                registries=self._registries,
+            )
             blob = self._store.adopt(archive)
         if not digest:
             self._store.remember(key, blob)
@@ -122,12 +130,12 @@ class Upstream:
         return self._store.put(_member(whole, variant.fill(need.member), url))
 
     def _download(self, url: str, expect: str) -> Stored:
-        chunks = self._http.chunks(url, told=self._teller(url))
+        chunks = self._http.chunks(url, progress=self._progress_reporter(url))
         if _SHA1.fullmatch(expect):
             return self._store.put(_with_sha1(chunks, expect, url))
         return self._store.put(chunks, expect=expect, what=url)
 
-    def _teller(self, title: str) -> Callable[[int, int], None]:
+    def _progress_reporter(self, title: str) -> Callable[[int, int], None]:
         last = [-_STEP]
 
         def report_progress(done: int, total: int) -> None:

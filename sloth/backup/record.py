@@ -141,8 +141,8 @@ def with_scheduled(record: Record, schedule: str, to: str) -> Record:
 
 def installed_schedule(record: Record) -> tuple[str, str]:
     """Schedule and location last installed on the control plane; empty if unknown."""
-    told: Mapping[str, str] = record.backup.get("scheduled", {})
-    return told.get("schedule", ""), told.get("to", "")
+    entry: Mapping[str, str] = record.backup.get("scheduled", {})
+    return entry.get("schedule", ""), entry.get("to", "")
 
 
 def _plain(keys: Keys) -> dict[str, Any]:

@@ -75,10 +75,12 @@ def default_classes(spec: ClusterSpec) -> list[AddonSpec]:
     if not providers_with(spec, VOLUMES):
         return []
     storage = [addon_spec for addon_spec in spec.addons if addon_spec.enabled and _is_storage(addon_spec)]
-    told = [
+    explicit = [
         addon_spec for addon_spec in storage if addon_spec.values.get("default", "default" not in addon_of(addon_spec).defaults())
     ]
-    return told or [addon_spec for addon_spec in storage if provider_of(addon_spec) and "default" not in addon_spec.values][:1]
+    return (
+        explicit or [addon_spec for addon_spec in storage if provider_of(addon_spec) and "default" not in addon_spec.values][:1]
+    )
 
 
 def with_one_default(addon_spec: AddonSpec, spec: ClusterSpec) -> AddonSpec:

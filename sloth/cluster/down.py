@@ -16,19 +16,19 @@ from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 
 
-def find_resources_phases(tools: Tools, drivers: tuple[str, ...], tell: Callable[[CloudResources], None]) -> list[Phase]:
+def find_resources_phases(tools: Tools, drivers: tuple[str, ...], report: Callable[[CloudResources], None]) -> list[Phase]:
     """What Kubernetes made at clouds. Changes nothing."""
-    return [*api_phases(tools), FindCloudResources(drivers, tell)]
+    return [*api_phases(tools), FindCloudResources(drivers, report)]
 
 
 def phases(
-    tools: Tools, *, existing: bool, made: CloudResources | None = None, tell: Callable[[CloudResources], None] = lambda _: None
+    tools: Tools, *, existing: bool, made: CloudResources | None = None, report: Callable[[CloudResources], None] = lambda _: None
 ) -> list[Phase]:
     """The phases of `down`. `existing` = some hosts are not created by sloth and must be cleaned, which needs a login.
 
-    What Kubernetes `made` at clouds goes first; `tell` gets what is left of it.
+    What Kubernetes `made` at clouds goes first; `report` gets what is left of it.
     """
-    release: list[Phase] = [Release(made, tell)] if made and made.going else []
+    release: list[Phase] = [Release(made, report)] if made and made.going else []
     if tools.reach:
         kept = [disk.handle for disk in made.disks if disk.stays] if made else []
         return [*(tools.reach if release else ()), *release, DeleteCluster(kept)]

@@ -93,7 +93,7 @@ def _take_down(
             context.adapters.emit(Event(kind="warning", title=loss.text.rstrip()))
         kubeconfig = context.record.kubeconfig
         left = [made]
-        context.run(phases(context.tools, existing=existing, made=made, tell=left.append), context.cluster(as_recorded=True))
+        context.run(phases(context.tools, existing=existing, made=made, report=left.append), context.cluster(as_recorded=True))
         names = context.dns_records()
         kubeconfigs = _take_out(options, spec.name, kubeconfig)
         context.forget(backups=forget_backups)
@@ -197,6 +197,6 @@ def _left(made: CloudResources) -> list[str]:
 def _take_out(options: Options, name: str, kubeconfig: Secret | None) -> list[str]:
     """Remove the entries of `sloth kubeconfig --merge` from the user's files, and report it."""
     folder = cluster_dir(data_root(options), name)
-    told = remove_cluster(kubeconfig.reveal(), remembered_files(folder)) if kubeconfig else []
+    messages = remove_cluster(kubeconfig.reveal(), remembered_files(folder)) if kubeconfig else []
     forget(folder)
-    return told
+    return messages

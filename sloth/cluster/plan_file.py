@@ -67,8 +67,8 @@ def load(path: Path, cluster: str) -> SavedPlan:
             where=str(path),
             hint="fill in `sloth plan --out FILE`",
         )
-    told = content.pop("digest", "")
-    if told != _digest(content):
+    stated = content.pop("digest", "")
+    if stated != _digest(content):
         raise ConfigError(
             "plan/edited",
             f"{path} was edited: its digest does not match; nothing was changed",

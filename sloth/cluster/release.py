@@ -80,24 +80,26 @@ class CloudResources:
 
 @dataclass(frozen=True)
 class FindCloudResources:
-    """Pass what the controllers made to `tell`. Changes nothing."""
+    """Pass what the controllers made to `report`. Changes nothing."""
 
     drivers: tuple[str, ...]  # CSI drivers of the clouds in use
-    tell: Callable[[CloudResources], None]
+    report: Callable[[CloudResources], None]
     title: str = "Find what Kubernetes made at clouds"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises KubernetesError if no control-plane node is left."""
-        self.tell((yield api_order("find load balancers and volumes", None, cluster, partial(find, self.drivers), changes=False)))
+        self.report(
+            (yield api_order("find load balancers and volumes", None, cluster, partial(find, self.drivers), changes=False))
+        )
         return cluster
 
 
 @dataclass(frozen=True)
 class Release:
-    """Have the controllers delete what they made, and pass what is left to `tell`. Failures do not stop the run."""
+    """Have the controllers delete what they made, and pass what is left to `report`. Failures do not stop the run."""
 
     made: CloudResources
-    tell: Callable[[CloudResources], None]
+    report: Callable[[CloudResources], None]
     title: str = "Delete what Kubernetes made at clouds"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -110,7 +112,7 @@ class Release:
                 )
             except (SlothError, ManyErrors) as error:
                 left = replace(left, trouble=str(error))
-        self.tell(left)
+        self.report(left)
         return cluster
 
 

@@ -173,8 +173,10 @@ class Cloud(CloudSpec):
         with suppress(ModuleNotFoundError):
             if question := getattr(self._part("questions"), "account", None):
                 return str(question())
-        told = self.environment(spec) if any(each.account for each in self.credentials) else {}
-        return next((str(told[each.variable]) for each in self.credentials if each.account and each.variable in told), "")
+        variables = self.environment(spec) if any(each.account for each in self.credentials) else {}
+        return next(
+            (str(variables[each.variable]) for each in self.credentials if each.account and each.variable in variables), ""
+        )
 
     def same_account(self, known: str, account: str) -> bool:
         """Whether the recorded account of the machines is that of the credentials."""

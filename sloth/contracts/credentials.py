@@ -51,9 +51,9 @@ def log_in(
     The spec's options select the way, else the environment. Raises CredentialsError that names everything missing.
     """
     ways = list(dict.fromkeys(way for each in credentials for way in each.ways)) or [""]
-    told = next(_configured_ways(credentials, ways, options), "")
+    configured = next(_configured_ways(credentials, ways, options), "")
     missing: list[list[_Missing]] = []
-    for way in [told] if told else ways:
+    for way in [configured] if configured else ways:
         found, lacking = _collect([each for each in credentials if not each.ways or way in each.ways], options)
         if not lacking:
             return found

@@ -63,10 +63,10 @@ def _ask(place: str, path: str, login: Secret | None) -> dict[str, Any]:
 def _refused(place: str, error: urllib.error.HTTPError) -> CredentialsError:
     """Errors have the form `{"errors": ["permission denied"]}`; a path without a secret gives 404 and an empty list."""
     try:
-        told = "; ".join(map(str, json.loads(error.read(MOST))["errors"]))
+        reasons = "; ".join(map(str, json.loads(error.read(MOST))["errors"]))
     except (OSError, ValueError, KeyError, TypeError, RecursionError):
-        told = ""
-    why = told or {404: "there is no secret at this path"}.get(error.code, str(error.reason))
+        reasons = ""
+    why = reasons or {404: "there is no secret at this path"}.get(error.code, str(error.reason))
     return _failed(place, f"HTTP {error.code}: {why}", f"vault kv get {shlex.quote(place.partition('#')[0])}")
 
 

@@ -187,8 +187,8 @@ def _reads(step: Step) -> bool:
 
 def _failure(step: Step, result: Result, node: str) -> StepError:
     hint = on_node(step.hint, node) if isinstance(step, (Do, Wait)) and step.hint else "sloth up"
-    if told := delivery_error(result.err, node):
-        return told
+    if failure := delivery_error(result.err, node):
+        return failure
     if _NO_SPACE in result.err.lower():
         return StepError(
             "node/disk-full",

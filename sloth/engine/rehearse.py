@@ -230,12 +230,12 @@ class RehearsalMachines(Machines):
 
     def _preview(self, wanted: Sequence[MachineRequest]) -> Sequence[MachineChange]:
         """The provider's own prediction, completed by the survey for machines that it does not mention."""
-        told: list[MachineChange] = []
+        previewed: list[MachineChange] = []
         if isinstance(self._real, Previews):
-            told = list(self._real.preview(wanted, self._leaving))
-            self._previewed = told
-        known = {change.node for change in told if change.kind == SERVER}
-        return [*told, *(self._guess(request) for request in wanted if request.name not in known)]
+            previewed = list(self._real.preview(wanted, self._leaving))
+            self._previewed = previewed
+        known = {change.node for change in previewed if change.kind == SERVER}
+        return [*previewed, *(self._guess(request) for request in wanted if request.name not in known)]
 
     @property
     def _leaving(self) -> tuple[str, ...]:

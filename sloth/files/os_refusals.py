@@ -17,7 +17,7 @@ _FULL = frozenset({errno.ENOSPC, errno.EDQUOT})
 _ROOM = 1 << 20  # bytes: a disk with less than this is taken for the full one
 _RIGHTS = ("host/no-permission", "permission denied", "ls -ld {there}")
 _OPEN = ("host/open-files", "too many open files", "ulimit -n 4096")
-_TOLD = {
+_EXPLANATIONS = {
     **dict.fromkeys(_FULL, ("host/disk-full", "the disk is full", "df -h {there}")),
     errno.EROFS: ("host/read-only", "the file system is read-only", "df -h {there}"),
     errno.EACCES: _RIGHTS,
@@ -34,9 +34,9 @@ def refusal(error: OSError, places: Iterable[Path] = ()) -> MachinesError | None
         return None
     if error.errno == errno.ENOENT and not error.filename and _folder_gone():
         return MachinesError("host/folder-gone", "the current folder was deleted", hint="cd")
-    if error.errno not in _TOLD:
+    if error.errno not in _EXPLANATIONS:
         return None
-    code, summary, hint = _TOLD[error.errno]
+    code, summary, hint = _EXPLANATIONS[error.errno]
     where = str(error.filename or "") or (_fullest(places) if error.errno in _FULL else "")
     there = shlex.quote(str(nearest(Path(where))))
     return MachinesError(code, f"{summary}: {where}" if where else summary, hint=hint.replace("{there}", there), where=where)

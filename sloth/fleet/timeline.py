@@ -90,7 +90,7 @@ async def read_audit(scope: Scope) -> list[Change]:
         and (everybody or is_by(each, scope.actor.name))
         and scope.namespace in ("", EVERYWHERE, each.get("namespace"))
     )
-    return await asyncio.to_thread(choose_newest, _tell_calls(calls))
+    return await asyncio.to_thread(choose_newest, _describe_calls(calls))
 
 
 async def may_list_runs(scope: Scope) -> bool:
@@ -100,7 +100,7 @@ async def may_list_runs(scope: Scope) -> bool:
 
 def read_journal(scope: Scope, known: Sequence[tuple[datetime, datetime | None]]) -> list[Change]:
     """Runs of the command line, but not those that began between the start and the end of a `known` one."""
-    return choose_newest(_tell_journal(cluster_dir(data_dir(scope.options.state_dir), scope.cluster.name), known))
+    return choose_newest(_describe_journal(cluster_dir(data_dir(scope.options.state_dir), scope.cluster.name), known))
 
 
 def choose_newest(changes: Iterable[Change], most: int | None = MOST_CHANGES) -> list[Change]:
@@ -125,11 +125,11 @@ async def read_cluster(client: AsyncClient, namespace: str) -> list[Change]:
     events = [each async for each in read_allowed(client, "events", namespace, [], "type=Warning")]
     if namespace == EVERYWHERE:
         events += [each async for each in read_allowed(client, "events", namespace, [], "type=Normal,involvedObject.kind=Node")]
-    rollouts = (change for key, history in kept.items() for change in _tell_rollouts(key, sorted(history)))
-    return [*choose_newest(rollouts), *choose_newest(await _tell_events(client, events))]
+    rollouts = (change for key, history in kept.items() for change in _describe_rollouts(key, sorted(history)))
+    return [*choose_newest(rollouts), *choose_newest(await _describe_events(client, events))]
 
 
-def _tell_rollouts(key: Key, history: list[tuple[datetime, int, list[str], str]]) -> Iterator[Change]:
+def _describe_rollouts(key: Key, history: list[tuple[datetime, int, list[str], str]]) -> Iterator[Change]:
     """A rollback creates nothing, so Kubernetes keeps no time of it: the audit log has it."""
     for before, (at, number, now, cause) in zip([None, *history], history, strict=False):
         changed = [_compare_images(old, new) for old, new in zip(before[2] if before else (), now, strict=False) if old != new]
@@ -143,7 +143,7 @@ def _compare_images(old: str, new: str) -> str:
     return f"{old_tag[:24]} → {new_tag[:24]}" if repository and repository == other else f"{old} → {new}"
 
 
-async def _tell_events(client: AsyncClient, events: list[Object]) -> list[Change]:
+async def _describe_events(client: AsyncClient, events: list[Object]) -> list[Change]:
     """The latest of each object and reason."""
     kinds = {(each.group, each.kind): each.full_name for each in await client.resources(fresh=False)} if events else {}
     latest: dict[tuple[Key, str], Change] = {}
@@ -166,7 +166,7 @@ async def _tell_events(client: AsyncClient, events: list[Object]) -> list[Change
     return list(latest.values())
 
 
-def _tell_calls(calls: Iterable[dict[str, Any]]) -> Iterator[Change]:
+def _describe_calls(calls: Iterable[dict[str, Any]]) -> Iterator[Change]:
     """The calls of one plan are one change, and so are repeated calls within a minute."""
     groups: dict[tuple[object, ...], list[dict[str, Any]]] = defaultdict(list)
     for call in calls:
@@ -194,7 +194,7 @@ def _tell_calls(calls: Iterable[dict[str, Any]]) -> Iterator[Change]:
         )
 
 
-def _tell_journal(folder: Path, known: Sequence[tuple[datetime, datetime | None]]) -> Iterator[Change]:
+def _describe_journal(folder: Path, known: Sequence[tuple[datetime, datetime | None]]) -> Iterator[Change]:
     lines: dict[str, list[dict[str, Any]]] = defaultdict(list)
     for line in journal.read(folder / "journal.jsonl"):
         lines[text(line, "run")].append(line)

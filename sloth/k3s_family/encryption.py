@@ -35,7 +35,7 @@ def rotate(node: Node, variant: K3sVariant) -> Script[bool]:
     returns to the previous stage, in which all servers have both keys.
     """
     status = _status(variant)
-    told = Wait(
+    wait = Wait(
         title="wait for the state of the encryption keys",
         until=f"{status} 2>/dev/null | grep -q '\"stage\"'",
         diagnose=f"{status}; {WHY}",
@@ -44,7 +44,7 @@ def rotate(node: Node, variant: K3sVariant) -> Script[bool]:
     ask = Ask(
         title="read the stage of the key rotation", run=f'echo "$({status})"', expected='{"stage": "start", "hashmatch": true}'
     )
-    said = _read((yield from run_steps([told, ask]))[1].out, node, variant)
+    said = _read((yield from run_steps([wait, ask]))[1].out, node, variant)
     stage = str(said["stage"])
     if stage in _WRITING or not said.get("hashmatch"):
         return stage != "reencrypt_finished"

@@ -57,17 +57,17 @@ def wait_until_ready(pools: Sequence[NodePool], client: Client, say: Say) -> Non
     """Until each pool has its count of Ready nodes. Raises KubernetesError, ApiError."""
     from sloth.kube.threads import sleep
 
-    told = ""
+    reported = ""
     for _ in range(int(stretched(READY) / _PAUSE) + 1):
         members = list_members(client)
         late = {pool.name: (ready, pool.count) for pool in pools if (ready := count_ready(members, pool)) < pool.count}
         if not late:
             return
-        if (text := ", ".join(f"{name}: {ready} of {count} nodes Ready" for name, (ready, count) in late.items())) != told:
-            say(told := text)
+        if (text := ", ".join(f"{name}: {ready} of {count} nodes Ready" for name, (ready, count) in late.items())) != reported:
+            say(reported := text)
         sleep(_PAUSE)
     hint = f"sloth kube describe nodes --selector {GROUP_LABEL}={next(iter(late))}"
-    raise KubernetesError("managed/nodes-late", f"pools are not complete after {stretched(READY):g} s: {told}", hint=hint)
+    raise KubernetesError("managed/nodes-late", f"pools are not complete after {stretched(READY):g} s: {reported}", hint=hint)
 
 
 def drain_members(

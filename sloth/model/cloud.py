@@ -147,8 +147,8 @@ class CloudPlan:
     @property
     def forwarder(self) -> str:
         """The node that forwards for private ones at a cloud without NAT: the first public control-plane node."""
-        able = [server.name for server in self.servers if server.public and server.role == "control-plane"]
-        return able[0] if able and self.private else ""
+        candidates = [server.name for server in self.servers if server.public and server.role == "control-plane"]
+        return candidates[0] if candidates and self.private else ""
 
     def tags(self, node: str = "") -> dict[str, str]:
         """Tags of a resource: the cluster's, its node's, and the user's labels."""

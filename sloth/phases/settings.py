@@ -27,8 +27,8 @@ class Settings:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Checks the quorum before each restart. A control plane that does not start with the settings ends the run."""
-        able = self.distribution
-        if not isinstance(able, Reconfigures) or cluster.record.upgrade:
+        distribution = self.distribution
+        if not isinstance(distribution, Reconfigures) or cluster.record.upgrade:
             return cluster
         if cluster.record.authorities is not None:
             yield Say(text="a rotation of the certificate authorities is not finished: sloth certs rotate --ca", warning=True)
@@ -40,9 +40,9 @@ class Settings:
         seen = {name: {**cluster.fact(name).values, **facts.values} for name, facts in fresh.items()}
         for node in ran:
             facts = Facts(values=seen.get(node.name, cluster.fact(node.name).values))
-            if not able.settings_applied(facts, cluster):
-                yield from guard_restart(able, cluster, other_server(node, cluster), node, then="sloth up")
-                yield Each(title=f"configure {node.name}", scripts={node.name: able.apply_settings(node, cluster)})
+            if not distribution.settings_applied(facts, cluster):
+                yield from guard_restart(distribution, cluster, other_server(node, cluster), node, then="sloth up")
+                yield Each(title=f"configure {node.name}", scripts={node.name: distribution.apply_settings(node, cluster)})
                 cluster = replace(cluster, changed=cluster.changed | {node.name})
         return cluster
 

@@ -13,7 +13,7 @@ from pulumi.runtime.stack import run_pulumi_func
 from sloth.contracts.crossplane import Declared, Output
 
 _MARK = "\0output of "
-_TOLD = ("name", "arn", "email", "member", "principalArn")  # outputs, besides the id, that programs pass to other resources
+_OUTPUTS = ("name", "arn", "email", "member", "principalArn")  # outputs, besides the id, that programs pass to other resources
 Answer = Callable[[str], Mapping[str, Any]]  # token of a function -> its result
 
 
@@ -25,7 +25,7 @@ class _Mocks(pulumi.runtime.Mocks):
 
     def new_resource(self, args: pulumi.runtime.MockResourceArgs) -> tuple[str, dict[str, Any]]:
         self.inputs[args.name] = args.inputs
-        return _MARK + args.name, {**args.inputs, **dict.fromkeys(_TOLD, _MARK + args.name)}
+        return _MARK + args.name, {**args.inputs, **dict.fromkeys(_OUTPUTS, _MARK + args.name)}
 
     def call(self, args: pulumi.runtime.MockCallArgs) -> tuple[dict[str, Any], list[tuple[str, str]]]:
         try:

@@ -33,7 +33,7 @@ class Holders:
         """`sweep` removes the locks of dead engines and returns their owners."""
         self._cloud, self._emit, self._sweep = cloud, emit, sweep
         self._deadline = time.monotonic() + patience
-        self._told = False
+        self._reported = False
 
     def gone(self, text: str) -> bool:
         """Whether all owners in the engine's message are dead, so that their locks can be removed.
@@ -52,8 +52,8 @@ class Holders:
             return True
         if away or not found or time.monotonic() > self._deadline:
             raise self._locked(found, text)
-        if not self._told:
-            self._told = True
+        if not self._reported:
+            self._reported = True
             self._emit(Event(kind="note", title=f"{self._cloud}: waiting for another run to finish ({_who(here[0])})"))
         time.sleep(0.5)
         return False

@@ -83,7 +83,7 @@ class CloudMachines(Machines):
         others = {name: place for name, place in self._recorded().items() if name in there}
         placements = {**others, **{name: request.placement for name, request in requests.items()}}
         self._staying = frozenset(requests)
-        self._bring(self._plans(placements, requests), leaving=frozenset(placements) - self._staying, off=off)
+        self._apply_plans(self._plans(placements, requests), leaving=frozenset(placements) - self._staying, off=off)
         machines = self._seen(list(requests))
         self._refuse_off([machine for machine in machines if machine.name in off and not machine.running])
         return machines
@@ -95,7 +95,7 @@ class CloudMachines(Machines):
             self.destroy()
             return
         later = self._spared([one for one in self._find_resources() if one.node in names and one.token in self.cloud.clinging])
-        self._bring(self._plans(placements, {}), gone=frozenset(names), leaving=frozenset(placements) - self._staying)
+        self._apply_plans(self._plans(placements, {}), gone=frozenset(names), leaving=frozenset(placements) - self._staying)
         if later:
             self._delete_strays(later)
 
@@ -279,7 +279,7 @@ class CloudMachines(Machines):
             )
         return tasks
 
-    def _bring(self, plans: dict[int, CloudPlan], **nodes: frozenset[str]) -> None:
+    def _apply_plans(self, plans: dict[int, CloudPlan], **nodes: frozenset[str]) -> None:
         """Update the first stack, which has the network, then the others in parallel. `nodes` as in `_tasks`."""
         first = self._settle(self._tasks({0: plans[0]}, None, **nodes))
         answers = next(iter(first.values()))[1]
@@ -295,10 +295,10 @@ class CloudMachines(Machines):
         return {number: plan for number, plan in {**empty, **plans}.items() if number}
 
     def _settle(self, tasks: Mapping[str, Task]) -> dict[str, tuple[bool, Answers]]:
-        jobs = {name: partial(patiently, partial(self._bring_one, task), self.engine, self.stop) for name, task in tasks.items()}
+        jobs = {name: partial(patiently, partial(self._apply_task, task), self.engine, self.stop) for name, task in tasks.items()}
         return supervise(jobs, self.engine.command, self.stop, title=f"machines at {self.cloud.name}", pulse=self.engine.pulse)
 
-    def _bring_one(self, task: Task) -> tuple[bool, Answers]:
+    def _apply_task(self, task: Task) -> tuple[bool, Answers]:
         try:
             return settle.settle(task)
         except MachinesError:

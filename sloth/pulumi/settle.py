@@ -103,7 +103,7 @@ def _change(task: Task, *, known: bool) -> tuple[bool, Answers]:
 
 def _taken_over(task: Task, plain: Program, ids: Ids) -> Report:
     """Changes that remain after the import."""
-    _tell(task, ids)
+    _report_ids(task, ids)
     task.stack.take_over(task.cloud, ids)
     return _seen_through(task, plain)
 
@@ -259,7 +259,7 @@ def _answers(note: Note) -> Answers:
     return Answers(shared=dict(note.shared), balancer=note.balancer)
 
 
-def _tell(task: Task, strays: Mapping[tuple[str, str], str]) -> None:
+def _report_ids(task: Task, strays: Mapping[tuple[str, str], str]) -> None:
     names = ", ".join(sorted(name for _, name in strays))
     text = f"{task.cloud.name}: importing resources that an interrupted run created: {names}"
     task.stack.engine.emit(Event(kind="note", title=text))

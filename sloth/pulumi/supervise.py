@@ -88,10 +88,10 @@ class _Guard(threading.Thread):
         self.stalled = False
 
     def run(self) -> None:
-        told = False
+        announced = False
         while not self.over.wait(0.1):
-            if self._stop_token.requested and not told:
-                told = True
+            if self._stop_token.requested and not announced:
+                announced = True
                 self._command.interrupt()
             self.stalled = self._pulse.silence > self._stall
             if self._stop_token.insisted or self.stalled:

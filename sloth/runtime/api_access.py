@@ -72,7 +72,7 @@ def is_api_closed(record: Record) -> bool:
     return (spec.get("access") or {}).get("api") == []
 
 
-def _route(options: Options, record: Record, server: str, tell: Callable[[str], None], *, via_ssh: bool) -> Route | None:
+def _route(options: Options, record: Record, server: str, report: Callable[[str], None], *, via_ssh: bool) -> Route | None:
     from sloth.kube.proxies import named
     from sloth.runtime.direct_route import DirectFirst
     from sloth.ssh.route import SshRoute
@@ -85,10 +85,10 @@ def _route(options: Options, record: Record, server: str, tell: Callable[[str], 
     at = urlsplit(server)
     if not members or not at.hostname:
         return None
-    through = SshRoute(lambda: ways_in(options), tell)
+    through = SshRoute(lambda: ways_in(options), report)
     if via_ssh or is_api_closed(record):
         return through
-    return None if named(server) else DirectFirst(at.hostname, at.port or 443, through, tell)
+    return None if named(server) else DirectFirst(at.hostname, at.port or 443, through, report)
 
 
 def ways_in(options: Options) -> list[ApiEndpoint]:

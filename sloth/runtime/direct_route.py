@@ -18,11 +18,11 @@ PATIENCE = 3.0  # seconds for a connection; a firewall that drops packets costs 
 class DirectFirst:
     """Connects to `host` and `port` directly until a connection fails, then through `detour`.
 
-    `tell` is called once with the reason.
+    `report` is called once with the reason.
     """
 
-    def __init__(self, host: str, port: int, detour: SshRoute, tell: Callable[[str], None]) -> None:
-        self._host, self._port, self._detour, self._tell = host, port, detour, tell
+    def __init__(self, host: str, port: int, detour: SshRoute, report: Callable[[str], None]) -> None:
+        self._host, self._port, self._detour, self._report = host, port, detour, report
         self._lock = threading.Lock()
         self._why = ""  # why not directly
 
@@ -66,4 +66,4 @@ class DirectFirst:
             if self._why:
                 return
             self._why = f"cannot reach {self._host} port {self._port} ({why})"
-        self._tell(f"{self._why}: connecting through SSH; use --via-ssh to do so at once")
+        self._report(f"{self._why}: connecting through SSH; use --via-ssh to do so at once")

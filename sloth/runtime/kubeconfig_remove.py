@@ -43,13 +43,13 @@ def remove_cluster(kubeconfig: str, others: Iterable[Path] = ()) -> list[str]:
     if not new.get("clusters") or not new.get("users"):
         return []
     gone = _Gone(new["clusters"][0]["name"], new["users"][0]["name"], new["clusters"][0]["cluster"])
-    told: list[str] = []
+    messages: list[str] = []
     seen: set[Path] = set()
     for files in (paths(), paths(env={}), *([path] for path in others)):
         there = [path for path in files if path.is_file() and path.resolve() not in seen]
         seen |= {path.resolve() for path in there}
-        told += _taken_out(there, gone)
-    return told
+        messages += _taken_out(there, gone)
+    return messages
 
 
 @dataclass(frozen=True)

@@ -69,15 +69,15 @@ def _terminal(channel: Any, stdin: TextIO) -> Iterator[Callable[[], None]]:
     import termios
     import tty
 
-    told = os.get_terminal_size(stdin.fileno())
-    channel.get_pty(os.environ.get("TERM", "xterm"), *told)
+    sent_size = os.get_terminal_size(stdin.fileno())
+    channel.get_pty(os.environ.get("TERM", "xterm"), *sent_size)
     before = termios.tcgetattr(stdin)
 
     def forward_resize() -> None:
-        nonlocal told
+        nonlocal sent_size
         now = os.get_terminal_size(stdin.fileno())
-        if now != told:
-            told = now
+        if now != sent_size:
+            sent_size = now
             channel.resize_pty(*now)
 
     tty.setraw(stdin)

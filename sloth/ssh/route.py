@@ -45,15 +45,15 @@ class SshRoute:
     """Connects on first use. Thread-safe.
 
     If a node does not answer or its connection is lost, it switches to the next one. `endpoints` is asked once, in the
-    thread that needs it. `tell` hears in words that something was passed over.
+    thread that needs it. `report` hears in words that something was passed over.
     """
 
     server_name = SERVER_NAME
 
     def __init__(
-        self, endpoints: Callable[[], Sequence[ApiEndpoint]], tell: Callable[[str], None] = log.info, patience: Patience = QUICK
+        self, endpoints: Callable[[], Sequence[ApiEndpoint]], report: Callable[[str], None] = log.info, patience: Patience = QUICK
     ) -> None:
-        self._find, self._tell = endpoints, tell
+        self._find, self._report = endpoints, report
         self._connector = Connector(patience)
         self._lock = threading.Lock()  # for the one connection
         self._count = threading.Lock()  # for the number of its channels
@@ -146,7 +146,7 @@ class SshRoute:
             reasons = [f"{error.summary} ({error.code})" for error in failures] or [self._lost]
             if endpoint is not self._before:
                 for why in filter(None, reasons):
-                    self._tell(f"{why}: connecting through {endpoint.login.node}")
+                    self._report(f"{why}: connecting through {endpoint.login.node}")
             self._before, self._lost = endpoint, ""
             self._endpoints = (*self._endpoints[len(failures) :], *self._endpoints[: len(failures)])
             return wire

@@ -203,6 +203,6 @@ def _progress(item: Item, now: float) -> tuple[RenderableType, RenderableType, R
     if not item.total:
         return Text(""), Text(""), Text(item.detail, style="dim")
     left = item.left(now)
-    tells = "left" in item.detail  # it has a better estimate of its own
-    words = Text.assemble((item.detail, ""), (f"  about {duration(left)} left" if left and not tells else "", "dim"))
+    has_estimate = "left" in item.detail  # it has a better estimate of its own
+    words = Text.assemble((item.detail, ""), (f"  about {duration(left)} left" if left and not has_estimate else "", "dim"))
     return _bar(item.done, item.total, True, over=item.over), Text(f"{100 * item.done / item.total:.0f}%"), words

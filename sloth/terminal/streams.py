@@ -37,7 +37,7 @@ class PlainView:
         self._debug = debug
         self._progress = Progress()
         self._announced: set[str] = set()
-        self._told: dict[str, tuple[float, float]] = {}  # first and last line about a long thing
+        self._reported: dict[str, tuple[float, float]] = {}  # first and last line about a long thing
         utf = (getattr(stream, "encoding", None) or "utf-8").lower().startswith("utf")
         self._good, self._bad, self._arrow = ("✓", "✗", "→") if utf else ("ok", "FAILED", "->")
 
@@ -74,8 +74,8 @@ class PlainView:
     def _node(self, event: Event, phase: Phase) -> None:
         work = phase.nodes[event.node]
         took = event.at - work.began
-        told = event.changed and not work.predicted  # what would change is in the plan itself
-        if told or not event.ok or took >= _WORTH:
+        changed = event.changed and not work.predicted  # what would change is in the plan itself
+        if changed or not event.ok or took >= _WORTH:
             words = "" if event.ok else f", failed at: {work.last}" if work.last else ", failed"
             words += f", {work.changes} changes" if work.changes > 1 else ", 1 change" if work.changes else ""
             self._line(f"  {self._mark(event.ok)} {event.node}: {duration(took)}{words}")
@@ -92,14 +92,14 @@ class PlainView:
         """
         name = ": ".join(part for part in (event.node, event.title) if part)
         complete = event.total > 0 and event.done >= event.total
-        first, last = self._told.get(name, (event.at, -math.inf))
+        first, last = self._reported.get(name, (event.at, -math.inf))
         new = event.kind == "machine" and not event.total
         if new or complete or event.at - last >= max(_EVERY, _SHARE * (event.at - first)):
-            self._told[name] = first, event.at
+            self._reported[name] = first, event.at
             share = f" {100 * event.done / event.total:.0f}%" if event.total else ""
             self._line(f"  {name}{share}{' ' + event.detail if event.detail else ''}")
         if complete:
-            del self._told[name]  # it may restart
+            del self._reported[name]  # it may restart
 
     def _mark(self, ok: bool) -> str:
         return self._good if ok else self._bad

@@ -90,12 +90,12 @@ def serve_owner(options: Options, announce: Announce, *, demo: bool, port: int |
     with _end_on_signals(), ExitStack() as stack:
         page = f"clusters/{asyncio.run(ClusterManager(options).find(cluster)).id}" if cluster else ""
 
-        def tell(origin: str, logins: Logins, *, reused: bool) -> None:
+        def announce_origin(origin: str, logins: Logins, *, reused: bool) -> None:
             first, second = (f"{origin}/{page}#ticket={logins.issue()}" for _ in range(2))
             announce(Started(first, second, reused))
 
         if not demo and (running := find_running(options, port)):
-            tell(running.origin, running.logins, reused=True)
+            announce_origin(running.origin, running.logins, reused=True)
             return
         listener = stack.enter_context(listen(port))
         port = listener.getsockname()[1]
@@ -105,7 +105,7 @@ def serve_owner(options: Options, announce: Announce, *, demo: bool, port: int |
         logins = Logins(find_folder(clusters.options))
         server = Server(clusters, logins, (f"http://127.0.0.1:{port}", f"http://localhost:{port}"), demo=demo)
         stack.enter_context(register_running(clusters.options, port, logins))
-        tell(server.origins[0], logins, reused=False)
+        announce_origin(server.origins[0], logins, reused=False)
         Runner(server, debug=options.debug).run([listener])
 
 

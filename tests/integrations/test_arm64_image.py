@@ -48,7 +48,7 @@ def test_the_image_has_arm64_packages_programs_and_unpacked_images(tmp_path, mon
         ls /usr/share/sloth/snapshots/*/fs/pause"""
     try:
         packages.build(docker, BASE, tmp_path, lambda *_: None)
-        bake.bake(docker, BASE, IMAGE, goods, key="test", tell=lambda *_: None)
+        bake.bake(docker, BASE, IMAGE, goods, key="test", report=lambda *_: None)
         options = [*run_options(bake.probe_mode(docker, IMAGE)), "--network", "none", "--volume", "/var/lib/containerd"]
         said = docker.call("run", "--rm", *options, "--entrypoint", "timeout", IMAGE, "100", "sh", "-ec", look)
     finally:

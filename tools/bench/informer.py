@@ -57,7 +57,7 @@ def took(item):
         lags.append(time.time_ns() - item["spec"]["sent"])
         seen.add(number)
     return len(seen)
-def told(versions, merged):
+def report(versions, merged):
     print(json.dumps({"cpu": used() - start[0], "lags": lags, "seen": len(seen), "merged": merged, "versions": versions,
                       "peak": highest()}), flush=True)
 """
@@ -75,7 +75,7 @@ with Client.from_kubeconfig() as client, Informer(client, "gauges.bench.sloth.de
     print("READY", flush=True)
     while took(subscription.take(30).object) + subscription.merged - merged < updates:
         pass
-    told({each["metadata"]["name"]: each["metadata"]["resourceVersion"] for each in informer.store.all()},
+    report({each["metadata"]["name"]: each["metadata"]["resourceVersion"] for each in informer.store.all()},
          subscription.merged - merged)
 """,
     "official": _COMMON
@@ -100,7 +100,7 @@ while len(informer.cache.list_keys()) < objects:
 time.sleep(1)
 print("READY", flush=True)
 done.wait(300)
-told({each["metadata"]["name"]: each["metadata"]["resourceVersion"] for each in informer.cache.list()}, 0)
+report({each["metadata"]["name"]: each["metadata"]["resourceVersion"] for each in informer.cache.list()}, 0)
 os._exit(0)
 """,
 }

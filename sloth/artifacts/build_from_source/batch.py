@@ -42,11 +42,11 @@ class Batch:
         with ThreadPoolExecutor() as pool:
             beside += [pool.submit(job) for job in self.meanwhile]
             for build, known in zip(builds, works, strict=True):
-                bar.tell(build.title)
+                bar.report(build.title)
                 work = known or find_work(build, self.toolchain, folders)
                 bar.correct(self._cost(build, work) - self._cost(build, known))
                 yield from self._build(build, work, bar)
-            bar.tell("waiting for Debian packages")
+            bar.report("waiting for Debian packages")
         _ended_well(beside)
         if bar.done >= _TELLING:
             self.store.note(_PACE, f"{bar.pace():.3f}")

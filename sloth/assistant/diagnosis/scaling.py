@@ -22,16 +22,16 @@ _USUAL_REQUESTS = {"cpu": "100m", "memory": "128Mi"}
 async def examine_autoscaler(reader: Reader, item: Object) -> list[Cause]:
     """The conditions: kubernetes, pkg/controller/podautoscaler/horizontal.go."""
     found, scaled, place = conditions(item), item["spec"]["scaleTargetRef"], item["metadata"]["namespace"]
-    able, active = found.get("AbleToScale", {}), found.get("ScalingActive", {})
+    scalable, active = found.get("AbleToScale", {}), found.get("ScalingActive", {})
     kind = refer({"apiVersion": "apps/v1", **scaled, "metadata": scaled}).kind
-    if able.get("reason") == "FailedGetScale":
+    if scalable.get("reason") == "FailedGetScale":
         names = await reader.list_names(kind, place) or []
         near = "" if scaled["name"] in names else find_nearest(scaled["name"], names)
         mend = (
             mend_object(item, f"Let {refer(item)} scale {near}", {"spec": {"scaleTargetRef": {"name": near}}}) if near else None
         )
         summary = f"it cannot find the {scaled['kind']} {scaled['name']} that it should scale"
-        return [conclude(item, "autoscaler-target", summary, quote("status", text(able, "message")), mend=mend)]
+        return [conclude(item, "autoscaler-target", summary, quote("status", text(scalable, "message")), mend=mend)]
     if found.get("ScalingLimited", {}).get("reason") == "TooManyReplicas" and active.get("status") == "True":
         summary = f"it wants more than its maxReplicas of {item['spec']['maxReplicas']}"
         return [conclude(item, "autoscaler-at-maximum", summary, advice="Raise maxReplicas.", weight="choice")]

@@ -35,8 +35,8 @@ async def report_forecasts(evidence: Evidence) -> Report:
     report = Report(outlooks=outlooks, notes=list(past.notes), sources=list(past.sources))
     for outlook in outlooks:
         # All members hold the same data.
-        is_told = outlook.what == "etcd" and any(each.rule == "forecast-etcd" for each in report.findings)
-        if outlook.forecast.state in ("full", "filling") and not is_told:
+        is_reported = outlook.what == "etcd" and any(each.rule == "forecast-etcd" for each in report.findings)
+        if outlook.forecast.state in ("full", "filling") and not is_reported:
             _add_finding(report, outlook, past, recorded, snapshot)
     unknown = sum(each.forecast.state == "unknown" for each in outlooks)
     if report.findings:

@@ -33,10 +33,10 @@ class Budget:
     def result_size(self) -> int:
         return max(300, min(LARGEST_RESULT, self.room // 2))
 
-    def shrink(self, told: int, sent: Sequence[Message]) -> None:
+    def shrink(self, stated: int, sent: Sequence[Message]) -> None:
         """After an overflow: to the size that the server has told; if that is no less, to half of the conversation."""
-        if 0 < told < self.context:
-            self.context = told
+        if 0 < stated < self.context:
+            self.context = stated
         else:
             self.fixed += self.room - measure(sent) // 2
 

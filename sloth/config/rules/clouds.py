@@ -146,13 +146,13 @@ def name(context: RuleContext) -> Iterator[Finding]:
     dns, host = spec.network.dns, spec.kubernetes.hostname
     if not dns.provider:
         return
-    able = [each for each in registry.names("providers") if _publishes(each)]
-    if dns.provider not in able and not is_octodns(dns.provider):
+    publishers = [each for each in registry.names("providers") if _publishes(each)]
+    if dns.provider not in publishers and not is_octodns(dns.provider):
         yield context.find(
             "config/dns-provider",
             (*base, "provider"),
             f"{dns.provider} has no DNS service",
-            f"use one of {', '.join([*able, *SERVICES])}",
+            f"use one of {', '.join([*publishers, *SERVICES])}",
             rule="a cloud with a supported DNS service, or a provider of octoDNS",
             value=dns.provider,
         )

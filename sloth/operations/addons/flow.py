@@ -20,12 +20,12 @@ from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 
 
-def compare(tools: Tools, names: Collection[str], tell: Callable[[AddonPlan], None]) -> list[Phase]:
-    """Compare addons with the cluster; each plan goes to `tell`. Changes nothing."""
+def compare(tools: Tools, names: Collection[str], report: Callable[[AddonPlan], None]) -> list[Phase]:
+    """Compare addons with the cluster; each plan goes to `report`. Changes nothing."""
     # The pod network's MTU depends on the links of all nodes.
     return [
         *(tools.reach or [*connect_phases(tools), Inspect(tools.distribution, lenient=True)]),
-        CompareAddons(names, tell, tools.fetcher),
+        CompareAddons(names, report, tools.fetcher),
     ]
 
 
@@ -44,10 +44,10 @@ def _prepared(tools: Tools) -> list[Phase]:
     ]
 
 
-def find_previous(tools: Tools, name: str, tell: Callable[[Mapping[str, Any]], None]) -> list[Phase]:
+def find_previous(tools: Tools, name: str, report: Callable[[Mapping[str, Any]], None]) -> list[Phase]:
     """Find the state that a rollback leads to. Changes nothing."""
     assert tools.seal  # noqa: S101  every run has one
-    return [*api_phases(tools, checked=True), FindPrevious(name, tell, tools.seal)]
+    return [*api_phases(tools, checked=True), FindPrevious(name, report, tools.seal)]
 
 
 def rollback(tools: Tools, name: str, version: str, number: int) -> list[Phase]:
@@ -56,9 +56,9 @@ def rollback(tools: Tools, name: str, version: str, number: int) -> list[Phase]:
     return [*_prepared(tools), RollBack(name, version, number, tools.seal)]
 
 
-def find_hooks(tools: Tools, name: str, tell: Callable[[Mapping[str, str]], None]) -> list[Phase]:
+def find_hooks(tools: Tools, name: str, report: Callable[[Mapping[str, str]], None]) -> list[Phase]:
     """Find the hooks that a removal runs. Changes nothing."""
-    return [*api_phases(tools, checked=True), FindDeleteHooks(name, tell)]
+    return [*api_phases(tools, checked=True), FindDeleteHooks(name, report)]
 
 
 def remove(tools: Tools, name: str, kinds: Collection[str], *, hooks: bool = True) -> list[Phase]:

@@ -21,7 +21,7 @@ class CompareAddons:
     """Plans for these addons of the spec, or for all. Changes nothing."""
 
     names: Collection[str]
-    tell: Callable[[AddonPlan], None]
+    report: Callable[[AddonPlan], None]
     fetcher: Fetcher
     title: str = "Compare addons"
 
@@ -29,12 +29,12 @@ class CompareAddons:
         wanted = [each for each in chosen(cluster.spec, cluster.version) if not self.names or each.name in self.names]
         for each in [each for each in wanted if not each.has_files(cluster.delivery)]:
             yield Say(text=f"{each.name} is not compared, as this machine lacks its files: sloth mirror create", warning=True)
-            self.tell(AddonPlan(name=each.name, version=each.release.version, predicted=True))
+            self.report(AddonPlan(name=each.name, version=each.release.version, predicted=True))
             wanted.remove(each)
         key = digest_key(cluster.record)
         if wanted:
             work = partial(compare, [each.at(cluster).installation(cluster.delivery, key, self.fetcher) for each in wanted])
             found = yield api_order("compare", None, cluster, work, changes=False)
             for comparison in found.values():
-                self.tell(comparison.plan)
+                self.report(comparison.plan)
         return cluster

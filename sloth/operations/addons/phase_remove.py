@@ -17,15 +17,15 @@ from sloth.phases.server import api_order
 
 @dataclass(frozen=True)
 class FindDeleteHooks:
-    """Their names, by event, go to `tell`."""
+    """Their names, by event, go to `report`."""
 
     name: str
-    tell: Callable[[Mapping[str, str]], None]
+    report: Callable[[Mapping[str, str]], None]
     title: str = "Find delete hooks"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         work = partial(find_delete_hooks, self.name, digest_key(cluster.record))
-        self.tell((yield api_order("read the release", None, cluster, work, changes=False)))
+        self.report((yield api_order("read the release", None, cluster, work, changes=False)))
         return cluster
 
 

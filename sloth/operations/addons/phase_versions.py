@@ -20,17 +20,17 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class FindPrevious:
-    """What a rollback leads to goes to `tell`."""
+    """What a rollback leads to goes to `report`."""
 
     name: str
-    tell: Callable[[Mapping[str, Any]], None]
+    report: Callable[[Mapping[str, Any]], None]
     seal: Seal
     title: str = "Find the previous version"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         installed = cluster.record.addons.get(self.name, "")
         work = partial(previous, self.name, installed, seal=self.seal, key=digest_key(cluster.record))
-        self.tell((yield api_order("read the history", None, cluster, work, changes=False)))
+        self.report((yield api_order("read the history", None, cluster, work, changes=False)))
         return cluster
 
 

@@ -24,11 +24,11 @@ def schedule_backups(options: Options) -> Outcome:
             mark_mounted(place, spec.name, context.record)
         phase = Schedule(context.tools.distribution, wanted, upload_settings(spec) if wanted else None)
         context.run(schedule(context.tools, make_keys, phase), context.cluster(as_recorded=True))
-        told = with_scheduled(context.record, spec.backup.schedule, spec.backup.to)
+        updated = with_scheduled(context.record, spec.backup.schedule, spec.backup.to)
         if wanted:
-            told = with_place(told, place.address)
-        if told != context.record:
-            context.record = context.adapters.state.save(told)
+            updated = with_place(updated, place.address)
+        if updated != context.record:
+            context.record = context.adapters.state.save(updated)
     data = {
         "cluster": spec.name,
         "schedule": spec.backup.schedule,

@@ -47,9 +47,9 @@ def schedule(tools: Tools, make_keys: MakeKeys, request: Schedule) -> list[Phase
     return [*_found(tools), BackupKeys(make_keys), request]
 
 
-def survivor(tools: Tools, name: str, tell: Callable[[str], None]) -> list[Phase]:
+def survivor(tools: Tools, name: str, report: Callable[[str], None]) -> list[Phase]:
     """The quorum check before `backup restore --survivor`. Changes nothing and asks only that node."""
-    return [Survey(), Connect(tools.login_for, rotate=False), CountSurvivor(tools.distribution, name, tell)]
+    return [Survey(), Connect(tools.login_for, rotate=False), CountSurvivor(tools.distribution, name, report)]
 
 
 def restore(tools: Tools, request: Restoring, backup: DecryptedBackup | None, volumes: Sequence[Phase] = ()) -> list[Phase]:

@@ -22,13 +22,13 @@ class CountSurvivor:
 
     distribution: Distribution
     name: str  # of the node
-    tell: Callable[[str], None]
+    report: Callable[[str], None]
     title: str = "Quorum guard"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Changes nothing. Raises KubernetesError `backup/majority-there` if etcd has quorum."""
         if isinstance(self.distribution, HasEtcd):
-            self.tell((yield from self._count(self.distribution, cluster)))
+            self.report((yield from self._count(self.distribution, cluster)))
         return cluster
 
     def _count(self, distribution: HasEtcd, cluster: Cluster) -> Generator[Order, Any, str]:

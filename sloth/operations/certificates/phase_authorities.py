@@ -52,17 +52,17 @@ class RotateAuthorities:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises UsageError if the distribution cannot do this, KubernetesError while a node is unreachable or unhealthy."""
-        able = self._able()
+        distribution = self._require_ability()
         if self._behind(cluster):
             return cluster
         refuse_absent(cluster, "cannot rotate the certificate authorities")
         refuse_silent(cluster, "cannot rotate the certificate authorities", detail=_SILENT, then=GO_ON)
         rotation = parse(cluster.record.authorities)
         if rotation is None:
-            rotation = yield from self._begin(able, cluster)
+            rotation = yield from self._begin(distribution, cluster)
             cluster = replace(cluster, record=(yield _keep(rotation)))
         while True:
-            cluster = yield from self._stage(able, rotation, cluster)
+            cluster = yield from self._stage(distribution, rotation, cluster)
             yield Say(text=_SAID[rotation.stage])
             done, later = rotation.stage, rotation.next()
             cluster = replace(cluster, record=(yield _keep(later)))
@@ -75,7 +75,7 @@ class RotateAuthorities:
         rotation = parse(cluster.record.authorities)
         return self.until != "drop" and rotation is not None and rotation.stage != "trust"
 
-    def _able(self) -> RotatesAuthorities:
+    def _require_ability(self) -> RotatesAuthorities:
         if isinstance(self.distribution, RotatesAuthorities):
             return self.distribution
         raise UsageError(
@@ -84,17 +84,17 @@ class RotateAuthorities:
             hint=f"replace them as described in the documentation of {self.distribution.name}",
         )
 
-    def _begin(self, able: RotatesAuthorities, cluster: Cluster) -> Generator[Order, Any, Rotation]:
+    def _begin(self, distribution: RotatesAuthorities, cluster: Cluster) -> Generator[Order, Any, Rotation]:
         server = working_server(cluster)
         assert server is not None  # noqa: S101  every node of the record was seen to be a member
         day = self.now()
         mark = f"{day:%Y%m%dT%H%M%SZ}"
-        if isinstance(able, CrossSigns):
-            pairs = _read_pairs(able.authorities(), able.authority_keys())
+        if isinstance(distribution, CrossSigns):
+            pairs = _read_pairs(distribution.authorities(), distribution.authority_keys())
             read = yield Each(title="read the authorities", scripts={server.name: pairs})
             made = {name: self.sign(f"{name} {mark}", old, key) for name, (old, key) in read[server.name].items()}
         else:
-            paths = able.authorities()
+            paths = distribution.authorities()
             read = yield Each(title="read the authorities", scripts={server.name: _read(list(paths.values()))})
             made = {}
             for name, old in zip(paths, read[server.name], strict=True):
@@ -102,27 +102,29 @@ class RotateAuthorities:
                 made[name] = Authority(old=old, new=new, key=key)
         return Rotation(id=mark, stage="trust", authorities=made)
 
-    def _stage(self, able: RotatesAuthorities, rotation: Rotation, cluster: Cluster) -> PhaseRun:
+    def _stage(self, distribution: RotatesAuthorities, rotation: Rotation, cluster: Cluster) -> PhaseRun:
         for node in cluster.control_plane:
-            seen = yield Each(title=f"check {node.name}", scripts={node.name: able.has_authorities(node, rotation)})
+            seen = yield Each(title=f"check {node.name}", scripts={node.name: distribution.has_authorities(node, rotation)})
             if not seen[node.name]:
                 server = other_server(node, cluster)
                 yield from guard_restart(self.distribution, cluster, server, node, then=GO_ON)
-                script = able.apply_authorities(node, cluster, rotation)
+                script = distribution.apply_authorities(node, cluster, rotation)
                 yield Each(title=f"{rotation.stage}: {node.name}", scripts={node.name: script})
                 cluster = replace(cluster, changed=cluster.changed | {node.name})
-        scripts = {node.name: _unless_done(able, node, cluster, rotation) for node in cluster.workers}
+        scripts = {node.name: _unless_done(distribution, node, cluster, rotation) for node in cluster.workers}
         yield Each(title=f"{rotation.stage}: workers", scripts=scripts)
         if rotation.stage == "nodes":
             cluster = yield from RenewKubelets(self.distribution).run(cluster)
         first = cluster.control_plane[0]
-        yield Each(title="distribute the authorities", scripts={first.name: able.spread_authorities(first, cluster, rotation)})
+        yield Each(
+            title="distribute the authorities", scripts={first.name: distribution.spread_authorities(first, cluster, rotation)}
+        )
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
 
 
-def _unless_done(able: RotatesAuthorities, node: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
-    if not (yield from able.has_authorities(node, rotation)):
-        yield from able.apply_authorities(node, cluster, rotation)
+def _unless_done(distribution: RotatesAuthorities, node: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
+    if not (yield from distribution.has_authorities(node, rotation)):
+        yield from distribution.apply_authorities(node, cluster, rotation)
 
 
 def _read(paths: list[str]) -> Script[list[str]]:

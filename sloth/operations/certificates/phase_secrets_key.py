@@ -24,10 +24,10 @@ class RotateOwnKeys:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """In each stage, one server starts it, then all restart one after the other. Raises UsageError, KubernetesError."""
-        able = self.distribution
-        if isinstance(able, EncryptsSecrets):
+        distribution = self.distribution
+        if isinstance(distribution, EncryptsSecrets):
             return cluster
-        if not isinstance(able, RotatesSecretKeys) or not cluster.spec.kubernetes.encryption:
+        if not isinstance(distribution, RotatesSecretKeys) or not cluster.spec.kubernetes.encryption:
             why = (
                 "does not support changing their key"
                 if cluster.spec.kubernetes.encryption
@@ -35,21 +35,21 @@ class RotateOwnKeys:
             )
             raise UsageError(
                 "certs/not-supported",
-                f"distribution {able.name} {why}",
-                hint=f"change it as described in the documentation of {able.name}",
+                f"distribution {distribution.name} {why}",
+                hint=f"change it as described in the documentation of {distribution.name}",
             )
         refuse_absent(cluster, "cannot change the key of Secrets")
         first = cluster.control_plane[0]
-        if isinstance(able, HasEtcd):
-            yield from save_snapshot(able.etcd_access(), first, "before-new-key")
+        if isinstance(distribution, HasEtcd):
+            yield from save_snapshot(distribution.etcd_access(), first, "before-new-key")
         more: bool | None = True
         while more:
-            stage = able.rotate_secret_key(first, cluster)
+            stage = distribution.rotate_secret_key(first, cluster)
             more = (yield Each(title=f"rotate the keys on {first.name}", scripts={first.name: stage}))[first.name]
             for node in cluster.control_plane:
-                yield from guard_restart(able, cluster, other_server(node, cluster), node, then=_AGAIN)
-                yield Each(title=f"restart {node.name}", scripts={node.name: able.take_secret_key(node, cluster)})
+                yield from guard_restart(distribution, cluster, other_server(node, cluster), node, then=_AGAIN)
+                yield Each(title=f"restart {node.name}", scripts={node.name: distribution.take_secret_key(node, cluster)})
                 cluster = replace(cluster, changed=cluster.changed | {node.name})
-            yield Each(title="check that all servers agree", scripts={first.name: able.await_secret_key(first, cluster)})
+            yield Each(title="check that all servers agree", scripts={first.name: distribution.await_secret_key(first, cluster)})
         yield Say(text="all Secrets are now encrypted with a new key")
         return cluster

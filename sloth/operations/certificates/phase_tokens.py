@@ -34,8 +34,8 @@ class RotateTokens:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises KubernetesError while a node is unreachable or unhealthy."""
-        able = self.distribution
-        if not isinstance(able, RotatesTokens):
+        distribution = self.distribution
+        if not isinstance(distribution, RotatesTokens):
             return cluster
         refuse_rotating(cluster, "cannot rotate join tokens")
         refuse_absent(cluster, "cannot rotate join tokens")
@@ -48,14 +48,16 @@ class RotateTokens:
         if tokens.server is None:
             yield from guard_restart(self.distribution, cluster, other_server(first, cluster), first, then=GO_ON)
             made = yield Each(
-                title=f"create new tokens on {first.name}", scripts={first.name: able.new_tokens(first, cluster, tokens)}
+                title=f"create new tokens on {first.name}", scripts={first.name: distribution.new_tokens(first, cluster, tokens)}
             )
             tokens = replace(tokens, server=made[first.name])
             cluster = replace(cluster, record=(yield _keep(tokens)))
         for node in others:
             yield from guard_restart(self.distribution, cluster, other_server(node, cluster), node, then=GO_ON)
-            yield Each(title=f"create new tokens on {node.name}", scripts={node.name: able.take_tokens(node, cluster, tokens)})
-        scripts = {node.name: able.take_tokens(node, cluster, tokens) for node in cluster.workers}
+            yield Each(
+                title=f"create new tokens on {node.name}", scripts={node.name: distribution.take_tokens(node, cluster, tokens)}
+            )
+        scripts = {node.name: distribution.take_tokens(node, cluster, tokens) for node in cluster.workers}
         yield Each(title="update the tokens on workers", scripts=scripts)
         changed = cluster.changed | {node.name for node in cluster.nodes}
         return replace(cluster, record=(yield _keep(None)), changed=changed)

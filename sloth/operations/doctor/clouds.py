@@ -79,11 +79,11 @@ def _telling(say: Say) -> Emit:
     """Print the events of a download or build occasionally."""
     last = 0.0
 
-    def tell(event: Event) -> None:
+    def report(event: Event) -> None:
         nonlocal last
         if event.kind in ("note", "warning") or time.monotonic() - last > _EVERY:
             last = time.monotonic()
             share = f" {100 * event.done / event.total:.0f}%" if event.total else ""
             say(f"  {event.title}{share} {event.detail}".rstrip())
 
-    return tell
+    return report

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from sloth.model.phase import Phase
 from sloth.operations.health.phase_addon_drift import AddonDrift
-from sloth.operations.health.phase_drift import HostDrift, KubernetesDrift, MachineDrift, MeshDrift, Tell
+from sloth.operations.health.phase_drift import HostDrift, KubernetesDrift, MachineDrift, MeshDrift, Reporter
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
 from sloth.phases.leases import Leases
@@ -16,17 +16,17 @@ from sloth.phases.preflight import Preflight
 from sloth.phases.tools import Tools
 
 
-def phases(tools: Tools, tell: Tell) -> list[Phase]:
-    """The phases; differences go to `tell`, and those of machines to the rehearsal."""
+def phases(tools: Tools, report: Reporter) -> list[Phase]:
+    """The phases; differences go to `report`, and those of machines to the rehearsal."""
     return [
         Leases(tools.make_key, tools.make_seed),
         Preflight(),
         Machines(tools.make_key),
-        MachineDrift(tell),
+        MachineDrift(report),
         Connect(tools.login_for, rotate=False),
         Inspect(tools.distribution, lenient=True),
-        MeshDrift(tell),
-        HostDrift(tools.distribution, tell),
-        KubernetesDrift(tools.distribution, tell),
-        AddonDrift(tools.fetcher, tell),
+        MeshDrift(report),
+        HostDrift(tools.distribution, report),
+        KubernetesDrift(tools.distribution, report),
+        AddonDrift(tools.fetcher, report),
     ]

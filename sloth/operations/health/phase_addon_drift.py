@@ -27,22 +27,22 @@ class AddonDrift:
     """Each object that `sloth up` would create, change or delete, and addons that have left the spec."""
 
     fetcher: Fetcher
-    tell: Callable[[Drifted], None]
+    report: Callable[[Drifted], None]
     title: str = "Compare addons"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Without a working control-plane node nothing is compared, which `KubernetesDrift` reports."""
         wanted, server = chosen(cluster.spec, cluster.version), working_server(cluster)
         for name in sorted(set(cluster.record.addons) - {each.name for each in wanted}):
-            self.tell(_drift(f"{name} is no longer in the spec", f"sloth addons remove {name}"))
+            self.report(_drift(f"{name} is no longer in the spec", f"sloth addons remove {name}"))
         present = [each for each in wanted if each.has_files(cluster.delivery)]
         for each in wanted:
             if each not in present:
-                self.tell(_drift(f"{each.name} was not compared: its files are missing", "sloth mirror create", unread=True))
+                self.report(_drift(f"{each.name} was not compared: its files are missing", "sloth mirror create", unread=True))
         if server and present and cluster.record.kubeconfig:
             made = [each.at(cluster).installation(cluster.delivery, digest_key(cluster.record), self.fetcher) for each in present]
             for found in (yield api_order("compare addons", server, cluster, partial(_find_drift, made), changes=False)):
-                self.tell(found)
+                self.report(found)
         return cluster
 
 

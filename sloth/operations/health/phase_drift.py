@@ -29,7 +29,7 @@ from sloth.phases.server import working_server
 from sloth.phases.survey import providers
 from sloth.phases.tailnet import find_drift
 
-Tell = Callable[[Drifted], None]
+Reporter = Callable[[Drifted], None]
 _DETAIL = 300  # characters of a command
 
 
@@ -37,7 +37,7 @@ _DETAIL = 300  # characters of a command
 class MachineDrift:
     """Machines with the cluster's tag that are not recorded, and nodes that are no longer in the spec."""
 
-    tell: Tell
+    report: Reporter
     title: str = "Compare machines"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -45,9 +45,9 @@ class MachineDrift:
         surveys = yield Together(orders=tuple(SurveyMachines(provider=provider) for provider in providers(cluster)))
         known = {lease.name for lease in (*cluster.record.leases, *cluster.plan.leases)}
         for name in sorted({machine.name for survey in surveys for machine in survey} - known):
-            self.tell(Drifted(layer="machines", node=name, what="a machine has the cluster's tag but is not recorded"))
+            self.report(Drifted(layer="machines", node=name, what="a machine has the cluster's tag but is not recorded"))
         for lease in cluster.plan.remove:
-            self.tell(Drifted(layer="machines", node=lease.name, what="this node is no longer in the spec"))
+            self.report(Drifted(layer="machines", node=lease.name, what="this node is no longer in the spec"))
         return cluster
 
 
@@ -55,7 +55,7 @@ class MachineDrift:
 class MeshDrift:
     """Tools, settings, unit and peers of the mesh on every node."""
 
-    tell: Tell
+    report: Reporter
     title: str = "Compare the mesh"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -67,16 +67,16 @@ class MeshDrift:
             if cluster.spec.mesh.kind == "tailscale":
                 scripts[node.name] = collect(_list([*apt_settings(cluster.spec), *tailscale.setup(node, cluster.spec)]))
                 if what := find_drift(node, cluster):
-                    self.tell(Drifted(layer="mesh", node=node.name, what=what))
+                    self.report(Drifted(layer="mesh", node=node.name, what=what))
                 continue
             fact = cluster.fact(node.name)
             scripts[node.name] = collect(_list([*apt_settings(cluster.spec), *setup(settings(node, view), view.layout)]))
             key = cluster.record.node(node.name).mesh_public_key
             if fact.get("mesh.public_key") != key:
-                self.tell(Drifted(layer="mesh", node=node.name, what="its mesh key differs from the record"))
+                self.report(Drifted(layer="mesh", node=node.name, what="its mesh key differs from the record"))
             elif not is_mesh_current(node, view, fact):
-                self.tell(Drifted(layer="mesh", node=node.name, what="its peers differ from the record"))
-        yield from _compare(self.title, "mesh", scripts, self.tell)
+                self.report(Drifted(layer="mesh", node=node.name, what="its peers differ from the record"))
+        yield from _compare(self.title, "mesh", scripts, self.report)
         return cluster
 
 
@@ -85,7 +85,7 @@ class HostDrift:
     """Runtime, binaries, images, units and settings of every node: the distribution's preparation."""
 
     distribution: Distribution
-    tell: Tell
+    report: Reporter
     title: str = "Compare hosts"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -93,12 +93,12 @@ class HostDrift:
         nodes = seen(cluster)
         for node in cluster.nodes:
             if node.name not in cluster.facts:
-                self.tell(
+                self.report(
                     Drifted(layer="host", node=node.name, what="it does not answer, so nothing on it was compared", unread=True)
                 )
         steps = {node.name: [*self.distribution.prepare(node, cluster.at(node.name)), *history_steps()] for node in nodes}
         scripts = {name: collect(_list(each)) for name, each in steps.items()}
-        yield from _compare(self.title, "host", scripts, self.tell)
+        yield from _compare(self.title, "host", scripts, self.report)
         return cluster
 
 
@@ -107,7 +107,7 @@ class KubernetesDrift:
     """Members, versions, labels, taints and cluster services in Kubernetes."""
 
     distribution: Distribution
-    tell: Tell
+    report: Reporter
     title: str = "Compare Kubernetes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -115,29 +115,29 @@ class KubernetesDrift:
         for node in seen(cluster):
             fact = cluster.fact(node.name)
             if fact.get("kube.state") != "joined":
-                self.tell(Drifted(layer="kubernetes", node=node.name, what="it is not a working member of Kubernetes"))
+                self.report(Drifted(layer="kubernetes", node=node.name, what="it is not a working member of Kubernetes"))
             elif fact.get("kube.version", cluster.version) != cluster.version:
                 what = f"it runs {fact.get('kube.version')}, the cluster {cluster.version}"
-                self.tell(Drifted(layer="kubernetes", node=node.name, what=what))
+                self.report(Drifted(layer="kubernetes", node=node.name, what=what))
             encrypts = self.distribution if isinstance(self.distribution, EncryptsSecrets) else None
             if encrypts and fact.get("kube.api") and not encrypts.encryption_applied(fact, cluster):
                 what = "its API server uses another encryption configuration than the record"
-                self.tell(Drifted(layer="kubernetes", node=node.name, what=what))
+                self.report(Drifted(layer="kubernetes", node=node.name, what=what))
             settings = self.distribution if isinstance(self.distribution, Reconfigures) else None
             if settings and fact.get("kube.api") and not settings.settings_applied(fact, cluster.at(node.name)):
                 what = "its control plane uses other settings than the spec"
-                self.tell(Drifted(layer="kubernetes", node=node.name, what=what))
+                self.report(Drifted(layer="kubernetes", node=node.name, what=what))
         level = wanted_level(cluster.spec, cluster.record, new=not cluster.record.founded)
         if isinstance(self.distribution, Hardens) and (level != cluster.record.hardening or cluster.record.hardening_under_way):
-            self.tell(Drifted(layer="kubernetes", node="", what="it is not hardened as the spec says"))
+            self.report(Drifted(layer="kubernetes", node="", what="it is not hardened as the spec says"))
         server = working_server(cluster)
         if server is None:
-            self.tell(
+            self.report(
                 Drifted(layer="kubernetes", node="", what="no control-plane node works, so nothing was compared", unread=True)
             )
             return cluster
         script = collect(self.distribution.settle(server, cluster))
-        yield from _compare(self.title, "kubernetes", {server.name: script}, self.tell, everywhere=True)
+        yield from _compare(self.title, "kubernetes", {server.name: script}, self.report, everywhere=True)
         return cluster
 
 
@@ -170,17 +170,17 @@ def _list(steps: Sequence[Step]) -> Script[None]:
 
 
 def _compare(
-    title: str, layer: Layer, scripts: Mapping[str, Script[list[Step]]], tell: Tell, *, everywhere: bool = False
+    title: str, layer: Layer, scripts: Mapping[str, Script[list[Step]]], report: Reporter, *, everywhere: bool = False
 ) -> Generator[Order, Any, None]:
     """Rehearse a script and report differences; with `everywhere` for the cluster instead of that node."""
     answers = yield Each(title=title, scripts=scripts, gather=True)
     for node, steps in answers.items():
         if isinstance(steps, Exception):
             why = steps.summary if isinstance(steps, SlothError) else str(steps)
-            tell(Drifted(layer=layer, node=node, what=f"not compared: {why}", unread=True))
+            report(Drifted(layer=layer, node=node, what=f"not compared: {why}", unread=True))
             continue
         for step in steps:
-            tell(Drifted(layer=layer, node="" if everywhere else node, what=step.title, detail=_detail(step, layer)))
+            report(Drifted(layer=layer, node="" if everywhere else node, what=step.title, detail=_detail(step, layer)))
 
 
 def _detail(step: Step, layer: Layer) -> str:

@@ -43,16 +43,16 @@ def show_problems(data: dict[str, Any], console: Console) -> None:
     """Same on this console."""
     bad = unhealthy(data)
     stands = any(row["area"] == "machines" and row["severity"] == "critical" for row in bad)
-    told = [row for row in bad if not stands or row["severity"] != "unknown"]  # a machine that is not there says nothing
+    shown = [row for row in bad if not stands or row["severity"] != "unknown"]  # a machine that is not there says nothing
     console.print()
     overall(data, console)
-    for row in told:
+    for row in shown:
         mark = (f"{row['severity']}: ", COLOURS[row["severity"]])
         what = f"{row['area']} {row['subject']}".rstrip()
         console.print(Text.assemble(mark, f"{what}: {row['summary']}"), soft_wrap=True)
-    if len(told) < len(bad):
-        console.print(Text(f"{len(bad) - len(told)} checks are skipped until this is fixed", style="dim"), soft_wrap=True)
-    hints(told, console)
+    if len(shown) < len(bad):
+        console.print(Text(f"{len(bad) - len(shown)} checks are skipped until this is fixed", style="dim"), soft_wrap=True)
+    hints(shown, console)
 
 
 def drift(data: dict[str, Any], options: Options) -> None:

@@ -63,7 +63,7 @@ class CheckPairs:
     """Test the pairs of `node`, or all, from both ends at once."""
 
     node: str
-    tell: Callable[[Checked], None]
+    on_checked: Callable[[Checked], None]
     title: str = "Test the mesh"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -79,7 +79,7 @@ class CheckPairs:
         peers = {name: names if self.node in ("", name) else [self.node] for name in names}
         wanted = [pair for pair in combinations(sorted(names), 2) if not self.node or self.node in pair]
         if is_on_tailnet(cluster):
-            self.tell((yield from _check_tailnet(cluster, peers, wanted)))
+            self.on_checked((yield from _check_tailnet(cluster, peers, wanted)))
             return cluster
         scripts = {name: try_peers(name, set(each) - {name}, len(names), asks=True) for name, each in peers.items()}
         answers = yield Each(title=self.title, scripts=scripts, gather=True)
@@ -87,7 +87,7 @@ class CheckPairs:
         view, failed = view_of(cluster), set(failing(reports))
         # A node without a report has an error of its own. The cause of its pairs would be a guess, and blame the firewall.
         errors = [pair_error(view, reports, *pair) for pair in wanted if pair in failed and reports.keys() >= set(pair)]
-        self.tell(Checked([_row(reports, *pair) for pair in wanted], [*_errors(answers), *errors]))
+        self.on_checked(Checked([_row(reports, *pair) for pair in wanted], [*_errors(answers), *errors]))
         return cluster
 
 

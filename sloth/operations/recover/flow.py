@@ -17,13 +17,13 @@ from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 
 
-def diagnosis(tools: Tools, tell: Callable[[Sequence[Problem]], None]) -> list[Phase]:
+def diagnosis(tools: Tools, report: Callable[[Sequence[Problem]], None]) -> list[Phase]:
     """Check everything; change nothing."""
     return [
         Survey(),
         Connect(tools.login_for, rotate=False),
         HealthProbe(tools.distribution),
-        Diagnose(tools.distribution, tell),
+        Diagnose(tools.distribution, report),
     ]
 
 

@@ -25,10 +25,10 @@ from sloth.phases.survey import providers
 
 @dataclass(frozen=True)
 class Diagnose:
-    """Pass all problems to `tell`. Runs after `Vitals` and changes nothing."""
+    """Pass all problems to `report`. Runs after `Vitals` and changes nothing."""
 
     distribution: Distribution
-    tell: Callable[[Sequence[Problem]], None]
+    report: Callable[[Sequence[Problem]], None]
     now: Callable[[], float] = field(default=time.time, repr=False)
     title: str = "Diagnose"
 
@@ -42,7 +42,7 @@ class Diagnose:
         seen = Snapshot(
             view=view, members=frozenset(joined), stopped=frozenset(stopped & names), moved=frozenset(_moved(cluster))
         )
-        self.tell(diagnose(seen))
+        self.report(diagnose(seen))
         return cluster
 
 

@@ -25,7 +25,7 @@ from sloth.runtime.context import RunContext
 
 def plan_managed(context: RunContext, to: str) -> dict[str, Any]:
     """The data of `upgrade plan`. Raises SlothError."""
-    cluster, look, wanted = _look(context, to)
+    cluster, look, wanted = _inspect_cluster(context, to)
     wanted = wanted or proposed(cluster.version, look.offered)
     layout = current(cluster)
     order = [title for title, _ in steps(layout, minor_of(wanted))]
@@ -58,7 +58,7 @@ def plan_managed(context: RunContext, to: str) -> dict[str, Any]:
 def upgrade_managed(context: RunContext, to: str, *, resume: bool, yes: bool) -> Outcome:
     """Raises SlothError, also if the upgrade stops."""
     asked = minor_of(context.loaded.spec.kubernetes.version)
-    cluster, look, wanted = _look(context, to, resume=resume)
+    cluster, look, wanted = _inspect_cluster(context, to, resume=resume)
     wanted, name = wanted or cluster.version, cluster.spec.name
     running, minor = minor_of(cluster.version), minor_of(wanted)
     data: dict[str, Any] = {"cluster": name, "from": running, "to": minor, "changed": []}
@@ -74,7 +74,7 @@ def upgrade_managed(context: RunContext, to: str, *, resume: bool, yes: bool) ->
     return Outcome("Upgrade", data=data, text="\n".join([f"{name} runs {minor} ({data['seconds']} s)", *advice]))
 
 
-def _look(context: RunContext, to: str, *, resume: bool = False) -> tuple[Cluster, Look, str]:
+def _inspect_cluster(context: RunContext, to: str, *, resume: bool = False) -> tuple[Cluster, Look, str]:
     """The cluster with its recorded spec, so that no other edit is applied with the upgrade, and the exact target or ""."""
     record, asked = context.record, context.loaded.spec.kubernetes.version
     if record.kubeconfig is None:

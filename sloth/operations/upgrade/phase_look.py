@@ -36,8 +36,8 @@ class InspectCluster:
         server = server_of(cluster)
         answers = yield Each(title=self.title, scripts={server.name: ask(self.distribution, cluster)})
         fact = cluster.fact(server.name)
-        told = Facts(values={**fact.values, ANSWER: answers[server.name]}, asked_at=fact.asked_at)
-        return replace(cluster, facts={**cluster.facts, server.name: told})
+        answered = Facts(values={**fact.values, ANSWER: answers[server.name]}, asked_at=fact.asked_at)
+        return replace(cluster, facts={**cluster.facts, server.name: answered})
 
 
 def server_of(cluster: Cluster) -> Node:

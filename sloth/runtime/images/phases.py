@@ -37,13 +37,13 @@ class Load:
     def _refuse_others(self, archive: Archive, nodes: Mapping[str, str]) -> None:
         odd = {name: kind for name, kind in nodes.items() if archive.architectures and kind not in archive.architectures}
         if odd:
-            able = "".join(f" --node {name}" for name in nodes if name not in odd)
+            fitting = "".join(f" --node {name}" for name in nodes if name not in odd)
             build = f"docker build --platform linux/{min(odd.values())} --tag {quote(archive.names[0])} ."
             raise UsageError(
                 "images/architecture",
                 f"{', '.join(archive.names)} is for {', '.join(sorted(archive.architectures))} only: nothing was loaded",
                 detail="\n".join(f"{name} is {kind}" for name, kind in odd.items()),
-                hint=f"sloth images load {quote(archive.given)}{able}" if able else build,
+                hint=f"sloth images load {quote(archive.given)}{fitting}" if fitting else build,
             )
 
     def _script(self) -> Script[None]:

@@ -17,7 +17,7 @@ _DISK = 80_000 * _MIB
 _LEAKING, _LEAK = "checkout", 6 * _MIB  # a day
 
 
-def tell(pods: list[Object], now: float) -> dict[str, str]:
+def render_history(pods: list[Object], now: float) -> dict[str, str]:
     """What `read-history.sh` prints, by node."""
     texts = {}
     for machine in MACHINES:
@@ -25,14 +25,14 @@ def tell(pods: list[Object], now: float) -> dict[str, str]:
         lines = [
             f"now {now:.0f}",
             "mounts / /var/lib/containerd",
-            *_tell_node(machine, len(own), now),
-            *_tell_containers(own, now),
+            *_render_node(machine, len(own), now),
+            *_render_containers(own, now),
         ]
         texts[machine.name] = "\n".join(lines)
     return texts
 
 
-def _tell_node(machine: Machine, pods: int, now: float) -> Iterator[str]:
+def _render_node(machine: Machine, pods: int, now: float) -> Iterator[str]:
     noise, number = random.Random(machine.name).gauss, MACHINES.index(machine)  # noqa: S311
     for ago in (*range(_DAYS * DAY, DAY, -HOUR), *range(DAY, -1, -300)):
         days, rush = ago / DAY, max(0.0, math.sin(2 * math.pi * (now - ago) / DAY))
@@ -49,7 +49,7 @@ def _tell_node(machine: Machine, pods: int, now: float) -> Iterator[str]:
         yield f"node {now - ago:.0f} {sizes} cpu={cpu:.3f}/{machine.cpus} pods={pods}{etcd}"
 
 
-def _tell_containers(pods: list[Object], now: float) -> Iterator[str]:
+def _render_containers(pods: list[Object], now: float) -> Iterator[str]:
     for pod in pods:
         for name in (each["name"] for each in pod["spec"]["containers"]):
             seed = zlib.crc32(name.encode())

@@ -68,7 +68,9 @@ class DemoKube(FakeKube):
         if user and parts.path == "/demo/history":
             with self.cluster.lock:
                 pods = self.cluster.find("Pod")
-            return Reply(200, json.dumps(history.tell(pods, time.time())).encode(), {"Content-Type": "application/json"})
+            return Reply(
+                200, json.dumps(history.render_history(pods, time.time())).encode(), {"Content-Type": "application/json"}
+            )
         deadline = _Deadline(self.stopping, int(query.get("timeoutSeconds") or _LONGEST_STREAM))
         return reply(self.state, Asked(method, parts.path, query, headers, body), user, deadline)
 

@@ -60,7 +60,7 @@ async def summarize(sources: Sources, namespace: str) -> Overview:
     return Overview(
         tone=tone,
         sentence=sentence,
-        facts=[*(_tell_inventory(found) if found else ()), *(_tell_probe(below.value) if below and below.value else ())],
+        facts=[*(_describe_inventory(found) if found else ()), *(_describe_probe(below.value) if below and below.value else ())],
         namespace=found.namespace if found else namespace or EVERYWHERE,
         problems=problems,
         risks=risks,
@@ -114,14 +114,14 @@ def _judge_cluster(name: str, api: Answer[Inventory], below: Answer[Probe] | Non
     return ("neutral", f"{what} is healthy so far.") if _name_state(below) == "pending" else ("good", f"{what} is healthy.")
 
 
-def _tell_inventory(found: Inventory) -> Iterator[str]:
+def _describe_inventory(found: Inventory) -> Iterator[str]:
     if nodes := found.objects["nodes"]:
         yield f"{sum(judge(each)[0] != 'bad' for each in nodes):,} of {len(nodes):,} nodes ready"
     if "pods" not in found.unread:
         yield f"{found.ready_pods:,} of {found.pods:,} pods ready" if found.pods else "no pods"
 
 
-def _tell_probe(probe: Probe) -> Iterator[str]:
+def _describe_probe(probe: Probe) -> Iterator[str]:
     if probe.service:
         yield probe.service
         yield from (each.summary for each in probe.findings if each.area == "versions" and each.severity == "healthy")

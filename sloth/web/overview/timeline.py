@@ -43,10 +43,10 @@ async def list_changes(sources: Sources, namespace: str) -> list[Change]:
 def _read_runs(scope: Scope, store: RunStore) -> list[Change]:
     """A run of the journal that began during one of the server is that run: the lock allows only one."""
     runs = store.list(scope.cluster.name)
-    return [*map(_tell_run, runs), *read_journal(scope, [(each.started, each.ended) for each in runs])]
+    return [*map(_describe_run, runs), *read_journal(scope, [(each.started, each.ended) for each in runs])]
 
 
-def _tell_run(run: Run) -> Change:
+def _describe_run(run: Run) -> Change:
     took = f" after {age(int((run.ended - run.started).total_seconds()))}" if run.ended else ""
     why = f": {run.errors[0].summary}" if run.errors else ""
     tone = _RUN_TONES.get(run.state, "warning")

@@ -12,7 +12,7 @@ BODY = bytes(range(256)) * 4000
 def test_a_body_comes_whole_and_is_told_of(web, http):
     web.routes["/x"] = BODY
     told = []
-    assert b"".join(http.chunks(f"{web.url}/x", told=lambda *how: told.append(how))) == BODY
+    assert b"".join(http.chunks(f"{web.url}/x", progress=lambda *how: told.append(how))) == BODY
     assert told[-1] == (len(BODY), len(BODY))
 
 

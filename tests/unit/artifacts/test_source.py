@@ -323,7 +323,7 @@ def test_estimates_come_from_what_was_measured_then_from_the_pace(monkeypatch):
     monkeypatch.setattr("sloth.artifacts.bar.cores", lambda: 2)
     monkeypatch.setattr(time, "monotonic", lambda: 1000.0)
     bar = Bar(said.append, 1200, 1.0)
-    bar.tell("x")
+    bar.report("x")
     assert said[-1].detail == "x, about 10 minutes left"
     at(bar, 240, monkeypatch).add(240, "y")  # half as quick as expected
     assert said[-1].detail == "y, about 16 minutes left"

@@ -130,9 +130,17 @@ def tls(target: KubeTarget, name: Name, *, cert: Cert, key: Key, hashed: AppendH
     many=True,
 )
 def docker_registry(
-    target: KubeTarget, name: Name, *, data: Data, server: Server = "https://index.docker.io/v1/", user: User = "",
-    password: Password = "", email: Email = "", hashed: AppendHash = False, writing: Creating,
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    name: Name,
+    *,
+    data: Data,
+    server: Server = "https://index.docker.io/v1/",
+    user: User = "",
+    password: Password = "",
+    email: Email = "",
+    hashed: AppendHash = False,
+    writing: Creating,
+) -> Outcome:
     """Create a secret to pull images with. The password is read from the terminal or from stdin."""
     if data != Data():
         if user or password or email:

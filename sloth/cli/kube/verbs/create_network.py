@@ -57,7 +57,7 @@ def externalname(target: KubeTarget, name: Name, *, host: External, tcp: Tcp = N
 
 def _service(
     target: KubeTarget, writing: Creating, name: str, kind: str, tcp: list[str] | None, *, node_port: int = 0, **more: str
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     more = {key: value for key, value in more.items() if value}
     headless = more.get("clusterIP") == "None"
     if not tcp and tcp != [] and not headless:
@@ -83,9 +83,15 @@ def _port(text: str) -> Object:
 
 @verb("create ingress", "sloth kube create ingress web --class nginx --rule 'shop.example.com/*=web:80,tls=shop'", many=True)
 def ingress(
-    target: KubeTarget, name: Name, *, rules: Rules = None, kind: Class = "", backend: Backend = "", notes: Notes = None,
+    target: KubeTarget,
+    name: Name,
+    *,
+    rules: Rules = None,
+    kind: Class = "",
+    backend: Backend = "",
+    notes: Notes = None,
     writing: Creating,
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     """Create an Ingress."""
     if not (rules or backend):
         raise UsageError("kube/target", "name --rule or --default-backend", hint=_HINT)

@@ -59,7 +59,7 @@ class Subjects(msgspec.Struct, OptionGroup, frozen=True):
 @verb("create role", "sloth kube create role reader --verb get,list --resource pods,pods/log", many=True)
 def role(
     target: KubeTarget, name: Name, *, verbs: Verbs = None, resources: Resources = None, names: Names = None, writing: Creating
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     """Create a Role: what is allowed in the namespace."""
     rules = _rules(target, _words(verbs), _words(resources), _words(names))
     return create_objects(
@@ -69,9 +69,16 @@ def role(
 
 @verb("create clusterrole", "sloth kube create clusterrole reader --verb get,list --resource nodes", many=True)
 def clusterrole(
-    target: KubeTarget, name: Name, *, verbs: Verbs = None, resources: Resources = None, names: Names = None, urls: Urls = None,
-    aggregation: Aggregation = None, writing: Creating,
-) -> Outcome:  # fmt: skip
+    target: KubeTarget,
+    name: Name,
+    *,
+    verbs: Verbs = None,
+    resources: Resources = None,
+    names: Names = None,
+    urls: Urls = None,
+    aggregation: Aggregation = None,
+    writing: Creating,
+) -> Outcome:
     """Create a ClusterRole: what is allowed in the whole cluster."""
     item: Object = {"apiVersion": f"{_API}/v1", "kind": "ClusterRole", "metadata": {"name": name}}
     if aggregation:
@@ -118,7 +125,7 @@ def _rules(
 @verb("create rolebinding", "sloth kube create rolebinding anna --clusterrole edit --user anna", many=True)
 def rolebinding(
     target: KubeTarget, name: Name, *, role_name: Role = "", cluster_role: ClusterRole = "", subjects: Subjects, writing: Creating
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     """Give a role in the namespace to users, groups or service accounts."""
     if bool(role_name) == bool(cluster_role):
         raise UsageError("kube/target", "name either --role or --clusterrole", hint="sloth kube create rolebinding --help")
@@ -129,7 +136,7 @@ def rolebinding(
 @verb("create clusterrolebinding", "sloth kube create clusterrolebinding ops --clusterrole cluster-admin --group ops", many=True)
 def clusterrolebinding(
     target: KubeTarget, name: Name, *, cluster_role: ClusterRole, subjects: Subjects, writing: Creating
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     """Give a role in the whole cluster to users, groups or service accounts."""
     item = _binding("ClusterRoleBinding", name, ("ClusterRole", cluster_role), subjects)
     return create_objects(target, writing, item, namespaced=False)

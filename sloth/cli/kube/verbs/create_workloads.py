@@ -27,9 +27,15 @@ Restart = Annotated[str, Option("--restart", metavar="OnFailure|Never", help="Re
 
 @verb("create deployment", "sloth kube create deployment web --image nginx --replicas 2", many=True)
 def deployment(
-    target: KubeTarget, name: Name, command: Command = None, *, images: Images, replicas: Replicas = 1, port: Port = 0,
+    target: KubeTarget,
+    name: Name,
+    command: Command = None,
+    *,
+    images: Images,
+    replicas: Replicas = 1,
+    port: Port = 0,
     writing: Creating,
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     """Create a Deployment."""
     images = split_commas(images)
     if not images or (command and len(images) > 1):
@@ -58,7 +64,7 @@ def _container(image: str) -> str:
 @verb("create job", "sloth kube create job once --image busybox -- date", "sloth kube create job now --from cronjob/backup")
 def job(
     target: KubeTarget, name: Name, command: Command = None, *, image: Image = "", source: From = "", writing: Creating
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     """Create a Job, or run that of a CronJob now."""
     if bool(image) == bool(source) or (source and command):
         raise UsageError("kube/target", "name either --image or --from", hint="sloth kube create job --help")
@@ -85,9 +91,15 @@ def _of_cronjob(target: KubeTarget, name: str, source: str) -> Object:
 
 @verb("create cronjob", "sloth kube create cronjob clean --image busybox --schedule '0 3 * * *' -- rm -rf /tmp/x", many=True)
 def cronjob(
-    target: KubeTarget, name: Name, command: Command = None, *, image: Image, schedule: Schedule, restart: Restart = "OnFailure",
+    target: KubeTarget,
+    name: Name,
+    command: Command = None,
+    *,
+    image: Image,
+    schedule: Schedule,
+    restart: Restart = "OnFailure",
     writing: Creating,
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     """Create a CronJob."""
     template = {"metadata": {"name": name}, "spec": {"template": {"spec": _pod(name, image, command, restart)}}}
     spec = {"schedule": schedule, "jobTemplate": template}
