@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import subprocess
 import sys
 import time
 from pathlib import Path
 from typing import Any
+
+from tests.mirrored import newest
 
 # Runs `sloth` and kills itself (SIGKILL) while batch number N is under way on a node.
 KILLER = """
@@ -159,14 +160,7 @@ spec:
 
 def kubectl_path() -> str:
     """kubectl as the mirror has it."""
-    from sloth.files.paths import cache_dir
-
-    return str(newest(cache_dir() / "mirror" / "kubectl"))
-
-
-def newest(folder: Path) -> Path:
-    """The file of the newest version below a mirror's folder of one artifact: `v1.36.3/linux-amd64/kubectl`."""
-    return max(folder.glob("*/linux-*/*"), key=lambda path: [int(number) for number in re.findall(r"\d+", path.parts[-3])])
+    return str(newest("kubectl"))
 
 
 def eventually(work: Any, timeout: float = 60, every: float = 0.5) -> float:

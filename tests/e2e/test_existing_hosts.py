@@ -13,9 +13,10 @@ import sys
 
 import pytest
 
-from tests.e2e.cluster import SLOTH, docker, newest
+from tests.e2e.cluster import SLOTH, docker
 from tests.lab import lived_in
 from tests.lab.mesh_lab import eventually
+from tests.mirrored import newest
 
 DRIVER = """
 import dataclasses, sys
@@ -161,7 +162,7 @@ def codes(envelope):
 
 
 def files_of(hosts, name):
-    return newest(hosts.mirror / name)
+    return newest(name, hosts.mirror)
 
 
 def assert_as_before(hosts, *names):

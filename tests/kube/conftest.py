@@ -12,7 +12,8 @@ from sloth.kube import Client
 from sloth.kube.retry import Policy
 from sloth.testing.kube import FakeKube
 from tests.kube.addons.helm import helm
-from tests.kube.real import RealKube, archive, mirror
+from tests.kube.real import RealKube
+from tests.mirrored import find_newest
 from tests.tools import missing
 
 OLDEST_KUBECTL = 36  # minor version with the words that are compared
@@ -29,7 +30,7 @@ def fake():
 @pytest.fixture(scope="session")
 def real_server(tmp_path_factory):
     """The real one, started for the first test that wants it."""
-    if not (archive("kube-apiserver") and archive("etcd")):
+    if not (find_newest("kube-apiserver") and find_newest("etcd")):
         missing("the mirror has no kube-apiserver and etcd: sloth mirror create")
     server = RealKube(tmp_path_factory.mktemp("kube"))
     yield server
@@ -80,9 +81,8 @@ def real_helm(monkeypatch):
 @pytest.fixture(scope="session")
 def kubectl_path():
     """The newest kubectl of the mirror, as in CI, else this machine's own: an older one has other words."""
-    found = sorted(mirror().glob("kubectl/*/linux-*/kubectl"), key=lambda path: path.stat().st_mtime)
-    if found:
-        return found[-1]
+    if found := find_newest("kubectl"):
+        return found
     path = shutil.which("kubectl")
     asked = [path, "version", "--client", "--output=json"]
     told = subprocess.run(asked, capture_output=True, text=True, check=False) if path else None

@@ -6,7 +6,6 @@ How it is started follows controller-runtime: pkg/internal/testing/controlplane.
 from __future__ import annotations
 
 import json
-import re
 import secrets
 import shutil
 import subprocess
@@ -21,6 +20,7 @@ from sloth.kube.calls import ask
 from sloth.kube.retry import Policy
 from sloth.kube.wire import Request
 from sloth.model.secret import Secret
+from tests.mirrored import mirror, newest
 from tests.ports import free_port
 
 MINORS = list(dict.fromkeys(each[1:].rpartition(".")[0] for each in registry.distribution("kubeadm").versions()))  # newest first
@@ -35,19 +35,6 @@ ANYBODY = {
         "resourceAttributes": {"verb": "create", "group": "authentication.k8s.io", "resource": "selfsubjectreviews"},
     },
 }
-
-
-def mirror() -> Path:
-    """Where sloth's artifacts are kept on this machine."""
-    from sloth.files.paths import cache_dir
-
-    return cache_dir() / "mirror"
-
-
-def archive(name: str) -> Path | None:
-    """The newest image archive of this name in the mirror."""
-    found = mirror().glob(f"{name}/*/linux-*/{name}.tar")
-    return max(found, key=lambda path: [int(number) for number in re.findall(r"\d+", path.parts[-3])], default=None)
 
 
 def built_server(minor: str) -> Path:
@@ -65,8 +52,7 @@ def built_server(minor: str) -> Path:
 
 def binary(name: str, folder: Path, program: str = "", outer: Path | None = None) -> Path:
     """The one program in an image, taken out of it. `program`: its file, if that is not called like the image."""
-    outer = outer or archive(name)
-    assert outer, f"the mirror has no {name}: sloth mirror create"
+    outer = outer or newest(name)
     target = folder / name
     with tarfile.open(outer) as image:
         manifest = json.load(image.extractfile("manifest.json"))

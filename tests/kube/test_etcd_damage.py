@@ -9,7 +9,8 @@ import time
 import pytest
 
 from sloth.health.damage import damage
-from tests.kube.real import archive, binary, mirror
+from tests.kube.real import binary
+from tests.mirrored import find_newest, newest
 from tests.ports import free_port
 from tests.tools import missing
 
@@ -19,7 +20,7 @@ pytestmark = pytest.mark.kube
 @pytest.fixture(scope="module")
 def etcd(tmp_path_factory):
     """The program, and a data directory with a thousand keys of a member that was stopped."""
-    if not archive("etcd"):
+    if not find_newest("etcd"):
         missing("the mirror has no etcd: sloth mirror create")
     folder = tmp_path_factory.mktemp("etcd")
     program = binary("etcd", folder)
@@ -42,7 +43,7 @@ class Member:
             self.process = subprocess.Popen([program, *flags], stdout=sink, stderr=subprocess.STDOUT)
 
     def fill(self):
-        etcdctl = max(mirror().glob("etcdctl/*/linux-*/etcdctl"), key=lambda path: path.stat().st_mtime)
+        etcdctl = newest("etcdctl")
         call = [etcdctl, f"--endpoints={self.client}"]
         lines = "\n" + "".join(f"put key-{number} {'x' * 300}\n" for number in range(20)) + "\n\n"
         deadline = time.monotonic() + 60

@@ -20,10 +20,10 @@ from sloth.model.step import once
 from sloth.node_setup.registries import registries_steps
 from sloth.phases.inspect import Inspect
 from sloth.phases.outbound import update_outbound
-from tests.e2e.cluster import newest
 from tests.kube.trust.loopback import authority
 from tests.lab.company import LOGIN, NAMES, PROXY_LOGIN, company_network
 from tests.lab.mesh_lab import Bare, Lab, LogIn, docker
+from tests.mirrored import newest
 from tests.tools import missing
 
 pytestmark = pytest.mark.lab
@@ -75,7 +75,7 @@ def lab():
     try:
         made.cluster(1)
         made.booted(NODE)
-        docker("cp", str(newest(cache_dir() / "mirror/containerd")), f"{made.container(NODE)}:/usr/local/bin/containerd")
+        docker("cp", str(newest("containerd")), f"{made.container(NODE)}:/usr/local/bin/containerd")
         # Layers cannot lie on an overlay. Without the proxy, the company's names lead nowhere.
         made.inside(NODE, "chmod 755 /usr/local/bin/containerd; mkdir -p /var/lib/containerd")
         made.inside(NODE, f"mount -t tmpfs none /var/lib/containerd; echo 127.0.0.1 {' '.join(NAMES)} quay.test >>/etc/hosts")

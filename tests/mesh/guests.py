@@ -6,7 +6,6 @@ import io
 import tarfile
 from pathlib import Path
 
-from sloth.files.paths import cache_dir
 from sloth.mesh.link_names import server_blocks
 from sloth.mesh.links import links_of
 from sloth.mesh.links_export import describe
@@ -15,8 +14,8 @@ from sloth.node_setup.text import HOSTING
 from sloth.phases.links import Guests, ReadLinks
 from sloth.phases.mesh import Mesh
 from tests import tools
-from tests.e2e.cluster import newest
 from tests.mesh.lab import Host, Lab, Site
+from tests.mirrored import newest
 
 KUBELET, API = 10250, 6443
 _LOOK_UP = "import socket, sys; print(socket.gethostbyname(sys.argv[1]))"
@@ -31,7 +30,7 @@ def coredns() -> Path:
         with tarfile.open(fileobj=io.BytesIO(layer)) as inner:
             inner.extractall(folder, filter="data")
 
-    image = newest(cache_dir() / "mirror" / "coredns")
+    image = newest("coredns")
     return tools.cache(f"coredns-{image.parts[-3]}", unpack) / "coredns"
 
 

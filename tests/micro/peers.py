@@ -7,8 +7,9 @@ import time
 import urllib.request
 from contextlib import suppress
 
-from tests.kube.real import archive, binary
+from tests.kube.real import binary
 from tests.micro.server import ROOT, clean_environment, command_for
+from tests.mirrored import find_newest
 from tests.ports import free_port
 from tests.tools import conda, debian, missing
 
@@ -86,7 +87,7 @@ class CoreDns(Peer):
     """Serves the zone cluster.local from `records`, and forwards nothing."""
 
     def __init__(self, folder):
-        if not archive("coredns"):
+        if not find_newest("coredns"):
             missing("the mirror has no coredns: sloth mirror create")
         port, self._zone, self._serial = free_port(), folder / "zone", 0
         self.nameserver = f"127.0.0.1:{port}"

@@ -11,7 +11,8 @@ from typer.testing import CliRunner
 from sloth.cli.main import app
 from sloth.kube import Client
 from tests.e2e.cluster import SLOTH, eventually
-from tests.kube.real import RealKube, archive
+from tests.kube.real import RealKube
+from tests.mirrored import find_newest
 from tests.security.osv_service import advisory, serve
 from tests.tools import missing
 
@@ -69,7 +70,7 @@ def populate(client):
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory):
-    if not (archive("kube-apiserver") and archive("etcd")):
+    if not (find_newest("kube-apiserver") and find_newest("etcd")):
         missing("the mirror has no kube-apiserver and etcd: sloth mirror create")
     folder = tmp_path_factory.mktemp("kube")
     plugins = [{"name": "PodSecurity", "configuration": EXEMPT}]

@@ -15,7 +15,8 @@ from pathlib import Path
 
 import yaml
 
-from tests.kube.real import RealKube, mirror
+from tests.kube.real import RealKube
+from tests.mirrored import newest
 from tools.bench import kube_apply
 from tools.bench.measure import Figure, median, once
 
@@ -153,15 +154,8 @@ def _commands(folder: Path, python: str, kind: str) -> dict[str, list[str]]:
     for name, text in PROGRAMS.items():
         (folder / f"list_with_{name}.py").write_text(text)
         found[name] = [python if name == "sloth" else others, str(folder / f"list_with_{name}.py"), kind]
-    if tool := kubectl():
-        found["kubectl"] = [tool, "get", kind, "--all-namespaces", "-o", "json"]
+    found["kubectl"] = [str(newest("kubectl")), "get", kind, "--all-namespaces", "-o", "json"]
     return found
-
-
-def kubectl() -> str:
-    """The newest of the mirror, which is of the server's version; empty if there is none."""
-    found = sorted(mirror().glob("kubectl/*/linux-*/kubectl"), key=lambda path: path.stat().st_mtime)
-    return str(found[-1]) if found else ""
 
 
 def _in_turn(commands: dict[str, list[str]], runs: int, env: dict[str, str]) -> dict[str, Figure]:
@@ -199,9 +193,7 @@ def _apply(server: RealKube, folder: Path, sloth: str, python: str, env: dict[st
 
 def _pods(server: RealKube, folder: Path, sloth: str, python: str, env: dict[str, str]) -> dict[str, dict[str, Figure]]:
     fill(server, 0, 1000)
-    tables = {"sloth": [sloth, "kube", "get", "pods"]}
-    if tool := kubectl():
-        tables["kubectl"] = [tool, "get", "pods"]
+    tables = {"sloth": [sloth, "kube", "get", "pods"], "kubectl": [str(newest("kubectl")), "get", "pods"]}
     whole = _in_turn(tables, RUNS, {**env, "PWD": str(folder)})
     return {"kube-get-pods-table": whole, "kube-pods-1000": _in_turn(_commands(folder, python, "pods"), 3, env)}
 

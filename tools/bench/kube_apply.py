@@ -7,7 +7,8 @@ from typing import Any
 
 import yaml
 
-from tests.kube.real import RealKube, mirror
+from tests.kube.real import RealKube
+from tests.mirrored import newest
 from tools.bench.measure import Figure, median, once
 
 EACH, RUNS = 100, 3
@@ -39,12 +40,9 @@ def manifests() -> str:
 
 def tools(sloth: str) -> dict[str, list[str]]:
     """Their command lines, without namespace; kubectl also with server-side apply, which is what sloth does."""
-    kubectl = sorted(mirror().glob("kubectl/*/linux-*/kubectl"), key=lambda path: path.stat().st_mtime)
-    found = {"sloth": [sloth, "kube", "apply", "--filename", "many.yaml"]}
-    if kubectl:
-        found["kubectl"] = [str(kubectl[-1]), "apply", "--filename", "many.yaml"]
-        found["kubectl-server-side"] = [*found["kubectl"], "--server-side"]
-    return found
+    apply = ["apply", "--filename", "many.yaml"]
+    kubectl = [str(newest("kubectl")), *apply]
+    return {"sloth": [sloth, "kube", *apply], "kubectl": kubectl, "kubectl-server-side": [*kubectl, "--server-side"]}
 
 
 def figures(server: RealKube, folder: Path, sloth: str, env: dict[str, str]) -> dict[str, dict[str, Figure]]:

@@ -10,11 +10,11 @@ import pytest
 
 from sloth import registry
 from sloth.contracts.delivery import FOLDER
-from sloth.files.paths import cache_dir
 from sloth.model.artifact import Delivery
 from sloth.model.spec import ClusterSpec
-from tests.e2e.cluster import docker, newest
+from tests.e2e.cluster import docker
 from tests.internet import Internet, serving
+from tests.mirrored import newest
 
 RUNC = "/usr/local/lib/sloth/runc"
 
@@ -23,11 +23,11 @@ def program(name):
     """runc is not built here: that of this machine's Docker stands in."""
     if name == "runc":
         return Path(shutil.which("runc", path=f"{os.environ['PATH']}:/usr/sbin")).read_bytes()
-    return newest(cache_dir() / "mirror" / name).read_bytes()
+    return newest(name).read_bytes()
 
 
 def image(name):
-    with tarfile.open(newest(cache_dir() / "mirror" / name)) as archive:
+    with tarfile.open(newest(name)) as archive:
         (parts,) = json.load(archive.extractfile("manifest.json"))
         return json.load(archive.extractfile(parts["Config"])), [archive.extractfile(each).read() for each in parts["Layers"]]
 

@@ -15,7 +15,8 @@ from sloth.catalogue.folder import addon
 from sloth.kube.wire import Request, dumps, ok
 from sloth.model.artifact import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec
-from tests.kube.real import RealKube, binary, mirror
+from tests.kube.real import RealKube, binary
+from tests.mirrored import mirror
 
 TOKEN = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {"expirationSeconds": 3600}}
 

@@ -16,7 +16,8 @@ from tests.kube.addons.contract import installation
 from tests.kube.addons.helm import helm
 from tests.kube.addons.test_catalogue import newest
 from tests.kube.addons.test_upstream import VALUES
-from tests.kube.real import MINORS, RealKube, archive
+from tests.kube.real import MINORS, RealKube
+from tests.mirrored import find_newest
 from tests.tools import missing
 from tests.unit.distributions.kubeadm.clusters import cluster, kubernetes
 
@@ -60,7 +61,7 @@ CASES = yaml.safe_load("""
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory):
-    if not archive("kube-apiserver"):
+    if not find_newest("kube-apiserver"):
         missing("the mirror has no kube-apiserver: sloth mirror create")
     small = {"audit-log-maxsize": "1", "audit-log-maxbackup": "2"}
     folder, made = tmp_path_factory.mktemp("cis"), cluster(spec=kubernetes(args={"apiServer": small}))

@@ -9,7 +9,8 @@ from sloth.kube import Client
 from sloth.model.spec import ClusterSpec, MeshSpec, NetworkSpec
 from tests.kube.addons.contract import KIND, holds, installation
 from tests.kube.addons.helm import helm
-from tests.kube.real import MINORS, RealKube, archive
+from tests.kube.real import MINORS, RealKube
+from tests.mirrored import find_newest
 from tests.tools import missing
 
 pytestmark = pytest.mark.kube
@@ -22,7 +23,7 @@ VALUES["opentelemetry"] = {"endpoint": "https://otlp.example.com"}
 @pytest.fixture(scope="module")
 def own_server(tmp_path_factory):
     """Namespaces and custom kinds stay after a removal, and other tests must not see them."""
-    if not archive("kube-apiserver"):
+    if not find_newest("kube-apiserver"):
         missing("the mirror has no kube-apiserver: sloth mirror create")
     server = RealKube(tmp_path_factory.mktemp("kube"))
     yield server

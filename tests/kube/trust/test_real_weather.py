@@ -9,8 +9,9 @@ import pytest
 
 from sloth.kube import Client, Informer
 from sloth.kube.retry import Policy
-from tests.kube.real import RealKube, archive
+from tests.kube.real import RealKube
 from tests.kube.test_contract import config
+from tests.mirrored import find_newest
 from tests.tools import missing
 
 pytestmark = pytest.mark.kube
@@ -20,7 +21,7 @@ PATIENT = Policy(attempts=100, first=0.05, longest=0.5)
 @pytest.fixture
 def own(tmp_path):
     """A server of this test's own, since it is killed."""
-    if not (archive("kube-apiserver") and archive("etcd")):
+    if not (find_newest("kube-apiserver") and find_newest("etcd")):
         missing("the mirror has no kube-apiserver and etcd: sloth mirror create")
     server = RealKube(tmp_path)
     yield server

@@ -11,7 +11,8 @@ import yaml
 from sloth.errors import SlothError
 from sloth.kube import ApiError, Client
 from sloth.kube.retry import Policy
-from tests.kube.real import RealKube, binary, mirror
+from tests.kube.real import RealKube, binary
+from tests.mirrored import find_newest
 
 CONTROLLERS = (
     "deployment-controller", "replicaset-controller", "statefulset-controller", "daemonset-controller", "disruption-controller",
@@ -20,19 +21,13 @@ CONTROLLERS = (
 NODE = "hand-1"
 
 
-def kubectl_path():
-    """The newest kubectl of the mirror, or None."""
-    found = sorted(mirror().glob("kubectl/*/linux-*/kubectl"), key=lambda path: path.stat().st_mtime)
-    return found[-1] if found else None
-
-
 class ControlledKube(RealKube):
     """Server, etcd and kube-controller-manager, which runs the controllers of workloads only: no nodes are looked after."""
 
     def start(self) -> None:
         """Start all of them."""
         super().start()
-        self.tool = kubectl_path()  # now: tests change where sloth keeps its artifacts
+        self.tool = find_newest("kubectl")  # now: tests change where sloth keeps its artifacts
         path = self.kubeconfig()
         self._spawn(
             binary("kube-controller-manager", self.folder),

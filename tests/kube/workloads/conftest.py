@@ -7,15 +7,15 @@ import pytest
 from sloth.kube import Client
 from tests.kube.command import command
 from tests.kube.conftest import QUICK
-from tests.kube.real import archive
 from tests.kube.workloads.cluster import NODE, ControlledKube, Hand
+from tests.mirrored import find_newest
 from tests.tools import missing
 
 
 @pytest.fixture(scope="session")
 def controlled(tmp_path_factory):
     """The real server, its controllers, and a hand that acts for the kubelet of one node."""
-    if not (archive("kube-apiserver") and archive("etcd") and archive("kube-controller-manager")):
+    if not (find_newest("kube-apiserver") and find_newest("etcd") and find_newest("kube-controller-manager")):
         missing("the mirror has no kube-apiserver, etcd and kube-controller-manager: sloth mirror create")
     server = ControlledKube(tmp_path_factory.mktemp("controlled"))
     try:

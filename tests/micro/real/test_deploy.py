@@ -27,8 +27,9 @@ from sloth.operations.micro.images.delivery import ToRegistry
 from sloth.operations.micro.project import Project
 from tests import tools
 from tests.kube.addons.helm import helm
-from tests.kube.real import RealKube, archive
+from tests.kube.real import RealKube
 from tests.micro.registry import run_registry
+from tests.mirrored import find_newest
 
 CODE = """
 from msgspec import Struct
@@ -78,7 +79,7 @@ def registry(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def kube(tmp_path_factory):
-    if not (archive("kube-apiserver") and archive("etcd")):
+    if not (find_newest("kube-apiserver") and find_newest("etcd")):
         tools.missing("the mirror has no kube-apiserver and etcd: sloth mirror create")
     server = RealKube(tmp_path_factory.mktemp("kube"))
     yield server

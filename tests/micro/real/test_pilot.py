@@ -17,9 +17,10 @@ from sloth.micro.gateway import pilot, pod, sources
 from sloth.micro.gateway.documents import MAX_BYTES, fetch_document
 from sloth.micro.routes import OPENAPI_ANNOTATION, ROUTES_ANNOTATION
 from sloth.testing.kube import FakeKube
-from tests.kube.real import RealKube, archive
+from tests.kube.real import RealKube
 from tests.kube.world import kubeconfig
 from tests.micro.envoy import JWT, Echo, Gateway, bearer, load, route, running_envoy, send, short_folder, until
+from tests.mirrored import find_newest
 from tests.ports import free_port
 from tests.tools import missing
 
@@ -110,7 +111,7 @@ def test_a_document_out_of_bounds_is_refused(answer, reason):
 
 @pytest.fixture
 def kube(tmp_path):
-    if not (archive("kube-apiserver") and archive("etcd")):
+    if not (find_newest("kube-apiserver") and find_newest("etcd")):
         missing("the mirror has no kube-apiserver and etcd: sloth mirror create")
     server = RealKube(tmp_path)
     yield server

@@ -15,11 +15,12 @@ from sloth.micro import Fault
 from sloth.micro.registries import Endpoint, find_endpoints, kubernetes, open_registry
 from sloth.micro.registries.rights import ROLE_RULES
 from sloth.model.secret import Secret
-from tests.kube.real import RealKube, archive
+from tests.kube.real import RealKube
 from tests.micro.callees import Notes
 from tests.micro.namespace import Cluster, Mirror, Where
 from tests.micro.peers import Consul, CoreDns, serve
 from tests.micro.waiting import in_loop, until
+from tests.mirrored import find_newest
 from tests.tools import missing
 
 # A watch that is cancelled while it connects to the API server can leave its socket to the garbage collector.
@@ -76,7 +77,7 @@ class Zone:
 
 @pytest.fixture(scope="module")
 def api_server(tmp_path_factory):
-    if not (archive("kube-apiserver") and archive("etcd")):
+    if not (find_newest("kube-apiserver") and find_newest("etcd")):
         missing("the mirror has no kube-apiserver and etcd: sloth mirror create")
     server = RealKube(tmp_path_factory.mktemp("kube"))
     yield server

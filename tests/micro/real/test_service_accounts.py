@@ -8,13 +8,14 @@ import pytest
 from sloth.kube import Client
 from sloth.kube.wire import Request
 from sloth.micro import Fault, JwtGuard, Service, current, get
-from tests.kube.real import RealKube, archive
+from tests.kube.real import RealKube
+from tests.mirrored import find_newest
 from tests.tools import missing
 
 
 @pytest.fixture
 def client(tmp_path):
-    if not (archive("kube-apiserver") and archive("etcd")):
+    if not (find_newest("kube-apiserver") and find_newest("etcd")):
         missing("the mirror has no kube-apiserver and etcd: sloth mirror create")
     server = RealKube(tmp_path)
     try:

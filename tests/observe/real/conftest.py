@@ -12,8 +12,8 @@ import yaml
 from sloth.kube import Client, threads
 from sloth.model.secret import Secret
 from tests.cli.conftest import envelope, sloth, world  # noqa: F401
-from tests.kube.real import RealKube, archive, binary
-from tests.kube.workloads.cluster import kubectl_path
+from tests.kube.real import RealKube, binary
+from tests.mirrored import find_newest
 from tests.tools import missing
 
 # More than sloth's own policy logs, as a user's may: the objects of ConfigMaps.
@@ -27,7 +27,7 @@ POLICY = {
 
 class SigningKube(RealKube):
     def __init__(self, folder):
-        self.log, self.tool = folder / "audit" / "audit.log", kubectl_path()
+        self.log, self.tool = folder / "audit" / "audit.log", find_newest("kubectl")
         self.log.parent.mkdir()
         (folder / "policy.json").write_text(json.dumps(POLICY))
         authority = ["-subj", "/CN=clients", "-days", "60", "-keyout", folder / "ca.key", "-out", folder / "ca.crt"]
@@ -74,7 +74,7 @@ class SigningKube(RealKube):
 
 @pytest.fixture(scope="session")
 def server(tmp_path_factory):
-    if not (archive("kube-apiserver") and archive("etcd") and archive("kube-controller-manager") and kubectl_path()):
+    if not all(map(find_newest, ("kube-apiserver", "etcd", "kube-controller-manager", "kubectl"))):
         missing("the mirror has no kube-apiserver, etcd, kube-controller-manager and kubectl: sloth mirror create")
     made = SigningKube(tmp_path_factory.mktemp("kube"))
     yield made

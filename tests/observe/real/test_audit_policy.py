@@ -8,7 +8,8 @@ import pytest
 from sloth.kube import ApiError, Client
 from sloth.node_setup.text import HOSTING
 from tests.e2e.cluster import eventually
-from tests.kube.real import RealKube, archive
+from tests.kube.real import RealKube
+from tests.mirrored import find_newest
 from tests.tools import missing
 
 VALUE = base64.b64encode(b"the value of a Secret").decode()
@@ -16,7 +17,7 @@ VALUE = base64.b64encode(b"the value of a Secret").decode()
 
 @pytest.fixture
 def client(tmp_path):
-    if not (archive("kube-apiserver") and archive("etcd")):
+    if not (find_newest("kube-apiserver") and find_newest("etcd")):
         missing("the mirror has no kube-apiserver and etcd: sloth mirror create")
     (tmp_path / "policy.yaml").write_text(HOSTING.text("audit-policy.yaml"))
     server = RealKube(tmp_path, flags=(f"--audit-policy-file={tmp_path}/policy.yaml", f"--audit-log-path={tmp_path}/audit.log"))

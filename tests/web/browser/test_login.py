@@ -9,7 +9,8 @@ from sloth.node_setup.authentication import authentication_text
 from sloth.web.login.logins import Team
 from sloth.web.login.provider import Provider
 from sloth.web.login.users import User
-from tests.kube.real import RealKube, archive
+from tests.kube.real import RealKube
+from tests.mirrored import find_newest
 from tests.tools import missing
 from tests.web.chromium import check_screen, open_page
 from tests.web.provider import start_provider
@@ -80,7 +81,7 @@ def test_private_file_leads_to_the_page(site, page, monkeypatch):
 @pytest.fixture
 def trusting(tmp_path):
     """A provider with ID tokens of 10 s, and a real API server with the file that sloth writes for it."""
-    if not archive("kube-apiserver"):
+    if not find_newest("kube-apiserver"):
         missing("the mirror has no kube-apiserver: sloth mirror create")
     with start_provider(tmp_path, seconds=10) as provider:
         (tmp_path / "authentication.yaml").write_text(authentication_text(provider.load_spec()))

@@ -4,13 +4,14 @@ import secrets
 
 import pytest
 
-from tests.kube.real import RealKube, archive
+from tests.kube.real import RealKube
+from tests.mirrored import find_newest
 from tests.tools import missing
 
 
 @pytest.fixture(scope="session")
 def kube(tmp_path_factory):
-    if not (archive("kube-apiserver") and archive("etcd")):
+    if not (find_newest("kube-apiserver") and find_newest("etcd")):
         missing("the mirror has no kube-apiserver and etcd: sloth mirror create")
     server = RealKube(tmp_path_factory.mktemp("kube"))
     yield server
