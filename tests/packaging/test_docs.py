@@ -187,6 +187,12 @@ def test_changes_are_named_as_their_page_says():
     assert [name for name in names if not (ROOT / "changes" / name).read_text().strip()] == []
 
 
+def test_changes_are_features_until_the_first_release():
+    released = "\n## " in (ROOT / "CHANGELOG.md").read_text()
+    others = [path.name for path in (ROOT / "changes").glob("*.*.md") if not path.name.endswith(".feature.md")]
+    assert released or others == [], "rewrite the feature's line; steps for existing clusters go into docs/upgrade-notes.md"
+
+
 def specs():
     for page in PAGES:
         for number, block in enumerate(FENCE.findall(page.read_text())):
