@@ -19,7 +19,7 @@ from sloth.model.step import Ask, Do, Put, Result, Script, Step
 from sloth.ssh.session import SshSession, SshTransport
 from tests.fleet import job
 
-WIDTH = 64
+WIDTH = 50  # as many threads as the floor and pyinfra have
 
 
 class Count:

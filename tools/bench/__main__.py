@@ -11,8 +11,9 @@ import subprocess
 import sys
 import tempfile
 import time
+import traceback
 import venv
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -36,6 +37,7 @@ WITHOUT_NODES = (
     "mesh",
 )
 WITH_NODES = ("clusters", "up", "safe-defaults", "demo", "no-op", "streams", "backup", "upgrade")
+WITH_MIRROR = ("kube", "informer", "protobuf", "service-clients", *WITH_NODES)
 
 
 def _install_wheel(folder: Path) -> tuple[str, str]:
@@ -127,8 +129,32 @@ def save_results(results: Mapping[str, object]) -> None:
     RESULTS.write_text(json.dumps(known, indent=1, sort_keys=True) + "\n")
 
 
+def isolate(folder: Path) -> None:
+    """Keep the benchmarks out of the developer's records, audit log, keyring and traces. Only built artifacts are shared."""
+    for name in [name for name in os.environ if name.startswith(("SLOTH_", "OTEL_")) and name != "SLOTH_CACHE_DIR"]:
+        del os.environ[name]
+    os.environ.update(SLOTH_DATA_DIR=str(folder / "data"), KUBECACHEDIR=str(folder / "kubectl"))
+
+
+def run_groups(groups: Mapping[str, Callable[[], Mapping[str, object]]], wanted: Sequence[str]) -> list[str]:
+    """Save each group when it ends, and go on after a failure. Returns those that failed."""
+    failed = []
+    for name in wanted:
+        print(f"=== {name} ({time.strftime('%X')})", flush=True)
+        try:
+            results = groups[name]()
+        except Exception:
+            traceback.print_exc()
+            failed.append(name)
+            continue
+        print(json.dumps(results, indent=2), flush=True)
+        save_results(results)
+        update_pages()
+    return failed
+
+
 def main() -> None:
-    """Each group is saved when it ends, so that a later failure loses nothing."""
+    """Exits with 1 if a group failed."""
     names = (*WITHOUT_NODES, *WITH_NODES)
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("groups", nargs="*", metavar="GROUP", help=f"{', '.join(names)}; default: all")
@@ -136,15 +162,11 @@ def main() -> None:
     if unknown := [name for name in wanted if name not in names]:
         parser.error(f"unknown group {unknown[0]}; choose from {', '.join(names)}")
     with tempfile.TemporaryDirectory() as folder, ExitStack() as engine:
-        groups = _load_groups(*_install_wheel(Path(folder)))
-        first_with_nodes = next((name for name in wanted if name in WITH_NODES), None)
-        for name in wanted:
-            if name == first_with_nodes:
-                engine.enter_context(services.docker())
-            results = groups[name]()
-            print(json.dumps(results, indent=2), flush=True)
-            save_results(results)
-            update_pages()
+        isolate(Path(folder))
+        if set(wanted) & set(WITH_MIRROR):
+            engine.enter_context(services.docker())
+        if failed := run_groups(_load_groups(*_install_wheel(Path(folder))), wanted):
+            sys.exit(f"failed; to repeat: python -m tools.bench {' '.join(failed)}")
 
 
 if __name__ == "__main__":

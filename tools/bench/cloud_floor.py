@@ -19,7 +19,7 @@ from sloth.files.paths import cache_dir
 from sloth.pulumi.command import Command
 from sloth.pulumi.tool import find
 
-PARALLEL = 32
+PARALLEL = 64  # this and the backend's settings as in sloth/pulumi/stack.py, whose import is no part of a floor
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJlbmNoYmVuY2hiZW5jaGJlbmNoYmVuY2hiZW5jaGJl bench"
 
 
@@ -56,7 +56,8 @@ def main(verb: str, count: int, folder: Path) -> None:
     (folder / "state").mkdir(parents=True, exist_ok=True)
     (folder / "Pulumi.yaml").write_text("name: floor\nruntime: python\n")
     variables = {
-        "PULUMI_BACKEND_URL": f"file://{folder}/state",
+        "PULUMI_BACKEND_URL": f"file://{folder}/state?metadata=skip",
+        "PULUMI_DIY_BACKEND_DISABLE_CHECKPOINT_BACKUPS": "true",
         "PULUMI_CONFIG_PASSPHRASE": "bench",
         "PULUMI_SKIP_UPDATE_CHECK": "true",
         "PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION": "true",

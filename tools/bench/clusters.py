@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import secrets
 import statistics
-import subprocess
 import tempfile
 import time
 from dataclasses import replace
@@ -124,22 +123,25 @@ def _ssh_all(bed: Bed, nodes: list[str]) -> str:
     known = bed.folder / "known_hosts"
     known.write_text("".join(f"{node} {line}\n" for node in nodes for line in record.node(node).host_keys))
     lines = [
-        f"ssh -i {key} -o IdentitiesOnly=yes -o UserKnownHostsFile={known} -o StrictHostKeyChecking=yes -o HostKeyAlias={node} "
-        f"-p {rows[node]['port']} root@{rows[node]['address']} true &"
+        f"ssh -F /dev/null -i {key} -o BatchMode=yes -o IdentitiesOnly=yes -o UserKnownHostsFile={known} "
+        f"-o StrictHostKeyChecking=yes -o HostKeyAlias={node} -p {rows[node]['port']} root@{rows[node]['address']} true & "
+        'set -- "$@" $!'
         for node in nodes
     ]
-    return "\n".join([*lines, "wait"])
+    return "\n".join([*lines, 'for job; do wait "$job" || exit; done'])
 
 
 def second_beside_first() -> dict[str, object]:
     """With all that was baked removed first, as on a new machine: the first cluster makes the images, the second finds them."""
-    ids = {
+    if others := docker("ps", "--all", "--filter", "label=sloth.cluster", "--format", "{{.Names}}").split():
+        raise RuntimeError(f"this group deletes the node images, which local clusters need: {', '.join(others)}")
+    images = {
         image
         for name in ("sloth-node", "sloth-packages")
-        for image in docker("images", "-q", "--filter", f"reference={name}").split()
+        for image in docker("images", "--format", "{{.Repository}}:{{.Tag}}", "--filter", f"reference={name}").split()
     }
-    if ids:
-        subprocess.run(["docker", "rmi", "-f", *ids], capture_output=True, check=False)
+    if images:
+        docker("rmi", *sorted(images))
     first, second = _one_up(1, 2), _one_up(1, 2)
     return {"second-cluster": {"wall": second, "floor": first, "ratio": second / first}}
 

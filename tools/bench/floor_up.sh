@@ -15,9 +15,9 @@ for n in $nodes; do
     docker run -d $flags --device-cgroup-rule 'a *:* rwm' --name "$name-$n" --hostname "n$n" --network "$name" --ip "$prefix.1$n" "$image" > /dev/null &
 done
 wait
-on() { n=$1; shift; docker exec -i "$name-$n" sh -c "$*"; }
+on() { n=$1; shift; docker exec -i "$name-$n" timeout 5m sh -c "$*"; }
 for n in $nodes; do
-    until on "$n" 'systemctl is-system-running 2> /dev/null | grep -Eq "running|degraded"'; do sleep 0.2; done
+    on "$n" 'until systemctl is-system-running 2> /dev/null | grep -Eq "running|degraded"; do sleep 0.2; done'
     on "$n" 'umask 077; wg genkey > /etc/wireguard/private.key; wg pubkey < /etc/wireguard/private.key' > "/tmp/$name-$n.pub"
 done
 for n in $nodes; do
@@ -46,7 +46,7 @@ ExecStart=/usr/local/bin/containerd
 Delegate=yes
 KillMode=process
 UNIT
-cat > /etc/systemd/system/kubelet.service <<UNIT
+cat > /etc/systemd/system/kubelet.service <<'UNIT'
 [Service]
 EnvironmentFile=-/var/lib/kubelet/kubeadm-flags.env
 ExecStart=/usr/local/bin/kubelet --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf --config=/var/lib/kubelet/config.yaml \$KUBELET_KUBEADM_ARGS

@@ -5,7 +5,7 @@
 set -eu
 mirror=$1 version=$2 old=$3 new=$4 servers=$5 workers=$6
 kube='--kubeconfig /etc/kubernetes/admin.conf'
-on() { c=$1; shift; docker exec -i "$c" sh -c "$*"; }
+on() { c=$1; shift; docker exec -i "$c" timeout 20m sh -c "$*"; }
 give() { on "$1" "cat > $2.new && chmod 755 $2.new && mv -f $2.new $2" < "$3"; }
 load() { on "$1" 'ctr -n k8s.io images import --label io.cri-containerd.pinned=pinned - > /dev/null' < "$2"; }
 first=${servers%% *}
@@ -29,7 +29,7 @@ turn() { # NODE CONTAINER COMMAND
     # An API server that has just started refuses everybody for a moment, until it knows the roles.
     on "$admin" "until kubectl drain $1 --ignore-daemonsets --delete-emptydir-data $kube; do sleep 0.5; done" > /dev/null 2>&1
     give "$2" /usr/local/bin/kubeadm "$mirror/kubeadm/$version/linux-amd64/kubeadm"
-    on "$2" "$3" > /dev/null 2>&1
+    on "$2" "$3"
     for name in kubelet kubectl; do give "$2" "/usr/local/bin/$name" "$mirror/$name/$version/linux-amd64/$name"; done
     on "$2" "sed -i 's#pause:[0-9.]*#pause:$PAUSE_TAG#' /etc/containerd/config.toml; systemctl restart containerd kubelet"
     on "$admin" "until kubectl get node $1 --no-headers $kube 2> /dev/null | grep -q ' Ready.*$version'; do sleep 0.5; done
@@ -37,7 +37,7 @@ until kubectl uncordon $1 $kube 2> /dev/null; do sleep 0.5; done" > /dev/null
 }
 on "$admin" "kubectl get configmap kubeadm-config -n kube-system -o yaml $kube | sed 's/imageTag: $old/imageTag: $new/' |
     kubectl replace -f - $kube" > /dev/null
-flags='--ignore-preflight-errors=all --skip-phases=addon/coredns'
+flags='--ignore-preflight-errors=all --skip-phases=addon/coredns --patches=/etc/sloth/kubeadm/patches'
 what="apply $version --yes"
 for word in $servers; do
     turn "${word%%=*}" "${word#*=}" "kubeadm upgrade $what $flags"

@@ -154,16 +154,16 @@ def _commands(folder: Path, python: str, kind: str) -> dict[str, list[str]]:
     for name, text in PROGRAMS.items():
         (folder / f"list_with_{name}.py").write_text(text)
         found[name] = [python if name == "sloth" else others, str(folder / f"list_with_{name}.py"), kind]
-    found["kubectl"] = [str(newest("kubectl")), "get", kind, "--all-namespaces", "-o", "json"]
+    found["kubectl"] = [str(newest("kubectl")), "get", kind, "--all-namespaces", "-o", "name"]
     return found
 
 
-def _in_turn(commands: dict[str, list[str]], runs: int, env: dict[str, str]) -> dict[str, Figure]:
+def _in_turn(commands: dict[str, list[str]], runs: int, env: dict[str, str], cwd: Path | None = None) -> dict[str, Figure]:
     """Medians of all of them, one after the other in every turn; the first turn warms caches and is not counted."""
     taken: dict[str, list[Figure]] = {name: [] for name in commands}
     for turn in range(runs + 1):
         for name, command in commands.items():
-            figure = once(command, env=env)
+            figure = once(command, cwd=cwd, env=env)
             if turn:
                 taken[name].append(figure)
     return {name: median(figures) for name, figures in taken.items()}
@@ -194,7 +194,7 @@ def _apply(server: RealKube, folder: Path, sloth: str, python: str, env: dict[st
 def _pods(server: RealKube, folder: Path, sloth: str, python: str, env: dict[str, str]) -> dict[str, dict[str, Figure]]:
     fill(server, 0, 1000)
     tables = {"sloth": [sloth, "kube", "get", "pods"], "kubectl": [str(newest("kubectl")), "get", "pods"]}
-    whole = _in_turn(tables, RUNS, {**env, "PWD": str(folder)})
+    whole = _in_turn(tables, RUNS, env, folder)
     return {"kube-get-pods-table": whole, "kube-pods-1000": _in_turn(_commands(folder, python, "pods"), 3, env)}
 
 

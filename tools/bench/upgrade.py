@@ -9,10 +9,11 @@ import os
 import secrets
 import statistics
 import tempfile
-import time
+from collections.abc import Callable
 from pathlib import Path
 
-from tests.e2e.cluster import Bed
+from sloth.files.paths import cache_dir
+from tests.e2e.cluster import SLOTH, Bed
 from tools.bench.measure import once
 
 HERE = Path(__file__).parent
@@ -28,7 +29,7 @@ def run(runs: int = 1) -> dict[str, object]:
     return {"upgrade-5": {"wall": wall, "floor": base, "ratio": wall / base, "all": [ours, floor]}}
 
 
-def _one(work: object) -> float:
+def _one(upgrade: Callable[[Bed], float]) -> float:
     with tempfile.TemporaryDirectory() as folder:
         bed = Bed(Path(folder), f"b{secrets.token_hex(3)}")
         try:
@@ -36,9 +37,7 @@ def _one(work: object) -> float:
             bed.up()
             _spec(bed, "1.36")
             _fetched(bed)
-            start = time.monotonic()
-            work(bed)  # type: ignore[operator]
-            took = time.monotonic() - start
+            took = upgrade(bed)
             versions = bed.kubectl("get", "nodes", "-o", "jsonpath={.items[*].status.nodeInfo.kubeletVersion}").split()
             assert versions == [NEW] * 5, versions
             return took
@@ -55,13 +54,11 @@ def _fetched(bed: Bed) -> None:
     bed.sloth("mirror", "create", "--version", "1.36")
 
 
-def _by_sloth(bed: Bed) -> None:
-    bed.sloth("upgrade", "apply", "--yes", timeout=1800)
+def _by_sloth(bed: Bed) -> float:
+    return once([SLOTH, "upgrade", "apply", "--yes"], cwd=bed.folder, env=bed.env).wall
 
 
-def _by_hand(bed: Bed) -> None:
-    from sloth.files.paths import cache_dir
-
+def _by_hand(bed: Bed) -> float:
     needs = _artifacts(bed)
     mirror = cache_dir() / "mirror"
     nodes = [row["name"] for row in bed.json("nodes", "list")["data"]["nodes"]]
@@ -76,7 +73,8 @@ def _by_hand(bed: Bed) -> None:
     }
     servers = " ".join(word for name, word in words.items() if name.startswith("control"))
     workers = " ".join(word for name, word in words.items() if name.startswith("work"))
-    once(["sh", str(HERE / "floor_upgrade.sh"), str(mirror), NEW, tags[OLD], tags[NEW], servers, workers], env=env)
+    script = ["sh", str(HERE / "floor_upgrade.sh")]
+    return once([*script, str(mirror), NEW, tags[OLD], tags[NEW], servers, workers], env=env).wall
 
 
 def _artifacts(bed: Bed) -> dict[str, dict[str, dict[str, str]]]:
