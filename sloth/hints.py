@@ -20,6 +20,7 @@ _GROUP = "|".join(["ui users", "ui tokens", "micro generate", *GROUPS])
 # The whole name of a command that takes the common options. A group without its verb takes none.
 _VERB = re.compile(rf"sloth (?:(?:{_GROUP}) |(?!(?:{_GROUP}|kube|init|doctor)\b))[a-z][a-z-]*(?= |\Z)")
 _NAMED = re.compile(r" (-f|--file|-c|--cluster|--context|--state) ")
+_OF_ALL_CLUSTERS = "sloth state list "
 # What is typed on a node; the rest is typed here, or is a sentence.
 _PROGRAMS = "apt-get|cat|df|getent|ip|journalctl|k3s|kubeadm|ls|mount|nft|rke2|ss|sysctl|systemctl|tail|wg"
 _THERE = re.compile(rf"(/|({_PROGRAMS})( |\Z))")
@@ -99,7 +100,7 @@ def _missing_options(options: Options, hint: str) -> Iterator[str]:
         ("--cluster", options.cluster, ""),
     ]
     for name, value, variable in (
-        *(() if _NAMED.search(own) else selection),
+        *(() if _NAMED.search(own) or own.startswith(_OF_ALL_CLUSTERS) else selection),
         ("--state-dir", str(options.state_dir or ""), "SLOTH_DATA_DIR"),
         ("--state", options.state, "SLOTH_STATE"),
         (limits.OPTION, options.timeout_factor, limits.VARIABLE),

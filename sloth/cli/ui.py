@@ -49,7 +49,7 @@ class _WithGroups(Verb):
         return super().make_context(info_name, args, parent, **extra)
 
     def _advise_on_extra(self, ctx: Any, word: str) -> str:
-        return ". `users` and `tokens` come right after `sloth ui`; name a cluster with --cluster"
+        return ". `users` and `tokens` come right after `sloth ui`" + super()._advise_on_extra(ctx, word)
 
 
 def register(app: typer.Typer) -> None:

@@ -182,8 +182,8 @@ class Verb(TyperCommand):
 
     def _advise_on_extra(self, ctx: Any, word: str) -> str:
         """Name the option for a single extra word, if that can only be meant to select the cluster."""
-        selected = any(ctx.params.get(name) for name in ("cluster", "files"))
-        if selected or any(parameter.param_type_name == "argument" for parameter in self.params):
+        selected = any(ctx.params.get(name) for name in ("cluster", "files", "env", "context", "kubeconfig"))
+        if selected or word.startswith("-") or any(parameter.param_type_name == "argument" for parameter in self.params):
             return ""
         if word.endswith((".yaml", ".yml")):
             return f". Name the spec with --file {word}"

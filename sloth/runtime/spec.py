@@ -40,7 +40,7 @@ def load(options: Options) -> Loaded:
             "usage/other-cluster",
             f"--cluster names {options.cluster}, but this command works from the spec file, which is of {loaded.spec.name}",
             where=str(loaded.files[0]),
-            hint=f"use --file with the spec of {options.cluster} in place of --cluster",
+            hint=_advise_file(options.cluster),
         )
     for text in loaded.warnings:
         options.user.warn(text)
@@ -51,8 +51,13 @@ def spec_files(options: Options) -> tuple[Path, ...]:
     """The files of `-f`, or ./sloth.yaml. Raises UsageError."""
     files = options.files or ((DEFAULT_SPEC,) if DEFAULT_SPEC.is_file() else ())
     if not files:
-        raise UsageError("usage/no-spec", "no sloth.yaml in this folder, and --file is not set", hint="sloth init > sloth.yaml")
+        hint = _advise_file(options.cluster) if options.cluster else "sloth init > sloth.yaml"
+        raise UsageError("usage/no-spec", "no sloth.yaml in this folder, and --file is not set", hint=hint)
     return files
+
+
+def _advise_file(cluster: str) -> str:
+    return f"use --file with the spec of {cluster} in place of --cluster"
 
 
 def mirror_spec() -> Loaded:
@@ -77,7 +82,7 @@ def known_spec(options: Options) -> Loaded:
             "usage/unknown-cluster",
             f"cluster `{options.cluster}` not found in {options.state or data_root(options)}",
             detail=f"known: {', '.join(known_clusters(options)) or 'none'}",
-            hint="sloth status -f sloth.yaml",
+            hint="sloth state list",
         )
     return from_document(record.document)
 

@@ -139,7 +139,7 @@ COMMANDS = {
 }
 
 
-@pytest.mark.parametrize("name", COMMANDS)
+@pytest.mark.parametrize("name", sorted(set(COMMANDS) - {"sloth state list"}))  # that one selects no cluster
 def test_options_follow_the_whole_name_of_every_command(name):
     assert {"-f", "--cluster"} <= {option for parameter in COMMANDS[name].params for option in parameter.opts}
     assert with_options(name, Options(files=(Path("prod.yaml"),))) == f"{name} -f prod.yaml"

@@ -31,6 +31,11 @@ def test_help_has_every_command_in_a_section(sloth):
         ("status more -c demo", ""),
         ("status -f sloth.yaml more", ""),
         ("status one two", ""),
+        ("status --env prod more", ""),
+        ("status -- --cluster", ""),
+        ("scan --context demo more", ""),
+        ("ui demo", "--cluster demo"),
+        ("ui --cluster demo more", ""),
         ("backup verify one two", ""),
         ("plan demo", ""),
         ("config show demo", ""),
@@ -41,6 +46,17 @@ def test_extra_argument_gets_advice_only_if_it_helps(sloth, line, advice):
     done = sloth(*line.split(), env=WIDE)
     assert done.exit_code == 2 and "unexpected extra argument" in done.output
     assert re.findall(r"Name the \w+ with (\S+ \S+)", done.output) == ([advice] if advice else [])
+    assert advice or "with --cluster" not in done.output
+
+
+def test_unknown_cluster_leads_to_the_list_of_clusters(world, envelope):
+    assert envelope("backup", "list", "--cluster", "shop")[1]["errors"][0]["hint"] == "sloth state list"
+    assert envelope("state", "list")[0] == 0
+
+
+def test_named_cluster_without_spec_is_not_sent_to_init(world, envelope):
+    world.spec.unlink()
+    assert "--file with the spec of shop" in envelope("validate", "--cluster", "shop")[1]["errors"][0]["hint"]
 
 
 @pytest.mark.parametrize("line", ["up", "plan", "validate", "nodes add work", "nodes replace work-1 -y", "backup restore -y"])
