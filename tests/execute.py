@@ -56,10 +56,13 @@ class Shell:
         program = [*ENDS_WITH_RUNNER, str(BIN / command[0]), *command[1:]]
         with subprocess.Popen(program, cwd=self.root, env=self.env, stdin=subprocess.DEVNULL, start_new_session=True) as process:
             try:
-                return process.wait(None if self.deadline is None else self.deadline - time.monotonic())
+                code = process.wait(None if self.deadline is None else self.deadline - time.monotonic())
             except (subprocess.TimeoutExpired, KeyboardInterrupt):
                 _interrupt(process)
                 raise
+            if code:  # after a crash, no fixture has stopped its servers
+                _kill(process)
+            return code
 
 
 def execute(suite: Suite, root: Path, limit: float | None, *, repeat: bool = True) -> Result:
@@ -77,7 +80,7 @@ def execute(suite: Suite, root: Path, limit: float | None, *, repeat: bool = Tru
                 env.pop("PYTEST_ADDOPTS", None)  # with `-k` there, a part of the suite would pass for the whole
                 code, unsteady = _pytest(suite, report, shell, repeat)
         except subprocess.TimeoutExpired:
-            return Result("timed out", round(time.monotonic() - started))
+            return Result("timed out", round(time.monotonic() - started), failures=_failures(report))
         tests, skipped = _count(report)
         failures = _failures(report) if code else []
         lacks_tools = report.exists() and f'message="{MISSING}' in report.read_text("utf-8")
@@ -102,7 +105,7 @@ def _pytest(suite: Suite, report: Path, shell: Shell, repeat: bool) -> tuple[int
         *suite.tests,
     ]
     if not repeat:
-        return shell(command), []
+        return again.once(command, shell)[0], []
     # With the suite's own choice of tests; a few tests alone would miss the floor of the coverage.
     alone = ["pytest", "-q", *suite.options, "--dist=no", "--no-cov", f"--timeout={TEST_LIMIT}", *timeout]
     return again.pytest(command, alone, shell)
@@ -131,5 +134,9 @@ def _interrupt(process: subprocess.Popen[bytes]) -> None:
             os.killpg(process.pid, signal.SIGINT)
             process.wait(CLEANUP)
     finally:
-        with suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
+        _kill(process)
+
+
+def _kill(process: subprocess.Popen[bytes]) -> None:
+    with suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGKILL)

@@ -31,6 +31,7 @@ SELECTIONS = {
     "all": "every suite",
 }
 FAILURES = ("failed", "timed out")
+OVERRIDES = ("SLOTH_TEST_CLOUDS", "SLOTH_TEST_DIST", "SLOTH_UNDER_TEST")  # select a part of the tests, or another build
 AIMS = ((("always",), 16), (("always", "due"), 55))  # minutes
 
 
@@ -118,6 +119,8 @@ class Run:
         (self.markers / suite.name).mkdir(parents=True, exist_ok=True)
         if result.lacks_tools:
             self.reasons[suite.name] += "; not recorded: tests were skipped for want of a tool"
+        elif overrides := list(filter(os.environ.get, OVERRIDES)):
+            self.reasons[suite.name] += f"; not recorded: unset {' and '.join(overrides)} first"
         elif digest and digest == self.ledger.digest(suite):
             known = {each.name for each in self.suites}
             self.ledger.record(suite.name, Entry(digest, datetime.now(UTC), result.seconds), known)
@@ -150,7 +153,7 @@ class Run:
     def _failed_lines(self) -> Iterator[str]:
         """Last of all, because a CI's page may show only the end of the output."""
         for name, result in self.results.items():
-            if result.verdict in FAILURES:
+            if result.verdict in FAILURES or result.failures:  # the budget may have stopped it after a failure
                 yield from ("", f"{name} {result.verdict}; run it again with `make test SUITES={name}`")
                 yield from (f"  {failure[:200]}" for failure in result.failures[:3])
 

@@ -1,5 +1,6 @@
 """The runner, on a small repository with real Git and pytest."""
 
+import fcntl
 import os
 import shutil
 import signal
@@ -40,6 +41,31 @@ run.ROOT, run.SUITES = pathlib.Path(sys.argv[1]), [Suite("waits", "due", command
 sys.exit(run.main(["due"]))
 """
 
+# The beginning of a test module. `first()` is true at its first call in a repository.
+FIRST = """
+import os, pytest
+def first():
+    return not os.path.exists("seen") and not os.mkdir("seen")
+"""
+UPSET = "def test_upset(): assert not first()\n"
+WRONG = "def test_wrong(): assert False\n"
+WORKER = ("-n", "1")
+FALSE_PASSES = {
+    "exitfirst": (UPSET + WRONG, ("--exitfirst",)),
+    "last worker crashes": ("def test_it(): first() and os._exit(1)\n" + WRONG, (*WORKER, "--max-worker-restart=0")),
+    "collection error": ("import nothing_of_the_kind\n", WORKER),
+    "coverage": (UPSET + "def unused():\n    pass\n", ("--cov=tests", "--cov-fail-under=100")),
+    "skipped at the second try": ("def test_it(): assert not first(); pytest.skip()\n", ()),
+    "exit at the second try": ("def test_it(): assert not first(); os._exit(0)\n", ()),
+    "os._exit": (WRONG + "def test_it(): os._exit(0)\n", ()),
+    "pytest.exit": ("def test_it(): pytest.exit('enough', 0)\n" + WRONG, ()),
+}
+SECOND_TRIES = {
+    "worker": ("tests/test_it.py", (*WORKER, "-k", "not unwanted"), "def test_unwanted(): assert False\n"),
+    "coverage": ("tests/test_it.py", ("--cov=tests", "--cov-fail-under=50"), ""),
+    "exitfirst on nodes": ("tests/vm/test_it.py", ("--exitfirst",), "def test_later(): pass\n"),
+}
+
 
 def commit(root, files):
     for name, text in files.items():
@@ -54,7 +80,7 @@ def commit(root, files):
 def root(tmp_path, monkeypatch):
     monkeypatch.setenv("SLOTH_CACHE_DIR", str(tmp_path / "cache"))
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
-    for name in [name for name in os.environ if name.startswith(("PYTEST", "COV"))]:
+    for name in [name for name in os.environ if name.startswith(("PYTEST", "COV", "SLOTH_TEST", "SLOTH_UNDER_TEST"))]:
         monkeypatch.delenv(name)
     monkeypatch.delenv("CI", raising=False)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
@@ -224,3 +250,50 @@ def test_due_suite_beyond_the_budget_is_named(root):
     run = perform(root, [replace(FINE, builds=71)], "due")
     assert "run `make due`: fine" in run.report(every_suite=False)
     assert run.results == {}
+
+
+def toy(root, text, options=(), path="tests/test_it.py"):
+    commit(root, {path: FIRST + text})
+    plugins = {"PYTEST_PLUGINS": "xdist.plugin,pytest_cov.plugin,pytest_timeout"}
+    return Suite("toy", "due", (path,), options=options, env=plugins)
+
+
+@pytest.mark.parametrize(("text", "options"), FALSE_PASSES.values(), ids=FALSE_PASSES)
+def test_suite_fails_although_pytest_may_end_with_zero(root, text, options):
+    assert perform(root, [toy(root, text, options)], "due").results["toy"].verdict == "failed"
+    assert Ledger(root).entries() == {}
+
+
+@pytest.mark.parametrize(("path", "options", "more"), SECOND_TRIES.values(), ids=SECOND_TRIES)
+def test_second_try_counts_if_it_leaves_nothing_open(root, path, options, more):
+    run = perform(root, [toy(root, UPSET + more, options, path)], "due")
+    assert run.results["toy"].unsteady == [f"{path}::test_upset"]
+    assert list(Ledger(root).entries()) == ["toy"]
+
+
+@pytest.mark.parametrize("name", ["SLOTH_TEST_CLOUDS", "SLOTH_TEST_DIST", "SLOTH_UNDER_TEST"])
+def test_pass_of_a_part_or_of_another_build_is_not_recorded(root, monkeypatch, name):
+    monkeypatch.setenv(name, "other")
+    assert f"not recorded: unset {name}" in perform(root, [FINE], "due").reasons["fine"]
+    assert Ledger(root).entries() == {}
+
+
+def test_crashed_suite_leaves_no_child(root):
+    crash = "import fcntl, os, time; fcntl.flock(f := open('held', 'w'), fcntl.LOCK_EX); os.fork() and os._exit(1); "
+    suite = Suite("crashes", "due", commands=(("python", "-c", crash + "time.sleep(5); os.mkdir('survived')"),))
+    assert execute(suite, root, None).verdict == "failed"
+    with (root / "held").open() as file:
+        fcntl.flock(file, fcntl.LOCK_EX)  # free when the child has ended
+    assert not (root / "survived").exists()
+
+
+def test_failure_is_named_if_the_budget_ends_before_its_second_try(root, monkeypatch):
+    def too_late(command, _alone, shell):
+        shell(command)
+        raise subprocess.TimeoutExpired(command, 1)
+
+    monkeypatch.setattr("tests.again.pytest", too_late)
+    monkeypatch.setattr(runner, "BUDGET", 120)
+    run = perform(root, [toy(root, WRONG)], "due")
+    assert "test_wrong: assert False" in run.report(every_suite=False)
+    assert run.results["toy"].verdict == "skipped"
