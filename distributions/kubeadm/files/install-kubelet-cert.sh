@@ -3,13 +3,14 @@ umask 077
 cd /var/lib/kubelet/pki || exit
 printf '%s\n' "$certificate" >.kubelet.crt && sync .kubelet.crt && mv -f .kubelet.crt kubelet.crt || exit
 is_served() {
-  openssl s_client -connect @ADDRESS@:10250 </dev/null 2>/dev/null | grep -qxF -e "$(sed -n 2p kubelet.crt)"
+  openssl s_client -connect @ADDRESS@:10250 "$@" </dev/null 2>/dev/null | grep -qxF -e "$(sed -n 2p kubelet.crt)"
 }
-# A kubelet that does not load it by itself, because its feature gate is off, is restarted.
-tries=0
-until ! systemctl is-active -q kubelet || is_served; do
-  tries=$((tries + 1))
-  [ $tries -lt $((100 * ${SLOTH_TIMEOUT_FACTOR:-1})) ] || { systemctl restart kubelet || exit; break; }
+# A kubelet loads it by itself, unless that feature gate is off. But 1.35 keeps the old one for clients that send no server
+# name, such as the API server (kubernetes/kubernetes v1.35.4, pkg/kubelet/server: ListenAndServeTLS is given the files).
+tries=$((100 * ${SLOTH_TIMEOUT_FACTOR:-1}))
+while [ $tries -gt 0 ] && systemctl is-active -q kubelet && ! is_served -servername kubelet; do
+  tries=$((tries - 1))
   sleep 0.1
 done
+if systemctl is-active -q kubelet && ! is_served -noservername; then systemctl restart kubelet || exit; fi
 ln -sfn kubelet.crt kubelet-signed.crt
