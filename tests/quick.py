@@ -24,8 +24,17 @@ def tests_of(changed: Iterable[str]) -> list[str]:
         folders = ("/".join(names[:end]) for end in range(len(names), 0, -1))
         candidates = (ROOT / base / folder for folder in folders for base in ("tests/unit", "tests"))
         if nearest := next(filter(Path.is_dir, candidates), None):
-            found.update(nearest.glob("test_*.py"))
+            found.update(list(nearest.glob("test_*.py")) or nearest.rglob("test_*.py"))
+        elif path.parts[0] == "sloth":
+            found.update(_tests_through_commands(path))
     return sorted(filter(unit.includes, (str(path.relative_to(ROOT)) for path in found)))
+
+
+def _tests_through_commands(source: Path) -> list[Path]:
+    """For source without a folder of tests: those named like it or its folder, else the tests of whole flows."""
+    flows = list((ROOT / "tests/unit/app").glob("test_*.py"))
+    prefixes = (f"test_{source.stem}", f"test_{source.parent.name}")
+    return [path for path in (*flows, *(ROOT / "tests/cli").glob("test_*.py")) if path.name.startswith(prefixes)] or flows
 
 
 def main() -> int:
