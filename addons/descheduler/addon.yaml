@@ -1,5 +1,5 @@
 name: descheduler
-summary: Moves pods away from full nodes, so that the scheduler can place them anew
+summary: Moves pods away from full nodes, so that the scheduler can place them again
 stage: platform
 tested: rendered
 provides: [descheduling]

@@ -10,7 +10,9 @@ from sloth.catalogue.folder import Addon, catalogue
 from sloth.model.artifact import Need
 
 _NOTE = "<!-- Generated from addons/* by `make docs`: change those files, not this page. -->\n"
-_USAGE = "How to use them: [guide](../guide/addons.md). `sloth addons show NAME` prints an addon's versions and values.\n"
+_USAGE = """How to use them: [guide](../guide/addons.md). `sloth addons show NAME` prints an addon's versions and values.
+CI [skips the tests of some](../test-coverage.md#upstreams-manifests-and-charts), whose files it cannot download.
+"""
 _TESTED = {"run": "run", "rendered": "rendered, not run"}
 
 

@@ -11,7 +11,7 @@ PATIENCE = 5.0  # seconds after which an API server counts as down
 
 
 async def choose_namespace(client: AsyncClient, wanted: str) -> str:
-    """Without a wish: all, if the user may list all pods, else their own. Fails quickly if the API server or etcd is down."""
+    """By default: all, if the user may list all pods, else their own. Fails quickly if the API server or etcd is down."""
     try:
         await client.with_timeout(PATIENCE).page("pods", wanted or EVERYWHERE, limit=1)
     except ApiError as error:

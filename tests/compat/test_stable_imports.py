@@ -7,6 +7,7 @@ from tests.packaging.test_docs import ROOT
 
 UNRELEASED = {"sloth.fleet", "sloth.micro"}  # until the samples of the next release have them
 UNRELEASED |= {f"sloth.micro.{name}" for name in ("app", "brokers", "client", "events", "registries", "testing", "tracing")}
+UNRELEASED |= {f"sloth.kube.workloads.{name}" for name in ("deleting", "drain_rules", "log_lines", "triage")}
 
 
 def test_page_lists_protected_modules():

@@ -17,7 +17,7 @@ Open an issue with the entry that you take. The [tour](tour.md) shows you around
 
 ## Run an addon on real nodes
 
-Tests only check that the API server accepts these addons. Write a test like `tests/e2e/long/addons/test_cert_manager.py` that
+Tests only check that the API server accepts these addons. Write a test like `tests/e2e/long/addons/test_registry.py` that
 uses one for its purpose, then remove `tested: rendered` from its `addon.yaml`. You need Docker, but no cloud account.
 
 {addons}

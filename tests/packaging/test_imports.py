@@ -9,7 +9,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 CODE = ("sloth/", "providers/", "distributions/", "addons/", "templates/", "pyproject.toml")
-DOWN, PLUGINS, APART = "imports go down only", "plugins use the one door", "operations do not use each other"
+DOWN, PLUGINS, APART = "imports go down only", "plugins use only the API", "operations do not use each other"
 CYCLES, METHODS = "no cycles", "the client is used through its methods"
 PLANTED = [  # file, line, contract that it breaks
     ("providers/local/docker.py", "from sloth.engine import drive", PLUGINS),

@@ -154,7 +154,7 @@ class LogReader:
         return self._follow and not ended
 
     def _list_runs(self, pod: Object) -> dict[_Run, bool]:
-        """Each with whether it is running. Without a wish, the init container that holds up the main one is read, too."""
+        """Each with whether it is running. By default, the init container that holds up the main one is read, too."""
         status, meta = part(pod, "status"), pod["metadata"]
         kinds = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
         states = {each["name"]: each for kind in kinds for each in parts(status, kind)}
