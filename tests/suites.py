@@ -81,7 +81,8 @@ def integration(name: str, tests: tuple[str, ...], inputs: tuple[str, ...], **mo
 def distribution(name: str, inputs: tuple[str, ...]) -> Suite:
     """The life of a cluster, from creation to restore."""
     tests, options = modules("e2e/long", "distributions"), ("-k", name)
-    return on_nodes(f"distributions/{name}", "rotation", tests, (f"distributions/{name}", *inputs), options=options, builds=8)
+    folder = f"distributions/{name}"
+    return on_nodes(folder, "rotation", tests, (folder, *inputs), options=options, limit=100, builds=8)
 
 
 CHECKS = (
