@@ -132,7 +132,8 @@ class Stream:
 
     def idle(self) -> bool:
         """Whether every byte that came has been read. Only for the thread that reads."""
-        return not _early(self._sock, self._response).strip()  # behind a chunk is the end of its line
+        # The buffer may hold only the line end of the last chunk, while the next chunks wait in the socket.
+        return not _early(self._sock, self._response).strip() and not _is_readable(self._sock)
 
     def close(self) -> None:
         """Close the connection."""
@@ -267,9 +268,7 @@ class Connections:
                 link = self._kept.pop() if self._kept else None
             if link is None:
                 return self._connected()
-            poll = select.poll()
-            poll.register(link.sock, select.POLLIN)
-            if not poll.poll(0):  # if anything has come, it is its end
+            if not _is_readable(link.sock):  # if anything has come, it is its end
                 return link
             link.close()
 
@@ -319,6 +318,18 @@ def _answered(response: HTTPResponse, *, whole: bool = True) -> Answer:
         if not unzip.eof:
             raise ConnectionError(_CUT)
     return Answer(response.status, body, headers)
+
+
+def _is_readable(sock: socket.socket) -> bool:
+    """Whether a read would return at once. The kernel does not know of bytes that TLS has decrypted already."""
+    if isinstance(sock, ssl.SSLSocket) and sock.pending():
+        return True
+    poll = select.poll()
+    try:
+        poll.register(sock, select.POLLIN)
+    except ValueError:  # closed
+        return True
+    return bool(poll.poll(0))
 
 
 def _early(sock: socket.socket, response: HTTPResponse) -> bytes:
