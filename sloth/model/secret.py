@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import binascii
 import re
+import threading
+from bisect import bisect
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
@@ -16,6 +18,7 @@ _RANDOM = re.compile(r"(?=[A-Za-z+/=_.-]*\d)[A-Za-z0-9+/=_.-]{16,}")
 _RESERVED = re.compile(rb"[^A-Za-z0-9_.~-]")  # in addresses (RFC 3986)
 _known: set[str] = set()
 _by_head: dict[str, tuple[str, ...]] = {}  # first characters -> values and their encodings that begin so, longest first
+_learning = threading.Lock()  # nodes are prepared in threads, and their keys all begin alike
 
 
 class Secret:
@@ -63,13 +66,17 @@ class Reference:
 def learn(value: str) -> None:
     """Mask this value and its usual encodings from now on; of several lines (a key, a kubeconfig), also random-looking parts."""
     whole = value.strip()
-    if len(whole) < _SHORTEST_MASKED or whole in _known:
-        return
-    _known.update(_list_parts(whole))
-    for form in list_forms(whole):
-        head = form[:_SHORTEST_MASKED]
-        _by_head[head] = tuple(sorted({*_by_head.get(head, ()), form}, key=len, reverse=True))
-    mask.cache_clear()
+    with _learning:
+        if len(whole) < _SHORTEST_MASKED or whole in _known:
+            return
+        _known.update(_list_parts(whole))
+        for form in list_forms(whole):
+            head = form[:_SHORTEST_MASKED]
+            forms = _by_head.get(head, ())
+            at = bisect(forms, (-len(form), form), key=lambda each: (-len(each), each))
+            if not at or forms[at - 1] != form:
+                _by_head[head] = (*forms[:at], form, *forms[at:])
+        mask.cache_clear()
 
 
 def list_forms(value: str) -> set[str]:

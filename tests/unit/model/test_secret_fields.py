@@ -2,6 +2,7 @@
 
 import base64
 import json
+from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote, quote_plus
 
 import pytest
@@ -51,3 +52,10 @@ def test_encodings_of_a_secret_are_masked():
     assert mask(base64.b64encode(secret.encode()).decode()) == "***"
     for user in ("a:", "ab:", "abc:"):
         assert len(mask(base64.b64encode(f"{user}{secret}@db".encode()).decode())) < 20
+
+
+def test_secrets_that_begin_alike_are_masked_whole_when_learnt_in_threads():
+    values = ["same-head-" + "x" * (number * 37 % 200) for number in range(200)]
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(learn, values))
+    assert {mask(value) for value in values} == {"***"}
