@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 
+from tests.execute import Result
 from tests.ledger import Entry
 from tests.suites import Suite
 
@@ -15,6 +16,7 @@ BUDGET = 73 * MINUTE  # one that still runs then is stopped; `make setup` and it
 ROTATION = 12 * MINUTE
 ROTATION_PAUSE = timedelta(hours=6)
 SHORTEST_LIMIT = 10 * MINUTE
+NEVER = datetime.min.replace(tzinfo=UTC)
 
 
 @dataclass(frozen=True)
@@ -55,36 +57,40 @@ class Schedule:
         return (Turn(suite, "always") for suite in self.suites if suite.kind == "always")
 
     def due(self) -> Iterator[Turn]:
-        """Suites whose inputs changed, as far as the budget goes. Those of the rotation come last."""
-        for suite in self.suites:
+        """Suites whose inputs changed, oldest pass first, as far as the budget goes. Those of the rotation come last."""
+        for suite in self._oldest_first():
             if suite.kind == "due":
                 current = self.is_current(suite)
                 yield Turn(suite, "inputs unchanged", runs=False) if current else self._if_it_fits(suite, "inputs changed")
         for suite in self._oldest_first():
-            if suite.kind == "rotation" and not self.is_current(suite):
+            if suite.kind == "rotation" and suite.name in self.entries and not self.is_current(suite):
                 yield self._if_it_fits(suite, "inputs changed")
 
-    def rotation(self, done: Collection[str]) -> Iterator[Turn]:
-        """The suites that passed longest ago, but for those that are `done`. One that is longer than the rotation runs alone."""
-        started, first = self.elapsed(), True
+    def rotation(self, results: Mapping[str, Result]) -> Iterator[Turn]:
+        """The suites that passed longest ago, or never. One that is longer than the rotation runs alone.
+
+        `results` grows as they run. A suite that can only skip stays first in line, so its time must not count.
+        """
+        spent = 0
         for suite in self._oldest_first():
-            if suite.name in done:
+            if suite.name in results:
                 continue
-            if not first and self.elapsed() - started + self.expected(suite) > ROTATION:
+            if spent and spent + self.expected(suite) > ROTATION:
                 return
-            turn = self._if_it_fits(suite, f"last passed {self.entries[suite.name].ended:%Y-%m-%d}")
-            first = first and not turn.runs
-            yield turn
+            last = self._last_pass(suite)
+            yield self._if_it_fits(suite, "has never passed" if last == NEVER else f"last passed {last:%Y-%m-%d}")
+            if (result := results.get(suite.name)) and result.verdict != "skipped" and not result.lacks_tools:
+                spent += result.seconds
 
     def has_rotated(self, now: datetime) -> bool:
         """Whether a suite of the rotation has passed in the last hours. A date from a wrong clock must not pause it for years."""
-        passes = [self.entries[suite.name].ended for suite in self._oldest_first() if suite.kind == "rotation"]
-        return any(abs(now - ended) < ROTATION_PAUSE for ended in passes)
+        return any(abs(now - self._last_pass(suite)) < ROTATION_PAUSE for suite in self.suites if suite.kind == "rotation")
+
+    def _last_pass(self, suite: Suite) -> datetime:
+        return self.entries[suite.name].ended if suite.name in self.entries else NEVER
 
     def _oldest_first(self) -> list[Suite]:
-        """A suite joins the rotation once it has passed."""
-        joined = (suite for suite in self.suites if suite.kind != "always" and suite.name in self.entries)
-        return sorted(joined, key=lambda suite: self.entries[suite.name].ended)
+        return sorted((suite for suite in self.suites if suite.kind != "always"), key=self._last_pass)
 
     def _if_it_fits(self, suite: Suite, reason: str) -> Turn:
         if self.elapsed() + self.expected(suite) > LAST_END:
