@@ -133,7 +133,7 @@ class Stream:
     def idle(self) -> bool:
         """Whether every byte that came has been read. Only for the thread that reads."""
         # The buffer may hold only the line end of the last chunk, while the next chunks wait in the socket.
-        return not _early(self._sock, self._response).strip() and not _is_readable(self._sock)
+        return not _is_readable(self._sock) and not _early(self._sock, self._response).strip()
 
     def close(self) -> None:
         """Close the connection."""
