@@ -21,6 +21,8 @@ from tests.mesh.traffic import Traffic, delay, megabits
 Figures = dict[str, float]
 SCENES: dict[str, Callable[[Lab], Figures]] = {}
 WATCHER = "sloth-mesh-watch"
+# A ping can fall into the instant of `wg syncconf` (docs/guide/mesh.md). A tunnel that is down loses 20 a second.
+MOST_LOST_IN_SYNC = 2
 
 
 def scene(function: Callable[[Lab], Figures]) -> Callable[[Lab], Figures]:
@@ -266,7 +268,7 @@ def changes_under_traffic(lab: Lab) -> Figures:
     until(lambda: "its watcher is not running, so a way that fails is not replaced" in findings(lab))
     assert lab.up().changed == {"r", "a", "b"}
     lost = traffic.end().lost
-    assert lost == 0
+    assert lost <= MOST_LOST_IN_SYNC, f"{lost} pings lost"
     return {"lost": lost}
 
 
@@ -397,7 +399,7 @@ def _upgrade(lab: Lab, commit: str) -> Figures:
     assert {f"write /usr/local/sbin/{WATCHER}", "apply the peers"} <= planned and lab.record.mesh_relays == ()
     lab.up()
     lost = sum(each.end().lost for each in streams)
-    assert lost == 0
+    assert lost <= MOST_LOST_IN_SYNC, f"{lost} pings lost"
     traffic = Traffic(a, b)
     lab.fault("iifname a oifname b-box drop")
     traffic.end()
