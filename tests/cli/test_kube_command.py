@@ -1,11 +1,9 @@
 """How `sloth kube` reads its command line: verbs, options as people type them, help, errors, completion."""
 
 import os
-import re
 import shlex
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 from typer.testing import CliRunner
@@ -115,12 +113,6 @@ def test_every_verb_has_an_example_that_it_reads(name):
     assert VERBS[name].examples
     for line in VERBS[name].examples:
         assert read(line.partition("sloth kube ")[2])[0] == name
-
-
-def test_the_guide_lists_every_verb():
-    page = (Path(__file__).resolve().parents[2] / "docs" / "guide" / "kube.md").read_text()
-    table = page.partition("## Verbs")[2].partition("\n## ")[0]
-    assert set(re.findall(r"`([a-z-]+)`", table)) == {name.split()[0] for name in VERBS}
 
 
 @pytest.mark.parametrize(

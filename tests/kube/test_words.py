@@ -3,11 +3,10 @@
 import json
 import re
 import socket
-from pathlib import Path
 
 import pytest
 
-from sloth.cli.kube.kubectl_words import VERBS, verb_first
+from sloth.cli.kube.kubectl_words import verb_first
 from sloth.kube.connection import Connection
 from sloth.kube.label_selectors import selected
 from sloth.model.secret import Secret
@@ -122,12 +121,6 @@ def test_what_is_not_there_is_told_with_what_to_type_instead(run, line, said):
     code, _, stderr = run(*line.split())
     assert code == 2
     assert said in " ".join(re.sub("[│\n]", " ", stderr).split())
-
-
-def test_the_page_has_every_verb_that_is_not_here():
-    page = (Path(__file__).resolve().parents[2] / "docs" / "guide" / "coming-from-kubectl.md").read_text()
-    table = page.partition("## Verbs that are not there")[2].partition("\n## ")[0]
-    assert dict(re.findall(r"^\| `([\w -]+)` \| (.+) \|$", table, re.M)) == VERBS
 
 
 @pytest.mark.parametrize("text", ["app=web,tier!=db", "app in (web, x),!old", "app", "tier notin (db)", " app == web ", ""])

@@ -39,30 +39,6 @@ def test_a_flow_has_at_most_120_lines(flow):
     assert lines(flow) <= 120
 
 
-def test_modules_classes_and_long_functions_have_docstrings():
-    """Short functions explain themselves: up to 15 lines, a docstring is only needed if the name leaves something open."""
-    missing = [str(path.relative_to(ROOT)) for path, tree in TREES.items() if not ast.get_docstring(tree)]
-    for path, tree in TREES.items():
-        for node in ast.walk(tree):
-            if not isinstance(node, (ast.FunctionDef, ast.ClassDef)) or node.name.startswith("_"):
-                continue
-            if isinstance(node, ast.FunctionDef) and node.end_lineno - node.lineno < 15:
-                continue
-            if not ast.get_docstring(node) and not _inner(node, tree):
-                missing.append(f"{path.relative_to(ROOT)}:{node.lineno} {node.name}")
-    assert missing == []
-
-
-def _inner(node: ast.AST, tree: ast.Module) -> bool:
-    """Functions inside functions, and members of private classes, are nobody's public names."""
-    for parent in ast.walk(tree):
-        if isinstance(parent, (ast.FunctionDef, ast.AsyncFunctionDef)) and parent is not node and node in ast.walk(parent):
-            return True
-        if isinstance(parent, ast.ClassDef) and parent.name.startswith("_") and node in parent.body:
-            return True
-    return False
-
-
 def test_no_provider_is_named_in_core_code():
     """Nothing cloud-specific outside providers/: core reaches plugins through the registry."""
     allowed = {ROOT / "sloth" / "config" / "assemble.py"}

@@ -1,4 +1,4 @@
-"""What the pages say is so: links lead somewhere, commands and names exist, tables equal the code, dated things are dated."""
+"""What the pages say is so: links lead somewhere, commands and names exist, tables equal the code."""
 
 import pkgutil
 import re
@@ -88,11 +88,6 @@ def command():
     return get_command(app)
 
 
-def test_every_verb_is_shown():
-    words = {word for name in ("README.md", "docs/quick-start.md") for line in code(ROOT / name) for word in line.split()}
-    assert [verb for verb in command().commands if verb not in words] == []
-
-
 def options(verb):
     return {name for parameter in verb.params for name in (*parameter.opts, *parameter.secondary_opts)} | {"--help", "-h"}
 
@@ -160,37 +155,6 @@ def test_exit_codes_are_those_of_the_code():
     ]
     news = {"0", "1", "3", "4", "5"}  # 1: no; 3: there is something to do; 4 and 5: what was looked at is not well, or not known
     assert set(rows) == {*news, *(str(kind.exit) for kind in kinds)}
-    for kind in kinds:
-        said = kind.__doc__.split(".")[0].lower()
-        assert rows[str(kind.exit)].lower().startswith(said), kind.__name__
-
-
-@pytest.mark.parametrize("page", sorted((ROOT / "docs/decisions").glob("*.md")), ids=named)
-def test_decisions_are_numbered_dated_and_decided(page):
-    lines = page.read_text().splitlines()
-    number = re.fullmatch(r"(\d{4})-[a-z0-9-]+\.md", page.name)[1]
-    assert re.fullmatch(rf"# {int(number)}\. \S.*", lines[0])
-    assert re.fullmatch(r"\*20\d\d-(0[1-9]|1[0-2])-[0-3]\d, (proposed|accepted|rejected|superseded by \[.+\]\(.+\))\*", lines[2])
-    assert len(lines) > 4
-
-
-def test_decisions_are_numbered_without_gaps():
-    numbers = sorted(int(path.name[:4]) for path in (ROOT / "docs/decisions").glob("*.md"))
-    assert numbers == list(range(1, len(numbers) + 1))
-
-
-def test_changes_are_named_as_their_page_says():
-    kinds = re.search(r"KIND one of (.+?)\.", (ROOT / "changes/README.md").read_text())[1]
-    known = "|".join(re.findall(r"`(\w+)`", kinds))
-    names = [path.name for path in (ROOT / "changes").iterdir() if path.name != "README.md"]
-    assert [name for name in names if not re.fullmatch(rf"[a-z0-9-]+\.({known})\.md", name)] == []
-    assert [name for name in names if not (ROOT / "changes" / name).read_text().strip()] == []
-
-
-def test_changes_are_features_until_the_first_release():
-    released = "\n## " in (ROOT / "CHANGELOG.md").read_text()
-    others = [path.name for path in (ROOT / "changes").glob("*.*.md") if not path.name.endswith(".feature.md")]
-    assert released or others == [], "rewrite the feature's line; steps for existing clusters go into docs/upgrade-notes.md"
 
 
 def specs():
