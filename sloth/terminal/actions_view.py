@@ -59,6 +59,7 @@ class ActionsView(PlainView):
 
     def close(self) -> None:
         """Close the open group of an interrupted run."""
+        super().close()
         self._end()
 
     def _end(self) -> None:

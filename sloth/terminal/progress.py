@@ -85,6 +85,7 @@ class Phase:
     began: float
     nodes: dict[str, Work] = field(default_factory=dict)
     items: dict[tuple[str, str], Item] = field(default_factory=dict)
+    machines: dict[str, list[str]] = field(default_factory=dict)  # what providers reported, by node
     changed: set[str] = field(default_factory=set)  # names of nodes
     predicted: bool = False
 
@@ -94,6 +95,8 @@ class Phase:
             self._item(event)
         elif event.node:
             self.nodes.setdefault(event.node, Work(began=event.at)).fold(event)
+        if event.kind == "machine" and event.node and event.ok:
+            self.machines.setdefault(event.node, []).append(f"{event.title} {event.detail}".strip())
         self.predicted = self.predicted or event.predicted
         if event.changed and event.node:
             self.changed.add(event.node)

@@ -18,17 +18,19 @@ from typing import TextIO
 from sloth.files.folders import private
 from sloth.model.event import Event
 from sloth.model.secret import mask
-from sloth.model.words import printable
-from sloth.terminal.progress import Phase, Progress, duration
+from sloth.model.words import pluralize, printable
+from sloth.terminal.progress import Phase, Progress, Work, duration
 
 _EVERY = 10  # seconds between two lines about one long thing, at first
 _SHARE = 0.2  # of its age: the longer it takes, the rarer they become
+_SILENCE = 30  # seconds after which a long phase shows that it goes on: CI systems end silent jobs
 _WORTH = 1.0  # seconds after which a node that was only looked at gets a line all the same
 
 
 class PlainView:
     """A line when a phase starts and ends, and one per node that changed, failed or took long.
 
+    A node may run several scripts in a phase, so its line comes when the phase ends. Failures and warnings come at once.
     No carriage returns, no colours. Phases without work print nothing.
     """
 
@@ -38,6 +40,7 @@ class PlainView:
         self._progress = Progress()
         self._announced: set[str] = set()
         self._reported: dict[str, tuple[float, float]] = {}  # first and last line about a long thing
+        self._heartbeat = -math.inf
         utf = (getattr(stream, "encoding", None) or "utf-8").lower().startswith("utf")
         self._good, self._bad, self._arrow = ("✓", "✗", "→") if utf else ("ok", "FAILED", "->")
 
@@ -47,15 +50,19 @@ class PlainView:
         if phase and not event.kind.startswith("phase-"):
             self._announce(phase)
         if event.kind == "phase-finished" and phase:
+            self._list_nodes(phase)
             self._finished(event, phase)
         elif event.kind == "phase-skipped" and phase:
+            self._list_nodes(phase)
             self._announced.discard(phase.title)
         elif event.kind in ("note", "warning", "failure"):
             self._say(event)
+        elif event.kind == "machine" and event.node and event.ok and phase:
+            self._show_heartbeat(event, phase)
         elif event.kind in ("machine", "progress"):
             self._item(event)
         elif event.kind == "script-finished" and phase:
-            self._node(event, phase)
+            self._script_finished(event, phase)
         elif event.kind == "step-finished" and self._debug:
             how = "changed" if event.changed else ""
             self._line(f"    {self._mark(event.ok)} {event.node}: {event.title}{_in_brackets(how, event.predicted)}")
@@ -71,14 +78,28 @@ class PlainView:
         self._line(f"{self._mark(event.ok)} {phase.title}: {took}{', ' if words else ''}{words}")
         self._announced.discard(phase.title)
 
-    def _node(self, event: Event, phase: Phase) -> None:
-        work = phase.nodes[event.node]
-        took = event.at - work.began
-        changed = event.changed and not work.predicted  # what would change is in the plan itself
-        if changed or not event.ok or took >= _WORTH:
-            words = "" if event.ok else f", failed at: {work.last}" if work.last else ", failed"
-            words += f", {work.changes} changes" if work.changes > 1 else ", 1 change" if work.changes else ""
-            self._line(f"  {self._mark(event.ok)} {event.node}: {duration(took)}{words}")
+    def _script_finished(self, event: Event, phase: Phase) -> None:
+        if event.ok:
+            self._show_heartbeat(event, phase)
+        else:
+            self._line(f"  {self._bad} {event.node}: {_describe(phase.nodes[event.node])}")
+
+    def _show_heartbeat(self, event: Event, phase: Phase) -> None:
+        if event.at - max(phase.began, self._heartbeat) >= _SILENCE:
+            self._heartbeat = event.at
+            self._line(f"  after {duration(event.at - phase.began)}: {phase.in_words(changed=False)}")
+
+    def _list_nodes(self, phase: Phase) -> None:
+        """Print one line for each node: what its scripts did, and what happened to its machine."""
+        for node in dict.fromkeys([*phase.nodes, *phase.machines]):
+            facts = phase.machines.get(node, [])
+            work = phase.nodes.get(node)
+            if work and work.over and work.ok:
+                changed = node in phase.changed and not work.predicted  # what would change is in the plan itself
+                if facts or changed or work.at - work.began >= _WORTH:
+                    self._line(f"  {self._good} {node}: {', '.join([_describe(work), *facts])}")
+            elif facts:
+                self._line(f"  {node}: {', '.join(facts)}")
 
     def _say(self, event: Event) -> None:
         mark = {"warning": "warning: ", "failure": f"{self._bad} ", "note": "  "}[event.kind]
@@ -109,7 +130,19 @@ class PlainView:
         self._stream.flush()
 
     def close(self) -> None:
-        """Nothing to end."""
+        """Print the nodes of phases that an interruption left open."""
+        for phase in self._progress.running.values():
+            self._list_nodes(phase)
+        self._progress.running.clear()
+
+
+def _describe(work: Work) -> str:
+    words = [duration(work.at - work.began)]
+    if not work.ok:
+        words.append(f"failed at: {work.last}" if work.last else "failed")
+    if work.changes:
+        words.append(pluralize(work.changes, "change"))
+    return ", ".join(words)
 
 
 def _in_brackets(*words: str | bool) -> str:

@@ -221,6 +221,32 @@ def test_plain_says_phases_changes_and_failures():
     assert "\x1b" not in text
 
 
+@pytest.mark.parametrize("end", [[event("phase-finished", at=1005.0)], []], ids=["finished", "interrupted"])
+def test_plain_prints_a_node_once_in_a_phase(end):
+    scripts = [step for at in (1001.0, 1002.0, 1004.0) for node in ("n-1", "n-2") for step in whole_script(node, at=at)]
+    machines = [event("machine", node=node, title="container", detail="removed") for node in ("n-2", "n-3")]
+    assert [line for line in plain(event("phase-started"), *scripts, *machines, *end) if "n-" in line] == [
+        "  ✓ n-1: 3.0 s, 3 changes",
+        "  ✓ n-2: 3.0 s, 3 changes, container removed",
+        "  n-3: container removed",
+    ]
+
+
+def test_plain_prints_failures_and_warnings_before_the_phase_ends():
+    stream = io.StringIO()
+    view = feed(PlainView(stream), event("phase-started"), *whole_script("a"), *whole_script("a", ok=False))
+    view.take(event("warning", node="b", title="careful"))
+    assert stream.getvalue().splitlines()[1:] == ["  ✗ a: 0.0 s, failed at: second, 2 changes", "warning: b: careful"]
+    view.take(event("phase-finished", ok=False))
+    assert stream.getvalue().count(" a: ") == 1
+
+
+def test_plain_is_not_silent_in_a_long_phase():
+    scripts = [step for number in range(1, 5) for step in whole_script(f"n-{number}", at=1000.0 + 20 * number)]
+    lines = plain(event("phase-started"), *scripts)
+    assert lines[1:3] == ["  after 40.0 s: 2 nodes, 2 changed", "  after 1 min 20 s: 4 nodes, 4 changed"]
+
+
 def test_plain_with_debug_says_every_step():
     events = [event("phase-started"), event("step-finished", node="n", title="looked", predicted=True)]
     assert any("n: looked" in line and "predicted" in line for line in plain(*events, debug=True))
