@@ -68,7 +68,7 @@ def test_forecast_shows_a_range_a_chart_and_its_mend(world, sloth):
     text = sloth("forecast", "--no-plans").stdout
     assert "* the disk of work-2 is full in 34 to 37 days" in text
     assert "at 85.0 GiB the kubelet evicts pods" in text and "█░" in text
-    assert "mend: Replace work-2 by a machine with an empty disk" in text
+    assert "fix: Replace work-2 by a machine with an empty disk" in text
     assert "No history yet on cp-1, work-1" in text
 
 

@@ -75,7 +75,7 @@ def test_text_of_others_is_only_code_in_markdown():
 
 def test_text_joins_equal_findings_and_has_no_forged_line():
     text = format_text(odd_report())
-    assert "  work-1, work-2: seen\n  mend: Mend it." in text
+    assert "  work-1, work-2: seen\n  fix: Mend it." in text
     assert "\n# c" not in text
     assert "\x1b" not in text
 

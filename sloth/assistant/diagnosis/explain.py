@@ -178,5 +178,5 @@ def _format(row: dict[str, Any]) -> str:
     more = len(row["affects"]) - _MOST_NAMED
     lines.append(("affects", ", ".join(row["affects"][:_MOST_NAMED]) + (f" and {more} more" if more > 0 else "")))
     state = f" (plan {row['plan'][:SHORT]})" if row["plan"] else f" (no plan: {row['no_plan']})" if row["no_plan"] else ""
-    lines += [("mend", row["mend"] + state), ("advice", row["advice"])]
+    lines += [("fix", row["mend"] + state), ("advice", row["advice"])]
     return "\n".join([f"{row['subject']}: {row['summary']}", *(f"  {label:<8}{text}" for label, text in lines if text)])

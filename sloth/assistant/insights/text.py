@@ -65,7 +65,7 @@ def _format_finding(finding: Finding) -> Iterator[str]:
     yield f"{'!' if finding.urgent else '*'} {finding.summary}"
     yield from (f"  {each}" for each in finding.evidence)
     if finding.remedy or finding.price:
-        yield f"  {'mend: ' if finding.remedy else 'price: '}{', '.join(filter(None, (finding.remedy, finding.price)))}"
+        yield f"  {'fix: ' if finding.remedy else 'price: '}{', '.join(filter(None, (finding.remedy, finding.price)))}"
     if finding.no_plan:
         yield f"  no plan: {finding.no_plan}"
     if finding.command:

@@ -72,7 +72,7 @@ async def health(access: Access) -> Answer:
 
 @_offer
 async def why(access: Access, target: str = "") -> Answer:
-    """Diagnose NAMESPACE/NAME, a node, or the whole cluster: cause, evidence and mend. Use it first for any fault."""
+    """Diagnose NAMESPACE/NAME, a node, or the whole cluster: cause, evidence and fix. Use it first for any fault."""
     withheld = [source for source, shared in (("log", access.logs), ("env", access.env)) if not shared]
     return await explain(access.scope, target or None, withhold=withheld)
 
@@ -85,7 +85,7 @@ async def drift(access: Access) -> Answer:
 
 @_offer
 async def scan(access: Access) -> Answer:
-    """Security findings, each with its mend."""
+    """Security findings, each with its fix."""
     return await answer_scan(access.scope)
 
 

@@ -71,7 +71,7 @@ def format_text(report: ScanReport, most: int = _CHECKS) -> str:
     groups, lines = _group(report.findings), []
     for group in groups[:most]:
         lines.append(f"{group[0].severity.upper()} {group[0].check}: {group[0].title}")
-        lines += [*(f"  {'mend: ' * is_mend}{text}" for is_mend, text in _describe(group)), ""]
+        lines += [*(f"  {'fix: ' * is_mend}{text}" for is_mend, text in _describe(group)), ""]
     lines += [f"{pluralize(len(groups) - most, 'more check')} with findings: {_REST}", ""] if groups[most:] else []
     for title, entries in _list_rest(report).items():
         lines += [f"{title}:", *(f"  {each}" for each in entries), ""]
@@ -84,7 +84,7 @@ def format_markdown(report: ScanReport) -> str:
     lines = [f"## Scan of {code(report.cluster)}", "", ". ".join(filter(None, (summarize(report), score(report)))) + ".", ""]
     for group in groups[:_CHECKS]:
         lines += [f"### {group[0].severity}: {code(group[0].check)}", "", _quote(group[0].title), ""]
-        lines += [*(f"- {'**Mend:** ' * is_mend}{_quote(text)}" for is_mend, text in _describe(group)), ""]
+        lines += [*(f"- {'**Fix:** ' * is_mend}{_quote(text)}" for is_mend, text in _describe(group)), ""]
     lines += [f"{pluralize(len(groups) - _CHECKS, 'more check')} with findings: {_REST}.", ""] if groups[_CHECKS:] else []
     for title, entries in _list_rest(report).items():
         lines += [f"### {title}", "", *(f"- {_quote(each)}" for each in entries), ""]
