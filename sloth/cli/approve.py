@@ -12,6 +12,7 @@ import typer
 from sloth.cli.scope import format_plans, run_in_cluster
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
+from sloth.runtime.duration_option import Duration
 
 if TYPE_CHECKING:
     from sloth.assistant.plans.approve import Approval
@@ -22,9 +23,7 @@ WAIT = 120  # seconds
 Digest = Annotated[str, typer.Argument(help="The plan's digest, or its first 4 characters. Default: list the waiting plans.")]
 Reject = Annotated[bool, typer.Option("--reject", help="Forget the plan instead.")]
 Show = Annotated[bool, typer.Option("--show", help="Only show the plan.")]
-Wait = Annotated[
-    float, typer.Option("--wait", min=0, max=86400, metavar="SECONDS", help="Wait so long until all is healthy; 0: do not wait.")
-]
+Wait = Annotated[float, Duration("--wait", max="1d", help="Wait so long until all is healthy; 0: do not wait.")]
 Member = Annotated[str, typer.Option("--member", hidden=True)]  # of `sloth ui`, which has checked their rights
 
 

@@ -12,6 +12,7 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
+from sloth.runtime.duration_option import Duration
 from sloth.runtime.run_command import show_outcome
 
 if TYPE_CHECKING:
@@ -27,7 +28,7 @@ Branch = Annotated[
 ]
 DryRun = Annotated[bool, typer.Option("--dry-run", help="Show what would be applied; change nothing.")]
 Watch = Annotated[bool, typer.Option("--watch", "-w", help="Repeat until Ctrl-C.")]
-Every = Annotated[float, typer.Option("--every", min=1.0, max=604800.0, help="Seconds between rounds with --watch or --timer.")]
+Every = Annotated[float, Duration("--every", min="1s", max="7d", help="Time between rounds with --watch or --timer.")]
 Timer = Annotated[
     Literal["print", "install"] | None,
     typer.Option("--timer", help="Print or install systemd units that repeat it.", show_default=False),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -9,6 +10,7 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
+from sloth.runtime.duration_option import Duration
 
 if TYPE_CHECKING:
     from sloth.model.record import Record
@@ -17,7 +19,17 @@ if TYPE_CHECKING:
 Merge = Annotated[bool, typer.Option("--merge", help="Merge into $KUBECONFIG or ~/.kube/config; other contexts stay.")]
 User = Annotated[str | None, typer.Option("--user", help="Create a short-lived login for this user.", show_default=False)]
 Groups = Annotated[list[str] | None, typer.Option("--group", help="A group of the login; can be repeated.", show_default=False)]
-Ttl = Annotated[str | None, typer.Option("--ttl", help="How long the login lasts: 10m to 30d. Default: 8h.", show_default=False)]
+Ttl = Annotated[
+    float | None,
+    Duration(
+        "--ttl",
+        min="10m",  # the API refuses less (CertificateSigningRequestSpec, expirationSeconds)
+        max="30d",  # a certificate cannot be revoked, so it should end soon
+        code="kubeconfig/ttl",
+        empty_is_zero=True,
+        help="How long the login lasts: 10m to 30d. Default: 8h.",
+    ),
+]
 Tenant = Annotated[
     str | None, typer.Option("--tenant", help="Require the login to be a member, and select its namespace.", show_default=False)
 ]
@@ -58,11 +70,11 @@ def register(app: typer.Typer) -> None:
         if oidc:
             made = create_oidc_login(options, namespace=namespace or "")
         else:
-            made = create_login(options, user, group or (), ttl=ttl or "", tenant=tenant or "", namespace=namespace or "")
+            made = create_login(options, user, group or (), ttl=ttl or 0, tenant=tenant or "", namespace=namespace or "")
         return _give_login(options, made, merge=merge)
 
 
-def _check_options(given: dict[str, str | list[str]], *, oidc: bool) -> None:
+def _check_options(given: Mapping[str, object], *, oidc: bool) -> None:
     from sloth.errors import UsageError
 
     if empty := [name for name, value in given.items() if not value]:

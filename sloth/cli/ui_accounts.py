@@ -11,7 +11,6 @@ from rich.table import Table
 from rich.text import Text
 
 from sloth.errors import UsageError
-from sloth.model.durations import parse_duration
 from sloth.model.options import Options, Outcome
 from sloth.state.passphrase import one_text
 from sloth.terminal.console import print_table, stdout
@@ -61,11 +60,7 @@ def remove_user(options: Options, name: str) -> Outcome:
     return Outcome("WebUser", _describe(user), f"Removed {name}, with all sessions and tokens.")
 
 
-def create_token(options: Options, label: str, user: str, expires: str) -> Outcome:
-    try:
-        lifetime = parse_duration(expires)
-    except ValueError:
-        raise UsageError("web/token", f"--expires {expires} is not a duration", hint="write --expires 30d") from None
+def create_token(options: Options, label: str, user: str, lifetime: float) -> Outcome:
     holder = Session("", "token", 0)
     if user:
         holder = Session("", "token", 0, Users(_open_store(options)).get(user).identity.user, user)

@@ -9,13 +9,14 @@ import typer
 from sloth.cli.ui_extra import require_extra
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
+from sloth.runtime.duration_option import Duration
 
 Name = Annotated[str, typer.Argument(help="The user's name, without the prefix `sloth:`.", show_default=False)]
 Groups = Annotated[list[str] | None, typer.Option("--group", help="A group of the user; repeatable.", show_default=False)]
 Label = Annotated[str, typer.Argument(help="What the token is for.", show_default=False)]
 TokenId = Annotated[str, typer.Argument(metavar="ID", help="From `sloth ui tokens list`.", show_default=False)]
 Holder = Annotated[str, typer.Option("--user", help="Act as this local user, in team mode. Default: as you, on the loopback.")]
-Expires = Annotated[str, typer.Option("--expires", help="Lifetime, such as 12h; at most 366d.")]
+Expires = Annotated[float, Duration("--expires", code="web/token", help="Lifetime, such as 12h; at most 366d.")]
 
 
 def make_groups() -> typer.Typer:
@@ -72,7 +73,7 @@ def _register_users(group: typer.Typer) -> None:
 
 def _register_tokens(group: typer.Typer) -> None:
     @verb(group, "create")
-    def create(options: Options, label: Label, user: Holder = "", expires: Expires = "30d") -> Outcome:
+    def create(options: Options, label: Label, user: Holder = "", expires: Expires = 30 * 86400) -> Outcome:
         """Print a new token."""
         require_extra()
         from sloth.cli.ui_accounts import create_token

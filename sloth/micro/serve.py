@@ -30,6 +30,7 @@ from sloth.micro.logs import start_logging
 from sloth.micro.registries import announce
 from sloth.micro.targets import Target
 from sloth.micro.tracing import start_tracing
+from sloth.model.durations import parse_duration
 
 _MAX_CONNECTIONS = 16_384  # granian's "backpressure" counts connections, also idle ones
 _MAX_HEAD_BYTES = 128 * 1024
@@ -45,8 +46,8 @@ def _parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--host", default="127.0.0.1")
     parser.add_argument("--port", type=int, default=8080)
     parser.add_argument("--probe-port", type=int, help="Also answer probes and metrics on this port, without TLS.")
-    parser.add_argument("--drain", type=float, default=1, help="Seconds to go on serving after readiness is off.")
-    parser.add_argument("--grace", type=float, default=20, help="Seconds that requests in flight then have to finish.")
+    parser.add_argument("--drain", type=parse_duration, default=1, help="Time to go on serving after readiness is off.")
+    parser.add_argument("--grace", type=parse_duration, default=20, help="Time that requests in flight then have to finish.")
     return parser.parse_args(words)
 
 

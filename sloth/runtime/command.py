@@ -22,6 +22,7 @@ from sloth.model import limits
 from sloth.model.commands import WITHOUT_CLUSTER_OPTION
 from sloth.model.options import Options, Outcome
 from sloth.model.words import printable
+from sloth.runtime.duration_option import find_durations
 from sloth.runtime.prompts import with_terminal
 from sloth.runtime.run_command import execute
 
@@ -128,10 +129,11 @@ def verb(
 
     def register(function: Callable[..., Outcome]) -> Callable[..., None]:
         hints = get_type_hints(function, include_extras=True)
-        own = [
-            parameter.replace(annotation=hints[parameter.name], kind=inspect.Parameter.KEYWORD_ONLY)
-            for parameter in list(inspect.signature(function).parameters.values())[1:]
-        ]
+        durations = find_durations(hints)
+        own = []
+        for key, written in list(inspect.signature(function).parameters.items())[1:]:
+            parameter = written.replace(annotation=hints[key], kind=inspect.Parameter.KEYWORD_ONLY)
+            own.append(durations[key].declare(parameter) if key in durations else parameter)
 
         @functools.wraps(function)
         def command(**values: Any) -> None:
@@ -144,6 +146,9 @@ def verb(
             options = with_terminal(Options(files=tuple(values.pop("files") or ()), command=_TYPED.get(), **shared))
 
             def work() -> Outcome:
+                for key, duration in durations.items():
+                    if values[key] is not None:
+                        values[key] = duration.parse(values[key])
                 with limits.factor_of(options.timeout_factor):
                     outcome = function(options, **values)
                 return replace(outcome, text=printable(outcome.text, lines=True))  # it may quote nodes and clusters

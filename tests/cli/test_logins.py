@@ -25,7 +25,14 @@ REFUSED = {
         [f"--group=team-{number}" for number in range(33)],
     ],
     "kubeconfig/ttl": [["--user", "ana", "--ttl", ttl] for ttl in ("9m", "31d", "0", "-1h", "soon")],
-    "kubeconfig/options": [["--user", ""], ["--ttl", "1h"], ["--tenant", "shop"], ["-n", "shop"], ["--oidc", "--user", "ana"]],
+    "kubeconfig/options": [
+        ["--user", ""],
+        ["--ttl", ""],
+        ["--ttl", "1h"],
+        ["--tenant", "shop"],
+        ["-n", "shop"],
+        ["--oidc", "--user", "ana"],
+    ],
 }
 
 

@@ -192,7 +192,7 @@ def _value(option: Any) -> str | None:
         return None
     if choices := getattr(option.type, "choices", None):
         return str(getattr(choices[0], "value", choices[0]))
-    return "1" if re.search("int|float", option.type.name) else "x"
+    return "1" if re.search("int|float", option.type.name) or option.metavar == "TIME" else "x"
 
 
 def kube_commands() -> Iterator[tuple[str, dict[str, Any]]]:

@@ -107,5 +107,10 @@ def errors(root: Path) -> dict[str, int]:
     from sloth import errors as kinds
 
     files = (path for folder in ("sloth", "providers", "distributions") for path in (root / folder).rglob("*.py"))
-    found = (re.findall(r"\b(\w+Error|Interrupted)\(\s*\"([a-z]+/[a-z0-9-]+)\"", file.read_text("utf-8")) for file in files)
-    return {code: getattr(kinds, name).exit for raised in found for name, code in raised if hasattr(kinds, name)}
+    found = []
+    for file in files:
+        source = file.read_text("utf-8")
+        found += re.findall(r"\b(\w+Error|Interrupted)\(\s*\"([a-z]+/[a-z0-9-]+)\"", source)
+        if re.search(r"(class|import) Duration\b", source):  # such an option names the code of its UsageError
+            found += [("UsageError", code) for code in re.findall(r"\bcode(?:=|: str = )\"([a-z]+/[a-z-]+)\"", source)]
+    return {code: getattr(kinds, name).exit for name, code in found if hasattr(kinds, name)}

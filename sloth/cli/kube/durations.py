@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from argparse import ArgumentTypeError
 
@@ -23,6 +24,15 @@ def seconds(given: str | float) -> float:
         raise ArgumentTypeError(f"`{text}` is not a duration; use 90, 90s, 5m or 1h30m") from None
 
 
+def whole_seconds(text: str) -> int:
+    """Read a duration for which kubectl takes an integer, where a negative one means the default. Raises ArgumentTypeError."""
+    if re.fullmatch(r"[-+]?[0-9]+", text):
+        return int(text)
+    if text.startswith("-"):
+        raise ArgumentTypeError(f"`{text}` is negative; use -1 for the default")
+    return math.ceil(seconds(text))  # up: a grace period of 0 kills at once
+
+
 def waiting(given: str | float) -> float:
     """Read the value of `--wait`: a duration, or `true` and `false` as in kubectl. Raises ArgumentTypeError."""
     words = {"true": USUAL, "false": 0.0}
@@ -32,4 +42,4 @@ def waiting(given: str | float) -> float:
 def wait_until(what: str) -> Option:
     """The option `--wait` of a verb."""
     text = f"Wait up to this long until {what}."
-    return Option("--wait", read=waiting, metavar="SECONDS", help=text)
+    return Option("--wait", read=waiting, metavar="TIME", help=text)

@@ -31,6 +31,7 @@ from sloth.micro.gateway.settings import GatewaySettings, read_settings
 from sloth.micro.gateway.sources import document_path, find_endpoints, is_claiming, review_services
 from sloth.micro.logs import start_logging
 from sloth.micro.routes import ROUTES_ANNOTATION, Refusal
+from sloth.model.durations import parse_duration
 
 _log = logging.getLogger("sloth.gateway")
 _TICK_SECONDS, _SYNC_SECONDS, _RETRY_SECONDS = 1, 60, 2
@@ -205,7 +206,7 @@ def main() -> int:
     parser.add_argument("--host", default="")
     parser.add_argument("--port", type=int, default=pod.PORT)
     parser.add_argument("--status-port", type=int, default=pod.STATUS_PORT)
-    parser.add_argument("--drain", type=float, default=pod.DRAIN_SECONDS, help="seconds from SIGTERM to the end")
+    parser.add_argument("--drain", type=parse_duration, default=pod.DRAIN_SECONDS, help="time from SIGTERM to the end")
     options = parser.parse_args()
     start_logging("gateway")
     place = Place(options.folder.resolve(), options.host or _every_address(), options.port, options.status_port)

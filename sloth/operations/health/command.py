@@ -13,10 +13,11 @@ import typer
 from sloth.errors import Interrupted, UsageError
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
+from sloth.runtime.duration_option import Duration
 from sloth.runtime.run_command import show_outcome
 
 Watch = Annotated[bool, typer.Option("--watch", "-w", help="Repeat until Ctrl-C.")]
-Every = Annotated[float, typer.Option("--every", min=1.0, help="Seconds between repetitions with --watch.")]
+Every = Annotated[float, Duration("--every", min="1s", help="Time between repetitions with --watch.")]
 Drift = Annotated[bool, typer.Option("--drift", help="Compare the cluster with the spec; changes nothing.")]
 
 

@@ -10,10 +10,11 @@ import typer
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
+from sloth.runtime.duration_option import Duration
 
 Bind = Annotated[str, typer.Option("--bind", help="IP address to listen on. The endpoint has neither TLS nor a login.")]
 Port = Annotated[int, typer.Option("--port", min=0, max=65535, help="Port; 0 picks a free one.")]
-Every = Annotated[int, typer.Option("--every", min=1, max=86400, help="Seconds between checks of the cluster.")]
+Every = Annotated[float, Duration("--every", min="1s", max="1d", help="Time between checks of the cluster.")]
 
 
 def register(group: typer.Typer) -> None:

@@ -38,7 +38,7 @@ class Kubeconfig:
 
 
 def create_login(
-    options: Options, user: str | None, groups: Sequence[str] = (), *, ttl: str = "", tenant: str = "", namespace: str = ""
+    options: Options, user: str | None, groups: Sequence[str] = (), *, ttl: float = 0, tenant: str = "", namespace: str = ""
 ) -> Kubeconfig:
     """Have the cluster sign a certificate for a user, a group or a tenant's member. Raises SlothError."""
     refuse_managed(known_spec(options).spec, "login")

@@ -7,12 +7,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from sloth.errors import UsageError
-from sloth.model.durations import parse_duration
 from sloth.model.spec import RESERVED_PREFIXES, OidcSpec
 
-DEFAULT_TTL = "8h"
-SHORTEST = 600  # seconds: the API refuses less (CertificateSigningRequestSpec, expirationSeconds)
-LONGEST = 30 * 86400
+DEFAULT_TTL = 8 * 3600  # seconds
 _NAME_BYTES = 64  # of a common name or an organization (RFC 5280, appendix A)
 _MOST_GROUPS = 32
 # Besides Kubernetes' own: the prefixes and users to which kubeadm, K3s and RKE2 give rights.
@@ -32,7 +29,7 @@ class Login:
     seconds: int
 
 
-def check_login(user: str | None, groups: Sequence[str], ttl: str, oidc: OidcSpec | None) -> Login:
+def check_login(user: str | None, groups: Sequence[str], ttl: float, oidc: OidcSpec | None) -> Login:
     """A login for a group alone gets a random user, by which audit logs tell it from others. Raises UsageError."""
     unique = tuple(dict.fromkeys(groups))
     if len(unique) > _MOST_GROUPS:
@@ -42,7 +39,7 @@ def check_login(user: str | None, groups: Sequence[str], ttl: str, oidc: OidcSpe
     if user is None:
         user = f"{unique[0].encode()[:50].decode(errors='ignore')}-{secrets.token_hex(3)}"
     _check_name("user", user, oidc.username_prefix if oidc else "")
-    return Login(user=user, groups=unique, seconds=_parse_ttl(ttl))
+    return Login(user=user, groups=unique, seconds=int(ttl))
 
 
 def _check_name(kind: str, name: str, provider_prefix: str) -> None:
@@ -60,18 +57,3 @@ def _check_name(kind: str, name: str, provider_prefix: str) -> None:
 
 def _refuse(summary: str, detail: str = "") -> UsageError:
     return UsageError("kubeconfig/name", summary, detail=detail, hint="choose a name of your own, such as `ana` or `shop`")
-
-
-def _parse_ttl(text: str) -> int:
-    try:
-        seconds = int(parse_duration(text))
-    except ValueError:
-        seconds = 0
-    if not SHORTEST <= seconds <= LONGEST:
-        raise UsageError(
-            "kubeconfig/ttl",
-            f"--ttl must be between 10m and 30d, not {text[:80]!r}",
-            detail="a certificate cannot be revoked, so it should end soon",
-            hint=f"use --ttl {DEFAULT_TTL}",
-        )
-    return seconds

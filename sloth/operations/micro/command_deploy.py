@@ -10,6 +10,7 @@ import typer
 from sloth.model.options import Options, Outcome
 from sloth.operations.micro.command import Context, Kubeconfig, Namespace
 from sloth.runtime.command import verb
+from sloth.runtime.duration_option import Duration
 
 Form = Annotated[
     Literal["manifests", "gateway-api"] | None,
@@ -27,7 +28,7 @@ Architecture = Annotated[
     Literal["amd64", "arm64"] | None, typer.Option("--arch", help="Default: that of most nodes, else amd64.", show_default=False)
 ]
 Update = Annotated[bool, typer.Option("--update", help="Look for newer base images and dependencies.")]
-Wait = Annotated[int, typer.Option("--wait", min=0, metavar="SECONDS", help="How long pods may take to get ready; 0: go on.")]
+Wait = Annotated[float, Duration("--wait", help="How long pods may take to get ready; 0: go on.")]
 DryRun = Annotated[bool, typer.Option("--dry-run", help="Show the plan; change nothing.")]
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Delete what the plan names without asking.")]
 

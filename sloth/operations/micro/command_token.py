@@ -9,10 +9,13 @@ import typer
 from sloth.model.options import Options, Outcome
 from sloth.operations.micro.command import Context, Deployed, Kubeconfig
 from sloth.runtime.command import verb
+from sloth.runtime.duration_option import Duration
 
 Roles = Annotated[list[str] | None, typer.Option("--role", "-r", help="A role of the caller. Repeat it for more.")]
 Subject = Annotated[str, typer.Option("--subject", help="Who the caller is.")]
-Lifetime = Annotated[str, typer.Option("--ttl", help="How long the token is valid, up to 1d.")]
+Lifetime = Annotated[
+    float, Duration("--ttl", min="1ms", max="1d", code="gateway/bad-ttl", help="How long the token is valid, up to 1d.")
+]
 
 
 def register(group: typer.Typer) -> None:
@@ -24,17 +27,17 @@ def register(group: typer.Typer) -> None:
         *,
         roles: Roles = None,
         subject: Subject = "developer",
-        ttl: Lifetime = "12h",
+        ttl: Lifetime = 12 * 3600,
         deployed: Deployed = False,
         context: Context = "",
         kubeconfig: Kubeconfig = None,
     ) -> Outcome:
         """Print a token for `sloth micro run`, which no deployed gateway accepts; with --deployed, one for a cluster."""
-        from sloth.operations.micro.dev_tokens import create_dev_token, parse_ttl
+        from sloth.operations.micro.dev_tokens import create_dev_token
 
         if not (deployed or context or kubeconfig or options.cluster or options.files or options.env):
             return create_dev_token(options, roles or [], subject, ttl)
         from sloth.operations.micro.deployment.key import create_cluster_token
         from sloth.operations.micro.deployment.target import Where
 
-        return create_cluster_token(options, Where(context=context, kubeconfig=kubeconfig), roles or [], subject, parse_ttl(ttl))
+        return create_cluster_token(options, Where(context=context, kubeconfig=kubeconfig), roles or [], subject, ttl)

@@ -7,13 +7,12 @@ from contextlib import suppress
 
 from joserfc.errors import JoseError
 
-from sloth.errors import StateError, UsageError
+from sloth.errors import StateError
 from sloth.files.durable import create_file, explain_read_errors, explain_write_errors
 from sloth.files.folders import private
 from sloth.files.paths import data_dir
 from sloth.micro.gateway.settings import DEV_ISSUER, Jwt
 from sloth.micro.gateway.tokens import create_key, public_jwks, sign_token
-from sloth.micro.routes import parse_duration
 from sloth.model.options import Options, Outcome
 
 
@@ -22,19 +21,10 @@ def dev_issuer(options: Options) -> Jwt:
     return Jwt(issuer=DEV_ISSUER, audience=DEV_ISSUER, jwks=public_jwks(_load_key(options)))
 
 
-def create_dev_token(options: Options, roles: Sequence[str], subject: str, ttl: str) -> Outcome:
+def create_dev_token(options: Options, roles: Sequence[str], subject: str, seconds: float) -> Outcome:
     """Raises SlothError."""
-    seconds = parse_ttl(ttl)
     token = sign_token(_load_key(options), issuer=DEV_ISSUER, audience=DEV_ISSUER, subject=subject, roles=roles, seconds=seconds)
     return Outcome("Token", data={"token": token, "subject": subject, "roles": list(roles), "seconds": seconds}, text=token)
-
-
-def parse_ttl(text: str) -> float:
-    """Seconds. Raises UsageError."""
-    try:
-        return parse_duration(text)
-    except ValueError as error:
-        raise UsageError("gateway/bad-ttl", f"--ttl: {error}", hint="sloth micro token --ttl 1h") from None
 
 
 def _load_key(options: Options) -> str:

@@ -12,8 +12,8 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.model.words import printable
-from sloth.operations.nodes.command_maintenance import duration
 from sloth.runtime.command import verb
+from sloth.runtime.duration_option import Duration
 
 Role = Annotated[
     Literal["control-plane", "worker"] | None, typer.Option("--role", help="Only nodes with this role.", show_default=False)
@@ -21,7 +21,7 @@ Role = Annotated[
 Pools = Annotated[list[str] | None, typer.Option("--pool", help="Only nodes of this pool; can be repeated.", show_default=False)]
 Nodes = Annotated[list[str] | None, typer.Option("--node", help="Only this node; can be repeated.", show_default=False)]
 Width = Annotated[int, typer.Option("--parallel", min=1, max=512, help="Number of nodes to run on in parallel.")]
-Limit = Annotated[str, typer.Option("--timeout", help="Timeout on each node: 90s, 5m, 1h.")]
+Limit = Annotated[float, Duration("--timeout", empty_is_zero=True, help="Timeout on each node.")]
 Command = Annotated[
     list[str], typer.Argument(metavar="-- CMD", help="The command, after `--`. A single argument is run as shell text.")
 ]
@@ -39,7 +39,7 @@ def register(group: typer.Typer) -> None:
         pool: Pools = None,
         node: Nodes = None,
         parallel: Width = 64,
-        timeout: Limit = "5m",
+        timeout: Limit = 300,
     ) -> Outcome:
         """Run a command as root on many nodes in parallel: sloth nodes exec --role worker -- uptime
 
@@ -51,7 +51,7 @@ def register(group: typer.Typer) -> None:
             options.user.notify("standard input is not passed on; for one node: sloth ssh NODE -- CMD < FILE")
         text = shlex.join(command) if len(command) > 1 else "".join(command)
         chosen = (role or "", tuple(pool or ()), tuple(node or ()))
-        outcome = run_everywhere(options, text, chosen, width=parallel, seconds=duration(timeout) or 300.0)
+        outcome = run_everywhere(options, text, chosen, width=parallel, seconds=timeout or 300.0)
         return replace(outcome, show=lambda _: _show(outcome.data["nodes"]))
 
 

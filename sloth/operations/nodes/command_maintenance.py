@@ -6,17 +6,15 @@ from typing import Annotated
 
 import typer
 
-from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.operations.nodes.command_add_remove import Names
 from sloth.runtime.command import verb
+from sloth.runtime.duration_option import Duration
 
 Timeout = Annotated[
-    str,
-    typer.Option(
-        "--timeout",
-        help="Timeout for the drain of each node: 90s, 1h. Default: the pool's drainTimeout, or 5m.",
-        show_default=False,
+    float | None,
+    Duration(
+        "--timeout", empty_is_zero=True, help="Timeout for the drain of each node. Default: the pool's drainTimeout, or 5m."
     ),
 ]
 Force = Annotated[
@@ -49,27 +47,17 @@ def register(group: typer.Typer) -> None:
         return uncordon_nodes(options, names)
 
     @verb(group, "drain")
-    def drain(options: Options, names: Names, *, timeout: Timeout = "", force_budget: Force = None) -> Outcome:
+    def drain(options: Options, names: Names, *, timeout: Timeout = None, force_budget: Force = None) -> Outcome:
         """Evict all pods from these nodes, one node after the other. They stay cordoned."""
         from sloth.operations.nodes.action_maintenance import drain_nodes
 
-        return drain_nodes(options, names, seconds=duration(timeout), force=force_budget or ())
+        return drain_nodes(options, names, seconds=timeout or 0.0, force=force_budget or ())
 
     @verb(group, "reboot")
     def reboot(
-        options: Options, names: Names, *, timeout: Timeout = "", force_budget: Force = None, accept_outage: Outage = False
+        options: Options, names: Names, *, timeout: Timeout = None, force_budget: Force = None, accept_outage: Outage = False
     ) -> Outcome:
         """Drain and reboot these nodes, one at a time, and uncordon each when it is Ready."""
         from sloth.operations.nodes.action_maintenance import reboot_nodes
 
-        return reboot_nodes(options, names, seconds=duration(timeout), force=force_budget or (), accept_outage=accept_outage)
-
-
-def duration(text: str) -> float:
-    """Parse a duration such as `90s` or `5m` to seconds; 0 if it is empty. Raises UsageError."""
-    from sloth.model.durations import parse_duration
-
-    try:
-        return parse_duration(text) if text else 0.0
-    except ValueError:
-        raise UsageError("usage/duration", f"invalid duration `{text}`", hint="--timeout 90s, or 5m, or 1h30m") from None
+        return reboot_nodes(options, names, seconds=timeout or 0.0, force=force_budget or (), accept_outage=accept_outage)

@@ -8,7 +8,6 @@ import pytest
 
 from sloth.cli.kube.durations import seconds
 from sloth.model.durations import parse_duration
-from sloth.operations.nodes.command_maintenance import duration
 
 OBJECTS = []
 json.loads(files("sloth.config").joinpath("schema/cluster.json").read_text(), object_hook=OBJECTS.append)
@@ -18,7 +17,7 @@ VALID = {"0s": 0, "30s": 30, "1.5s": 1.5, "250ms": 0.25, "2m5s": 125, "1h30m": 5
 
 @pytest.mark.parametrize(("text", "expected"), VALID.items())
 def test_duration_is_accepted_everywhere(text, expected):
-    assert parse_duration(text) == seconds(text) == duration(text) == expected
+    assert parse_duration(text) == seconds(text) == expected
     assert PATTERNS and all(re.search(pattern, text) for pattern in PATTERNS)
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Literal
 import msgspec
 
 from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
-from sloth.cli.kube.durations import seconds, wait_until
+from sloth.cli.kube.durations import seconds, wait_until, whole_seconds
 from sloth.cli.kube.printing import Printing, Results, kind_of, name_of
 from sloth.cli.kube.raw import Raw, send_raw
 from sloth.cli.kube.selection import Selected, Selection
@@ -36,7 +36,12 @@ Cascade = Annotated[
     Literal["background", "foreground", "orphan"],
     Option("--propagation", "--cascade", help="Delete owned objects after or before their owner, or keep them."),
 ]
-Grace = Annotated[int, Option("--grace-period", help="Seconds each pod has to terminate; 0 means 1 without --force.")]
+Grace = Annotated[
+    int,
+    Option(
+        "--grace-period", read=whole_seconds, metavar="TIME", help="Time each pod has to terminate; 0 means 1 without --force."
+    ),
+]
 
 
 class Deleting(msgspec.Struct, OptionGroup, frozen=True):

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, verb
 from sloth.cli.kube.checks import refuse_if
-from sloth.cli.kube.durations import WEEK, seconds
+from sloth.cli.kube.durations import WEEK, seconds, whole_seconds
 from sloth.cli.kube.printing import Results
 from sloth.cli.kube.selection import parse_targets
 from sloth.cli.kube.target import KubeTarget
@@ -23,7 +23,13 @@ Those = Annotated[str, Option("--selector", "-l", help="Nodes with these labels,
 # Always true here; accepted because scripts written for kubectl have it.
 DaemonSets = Annotated[bool, Option("--ignore-daemonsets", hidden=True)]
 Stuck = Annotated[
-    int, Option("--skip-wait-for-delete-timeout", help="Do not wait for pods whose deletion is overdue by this many seconds.")
+    int,
+    Option(
+        "--skip-wait-for-delete-timeout",
+        read=whole_seconds,
+        metavar="TIME",
+        help="Do not wait for pods whose deletion is overdue by this long.",
+    ),
 ]
 Lose = Annotated[
     list[str] | None,
@@ -36,7 +42,12 @@ Budgets = Annotated[
     Option("--force-budget", metavar="NAMESPACE/NAME", help="Ignore this PodDisruptionBudget; repeatable."),
 ]
 Labels = Annotated[str, Option("--pod-selector", help="Only pods with these labels.")]
-Grace = Annotated[int, Option("--grace-period", help="Seconds each pod has to terminate. Default: its own setting.")]
+Grace = Annotated[
+    int,
+    Option(
+        "--grace-period", read=whole_seconds, metavar="TIME", help="Time each pod has to terminate. Default: its own setting."
+    ),
+]
 Timeout = Annotated[
     float, Option("--timeout", read=seconds, metavar="TIME", help="Time limit for each node: 90s, 5m; 0 for none.")
 ]

@@ -28,7 +28,7 @@ from sloth.runtime.confirmation import confirm
 _SHARED_IMAGES = ("python", "sloth-micro", "envoy", "nats")
 
 
-def deploy(release: Release, *, dry_run: bool, yes: bool, wait: int) -> Outcome:
+def deploy(release: Release, *, dry_run: bool, yes: bool, wait: float) -> Outcome:
     """Nothing changes before the whole plan is known and shown. Raises SlothError."""
     user, name, namespace = release.options.user, release.project.name, release.namespace
     with open_target(release.options, release.request.where) as target:
