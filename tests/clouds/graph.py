@@ -87,7 +87,7 @@ def names(cloud: Cloud, plan: NamePlan) -> Graph:
 def asked(cloud: Cloud, question: Callable[[], Any], fake: Any = None) -> Any:
     """What a program of questions (`survey`, `catalogue`) answers, asked of a fake; a fresh one by default."""
     answers: list[Any] = []
-    functions = fakes.functions(cloud.name) if fake is None else fake.ask
+    functions = fakes.functions(cloud.name) if fake is None else fake.invoke
     _run(lambda: answers.append(question()), {}, _Monitor(functions, show_secrets=False))
     return answers[0]
 

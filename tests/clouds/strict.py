@@ -31,7 +31,7 @@ class _Cloud(graph._Mocks):
 
     def call(self, args: Any) -> Any:
         try:
-            return self.fake.ask(args.token, wire._plain(args.args)), []
+            return self.fake.invoke(args.token, wire._plain(args.args)), []
         except Refused as refusal:
             raise graph.Refusal(str(refusal)) from None
 
@@ -42,6 +42,7 @@ def run(fake: Any, question: Callable[[], Any]) -> Any:
     monitor = graph._Monitor(None, show_secrets=False)
     monitor.mocks = _Cloud(fake)
     graph._run(lambda: answers.update(answer=[question()]), {}, monitor)
+    fake.assert_strangers_unchanged()
     return answers["answer"][0]
 
 

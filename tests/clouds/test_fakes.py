@@ -296,7 +296,7 @@ def test_a_server_can_be_a_machine_that_a_test_boots(fake, client):
     ident, made = client.create(hcloud.SERVER, "a", {**SERVER, "userData": "#cloud-config"})
     assert booted == {"a": "#cloud-config"}
     assert made["ipv4Address"] == "172.30.0.9"
-    assert client.ask("hcloud:index/getServers:getServers")["servers"][0]["ipv4Address"] == "172.30.0.9"
+    assert client.ask("hcloud:index/getServers:getServers")["servers"][-1]["ipv4Address"] == "172.30.0.9"
     client.delete(hcloud.SERVER, "a", ident)
     assert gone == ["a"]
 

@@ -18,4 +18,4 @@ def find(name: str) -> Any | None:
 def functions(name: str) -> Callable[[str, dict[str, Any]], dict[str, Any]] | None:
     """`ask(token, args)` of a fresh fake: what the cloud's functions answer, for programs that run without the engine."""
     fake = find(name)
-    return None if fake is None else fake().ask
+    return None if fake is None else fake().invoke

@@ -153,7 +153,7 @@ class Fake(Service, azure.Fake):
         CLUSTER: Rules(
             id=lambda fake, item: f"{_GROUPS}/{item['resourceGroupName']}/providers/{_M}/{item['name']}",
             refs={"resourceGroupName": Ref(token=azure.RESOURCES, by="name")},
-            known={"location": "region", "defaultNodePool.vmSize": "size"},
+            known={"location": "region", "defaultNodePool.vmSize": "size"}, size="defaultNodePool.vmSize",
             replaces=frozenset({
                 "name", "location", "resourceGroupName", "dnsPrefix", "nodeResourceGroup", "privateClusterEnabled",
                 "defaultNodePool.name", "networkProfile.serviceCidr", "networkProfile.dnsServiceIp", "networkProfile.podCidr",
@@ -171,7 +171,7 @@ class Fake(Service, azure.Fake):
         POOL: Rules(
             id=lambda fake, item: f"{item['kubernetesClusterId']}/agentPools/{item['name']}",
             refs={"kubernetesClusterId": Ref(token=CLUSTER, holds=False)},
-            known={"vmSize": "size"},
+            known={"vmSize": "size"}, size="vmSize",
             replaces=frozenset({"name", "kubernetesClusterId", "priority", "evictionPolicy", "spotMaxPrice"}),
             replaces_if=dict.fromkeys(_SETTINGS, _unset), defaults=_pool_defaults, checks=_why_no_extra_pool,
         ),

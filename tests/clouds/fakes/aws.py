@@ -22,11 +22,12 @@ LISTENER, TARGET = "aws:lb/listener:Listener", "aws:lb/targetGroupAttachment:Tar
 REGION = "eu-central-1"
 ZONES = tuple(f"{REGION}{letter}" for letter in "abc")
 TYPES = {"m7i.large": ("x86_64", 2, 8192), "m7i.xlarge": ("x86_64", 4, 16384), "t4g.medium": ("arm64", 2, 4096),
-         "g6.xlarge": ("x86_64", 4, 16384)}  # fmt: skip
+         "g6.xlarge": ("x86_64", 4, 16384), "m7i.2xlarge": ("x86_64", 8, 32768)}  # fmt: skip
 IMAGES = {
     "ami-0debian12": "debian-12-amd64-20260901-2100",
     "ami-0debian13": "debian-13-amd64-20260901-2100",
     "ami-0debian12arm": "debian-12-arm64-20260901-2100",
+    "ami-0debian13arm": "debian-13-arm64-20260901-2100",
 }
 SPREAD_SIZE = 7  # instances of a spread placement group in one zone
 ACCOUNT = "123456789012"
@@ -124,6 +125,9 @@ class Fake(base.Fake):
     """Kinds, catalogues and functions of AWS."""
 
     plugin = "aws"
+    scarce = "m7i.2xlarge"
+    # source: aws/aws-sdk#676
+    lags = {"aws:resourcegroupstaggingapi/getResources:getResources": 100}
     guesses = 36
     account = "111122223333"
     image = "ami-0debian12"
@@ -225,6 +229,7 @@ class Fake(base.Fake):
             ),
             location=_zone,
             size="instanceType",
+            image="ami",
             user_data="userData",
             address="publicIp",
             outputs=_instance,
@@ -298,8 +303,7 @@ class Fake(base.Fake):
 
     def _offers(self, args: Mapping[str, Any]) -> dict[str, Any]:
         wanted = [name for rule in args.get("filters", ()) for name in rule["values"]] or [*TYPES]
-        full = self.faults.full
-        pairs = [(name, zone) for name in wanted if name in TYPES for zone in ZONES if not full & {zone, name, f"{name}@{zone}"}]
+        pairs = [(name, zone) for name in wanted if name in TYPES for zone in ZONES]
         return {"instanceTypes": [name for name, _ in pairs], "locations": [zone for _, zone in pairs]}
 
     def _type(self, args: Mapping[str, Any]) -> dict[str, Any]:
@@ -311,7 +315,7 @@ class Fake(base.Fake):
 
     def _ami(self, args: Mapping[str, Any]) -> dict[str, Any]:
         patterns = [pattern.rstrip("*") for rule in args.get("filters", ()) for pattern in rule["values"]]
-        found = [ident for ident, name in IMAGES.items() if any(name.startswith(pattern) for pattern in patterns)]
+        found = [ident for ident, name in self.offered(IMAGES).items() if ident in patterns or name.startswith(tuple(patterns))]
         if not found or not args.get("owners"):
             raise self.refuse("not-found", what=f"image {patterns}")
         return {"id": found[0], "imageId": found[0]}

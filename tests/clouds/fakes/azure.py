@@ -50,11 +50,12 @@ TYPES = {  # what has tags and is a resource of its own
     BALANCER: "Microsoft.Network/loadBalancers",
 }
 REGIONS = {"westeurope": ("1", "2", "3"), "westus": ()}
-SIZES = {"Standard_D2s_v5", "Standard_D4s_v5", "Standard_D2ps_v5"}
+SIZES = {"Standard_D2s_v5", "Standard_D4s_v5", "Standard_D8s_v5", "Standard_D2ps_v5"}
 IMAGES = {
     ("Debian", "debian-12", "12-gen2"): "0.20260101.2000",
     ("Debian", "debian-12", "12-arm64"): "0.20260101.2000",
     ("Debian", "debian-13", "13-gen2"): "0.20260101.2001",
+    ("Debian", "debian-13", "13-arm64"): "0.20260101.2001",
     ("Canonical", "ubuntu-24_04-lts", "server"): "24.04.202601010",
     ("Canonical", "0001-com-ubuntu-server-jammy", "22_04-lts-gen2"): "22.04.202601010",
 }
@@ -146,6 +147,14 @@ def _machine(fake: Fake, item: Item) -> str:
     return _taken(fake, item)
 
 
+def _urn(image: Mapping[str, Any]) -> str:
+    return ":".join(str(image.get(part)) for part in ("publisher", "offer", "sku", "version"))
+
+
+def _image_of(item: Item) -> str:
+    return _urn(item.get("sourceImageReference", {}))
+
+
 def _one_lun(fake: Fake, item: Item) -> str:
     same = [other for other in fake.all(ATTACHED) if other.id != item.id]
     used = [other["lun"] for other in same if other["virtualMachineId"] == item.inputs["virtualMachineId"]]
@@ -179,6 +188,9 @@ class Fake(base.Fake):
     """Kinds, catalogues and functions of Azure."""
 
     plugin = "azure"
+    scarce = "Standard_D8s_v5"
+    # guess: a list is one call behind a deletion
+    lags = {"azure:core/getResources:getResources": 1}
     guesses = 33
     image = "Debian:debian-12:12-gen2:0.20260101.2000"
     rights = RIGHTS
@@ -250,7 +262,7 @@ class Fake(base.Fake):
             "priority", "evictionPolicy", "computerName",
             refs={"networkInterfaceIds[]": Ref(token=INTERFACE), "availabilitySetId": Ref(token=SPREAD)},
             known={"location": "region", "size": "size", "osDisk.storageAccountType": "disk_type"},
-            server=True, location="location", size="size", user_data="customData", checks=_machine,
+            server=True, location="location", size="size", image=_image_of, user_data="customData", checks=_machine,
         ),
         DISK: _made("zone", "createOption", known={"location": "region", "storageAccountType": "disk_type"}),
         ATTACHED: _link(
@@ -286,14 +298,16 @@ class Fake(base.Fake):
     def _listed(self, args: Mapping[str, Any]) -> dict[str, Any]:
         rows = []
         for item in self.items.values():
-            if item.token in TYPES and item["resourceGroupName"] == args.get("resourceGroupName"):
+            if args.get("resourceGroupName") not in (None, item["resourceGroupName"]):
+                continue
+            if item.token in TYPES:
                 rows.append(_row(item, item.id, TYPES[item.token], item["name"], item.get("tags", {})))
             if item.token == MACHINE:  # its system disk has no tags
                 disk = item["osDisk"]["name"]
                 rows.append(
                     _row(item, item.id.replace("virtualMachines", "disks").replace(item["name"], disk), TYPES[DISK], disk, {})
                 )
-        for group in self.all(RESOURCES):
+        for group in (item for item in self.own.values() if item.token == RESOURCES):
             for kind in self.strange:
                 name = f"{kind.rpartition('/')[2]}-1"
                 item = Item("", "", name, {**group.inputs, "resourceGroupName": group["name"]})
@@ -335,7 +349,8 @@ class Fake(base.Fake):
 
     def _image(self, args: Mapping[str, Any]) -> dict[str, Any]:
         version = IMAGES.get((args["publisher"], args["offer"], args["sku"]))
-        if version is None or args.get("version") not in (None, version):
+        retired = _urn({**args, "version": version}) in self.faults.retired
+        if version is None or retired or args.get("version") not in (None, version):
             raise self.refuse("not-found", what=f"PlatformImage {args['offer']}")
         return {"version": version}
 

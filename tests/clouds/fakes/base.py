@@ -17,8 +17,9 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from tests.clouds import sdk
-from tests.clouds.fakes.rules import Faults, Item, Ref, Refused, Rules
-from tests.clouds.fakes.wire import at, merged, with_value
+from tests.clouds.fakes.account import Account
+from tests.clouds.fakes.rules import Item, Ref, Refused, Rules
+from tests.clouds.fakes.wire import at, merged, nulled, with_value
 
 CHANGING = ("Create", "Update", "Delete")
 
@@ -34,11 +35,12 @@ class Call:
     refused: str = ""  # with which text
 
 
-class Fake:
+class Fake(Account):
     """One account at one cloud. Every method may be called from many threads."""
 
     plugin: ClassVar[str]  # the engine's name, prefix of tokens
-    rules: ClassVar[Mapping[str, Rules]]
+    scarce: ClassVar[str] = ""  # a size that the catalogue offers, and that is always sold out
+    retired: ClassVar[tuple[str, ...]] = ()  # ids of images that the cloud has withdrawn
     catalogues: ClassVar[Mapping[str, frozenset[str]]] = {}
     functions: ClassVar[Mapping[str, Callable[[Any, dict[str, Any]], Mapping[str, Any]]]] = {}
     names: ClassVar[Mapping[str, str]] = {}  # token -> what its names are like, a regular expression; "" = those of all others
@@ -65,10 +67,10 @@ class Fake:
     }
 
     def __init__(self) -> None:
-        self.lock = threading.RLock()
-        self.items: dict[tuple[str, str], Item] = {}
+        super().__init__()
         self.calls: list[Call] = []
-        self.faults = Faults()
+        self.faults.sold_out = {self.scarce} - {""}
+        self.faults.retired = {*self.retired}
         self.limit = self.allowed
         self.token = "valid"  # what the engine's plugin was given; "" and "expired" are refused
         self.tells = True  # user-data to whom asks for a server: some clouds do, and others may begin to
@@ -84,11 +86,6 @@ class Fake:
         self._used = 0
 
     # What a test asks
-
-    def all(self, token: str) -> list[Item]:
-        """Every resource of a kind, in the order of creation. Short tokens will do: `Server`."""
-        with self.lock:
-            return [item for (kind, _), item in self.items.items() if kind == token or kind.rpartition(":")[2] == token]
 
     def made(self, method: str = "Create") -> list[str]:
         """Logical names of the calls of a method that were not refused."""
@@ -107,7 +104,7 @@ class Fake:
         bad = [self.texts["name"].format(name=key) for key in marks if not re.fullmatch(self.keys, key)]
         return [
             *sdk.properties(kind.inputs, kind.required, inputs, ""),
-            *self._strangers(token, inputs),
+            *self._unknown(token, inputs),
             *filter(None, [wrong]),
             *bad,
         ]
@@ -122,17 +119,14 @@ class Fake:
         """Make a resource. Raises Refused."""
         self._admit("Create")
         self._allow(f"Create {token}")
-        with self.lock:
+        with self._whole_account():
             item = Item(token, "", name, inputs)
             self._refuse_bad(item)
             rules = self.rules[token]
             if rules.server:
                 self._refuse_server(item, rules)
-            item.id = rules.id(self, item) if rules.id else str(next(self._numbers))
-            if (token, item.id) in self.items and not rules.again:
-                raise self.refuse("conflict", what=f"{token.rpartition(':')[2]} {item.id}")
-            self.items[token, item.id] = item
-            item.outputs = {"id": item.id, **inputs, **(rules.outputs(self, item) if rules.outputs else {})}
+            self._refuse_sold_out(item, rules)
+            self.store(item)
             ordinal = next(self._creates)
         if rules.server and self.on_server:
             address = self.on_server(item, str(next(at(inputs, rules.user_data), "")))
@@ -143,11 +137,20 @@ class Fake:
             raise Refused(self.texts["lost"])
         return item
 
+    def store(self, item: Item) -> None:
+        """Give a new resource its id and outputs, and keep it."""
+        rules = self.rules[item.token]
+        item.id = rules.id(self, item) if rules.id else str(next(self._numbers))
+        if (item.token, item.id) in self.items and not rules.again:
+            raise self.refuse("conflict", what=f"{item.token.rpartition(':')[2]} {item.id}")
+        self.own[item.token, item.id] = item
+        item.outputs = {"id": item.id, **item.inputs, **(rules.outputs(self, item) if rules.outputs else {})}
+
     def read(self, token: str, ident: str) -> Item | None:
         """What is there of that id."""
         self._admit("Read")
         self._allow(f"Read {token}")
-        with self.lock:
+        with self._whole_account():
             alias = self.rules[token].alias
             found = self.items.get((token, ident))
             return found or next((item for item in self.all(token) if alias and alias(item) == ident), None)
@@ -172,7 +175,8 @@ class Fake:
         """Change a resource in place. Raises Refused."""
         self._admit("Update")
         self._allow(f"Update {token}")
-        with self.lock:
+        with self._whole_account():
+            self._note_trespass("Update", token, ident)
             item = self._existing(token, ident)
             _, fixed = self.replaces(token, item.inputs, inputs)
             fixed = [path for path in fixed if path in self.replaces(token, self.imported(token, item.inputs), inputs)[1]]
@@ -190,7 +194,8 @@ class Fake:
         """Delete a resource; one that is gone already is no error. Raises Refused."""
         self._admit("Delete")
         self._allow(f"Delete {token}")
-        with self.lock:
+        with self._whole_account():
+            self._note_trespass("Delete", token, ident)
             item = self.items.get((token, ident))
             if item is None:
                 return
@@ -200,7 +205,7 @@ class Fake:
                 raise Refused(self.texts["in-use"].format(what=what, by="a resource that is being deleted"))
             if user := next(self._users(item), None):
                 raise Refused(self.texts["in-use"].format(what=what, by=f"{user.token.rpartition(':')[2]} {user.name}"))
-            del self.items[token, ident]
+            self.forget([item])
         if self.rules[token].server and self.on_gone:
             self.on_gone(item)
 
@@ -214,13 +219,23 @@ class Fake:
         given = {name: value for name, value in args.items() if value is not None}
         if wrong := sdk.properties(kind.inputs, kind.required, given, ""):
             raise Refused(f"{token}: {'; '.join(wrong)}")
-        with self.lock:
+        with self._whole_account(token):
             answer = {"id": token, **given, **self.functions[token](self, given)}
         strange = sorted(set(answer) - set(kind.outputs) - {"id", *given})
         assert not strange, f"the fake's own answer of {token} has properties that the SDK does not know: {strange}"
         return {name: value for name, value in answer.items() if name in kind.outputs}
 
+    def invoke(self, token: str, args: dict[str, Any]) -> dict[str, Any]:
+        """Answer a function as the plugin sends it."""
+        # source: terraform-provider-aws 6.46 answers null where getRecords finds nothing; no schema says which others do
+        answer = self.ask(token, args)
+        return nulled(answer) if self.faults.nulls else answer
+
     # Helpers for subclasses
+
+    def offered(self, images: Mapping[str, Any]) -> dict[str, Any]:
+        """The images, by id, that are not retired."""
+        return {ident: image for ident, image in images.items() if ident not in self.faults.retired}
 
     def number(self) -> int:
         """A number that nothing else has."""
@@ -288,13 +303,14 @@ class Fake:
             raise self.refuse("conflict", what=f"{item.token.rpartition(':')[2]} {item.inputs.get(rules.unique)}")
         if rules.checks and (why := rules.checks(self, item)):
             raise Refused(why)
+        self._note_references(item)
 
     def _is_there(self, ref: Ref, value: str) -> bool:
         if ref.by == "id":
             return (ref.token, value) in self.items
         return any(str(other[ref.by]) == value for other in self.all(ref.token))
 
-    def _strangers(self, token: str, inputs: Mapping[str, Any]) -> list[str]:
+    def _unknown(self, token: str, inputs: Mapping[str, Any]) -> list[str]:
         """Values that the cloud's catalogues do not have."""
         return [
             self.texts["not-found"].format(what=f"{catalogue} `{value}`")
@@ -304,24 +320,30 @@ class Fake:
         ]
 
     def _refuse_server(self, item: Item, rules: Rules) -> None:
-        servers = [other for other in self.items.values() if self.rules[other.token].server]
+        servers = [other for other in self.own.values() if self.rules[other.token].server]
         if self.faults.quota is not None and len(servers) >= self.faults.quota:
             raise self.refuse("quota")
+        image = rules.image(item) if callable(rules.image) else str(next(at(item.inputs, rules.image), ""))
+        if image in self.faults.retired:
+            raise self.refuse("not-found", what=f"image `{image}`")
+
+    def _refuse_sold_out(self, item: Item, rules: Rules) -> None:
         where = rules.location
         location = where(self, item) if callable(where) else next(at(item.inputs, where), "")
         size = next(at(item.inputs, rules.size), "")
-        if self.faults.full & {location, size, f"{size}@{location}"}:
+        if (self.faults.full | self.faults.sold_out) & {location, size, f"{size}@{location}"}:
             raise self.refuse("capacity", size=size, location=location)
 
     def _existing(self, token: str, ident: str) -> Item:
-        if (token, ident) not in self.items:
+        item = self.own.get((token, ident)) or self.strangers.get((token, ident))
+        if item is None:
             raise self.refuse("not-found", what=f"{token.rpartition(':')[2]} {ident}")
-        return self.items[token, ident]
+        return item
 
     def _users(self, item: Item) -> Iterator[Item]:
         """Who names this resource and holds it."""
         for other in self.items.values():
-            for path, ref in self.rules[other.token].refs.items():
+            for path, ref in self.rules.get(other.token, Rules()).refs.items():
                 if ref.token == item.token and ref.holds and str(item[ref.by]) in map(str, at(other.inputs, path)):
                     yield other
 
@@ -334,3 +356,4 @@ class Fake:
 
         with serve(self) as port:
             yield f"{self.plugin}:{port}"
+        self.assert_strangers_unchanged()

@@ -24,6 +24,7 @@ SIZES = {
     "s-1vcpu-2gb": (1, 2048, 7.0, REGIONS),
     "s-2vcpu-4gb": (2, 4096, 14.0, REGIONS),
     "s-4vcpu-8gb": (4, 8192, 28.0, REGIONS[:2]),
+    "s-8vcpu-16gb": (8, 16384, 56.0, REGIONS),
 }
 IMAGES = {"171157570": "debian-12-x64", "171157571": "debian-13-x64", "171157572": "ubuntu-24-04-x64"}
 
@@ -63,7 +64,7 @@ def _network(fake: Fake, item: Item) -> dict[str, Any]:
     # source: digitalocean/openapi, vpcs/vpcs_create.yml: the first one of a region becomes its default, for good
     region = item.inputs["region"]
     first = region not in fake.defaults and not [
-        other for other in fake.all(VPC) if other.id != item.id and other["region"] == region
+        other for other in fake.own.values() if other.token == VPC and other.id != item.id and other["region"] == region
     ]
     return {"default": first}
 
@@ -90,7 +91,7 @@ def _rules_fit(fake: Fake, item: Item) -> str:
 def _new_tag(fake: Fake, item: Item) -> str:
     """Tags come into being with the first thing that carries them: whoever declares one must do so before."""
     # guess: that it is refused, and not taken as it is
-    used = [other.name for kind in (DROPLET, VOLUME) for other in fake.all(kind) if item.inputs["name"] in other["tags"]]
+    used = [other.name for kind in (DROPLET, VOLUME) for other in fake.all(kind) if item.inputs["name"] in other.get("tags", ())]
     return f"422 the tag {item.inputs['name']} is there already, made by {used[0]}" if used else ""
 
 
@@ -154,6 +155,9 @@ class Fake(base.Fake):
     allowed = 25  # Droplets, as a new account has
 
     plugin = "digitalocean"
+    scarce = "s-8vcpu-16gb"
+    # guess: a list is one call behind a deletion
+    lags = {"digitalocean:index/getDroplets:getDroplets": 1, "digitalocean:index/getProjects:getProjects": 1}
     guesses = 13
     image = "171157570"
     catalogues = {
@@ -225,6 +229,7 @@ class Fake(base.Fake):
             replaces=frozenset({"image", "userData", "sshKeys", "region", "vpcUuid", "publicNetworking", "dropletAgent"}),
             location="region",
             size="size",
+            image="image",
             user_data="userData",
             address="ipv4Address",
             checks=_droplet_fits,
@@ -382,6 +387,8 @@ class Fake(base.Fake):
         },
         "digitalocean:index/getSizes:getSizes": _sizes,
         "digitalocean:index/getImages:getImages": lambda fake, args: {
-            "images": [{"id": int(ident), "slug": slug, "name": slug, "private": False} for ident, slug in IMAGES.items()]
+            "images": [
+                {"id": int(ident), "slug": slug, "name": slug, "private": False} for ident, slug in fake.offered(IMAGES).items()
+            ]
         },
     }

@@ -150,7 +150,7 @@ class Fake(Service, aws.Fake):
                 "clusterName": Ref(token=CLUSTER), "subnetIds[]": Ref(token=aws.SUBNET),
                 "nodeRoleArn": Ref(token=ROLE, by="arn", holds=False),
             },
-            known={"instanceTypes[]": "instance type"},
+            known={"instanceTypes[]": "instance type"}, size="instanceTypes[]",
             replaces=frozenset({
                 "clusterName", "instanceTypes", "amiType", "capacityType", "diskSize", "subnetIds", "nodeRoleArn",
                 "nodeGroupName", "remoteAccess",

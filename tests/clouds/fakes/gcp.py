@@ -29,7 +29,12 @@ ZONES = {
     "europe-west3": ("europe-west3-a", "europe-west3-b", "europe-west3-c"),
     "us-east1": ("us-east1-b", "us-east1-c", "us-east1-d"),
 }
-TYPES = {"e2-standard-2": ("X86_64", 2, 8192), "e2-standard-4": ("X86_64", 4, 16384), "c4a-standard-2": ("ARM64", 2, 8192)}
+TYPES = {
+    "e2-standard-2": ("X86_64", 2, 8192),
+    "e2-standard-4": ("X86_64", 4, 16384),
+    "e2-standard-8": ("X86_64", 8, 32768),
+    "c4a-standard-2": ("ARM64", 2, 8192),
+}
 ELSEWHERE = {"c4a-standard-2": "europe-west3-a"}  # types that only one zone has
 FAMILIES = {
     ("ubuntu-os-cloud", "ubuntu-2404-lts-amd64"): "ubuntu-2404-noble-amd64-v20260101",
@@ -140,6 +145,9 @@ class Fake(base.Fake):
     """Kinds, catalogues and functions of Google Cloud. With `lagging`, the asset search has only what was deleted since."""
 
     plugin = "gcp"
+    scarce = "e2-standard-8"
+    # guess: the search index is minutes behind
+    lags = {"gcp:cloudasset/getSearchAllResources:getSearchAllResources": 100}
     guesses = 40
     image = min(IMAGES)
     rights = RIGHTS
@@ -189,6 +197,7 @@ class Fake(base.Fake):
         INSTANCE: _made(
             "zone", "bootDisk",
             server=True, location="zone", size="machineType", user_data="metadata.user-data",
+            image="bootDisk.initializeParams.image",
             known={
                 "machineType": "machine_type",
                 "bootDisk.initializeParams.image": "image",
@@ -288,8 +297,9 @@ class Fake(base.Fake):
 
     def _image(self, args: Mapping[str, Any]) -> dict[str, Any]:
         for (project, family), image in FAMILIES.items():
-            if project == args.get("project") and (family == args.get("family") or image == args.get("name")):
-                path = f"projects/{project}/global/images/{image}"
+            path = f"projects/{project}/global/images/{image}"
+            named = family == args.get("family") or image == args.get("name")
+            if project == args.get("project") and named and path not in self.faults.retired:
                 return {"id": path, "selfLink": _LINK + path, "name": image}
         raise self.refuse("not-found", what=f"projects/{args.get('project')}/global/images/{args.get('family')}")
 

@@ -191,6 +191,7 @@ class Fake(Service, gcp.Fake):
             refs={"cluster": Ref(token=CLUSTER, by="name", holds=False)},
             computed=frozenset({"version", "nodeCount"}),
             known={"nodeConfig.machineType": "machine_type", "nodeLocations[]": "zone"},
+            size="nodeConfig.machineType", location="nodeLocations[]",
             replaces=frozenset({
                 "name", "cluster", "location", "initialNodeCount", "maxPodsPerNode", "nodeConfig.spot",
                 "nodeConfig.serviceAccount", "nodeConfig.oauthScopes", "nodeConfig.metadata",
@@ -289,7 +290,8 @@ class Fake(Service, gcp.Fake):
             return self._issue(dict(parse_qsl(body.decode()))["assertion"])
         if request.headers["Authorization"].removeprefix("Bearer ") not in self.issued or not self.granted(LIST_RULES):
             return 403, {"error": {"message": f"Required '{LIST_RULES}' permission"}}
-        rules = [{"name": each["name"], "network": f"{gcp._LINK}{each['network']}"} for each in self.all(gcp.FIREWALL)]
+        with self._whole_account():
+            rules = [{"name": each["name"], "network": f"{gcp._LINK}{each['network']}"} for each in self.all(gcp.FIREWALL)]
         at = int(dict(parse_qsl(urlsplit(request.path).query)).get("pageToken", 0))
         return 200, {"items": rules[at : at + 1], **({"nextPageToken": str(at + 1)} if rules[at + 1 :] else {})}
 

@@ -23,8 +23,14 @@ BALANCER_NET = "hcloud:index/loadBalancerNetwork:LoadBalancerNetwork"
 SERVICE, TARGET = "hcloud:index/loadBalancerService:LoadBalancerService", "hcloud:index/loadBalancerTarget:LoadBalancerTarget"
 
 LOCATIONS = {"fsn1": "eu-central", "nbg1": "eu-central", "hel1": "eu-central", "ash": "us-east"}
-TYPES = {"cx23": ("x86", 2, 4), "cx33": ("x86", 4, 8), "cx43": ("x86", 8, 16), "cax11": ("arm", 2, 4)}
-IMAGES = {"114690387": ("debian-12", "x86"), "114690389": ("debian-12", "arm"), "161547269": ("ubuntu-24.04", "x86")}
+TYPES = {"cx23": ("x86", 2, 4), "cx33": ("x86", 4, 8), "cx43": ("x86", 8, 16), "cx53": ("x86", 16, 32), "cax11": ("arm", 2, 4)}
+IMAGES = {
+    "114690387": ("debian-12", "x86"),
+    "114690389": ("debian-12", "arm"),
+    "310554929": ("debian-13", "x86"),
+    "310557660": ("debian-13", "arm"),
+    "161547269": ("ubuntu-24.04", "x86"),
+}
 GROUP_SIZE = 10  # servers in a spread placement group
 
 
@@ -87,7 +93,15 @@ class Fake(base.Fake):
     """Kinds, catalogues and functions of Hetzner Cloud."""
 
     plugin = "hcloud"
-    guesses = 32
+    scarce = "cx53"
+    # guess: a list is one call behind a deletion
+    lags = {
+        "hcloud:index/getServers:getServers": 1,
+        "hcloud:index/getVolumes:getVolumes": 1,
+        "hcloud:index/getLoadBalancers:getLoadBalancers": 1,
+    }
+    network_ids = True
+    guesses = 31
     image = "114690387"
     # source: hetznercloud/terraform-provider-hcloud, docs/resources/server.md: a valid hostname as per RFC 1123
     names = {SERVER: r"[A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?"}
@@ -139,6 +153,7 @@ class Fake(base.Fake):
             replaces=frozenset({"image", "userData", "sshKeys", "location", "datacenter", "publicNets"}),
             location="location",
             size="serverType",
+            image="image",
             user_data="userData",
             address="ipv4Address",
             outputs=_server,
@@ -205,7 +220,11 @@ class Fake(base.Fake):
         for item in self._picked(SERVER, args):
             places = [place for place in self.all(JOINED) if str(place["serverId"]) == item.id]
             both = [*places, *(item.get("networks") or ())]
-            nets = [{"networkId": place["networkId"], "ip": place["ip"], "aliasIps": [], "macAddress": ""} for place in both]
+            # source: hetznercloud/terraform-provider-hcloud#1278: a list of servers has no network ids
+            nets = [
+                {"networkId": place["networkId"] * self.network_ids, "ip": place["ip"], "aliasIps": [], "macAddress": ""}
+                for place in both
+            ]
             told = ("location", "ipv4Address", "status", "serverType", "image", "placementGroupId", "firewallIds")
             servers.append(
                 {"id": _id(item), "name": item["name"], "labels": item.get("labels", {}), "networks": nets}
@@ -236,7 +255,7 @@ class Fake(base.Fake):
         return {
             "images": [
                 {"id": int(ident), "name": name, "architecture": kind, "type": "system", "isDeprecated": False}
-                for ident, (name, kind) in IMAGES.items()
+                for ident, (name, kind) in self.offered(IMAGES).items()
                 if kind in wanted
             ]
         }

@@ -36,6 +36,7 @@ TYPES: dict[str, tuple[int, int, str, float, dict[str, float]]] = {
     "g6-nanode-1": (1, 1024, "nanode", 3.0, {}),
     "g6-standard-2": (2, 4096, "standard", 12.0, {"nl-ams": 14.0}),
     "g6-standard-4": (4, 8192, "standard", 24.0, {"nl-ams": 28.0}),
+    "g6-standard-6": (6, 16384, "standard", 48.0, {}),
     "g7-premium-4": (4, 8192, "premium", 30.0, {}),
 }
 IMAGES = {"linode/debian12": "Debian 12", "linode/debian13": "Debian 13", "linode/ubuntu24.04": "Ubuntu 24.04 LTS"}
@@ -175,6 +176,13 @@ class Fake(base.Fake):
     """Kinds, catalogues and functions of Linode."""
 
     plugin = "linode"
+    scarce = "g6-standard-6"
+    # guess: a list is one call behind a deletion
+    lags = {
+        "linode:index/getInstances:getInstances": 1,
+        "linode:index/getVolumes:getVolumes": 1,
+        "linode:index/getNodebalancers:getNodebalancers": 1,
+    }
     guesses = 17
     image = "linode/debian12"
     catalogues = {
@@ -222,6 +230,7 @@ class Fake(base.Fake):
             replaces=frozenset({"image", "metadatas", "authorizedKeys", "firewallId", "region", "interfaceGeneration"}),
             location="region",
             size="type",
+            image="image",
             user_data="metadatas[].userData",
             address="ipAddress",
             checks=_instance_fits,
@@ -382,7 +391,7 @@ class Fake(base.Fake):
         "linode:index/getImages:getImages": lambda fake, args: {
             "images": [
                 {"id": ident, "label": label, "isPublic": True, "status": "available", "capabilities": ["cloud-init"]}
-                for ident, label in IMAGES.items()
+                for ident, label in fake.offered(IMAGES).items()
             ]
         },
     }

@@ -28,8 +28,12 @@ MEMBER = "openstack:loadbalancer/member:Member"
 REGION, PROJECT = "RegionOne", "11111111222243338444555555555555"
 ZONES = ("nova", "zone-b", "zone-c")
 DISK_ZONES = ("nova", "zone-b")  # the block storage service has zones of its own; the first is its default
-FLAVORS = {"m1.small": ("2", 1, 2048), "m1.medium": ("3", 2, 4096), "m1.large": ("4", 4, 8192)}
-IMAGES = {"Debian 12": "70b16c3f-90bc-4a7c-8bc4-3c6d0f1e8a01", "ubuntu-24.04": "70b16c3f-90bc-4a7c-8bc4-3c6d0f1e8a02"}
+FLAVORS = {"m1.small": ("2", 1, 2048), "m1.medium": ("3", 2, 4096), "m1.large": ("4", 4, 8192), "m1.xlarge": ("5", 8, 16384)}
+IMAGES = {
+    "Debian 12": "70b16c3f-90bc-4a7c-8bc4-3c6d0f1e8a01",
+    "ubuntu-24.04": "70b16c3f-90bc-4a7c-8bc4-3c6d0f1e8a02",
+    "Debian 13": "70b16c3f-90bc-4a7c-8bc4-3c6d0f1e8a03",
+}
 OUTSIDE = {"public": "9a7c0f52-6b0e-4b60-8a3f-2d3cf1a5b001"}
 # What goes with another thing when that is deleted: kind -> property that names the other.
 PARTS = {RULE: "securityGroupId", ATTACHED: "instanceId", MONITOR: "poolId", MEMBER: "poolId"}
@@ -148,6 +152,9 @@ class Fake(base.Fake):
     """Kinds, catalogues and functions of OpenStack."""
 
     plugin = "openstack"
+    scarce = "m1.xlarge"
+    # guess: a list is one call behind a deletion
+    lags = {"openstack:networking/getPortIds:getPortIds": 1}
     guesses = 22
     image = IMAGES["Debian 12"]  # one that every size can run
     credential = ("password", "applicationCredentialSecret")
@@ -216,6 +223,7 @@ class Fake(base.Fake):
         ),
         SERVER: _rules(
             server=True, location="availabilityZone", size="flavorName", user_data="userData", address="accessIpV4",
+            image=lambda item: item["imageId"] or item["blockDevices"][0]["uuid"],
             refs={
                 "keyPair": Ref(token=KEY, by="name", holds=False),
                 "networks[].port": Ref(token=PORT),
@@ -225,9 +233,7 @@ class Fake(base.Fake):
                 "availabilityZone": "zone", "flavorName": "flavor", "imageId": "image", "blockDevices[].uuid": "image",
                 "blockDevices[].volumeType": "volume type",
             },
-            replaces=frozenset({
-                "imageId", "userData", "keyPair", "availabilityZone", "networks", "blockDevices", "schedulerHints",
-            }),
+            replaces=frozenset({"userData", "keyPair", "availabilityZone", "networks", "blockDevices", "schedulerHints"}),
             outputs=_server, checks=_server_fits,
         ),
         FLOATING: _rules(
@@ -290,9 +296,7 @@ class Fake(base.Fake):
         """With its parts."""
         super().delete(token, ident)
         with self.lock:
-            parts = [key for key, item in self.items.items() if item[PARTS.get(item.token, "")] == ident]
-            for key in parts:
-                del self.items[key]
+            self.forget(item for item in self.items.values() if item[PARTS.get(item.token, "")] == ident)
 
     # guess: a public address holds the way to its subnet
     def _users(self, item: Item) -> Iterator[Item]:
@@ -369,7 +373,9 @@ class Fake(base.Fake):
         fits = [
             (name, ident)
             for name, ident in IMAGES.items()
-            if args.get("name") in (None, name) and re.search(args.get("nameRegex") or "", name)
+            if args.get("name") in (None, name)
+            and re.search(args.get("nameRegex") or "", name)
+            and ident not in self.faults.retired
         ]
         name, ident = _one(fits)
         return {"id": ident, "name": name}

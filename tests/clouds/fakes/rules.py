@@ -72,6 +72,7 @@ class Rules:
     server: bool = False  # a machine: counts for the quota, and is told to `on_server`
     location: str | Callable[[Any, Item], str] = ""  # path of where a server is, or what finds it
     size: str = ""  # path of its machine type
+    image: str | Callable[[Item], str] = ""  # path of its image's id, or what finds it
     user_data: str = ""  # path of its user-data
     address: str = ""  # output that holds its public address
     checks: Callable[[Any, Item], str] | None = None  # (fake, item) -> why the cloud refuses it, "" if it does not
@@ -88,6 +89,11 @@ class Faults:
     busy: int = 0  # so many changing calls are answered "another operation is in progress"
     quota: int | None = None  # servers that the account may have
     full: set[str] = field(default_factory=set)  # locations, sizes or SIZE@LOCATION without capacity
+    sold_out: set[str] = field(default_factory=set)  # the same, but every catalogue still offers them
+    retired: set[str] = field(default_factory=set)  # ids of images that are not listed, and from which no new server boots
+    nulls: bool = False  # functions answer null for an empty list or map
+    lag: bool = False  # functions still list what was deleted: `Account.lags`
+    namesake: bool = False  # another tool has a cluster of our name; set it before the first call
     lost: set[str | int] = field(default_factory=set)  # creates (by logical name, or the k-th from 1) that succeed unheard
     stubborn: dict[str, int] = field(default_factory=dict)  # logical name -> so many deletes are answered "still in use"
     expires_after: int | None = None  # calls, then the token is refused

@@ -123,18 +123,6 @@ class Service(base.Fake):
         url, authority = (self.plane.url, self.plane.authority) if self.plane else ("https://127.0.0.1:1", b"none")
         return url, base64.b64encode(authority).decode()
 
-    def put(self, token: str, ident: str, **inputs: Any) -> Item:
-        """Create something as the cloud's own controllers do: unchecked, and not through the engine."""
-        with self.lock:
-            item = self.items[token, ident] = Item(token, ident, ident, inputs, {"id": ident, **inputs})
-            return item
-
-    def forget(self, items: Iterable[Item]) -> None:
-        """Delete something as the cloud itself does."""
-        with self.lock:
-            for item in [*items]:
-                self.items.pop((item.token, item.id), None)
-
     # What the cloud does
 
     def create(self, token: str, name: str, inputs: dict[str, Any]) -> Item:

@@ -111,7 +111,7 @@ class Servicer(ResourceProviderServicer):
         return empty_pb2.Empty()
 
     def Invoke(self, request: Any, context: Any) -> Any:
-        answer = self._do("Invoke", request, context, lambda: self._fake.ask(request.tok, plain(request.args)), request.args)
+        answer = self._do("Invoke", request, context, lambda: self._fake.invoke(request.tok, plain(request.args)), request.args)
         return pb.InvokeResponse(**{"return": struct(answer)})
 
     def _told(self, item: Any, values: Any) -> Any:

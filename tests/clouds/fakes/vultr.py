@@ -25,6 +25,7 @@ PLANS = {
     "vc2-1c-2gb": (1, 2048, ("fra", "ams", "ewr"), 7.5),
     "vc2-2c-4gb": (2, 4096, ("fra", "ams", "ewr"), 15.0),
     "vc2-4c-8gb": (4, 8192, ("fra", "ams"), 30.0),
+    "vc2-6c-16gb": (6, 16384, ("fra", "ams", "ewr"), 60.0),
 }
 SYSTEMS = {
     "2136": ("Debian 12 x64 (bookworm)", "debian"),
@@ -114,6 +115,9 @@ class Fake(base.Fake):
     """Kinds, catalogues and functions of Vultr."""
 
     plugin = "vultr"
+    scarce = "vc2-6c-16gb"
+    # guess: a list is one call behind a deletion
+    lags = {"vultr:index/getInstances:getInstances": 1}
     guesses = 12
     image = "2136"  # one that every size can run
     credential = ("apiKey",)
@@ -152,7 +156,7 @@ class Fake(base.Fake):
         ),
         KEY: _rules(outputs=lambda fake, item: {"dateCreated": ""}),
         INSTANCE: _rules(
-            server=True, location="region", size="plan", user_data="userData", address="mainIp",
+            server=True, location="region", size="plan", image="osId", user_data="userData", address="mainIp",
             refs={
                 "firewallGroupId": Ref(token=GROUP),
                 "sshKeyIds[]": Ref(token=KEY, holds=False),
@@ -272,7 +276,11 @@ class Fake(base.Fake):
             [{"id": name, "city": city, "country": land, "continent": part} for name, (city, land, part) in REGIONS.items()], args
         ),
         "vultr:index/getOs:getOs": lambda fake, args: _only(
-            [{"id": ident, "name": name, "family": family, "arch": "x64"} for ident, (name, family) in SYSTEMS.items()], args
+            [
+                {"id": ident, "name": name, "family": family, "arch": "x64"}
+                for ident, (name, family) in fake.offered(SYSTEMS).items()
+            ],
+            args,
         ),
     }
 

@@ -53,6 +53,13 @@ def merged(below: Mapping[str, Any], above: Mapping[str, Any]) -> dict[str, Any]
     return {**below, **above, **both}
 
 
+def nulled(value: Any) -> Any:
+    """A copy without the properties that are empty lists or maps, at every depth."""
+    if isinstance(value, Mapping):
+        return {key: nulled(item) for key, item in value.items() if item not in ([], {})}
+    return [nulled(item) for item in value] if isinstance(value, list) else value
+
+
 def at(values: Any, path: str) -> Iterator[Any]:
     """Every value at a path such as `network`, `firewallIds[]` or `interfaces[].subnet`."""
     head, _, rest = path.partition(".")

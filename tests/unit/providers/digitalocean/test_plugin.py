@@ -153,7 +153,7 @@ def test_a_refusal_during_a_survey_is_no_empty_survey():
 def test_the_catalogue_leaves_out_what_cannot_be_had():
     fake = fakes.Fake()
     droplet(fake, network(fake))
-    fake.faults.full = {"ams3", "s-1vcpu-2gb"}
+    fake.faults.full = {"ams3", "s-1vcpu-2gb", fake.scarce}
     wanted = Wanted(sizes=(), locations=(), images=("debian-12", "ubuntu-24-04-x64", "plan9"))
     offer = asked(CLOUD, lambda: CLOUD.catalogue(spec(), wanted), fake)
     assert offer.locations == {"fra1", "nyc3"}
@@ -161,7 +161,8 @@ def test_the_catalogue_leaves_out_what_cannot_be_had():
     assert offer.sizes["s-4vcpu-8gb"].locations == {"fra1"}
     assert offer.sizes["s-2vcpu-4gb"].prices == {"fra1": 14.0, "nyc3": 14.0}
     assert offer.images == {"debian-12": "171157570", "ubuntu-24-04-x64": "171157572"}
-    assert [(quota.what, quota.limit, quota.used) for quota in offer.quotas] == [("Droplets", fake.limit, 1)]
+    others = sum(token.endswith(":Droplet") for token, _ in fake.strangers)
+    assert [(quota.what, quota.limit, quota.used) for quota in offer.quotas] == [("Droplets", fake.limit, others + 1)]
 
 
 @pytest.mark.parametrize("kind", ["credentials", "quota", "capacity", "rate-limit", "in-use", "not-found", "conflict"])
