@@ -24,11 +24,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
-from importlib import import_module, resources
+from importlib import resources
 from importlib.util import find_spec
 from types import ModuleType
 from typing import Any, ClassVar
 
+from sloth.contracts.cloud_answers import import_part
 from sloth.contracts.cloud_fields import pool_fields, provider_fields
 from sloth.contracts.cloud_spec import Abilities, CloudSpec
 from sloth.contracts.credentials import Credential, log_in, others, secret_fields
@@ -256,7 +257,7 @@ class Cloud(CloudSpec):
         return (module.__package__ or "") if module else ""
 
     def _part(self, name: str) -> ModuleType:
-        return import_module(f".{name}", self._package())
+        return import_part(name, self._package())
 
 
 __all__ = ["Abilities", "Cloud", "Credential", "Sdk", "Shared"]

@@ -16,12 +16,12 @@ import re
 import sys
 from abc import abstractmethod
 from collections.abc import Collection, Mapping, Sequence
-from importlib import import_module
 from importlib.util import find_spec
 from types import ModuleType
 from typing import Any, ClassVar, NoReturn, Protocol, cast
 
 from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_answers import import_part
 from sloth.contracts.crossplane import ExportsToCrossplane
 from sloth.contracts.distribution import Distribution
 from sloth.errors import SlothError, UsageError
@@ -119,7 +119,7 @@ class Managed(Distribution):
     probe = prepare = first_server = join_info = join = settle = evict = remove = kubeconfig = _no_hosts
 
     def _part(self, name: str) -> ModuleType:
-        return import_module(f".{name}", sys.modules[type(self).__module__].__package__)
+        return import_part(name, sys.modules[type(self).__module__].__package__)
 
 
 class Service(Protocol):

@@ -1,0 +1,73 @@
+"""Makes provider functions answer with empty lists and maps, never with None.
+
+Providers send null for a collection without members, although the SDK's types promise a collection.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Mapping, Sequence
+from functools import cache, wraps
+from importlib import import_module
+from types import ModuleType
+from typing import Any, get_args, get_origin
+
+_WITH_SDK = ("program", "questions", "dns")
+
+
+def import_part(name: str, package: str | None) -> ModuleType:
+    """Import a module of a cloud or a managed service, ready to call provider functions."""
+    module = import_module(f".{name}", package)
+    if name in _WITH_SDK:
+        fill_null_collections()
+    return module
+
+
+@cache
+def fill_null_collections() -> None:
+    """Wrap `pulumi.runtime.invoke`, through which every SDK calls its functions. Pulumi has no hook for answers."""
+    import pulumi.runtime
+
+    invoke = pulumi.runtime.invoke
+
+    @wraps(invoke)
+    def invoke_and_fill(*args: Any, **kwargs: Any) -> Any:
+        result = invoke(*args, **kwargs)
+        _fill(result.value)
+        return result
+
+    pulumi.runtime.invoke = invoke_and_fill
+
+
+def _fill(value: Any) -> None:
+    """Replace null collections in an answer, at any depth."""
+    import pulumi
+
+    if isinstance(value, list):
+        for item in value:
+            _fill(item)
+    elif type(value) is dict:  # the SDK's objects are subclasses of dict
+        _fill(list(value.values()))
+    else:
+        for name, empty in _properties(value.__class__).items():
+            member = pulumi.get(value, name)
+            if member is not None:
+                _fill(member)
+            elif empty is not None:
+                pulumi.set(value, name, empty())
+
+
+@cache
+def _properties(cls: type) -> dict[str, type | None]:
+    """Map the properties of an SDK's class to `list`, `dict`, or None if they hold no collection."""
+    getters = {name: member.fget for name, member in vars(cls).items() if isinstance(member, property) and member.fget}
+    return {name: _collection(inspect.signature(getter).return_annotation) for name, getter in getters.items()}
+
+
+def _collection(hint: Any) -> type | None:
+    for candidate in (hint, *get_args(hint)):  # the arguments: for Optional[…]
+        if get_origin(candidate) is Sequence:
+            return list
+        if get_origin(candidate) is Mapping:
+            return dict
+    return None
