@@ -34,4 +34,4 @@ def phases(
         return [*(tools.reach if release else ()), *release, DeleteCluster(kept)]
     clean: list[Phase] = [CleanHosts(tools.distribution)] if existing else []
     login: list[Phase] = [Survey(), Connect(tools.login_for, through_mesh=False)] if release or clean else []
-    return [*login, *release, *clean, DeleteDns(), Destroy()]
+    return [*login, *release, *clean, DeleteDns(again_later=True), Destroy(), DeleteDns(title="Delete remaining DNS record")]

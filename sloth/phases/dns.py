@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from sloth.errors import ConfigError, CredentialsError, MachinesError, SlothError
+from sloth.errors import ConfigError, CredentialsError, Interrupted, MachinesError, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.dns_services import is_octodns
 from sloth.model.names import NamePlan
@@ -54,13 +54,22 @@ class Dns:
 
 @dataclass(frozen=True)
 class DeleteDns:
-    """Delete the name before its targets."""
+    """Delete the name before its targets.
+
+    With `again_later`, a failure is only a warning: machines must not stay and cost money because of a name.
+    """
 
     title: str = "Delete DNS record"
+    again_later: bool = False
 
     def run(self, cluster: Cluster) -> PhaseRun:
         for provider, known in published_names(cluster).items():
-            cluster = yield from _withdraw(cluster, provider, known)
+            try:
+                cluster = yield from _withdraw(cluster, provider, known)
+            except SlothError as error:
+                if isinstance(error, Interrupted) or not self.again_later:
+                    raise
+                yield Say(text=f"{error.summary}; trying {known.host} again after the machines are deleted", warning=True)
         return cluster
 
 
@@ -71,16 +80,16 @@ def _is_chosen(cluster: Cluster, provider: str, known: NamePlan) -> bool:
 
 
 def _withdraw(cluster: Cluster, provider: str, known: NamePlan) -> PhaseRun:
-    """Delete a name. A provider of octoDNS that has left the spec may be gone for good, so its failure is a warning."""
+    """Delete a name. A provider that has left the spec may be gone for good, so its failure is a warning."""
     chosen, options = _is_chosen(cluster, provider, known), None
     if is_octodns(provider):
         options = cluster.spec.network.dns.options if chosen else cluster.record.providers[provider][_MEMORY]["options"]
     try:
         yield PublishDns(provider=provider, wanted=None, before=known, options=options)
     except (ConfigError, CredentialsError, MachinesError) as error:
-        if options is not None and chosen:
+        if chosen:
+            error.hint = error.hint.replace("sloth up", "sloth down")  # only `down` deletes a name that the spec has
             error.hint += "; to leave the records behind, delete spec.network.dns"
-        if options is None or chosen:
             raise
         yield Say(text=f"{error.summary}; delete {' and '.join(known.names)} yourself", warning=True)
         if provider != cluster.spec.network.dns.provider:  # else the name in the new zone takes its place in the record

@@ -14,32 +14,24 @@ from tests.clouds.graph import asked
 from tests.clouds.plugins import CLOUDS
 
 
-def without_empty(value):
-    if isinstance(value, dict):
-        return {key: without_empty(item) for key, item in value.items() if item not in ([], {})}
-    if isinstance(value, list):
-        return [without_empty(item) for item in value]
-    return value
-
-
 @pytest.mark.parametrize("name", CLOUDS)
 def test_a_new_cluster_finds_nothing_where_answers_are_null(name, monkeypatch):
     cloud = CLOUDS[name]
     for credential in cloud.credentials:
         monkeypatch.setenv(credential.variable, "shop-project-1")
     fake = fakes.find(name)()
-    terse = SimpleNamespace(ask=lambda token, args: without_empty(fake.ask(token, args)))
+    fake.faults.nulls = True
     spec = specs.spec(cloud, replace(specs.plan(cloud, "single"), cluster="unused"))
-    assert not asked(cloud, lambda: cloud.survey(spec), terse)
+    assert not asked(cloud, lambda: cloud.survey(spec), fake)
     if cloud.lists_names():
         plan = NamePlan(cluster="unused", host=f"unused.{ZONE}", zone=ZONE, ttl=300)
-        listed = asked(cloud, lambda: list(cloud.listed(plan)), terse)
+        listed = asked(cloud, lambda: list(cloud.listed(plan)), fake)
         assert not [record for record in listed if record.name in plan.names]
 
 
 def test_nested_collections_are_filled_and_other_values_stay_null():
     fill_null_collections()
-    terse = SimpleNamespace(ask=lambda token, args: {"servers": [{"name": "one"}]})
+    terse = SimpleNamespace(invoke=lambda token, args: {"servers": [{"name": "one"}]})
     answer = asked(CLOUDS["hcloud"], pulumi_hcloud.get_servers, terse)
     (server,) = answer.servers
     assert (answer.with_statuses, server.firewall_ids, server.labels, server.status) == ([], [], {}, None)

@@ -100,7 +100,7 @@ def test_down_can_leave_a_name_behind_and_says_so(world, service, monkeypatch):
     monkeypatch.delenv("DNS_KEY")
     with pytest.raises(SlothError) as caught:
         take_down(world.options, yes=True)
-    assert caught.value.hint.endswith("delete spec.network.dns") and world.machines.survey()
+    assert caught.value.hint.endswith("delete spec.network.dns") and not world.machines.survey()
     write(world)
     assert take_down(world.options, yes=True).data["left"] == [f"DNS record {HOST} (rfc2136)"]
     assert not world.machines.survey()

@@ -4,8 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from sloth.errors import CredentialsError, Interrupted, MachinesError, StateError
 from sloth.model.names import NamePlan
-from sloth.model.phase import BalanceApi, PublishDns, UpdateRecord
+from sloth.model.phase import BalanceApi, PublishDns, Say, UpdateRecord
 from sloth.model.spec import DnsSpec, KubernetesSpec, NetworkSpec
 from sloth.phases.dns import DeleteDns, Dns, published_names
 from tests.unit.phases.orders import Player, cluster
@@ -82,3 +83,30 @@ def test_it_goes_with_the_cluster():
     assert [(order.provider, order.wanted) for order in player.of(PublishDns)] == [("cloudy", None)]
     assert published_names(after) == {}
     assert play(DeleteDns(), after)[0].orders == []
+
+
+@pytest.mark.parametrize("kind", [MachinesError, CredentialsError, StateError])
+def test_a_failed_deletion_is_remembered_and_stops_only_the_last_try(kind):
+    _, end = play(Dns(), start())
+    player = Player({PublishDns: kind("cloud/failed", "refused", hint="sloth up")})
+    after = player.play(DeleteDns(again_later=True), end)
+    assert player.of(Say)[0].warning
+    assert published_names(after) == {"cloudy": NAME}
+    with pytest.raises(kind):
+        player.play(DeleteDns(), after)
+
+
+def test_an_interrupted_deletion_stops_the_run():
+    _, end = play(Dns(), start())
+    with pytest.raises(Interrupted):
+        Player({PublishDns: Interrupted("run/interrupted", "stopped", hint="sloth down")}).play(DeleteDns(again_later=True), end)
+
+
+def test_a_name_that_cannot_be_deleted_is_left_once_the_spec_drops_it():
+    _, end = play(Dns(), start())
+    player = Player({PublishDns: MachinesError("cloud/failed", "refused", hint="sloth up")})
+    with pytest.raises(MachinesError) as caught:
+        player.play(DeleteDns(), end)
+    assert caught.value.hint.startswith("sloth down")
+    after = player.play(DeleteDns(), replace(start(provider=""), record=end.record))
+    assert published_names(after) == {"cloudy": NAME}

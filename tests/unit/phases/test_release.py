@@ -49,7 +49,7 @@ def test_an_api_that_dies_meanwhile_leaves_all_of_it_named():
 @pytest.mark.parametrize("made", [None, CloudResources(), CloudResources(disks=(KEPT,))])
 def test_nothing_to_delete_needs_no_login(made):
     tools = Tools.__new__(Tools)
-    assert [type(phase).__name__ for phase in phases(tools, existing=False, made=made)] == ["DeleteDns", "Destroy"]
+    assert [type(phase).__name__ for phase in phases(tools, existing=False, made=made)] == ["DeleteDns", "Destroy", "DeleteDns"]
 
 
 def test_down_goes_on_without_an_answer_and_says_so():
