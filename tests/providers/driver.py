@@ -1,0 +1,39 @@
+"""Forks runs of sloth without the phases that log in to nodes or ask Kubernetes: `python -m tests.providers.driver CLOUD`."""
+
+import gc
+import socket
+import sys
+from importlib import import_module
+from itertools import takewhile
+
+from sloth import registry
+from sloth.cluster import managed
+from tests.clouds.runs import driver
+from tests.managed.services.driver import SDKS
+from tests.managed.services.fence import fenced
+
+
+def cut_flows() -> None:
+    driver.PHASES += ("Dns",)
+    driver.cut()
+    all_phases = managed.phases
+    managed.phases = lambda *args: list(takewhile(lambda phase: not isinstance(phase, managed.Reach), all_phases(*args)))
+
+
+def preload(cloud: str) -> None:
+    """Import once what every run needs. The large SDKs load a module only at the first look into it."""
+    names = [*driver.LOADED, "sloth.cli.main", *(name for modules in SDKS.values() for name in modules)]
+    for name in names:
+        if name.startswith(f"pulumi_{cloud}") or not name.startswith("pulumi_"):
+            dir(import_module(name))
+    for part in ("program", "questions"):
+        for member in vars(registry.provider(cloud)._part(part)).values():
+            dir(member)
+
+
+if __name__ == "__main__":
+    socket.getaddrinfo = fenced
+    cut_flows()
+    preload(sys.argv[1])
+    gc.freeze()
+    driver.Server().serve()

@@ -1,0 +1,1 @@
+"""A client of Terraform's provider programs that needs neither Terraform nor generated code."""
