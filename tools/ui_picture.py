@@ -1,4 +1,4 @@
-"""`make picture`: the README's picture of the web UI, taken in Chromium from `sloth ui --demo`."""
+"""`make picture`: the guide's picture of the web UI, taken in Chromium from `sloth ui --demo`."""
 
 from __future__ import annotations
 

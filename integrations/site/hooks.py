@@ -15,6 +15,7 @@ from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files, InclusionLevel
 
 ROOT = Path(__file__).resolve().parents[2]
+INDEX = ROOT / "docs/README.md"
 PAGES = ("README.md", "*.md", "docs/**/*.md", "addons/*/README.md", "distributions/*/README.md", "providers/*/README.md")
 IMAGES = {".svg", ".png", ".jpg", ".gif"}
 CODE_OR_LINK = re.compile(r"^ *```.*?^ *```|`[^`\n]+`|\]\((?![a-z]+:)(?P<target>[^)#\s]+)", re.M | re.S)
@@ -77,17 +78,18 @@ def _follow_links(text: str, folder: Path, queue: list[Path]) -> str:
 
 
 def _navigation(pages: list[Path]) -> list[dict[str, object]]:
-    """The topics of the README's table, then all other pages by folder."""
-    rest = [_address(path) for path in pages[1:]]
+    """The topics of the table in docs/README.md, then all other pages by folder."""
+    rest = [_address(path) for path in pages[1:] if path != INDEX]
     sections: dict[str, list[str]] = {}
-    table = pages[0].read_text("utf-8").partition("## Documentation")[2]
+    table = INDEX.read_text("utf-8").partition("## Pages")[2]
     for topic, links in re.findall(r"^\| (.+?) \|(.+)", table, re.M):
         for link in re.findall(r"\]\(([^)#]+)", links):
-            if link in rest:
-                rest.remove(link)
-                sections.setdefault(topic.capitalize().strip("`"), []).append(link)
+            name = os.path.normpath(f"docs/{link}")
+            if name in rest:
+                rest.remove(name)
+                sections.setdefault(topic.capitalize().strip("`"), []).append(name)
     for name in rest:
         folder, slash, _ = name.removeprefix("docs/").partition("/")
         title = "More guides" if folder == "guide" else folder.capitalize() if slash else "Reference"
         sections.setdefault(title, []).append(name)
-    return [{"Home": "README.md"}, *({title: names} for title, names in sections.items())]
+    return [{"Home": "README.md"}, {"Index": _address(INDEX)}, *({title: names} for title, names in sections.items())]

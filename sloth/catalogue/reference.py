@@ -11,7 +11,8 @@ from sloth.model.artifact import Need
 
 _NOTE = "<!-- Generated from addons/* by `make docs`: change those files, not this page. -->\n"
 _USAGE = """How to use them: [guide](../guide/addons.md). `sloth addons show NAME` prints an addon's versions and values.
-CI [skips the tests of some](../test-coverage.md#upstreams-manifests-and-charts), whose files it cannot download.
+CI [skips the tests of some](../test-coverage.md#upstreams-manifests-and-charts), whose files it cannot download:
+for those, "run" means only that a test exists.
 """
 _TESTED = {"run": "run", "rendered": "rendered, not run"}
 

@@ -43,7 +43,7 @@ def test_every_page_is_published_and_every_link_leads_somewhere(tmp_path):
 
 @pytest.fixture
 def tree(tmp_path):
-    for name in ("README.md", "docs/new/page.md", "addons/new/README.md"):
+    for name in ("README.md", "docs/README.md", "docs/new/page.md", "addons/new/README.md"):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text("# Title\n")
     shutil.copy(ROOT / "mkdocs.yml", tmp_path)

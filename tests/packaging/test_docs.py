@@ -26,7 +26,7 @@ PAGES = sorted(
     ]
 )
 LINK = re.compile(r"!?\[[^\]]*\]\(([^)\s]+)\)")
-FENCE = re.compile(r"^```[a-z]*\n(.*?)^```$", re.M | re.S)
+FENCE = re.compile(r"^[`~]{3}[a-z]*\n(.*?)^[`~]{3}$", re.M | re.S)
 SPAN = re.compile(r"(?<!`)`([^`\n]+)`(?!`)")
 TOP = ("sloth", "providers", "distributions", "addons", "templates", "tests", "tools", "docs", "integrations", "requirements")
 PLACEHOLDER = re.compile(r"\b(?!README)[A-Z]{3,}\b|cirrus")  # cirrus is the cloud that write-a-cloud.md invents

@@ -197,11 +197,13 @@ def _render_mesh(results: Results) -> str:
 
 
 def _render_headline(results: Results) -> str:
-    bare, demo, no_op = (results[name]["result"]["wall"] for name in ("up-3", "up-demo", "no-op-5"))
+    first = results["second-cluster"]["result"]["floor"]
+    from_source = results["first-run"]["result"]["wall"]
+    later = results["up-demo"]["result"]["wall"]
     return (
-        f"**Speed,** on {results['up-3']['cores']} cores: three local nodes are Ready in {bare:.0f} s ({demo:.0f} s with the "
-        f"default addons), a `sloth up` with nothing to do takes {no_op:.1f} s for five nodes\n"
-        "([benchmarks](docs/benchmarks.md))."
+        f"On {results['up-demo']['cores']} cores, **the first cluster takes {first / 60:.0f} minutes** besides downloads, or "
+        f"{from_source / 60:.0f} minutes where Kubernetes must be built from source.\n"
+        f"Later ones take {later:.0f} s ([benchmarks](docs/benchmarks.md))."
     )
 
 

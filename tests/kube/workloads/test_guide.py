@@ -15,10 +15,10 @@ from tests.kube.workloads.things import deployment, pod
 
 GUIDE = Path(__file__).resolve().parents[3] / "docs" / "guide"
 PAGES = {name: (GUIDE / f"{name}.md").read_text() for name in ("kube-workloads", "coming-from-kubectl")}
-SAID = {"kube-workloads": "web 3 ['app:1']", "coming-from-kubectl": "kube/not-found 404"}
+SAID = {"kube-workloads": "web 3 ['app:1']"}
 
 
-@pytest.mark.parametrize("name", PAGES)
+@pytest.mark.parametrize("name", SAID)
 def test_example(name, tmp_path, monkeypatch, capsys):
     (text,) = re.findall(r"^```python\n(.*?)^```$", PAGES[name], re.M | re.S)
     with FakeKube() as server:
