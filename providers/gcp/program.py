@@ -22,7 +22,7 @@ _SPOT = {
 # Cloud NAT serves those machines that have no address of their own.
 _ALL = {"nat_ip_allocate_option": "AUTO_ONLY", "source_subnetwork_ip_ranges_to_nat": "ALL_SUBNETWORKS_ALL_IP_RANGES"}
 # A newer image, other user data, and options of new disks replace nothing. Metadata is sealed whole: user data comes back in it.
-_PINNED = [*(f"bootDisk.initializeParams.{name}" for name in ("image", "size", "type")), 'metadata["user-data"]']
+_PINNED = [*(f"bootDisk.initializeParams.{name}" for name in ("image", "size", "type", "labels")), 'metadata["user-data"]']
 # No service account on machines: nothing that runs there gets a token from the metadata service. Keys of the project and
 # OS Login stay out, so that no key but sloth's opens a machine.
 _CLOSED = {"block-project-ssh-keys": "true", "enable-oslogin": "false", "serial-port-enable": "false"}

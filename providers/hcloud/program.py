@@ -8,12 +8,12 @@ from typing import Any
 import pulumi
 import pulumi_hcloud as hcloud
 
-from sloth.api import ANYWHERE, CLUSTER_TAG, NODE_TAG, CloudPlan, ServerPlan, Shared, number, user_data
+from sloth.api import ANYWHERE, CLUSTER_TAG, ID_TAG, NODE_TAG, CloudPlan, ServerPlan, Shared, number, user_data
 
 from . import PLUGIN
 
 # Label keys at Hetzner are like those of Kubernetes: a prefix before a slash, no colon.
-LABELS = {CLUSTER_TAG: "sloth.dev/cluster", NODE_TAG: "sloth.dev/node"}
+LABELS = {CLUSTER_TAG: "sloth.dev/cluster", ID_TAG: "sloth.dev/id", NODE_TAG: "sloth.dev/node"}
 # Each of these would replace the server when it changes; sloth replaces only nodes that it is told to.
 _PINNED = ["image", "user_data", "ssh_keys", "location"]
 

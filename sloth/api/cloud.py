@@ -9,6 +9,8 @@ from sloth.contracts.outputs import fitting, number, user_data
 from sloth.model.cloud import (
     ANYWHERE,
     CLUSTER_TAG,
+    FOREIGN_ID,
+    ID_TAG,
     NODE_TAG,
     Catalogue,
     CloudPlan,
@@ -21,6 +23,7 @@ from sloth.model.cloud import (
     Volume,
     Wanted,
     hardware,
+    id_among,
     image_for,
 )
 from sloth.model.names import Listed, NamePlan
@@ -32,6 +35,8 @@ WayOut = NatRoute
 __all__ = [
     "ANYWHERE",
     "CLUSTER_TAG",
+    "FOREIGN_ID",
+    "ID_TAG",
     "NODE_TAG",
     "Abilities",
     "Catalogue",
@@ -55,6 +60,7 @@ __all__ = [
     "fitting",
     "hardware",
     "host_key",
+    "id_among",
     "image_for",
     "number",
     "user_data",

@@ -15,6 +15,7 @@ from sloth.managed.changes import change_pools
 from sloth.managed.layout import Layout, exact, layout_of, minor_of, newer, node_pool, plan_of, plugins_of, region_of, with_seen
 from sloth.model.cloud import Catalogue
 from sloth.model.cluster import Cluster
+from sloth.model.identity import id_of, with_identity
 from sloth.model.managed import NodePool, Seen
 from sloth.model.phase import AtService, Order, PhaseRun, Say, UpdateRecord
 from sloth.model.secret import Secret
@@ -101,8 +102,9 @@ class Decide:
         region = region_of(plugins_of(spec)[1], spec)
         layout = replace(layout, access=tuple(access), account=seen.account or layout.account, region=region, deleting=False)
         self.agree(changes.losses)
-        keys: dict[str, Any] = {name: getattr(cluster.record, name) or self.make_seed() for name in ("engine_key", "mesh_seed")}
-        yield UpdateRecord(change=lambda record: layout.into(replace(record, **keys)))
+        known = with_identity(cluster.record, self.make_seed)
+        known = replace(known, mesh_seed=known.mesh_seed or self.make_seed())
+        yield UpdateRecord(change=lambda _: layout.into(known))
         return replace(cluster, version=exact(layout.version))
 
 
@@ -175,7 +177,7 @@ class Build:
 
 def apply_layout(cluster: Cluster, layout: Layout, going: Collection[str] = ()) -> PhaseRun:
     """One run of the engine, then the layout is saved. Only the pools `going` may be deleted. Raises MachinesError."""
-    plan = plan_of(cluster.spec, layout, cluster.seen.cluster)
+    plan = plan_of(cluster.spec, layout, cluster.seen.cluster, cluster_id=id_of(cluster.record))
     changed = yield AtService(lambda service: service.apply(plan, going), changes=True)
     settled = replace(layout, pools=tuple(replace(pool, upgrading=False) for pool in layout.pools))
     record = yield UpdateRecord(change=settled.into)

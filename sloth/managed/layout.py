@@ -124,7 +124,7 @@ def next_name(service: Managed, pool: str, taken: Sequence[str]) -> str:
     raise ConfigError("managed/pool-fixed", f"all generations of pool {pool} exist", hint="sloth up")
 
 
-def plan_of(spec: ClusterSpec, layout: Layout, seen: SeenCluster | None = None) -> ManagedPlan:
+def plan_of(spec: ClusterSpec, layout: Layout, seen: SeenCluster | None = None, *, cluster_id: str = "") -> ManagedPlan:
     """All that the service declares. Raises ConfigError."""
     if not layout.access:  # `validate` refuses it, but a recorded spec is not checked again
         raise ConfigError(
@@ -137,6 +137,7 @@ def plan_of(spec: ClusterSpec, layout: Layout, seen: SeenCluster | None = None) 
     settings = spec.kubernetes.options
     return ManagedPlan(
         cluster=spec.name,
+        cluster_id=cluster_id,
         network=cloud.cidr(spec),
         options=cloud.options(spec),
         servers=(),

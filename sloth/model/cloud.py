@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any, Literal
@@ -13,6 +13,8 @@ from sloth.model.spec import OpenPort
 
 EMPTY: Mapping[str, Any] = MappingProxyType({})
 CLUSTER_TAG, NODE_TAG = "sloth:cluster", "sloth:node"
+ID_TAG = "sloth:id"
+FOREIGN_ID = "-"  # in a survey: the resource has the name that sloth would give it, but not the cluster's tag
 LONGEST_WAIT = 1200.0  # seconds for one operation of most plugins; a load balancer takes some clouds ten minutes
 
 
@@ -80,6 +82,7 @@ class CloudPlan:
     """The plan of one stack at one cloud, a pure function of spec, record and placements."""
 
     cluster: str
+    cluster_id: str = ""  # empty in the plan of a cluster that does not exist yet
     network: str  # CIDR of the cluster's private network there
     options: Mapping[str, Any]  # `spec.providers.NAME`
     servers: tuple[ServerPlan, ...]  # those of this stack, in plan order
@@ -152,7 +155,8 @@ class CloudPlan:
 
     def tags(self, node: str = "") -> dict[str, str]:
         """Tags of a resource: the cluster's, its node's, and the user's labels."""
-        return {**self.labels, CLUSTER_TAG: self.cluster, **({NODE_TAG: node} if node else {})}
+        own = {CLUSTER_TAG: self.cluster, ID_TAG: self.cluster_id, NODE_TAG: node}
+        return {**self.labels, **{key: value for key, value in own.items() if value}}
 
     def named(self, part: str) -> str:
         """Physical name of a resource: `shop-control-1`, `shop-network`."""
@@ -173,7 +177,7 @@ FREE = ("network", "subnet", "firewall", "ssh key", "placement group", "interfac
 
 @dataclass(frozen=True, kw_only=True)
 class Found:
-    """A resource with the cluster's tag in a survey."""
+    """A resource that a survey found by the cluster's name. `sloth.model.ownership` decides whose it is."""
 
     kind: Kind
     id: str
@@ -183,10 +187,20 @@ class Found:
     costs: bool | None = None  # money, where the kind does not tell
     machine: Machine | None = None  # of servers
     stays: str = ""  # why the cloud does not delete it, in words that follow its name: "is …"
+    cluster_id: str | None = None  # value of its ID_TAG; "" = it lacks the tag; None = it cannot have one, or that is unknown
+    parent: str = ""  # id of the network, group or other resource that it is in; without a tag, it has the same owner
+    external: bool = False  # sloth did not create it, and neither its name nor its parent shows whose it is
+    reusable: bool = False  # it only holds other resources, and may outlive a cluster: the next of that name takes it over
 
     @property
     def billable(self) -> bool:
         return self.kind not in FREE if self.costs is None else self.costs
+
+
+def id_among(tags: Iterable[str] | None) -> str:
+    """Return the cluster's id among tags of the form `KEY:VALUE`; "" if there is none."""
+    prefix = f"{ID_TAG}:"
+    return next((tag.removeprefix(prefix) for tag in tags or () if tag.startswith(prefix)), "")
 
 
 def hardware(*words: str) -> str:

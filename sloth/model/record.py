@@ -38,6 +38,8 @@ class Record:
     cluster: str
     schema: int = SCHEMA
     revision: int = 0
+    cluster_id: str = field(default="", metadata={"optional": True})  # read it with sloth.model.identity.id_of
+    predates_id: bool = field(default=False, metadata={"optional": True})  # the cluster ran before it had one
     leases: tuple[Lease, ...] = ()
     nodes: Mapping[str, NodeRecord] = field(default_factory=lambda: EMPTY)
     ssh_key: Secret | None = None  # private key that sloth made for this cluster, OpenSSH format

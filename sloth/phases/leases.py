@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 
 from sloth.mesh.layout import OWN
 from sloth.model.cluster import Cluster
+from sloth.model.identity import with_identity
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.secret import Secret
@@ -24,7 +25,7 @@ class Leases:
     title: str = "Assign names and addresses"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Save missing addresses, the cluster's SSH key and the mesh seed; mark leaving nodes."""
+        """Save missing addresses, the cluster's id, its SSH key and the mesh seed; mark leaving nodes."""
         wanted = self._complete(cluster.record, cluster)
         if wanted != cluster.record:
             cluster = replace(cluster, record=(yield UpdateRecord(change=lambda _: wanted)))
@@ -38,8 +39,7 @@ class Leases:
             record = replace(record, mesh_seed=self.make_seed())
         if not record.founded and not any(node.mesh_public_key for node in record.nodes.values()):
             record = replace(record, mesh_interface=OWN.interface)
-        if record.engine_key is None:
-            record = replace(record, engine_key=self.make_seed())
+        record = with_identity(record, self.make_seed)
         for lease in cluster.plan.remove:
             record = record.with_node(lease.name, leaving=True)
         return replace(

@@ -77,6 +77,7 @@ def plans(
     access: AccessSpec,
     ssh_public_key: str,
     user_data: Mapping[str, Secret],
+    cluster_id: str = "",
 ) -> dict[int, CloudPlan]:
     """Number -> plan of each stack. The first always exists, because it has the network."""
     servers = {name: server(name, placement, user_data.get(name)) for name, placement in placements.items()}
@@ -85,6 +86,7 @@ def plans(
     balance = members if spec.kubernetes.load_balancer == "provider" and cloud.abilities.balancer else ()
     base = CloudPlan(
         cluster=spec.name,
+        cluster_id=cluster_id,
         network=cloud.cidr(spec),
         options=cloud.options(spec),
         servers=(),

@@ -14,6 +14,7 @@ from sloth.engine.stop import Stop
 from sloth.errors import ConfigError, CredentialsError, MachinesError
 from sloth.model.cloud import CloudPlan, Found
 from sloth.model.event import Event
+from sloth.model.identity import id_of
 from sloth.model.names import NamePlan
 from sloth.model.node import Machine
 from sloth.model.plan import SERVER, Action, MachineChange, MachineRequest
@@ -246,7 +247,9 @@ class CloudMachines(Machines):
         record = self.record()
         key = next((each.ssh_public_key for each in requests.values()), record.ssh_public_key if record else "")
         boot = {name: self.user_data(request) for name, request in requests.items()}
-        return layout.plans(self.cloud, self.spec, placements, access=self.access(), ssh_public_key=key, user_data=boot)
+        return layout.plans(
+            self.cloud, self.spec, placements, access=self.access(), ssh_public_key=key, user_data=boot, cluster_id=id_of(record)
+        )
 
     def _preview_stacks(self, tasks: Mapping[str, Task]) -> tuple[list[Report], Answers]:
         """Preview these stacks; return the changes and the outputs of the first."""

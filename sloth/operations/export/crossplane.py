@@ -10,6 +10,7 @@ from sloth.clouds.access import AUTO
 from sloth.errors import ConfigError, UsageError
 from sloth.files.yaml_text import yaml_text
 from sloth.managed.layout import first_layout, layout_of, plan_of, plugins_of
+from sloth.model.identity import id_of
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.pulumi import plugins
@@ -33,7 +34,8 @@ def export_to_crossplane(options: Options, *, composed: bool) -> Outcome:
     from sloth.operations.export.composition import composition
     from sloth.operations.export.managed_resources import managed_resources
 
-    layout = layout_of(state_of(options, spec.name).load() or Record(cluster=spec.name))
+    record = state_of(options, spec.name).load() or Record(cluster=spec.name)
+    layout = layout_of(record)
     exists = bool(layout.version)
     if exists and composed:
         summary = f"sloth runs {spec.name}, and its composite resource would take the cluster over"
@@ -42,7 +44,7 @@ def export_to_crossplane(options: Options, *, composed: bool) -> Outcome:
         summary = "a manifest cannot follow this machine's address, which `auto` stands for"
         raise ConfigError("export/incomplete", summary, where="spec.access.api", hint="list networks in spec.access.api")
     plan = plan_of(spec, layout if exists else first_layout(spec, spec.access.api, _CREATED))
-    plan = replace(plan, running=layout.version)
+    plan = replace(plan, running=layout.version, cluster_id=id_of(record))
     export = partial(managed_resources, service, cloud, observe=exists)
     objects = composition(export, plan) if composed else list(export(plan).values())
     warnings = [f"sloth runs {spec.name}, so Crossplane only observes it"] if exists else []

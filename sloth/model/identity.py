@@ -1,0 +1,39 @@
+"""The id that tells a cluster from others of the same name."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable
+from dataclasses import replace
+
+from sloth.model.record import Record
+from sloth.model.secret import Secret
+
+_DIGITS = 16  # fits the shortest tags, those of Linode
+
+
+def id_of(record: Record | None) -> str:
+    """Return the cluster's id; "" before its first `up`.
+
+    It is a digest of a random key in the record. So a record from before ids gives the same one in a plan, in the run that
+    follows, and in every copy of the record.
+    """
+    if record is None:
+        return ""
+    if record.cluster_id or record.engine_key is None:
+        return record.cluster_id
+    return hashlib.sha256(f"cluster id {record.engine_key.reveal()}".encode()).hexdigest()[:_DIGITS]
+
+
+def predates_id(record: Record) -> bool:
+    """Whether the cluster may have resources that were created without its id."""
+    return record.predates_id or not record.cluster_id
+
+
+def with_identity(record: Record, make_seed: Callable[[], Secret]) -> Record:
+    """Add the engine's key and the cluster's id where they are missing."""
+    if record.engine_key is None:
+        record = replace(record, engine_key=make_seed())
+    elif not record.cluster_id:
+        record = replace(record, predates_id=True)
+    return replace(record, cluster_id=id_of(record))
