@@ -85,8 +85,8 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
         **_named(plan, "api"),
         load_balancer_type="network",
         security_groups=[shared["group"]],
-        # Not in every zone: some are closed to balancers. Those that it is in pass on to nodes in all others, and a balancer
-        # would have to be recreated to leave one.
+        # Not in every zone: some are closed to balancers. It would have to be recreated to leave one, so these count
+        # only at first: drift.py adds the zones of later control planes.
         subnets=[shared[f"public-{zone}"] for zone in sorted(plan.places)],
         enable_cross_zone_load_balancing=True,
         opts=pulumi.ResourceOptions(ignore_changes=["subnets"]),

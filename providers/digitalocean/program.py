@@ -53,7 +53,8 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
     # To need their ids is to wait for them: nothing stands open before the firewall is there, or downloads before the gateway is.
     first = [shared[name] for name in ("network", "firewall", *(() if server.public else ("gateway",)))]
     place = pulumi.Output.all(*first).apply(lambda ids: str(ids[0]))
-    attached = ["volume_ids"] if plan.csi else []
+    if pulumi.runtime.is_dry_run():  # a firewall that must be recreated has no id yet, which would look like another VPC
+        place = shared["network"]
     made = do.Droplet(
         **plan.called(server.name),
         region=server.location,
@@ -67,7 +68,8 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         droplet_agent=False,  # it serves the panel's console over an SSH port that the firewall closes
         tags=tags(plan, server.name, shared),
         # Each of these would replace the Droplet when it changes; sloth replaces only nodes that it is told to.
-        opts=pulumi.ResourceOptions(ignore_changes=["image", "user_data", "ssh_keys", "region", "droplet_agent", *attached]),
+        # A CSI driver, whoever installed it, attaches further volumes; drift.py restores the node's own.
+        opts=pulumi.ResourceOptions(ignore_changes=["image", "user_data", "ssh_keys", "region", "droplet_agent", "volume_ids"]),
     )
     address = made.ipv4_address if server.public else ""
     return {"id": made.id, "address": address, "private_address": made.ipv4_address_private}
@@ -75,7 +77,8 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
 
 def _volume(plan: CloudPlan, server: ServerPlan, shared: Shared, volume: Volume) -> Any:
     called, marks = plan.called(f"{server.name}-{volume.name}"), tags(plan, server.name, shared)
-    return do.Volume(**called, region=server.location, size=volume.size, tags=marks).id
+    grown = pulumi.ResourceOptions(ignore_changes=["size"])  # a volume that was enlarged by hand cannot shrink
+    return do.Volume(**called, region=server.location, size=volume.size, tags=marks, opts=grown).id
 
 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:

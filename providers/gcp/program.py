@@ -41,6 +41,8 @@ def ground(plan: CloudPlan) -> Shared:
         nat = compute.RouterNat(**plan.called("nat"), region=place["region"], router=router.name, **_ALL)
         # Private machines come after their way out: the first thing that they do is to install packages.
         shared["private"] = pulumi.Output.all(subnet.id, nat.id).apply(lambda both: both[0])
+        if pulumi.runtime.is_dry_run():  # a NAT that must be recreated has no id yet, which would look like another subnet
+            shared["private"] = subnet.id
     return shared
 
 
@@ -75,7 +77,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         compute.Disk(**plan.called(f"{server.name}-{volume.name}"), zone=server.location, size=volume.size, **like, opts=old)
         for volume in server.volumes
     ]
-    pinned = [*_PINNED, "attachedDisks"] if plan.csi else _PINNED
+    pinned = [*_PINNED, "attachedDisks"]  # a CSI driver, whoever installed it, adds some; drift.py restores the node's own
     plug = {"access_configs": [{"nat_ip": address}]} if server.public else {"network_ip": address}
     machine = compute.Instance(
         **plan.called(server.name),

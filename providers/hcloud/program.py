@@ -14,8 +14,8 @@ from . import PLUGIN
 
 # Label keys at Hetzner are like those of Kubernetes: a prefix before a slash, no colon.
 LABELS = {CLUSTER_TAG: "sloth.dev/cluster", ID_TAG: "sloth.dev/id", NODE_TAG: "sloth.dev/node"}
-# Each of these would replace the server when it changes; sloth replaces only nodes that it is told to.
-_PINNED = ["image", "user_data", "ssh_keys", "location"]
+# Each of these would replace or stop the server when it changes; sloth replaces only nodes that it is told to.
+_PINNED = ["image", "user_data", "ssh_keys", "location", "placement_group_id"]
 
 
 def network(plan: CloudPlan) -> Shared:
@@ -23,7 +23,8 @@ def network(plan: CloudPlan) -> Shared:
     net = hcloud.Network(**_named(plan, "network"), ip_range=plan.network)
     place = {"network_zone": PLUGIN.region(plan.location), "ip_range": plan.network}  # `check` saw that all are of one zone
     subnet = hcloud.NetworkSubnet("subnet", network_id=number(net.id), type="cloud", **place)
-    firewall = hcloud.Firewall(**_named(plan, "firewall"), rules=_rules(plan))
+    applied = pulumi.ResourceOptions(ignore_changes=["apply_tos"])  # servers attach themselves
+    firewall = hcloud.Firewall(**_named(plan, "firewall"), rules=_rules(plan), opts=applied)
     key = hcloud.SshKey(**_named(plan, "key"), public_key=plan.ssh_public_key)
     # A spread group holds at most 10 servers. Control planes are fewer; workers are left out, since which of several groups a
     # worker is in would depend on the others, and Kubernetes bears the loss of one anyway.

@@ -86,8 +86,9 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
     subnet, ours = number(shared["subnet"]), tags(plan)
     firewall = _firewall(plan, "balancer-firewall", [_rule(rule) for rule in plan.firewall_rules() if rule.name == "api"])
     vpc = linode.NodeBalancerVpcArgs(subnet_id=subnet)
+    pinned = pulumi.ResourceOptions(ignore_changes=["firewall_id"])  # it would be replaced; drift.py attaches a new firewall
     made = linode.NodeBalancer(
-        **_labelled(plan, "balancer"), region=plan.location, tags=ours, firewall_id=number(firewall.id), vpcs=[vpc]
+        **_labelled(plan, "balancer"), region=plan.location, tags=ours, firewall_id=number(firewall.id), vpcs=[vpc], opts=pinned
     )
     mine = {"nodebalancer_id": number(made.id)}
     port = linode.NodeBalancerConfig("balancer-api", port=6443, protocol="tcp", check="connection", **mine)
@@ -99,7 +100,9 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
 
 def _firewall(plan: CloudPlan, name: str, rules: list[linode.FirewallInboundArgs]) -> linode.Firewall:
     usual = {"inbound_policy": "DROP", "outbound_policy": "ACCEPT", "tags": tags(plan)}
-    return linode.Firewall(**_labelled(plan, name), inbounds=rules, **usual)
+    # Devices attach themselves. Some releases of the plugin take a missing list for an empty one, and would detach them all.
+    devices = pulumi.ResourceOptions(ignore_changes=["linodes", "nodebalancers"])
+    return linode.Firewall(**_labelled(plan, name), inbounds=rules, **usual, opts=devices)
 
 
 def _inbound(plan: CloudPlan) -> list[linode.FirewallInboundArgs]:

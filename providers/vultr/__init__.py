@@ -20,7 +20,7 @@ class Vultr(Cloud):
     abilities = Abilities(balancer=True, dns=True, volumes=True)  # a VPC is of one region
     default_network = "10.170.0.0/16"
     example = {"size": "vc2-2c-4gb", "location": "fra", "image": "2136"}
-    sealed = {"vultr:index/instance:Instance": ("userData",)}
+    sealed = {"vultr:index/instance:Instance": ("userData", "kvm")}  # `kvm` is the URL of its console
     # Volumes are attached in a second step, and to be detached before they are deleted (vultr/vultr-csi, driver/controller.go).
     halves = clinging = frozenset({"vultr:index/blockStorage:BlockStorage"})
     credentials = (Credential("VULTR_API_KEY", "apiKey", "API key"),)

@@ -46,7 +46,8 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         enable_ipv6=False,
         activation_email=False,
         # A node that shall be replaced goes first: one name, one server, whatever a run that is cut off leaves.
-        opts=pulumi.ResourceOptions(ignore_changes=ONCE, delete_before_replace=True),
+        # Whoever has the URL in `kvm` has the console, and the plugin does not mark it as secret.
+        opts=pulumi.ResourceOptions(ignore_changes=ONCE, delete_before_replace=True, additional_secret_outputs=["kvm"]),
     )
     for volume in server.volumes:
         vultr.BlockStorage(

@@ -14,11 +14,12 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from sloth.api.cloud import *  # noqa: F403
     from sloth.api.distribution import *  # noqa: F403
+    from sloth.api.drift import *  # noqa: F403
     from sloth.api.k3s import *  # noqa: F403
     from sloth.api.managed import *  # noqa: F403
     from sloth.api.provider import *  # noqa: F403
 
-_KINDS = ("provider", "cloud", "managed", "distribution", "k3s")
+_KINDS = ("provider", "cloud", "drift", "managed", "distribution", "k3s")
 
 
 def __getattr__(name: str) -> object:

@@ -7,6 +7,7 @@ data and checks; what needs the SDK (`pulumi_NAME`) is in two modules beside it,
                     ground(plan) · labels(plan) where a managed service builds on them
     questions.py    survey(cloud, spec) · catalogue(cloud, spec, wanted) · quotas(cloud, spec, wanted) where limits are told
     dns.py          records(plan), and listed(plan) where a function lists records; with the ability only
+    drift.py        RULES: what the engine's comparison with the cloud lacks; optional
     prices.py       price_list(get), for `sloth init`: optional, and without the SDK
     options.json    JSON Schema properties of the cloud's own fields, besides its secrets
     images.json     image name -> architecture -> what the cloud calls it, where its names are not sloth's
@@ -34,6 +35,7 @@ from sloth.contracts.cloud_fields import pool_fields, provider_fields
 from sloth.contracts.cloud_spec import Abilities, CloudSpec
 from sloth.contracts.credentials import Credential, log_in, others, secret_fields
 from sloth.model.cloud import LONGEST_WAIT, Catalogue, CloudPlan, Found, NatRoute, ServerPlan, Size, Wanted, image_for
+from sloth.model.cloud_drift import DriftRules
 from sloth.model.names import Listed, NamePlan
 from sloth.model.node import Machine
 from sloth.model.secret import Secret
@@ -150,6 +152,13 @@ class Cloud(CloudSpec):
 
     def _prices_have(self, function: str) -> bool:
         return bool(find_spec(".prices", self._package())) and hasattr(self._part("prices"), function)
+
+    def drift_rules(self) -> DriftRules:
+        """Return the rules of the plugin's `drift.py`, or the defaults if it has none."""
+        if not self._package() or find_spec(f"{self._package()}.drift") is None:
+            return DriftRules()
+        rules: DriftRules = self._part("drift").RULES
+        return rules
 
     def lists_names(self) -> bool:
         """Whether a function of the SDK lists records of a DNS zone."""

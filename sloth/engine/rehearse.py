@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
 from sloth.contracts.managed import Service
 from sloth.contracts.provider import Balanced, Balancer, DnsProvider, Exposes, Machines, Prepares, Previews
@@ -184,6 +184,12 @@ def _question(step: Step) -> Ask | None:
             return None
 
 
+@runtime_checkable
+class _ComparesNames(Protocol):
+    def differs(self, wanted: NamePlan) -> bool:
+        """Whether the provider's zone differs from the published name."""
+
+
 class RehearsalMachines(Machines):
     """Reads machines, and only describes creations and deletions."""
 
@@ -280,9 +286,12 @@ class RehearsalMachines(Machines):
 
     def publish(self, wanted: NamePlan | None, before: NamePlan | None) -> bool:
         """Record the change of the DNS name; addresses of new machines are unknown."""
-        for title in _dns_changes(wanted, before, differs=wanted != before):
+        differs = wanted != before
+        if wanted and wanted.targets and not differs and isinstance(self._real, _ComparesNames):
+            differs = self._real.differs(wanted)
+        for title in _dns_changes(wanted, before, differs=differs):
             self._plan("", title)
-        return wanted != before
+        return differs
 
     def _survey(self) -> dict[str, Machine]:
         if self._seen is None:

@@ -6,8 +6,9 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from sloth.model.cloud import CloudPlan, Found
+from sloth.model.cloud import CloudPlan, Found, ServerPlan
 
+NOT_COMPARED = "not compared"  # the cause of a `keep` in a plan, for a part that could not be read
 Corrections = Mapping[str, Mapping[str, Any]]  # logical name -> keyword of the SDK -> value
 
 
@@ -28,6 +29,11 @@ class LiveStack:
     resources: Mapping[str, LiveResource]  # by logical name; without deleted ones
     found: Sequence[Found] = ()  # the survey, which covers all stacks
     answer: Any = None  # to `DriftRules.question`
+
+    def volumes_of(self, server: ServerPlan) -> list[LiveResource]:
+        """Return the existing data volumes of a server."""
+        names = [f"{server.name}-{volume.name}" for volume in server.volumes]
+        return [self.resources[name] for name in names if name in self.resources]
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import re
 import threading
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth.model.event import Event
@@ -14,6 +15,7 @@ Emit = Callable[[Event], None]
 CHANGES = ("create", "update", "delete", "replace", "import")
 _REPLACING = ("create-replacement", "delete-replaced", "replace")
 _WORDS = {"create": "create", "update": "update", "delete": "delete", "replace": "replace", "import": "import"}
+SECRET_KEY = "4dabf18193072939515e22adb298388d"  # noqa: S105  marks a secret (pulumi/pulumi, sdk/go/common/resource/sig)
 _PENDING = re.compile(r"pending (operation|create)", re.IGNORECASE)
 
 
@@ -23,10 +25,24 @@ class Change:
 
     token: str  # `hcloud:index/server:Server`
     name: str  # logical name
-    action: str  # one of CHANGES
+    action: str  # one of CHANGES; `keep` for drift that stays
     causes: tuple[str, ...] = ()  # properties that make it so
     urn: str = ""
     inputs: Mapping[str, Any] = field(default_factory=dict)  # of what is created, secrets masked
+    diffs: tuple[str, ...] = field(default=(), compare=False)  # all properties that differ, also those that force no replacement
+
+
+@dataclass(kw_only=True)
+class Reading:
+    """One resource that the engine has read from the cloud. It may contain user-data: never store or print it whole."""
+
+    token: str
+    name: str  # logical name
+    id: str
+    live: Mapping[str, Any] | None = field(repr=False)  # its properties at the cloud; None = deleted
+    stored: Mapping[str, Any] = field(default_factory=dict, repr=False)  # its inputs in the state
+    declared: Mapping[str, Any] = field(default_factory=dict, repr=False)  # its inputs in the program
+    stale: bool = False  # the state differs from the cloud
 
 
 UNKNOWN = "04da6b54-80e4-46f7-96ec-b56ff0331ba9"  # in inputs: what is not known before something else is there
@@ -41,6 +57,7 @@ class Report:
     failed: dict[str, str] = field(default_factory=dict)  # logical name -> what went wrong with it
     kept: set[str] = field(default_factory=set)  # logical names of what stays as it is, and is in the state
     pending: bool = False  # an earlier operation was cut off: something may exist that the state does not know
+    readings: dict[str, Reading] = field(default_factory=dict)  # by URN, if the operation has read the cloud
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def take(self, event: Any) -> None:
@@ -48,11 +65,15 @@ class Report:
         with self._lock:
             if event.resource_pre_event:
                 self._begin(event.resource_pre_event.metadata)
+            elif event.res_outputs_event:
+                self._finish(event.res_outputs_event.metadata)
             elif event.diagnostic_event:
                 self._say(event.diagnostic_event)
 
     def _begin(self, meta: Any) -> None:
         action = _action(str(getattr(meta.op, "value", meta.op)))
+        if meta.urn in self.readings and meta.new:
+            self.readings[meta.urn].declared = meta.new.inputs or {}
         if action == "same":
             self.kept.add(name_of(meta.urn))
         if action not in CHANGES or meta.type.startswith("pulumi:"):
@@ -62,7 +83,21 @@ class Report:
             causes = tuple(meta.keys or meta.diffs or ())
             inputs = (meta.new.inputs or {}) if action == "create" and meta.new else {}
             change = Change(token=meta.type, name=name_of(meta.urn), action=action, causes=causes, urn=meta.urn, inputs=inputs)
-            self.changes[meta.urn] = change
+            self.changes[meta.urn] = replace(change, diffs=tuple(meta.diffs or ()))
+
+    def _finish(self, meta: Any) -> None:
+        if getattr(meta.op, "value", meta.op) not in ("refresh", "read") or meta.type.startswith("pulumi:"):
+            return
+        old = meta.old or meta.new
+        live = (meta.new.outputs or {}) if meta.new else None
+        self.readings[meta.urn] = Reading(
+            token=meta.type,
+            name=name_of(meta.urn),
+            id=old.id,
+            live=live,
+            stored=old.inputs or {},
+            stale=live is None or live != old.outputs or meta.new.inputs != old.inputs,
+        )
 
     def _say(self, diagnostic: Any) -> None:
         text = plain(diagnostic.message)
@@ -72,6 +107,11 @@ class Report:
             self.errors.append(text)
             if diagnostic.urn:
                 self.failed[name_of(diagnostic.urn)] = text
+
+
+def contains_secret(value: Any) -> bool:
+    """Whether a value of an event has a masked part."""
+    return SECRET_KEY in json.dumps(value)
 
 
 def _action(op: str) -> str:

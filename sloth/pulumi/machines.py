@@ -156,6 +156,11 @@ class CloudMachines(Machines):
         title = f"DNS record at {self.cloud.name}"
         return supervise({"dns": job}, self.engine.command, self.stop, title=title, pulse=self.engine.pulse)["dns"]
 
+    def differs(self, wanted: NamePlan) -> bool:
+        """Whether `publish` would change the name."""
+        jobs = {"dns": partial(Names(cloud=self.cloud, engine=self.engine).differs, wanted)}
+        return supervise(jobs, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)["dns"]
+
     def end(self) -> None:
         """Stop all engines at the end of a run."""
         self.engine.command.end(LAST)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import asdict, dataclass
 
 from sloth.contracts.cloud import Cloud
@@ -15,6 +15,7 @@ from sloth.errors import MachinesError
 from sloth.model.event import Event
 from sloth.model.names import PARTS, Listed, NamePlan
 from sloth.pulumi import notes
+from sloth.pulumi.events import Report
 from sloth.pulumi.notes import Note
 from sloth.pulumi.program import Ids, strays, taking_over
 from sloth.pulumi.questions import ask
@@ -31,7 +32,7 @@ class Names:
     @property
     def stack(self) -> EngineStack:
         """The engine's stack for the name."""
-        return EngineStack(self.engine, stack_name(self.cloud.name))
+        return EngineStack(self.engine, stack_name(self.cloud.name), refreshes=True)
 
     def publish(self, wanted: NamePlan, before: NamePlan | None) -> bool:
         """Publish the name; return whether anything changed. `before` = the recorded state. Raises SlothError."""
@@ -43,7 +44,7 @@ class Names:
                 hint="sloth up",
             )
         note = notes.read(self.engine.work, self.stack.name)
-        if note is not None and note.digest == _digest(wanted, self.cloud):
+        if note is not None and note.digest == _digest(wanted, self.cloud) and not self.differs(wanted):
             return False
         notes.drop(self.engine.work, self.stack.name)
         if before is not None and before.alias != wanted.alias:  # an address and another name cannot be at one name
@@ -51,6 +52,22 @@ class Names:
         changed = self._change(wanted)
         notes.write(self.engine.work, self.stack.name, Note(digest=_digest(wanted, self.cloud)))
         return changed
+
+    def differs(self, wanted: NamePlan) -> bool:
+        """Whether the zone differs from the plan. Writes no state. Raises SlothError."""
+        report, listed = self._compare(wanted)
+        return bool(report.changes) or any(record.part not in report.kept for record in listed)
+
+    def _compare(self, wanted: NamePlan) -> tuple[Report, list[Listed]]:
+        """Preview against the cloud, and list the records at both names, in one run of the engine."""
+        listed: list[Listed] = []
+
+        def run() -> None:
+            if self.cloud.lists_names():
+                listed[:] = _relevant(wanted, self.cloud.listed(wanted))
+            self.cloud.records(wanted)
+
+        return self.stack.preview(run), listed
 
     def withdraw(self, known: NamePlan) -> None:
         """Delete the name, including records that have the marker but are not in the state. Raises SlothError."""
@@ -61,24 +78,32 @@ class Names:
 
     def _change(self, wanted: NamePlan) -> bool:
         ids: Mapping[tuple[str, str], str] = {}
-        if listed := self._listed(wanted):
-            report = self.stack.preview(self._program(wanted))
+        deleted = False
+        if self.cloud.lists_names():
+            report, listed = self._compare(wanted)
             new = {change.name for change in report.changes.values() if change.action == "create"}
             known = report.kept | {change.name for change in report.changes.values()} - new
-            ids = self._claim(wanted, [each for each in listed if each.part not in known], new)
+            # Where a record is named after its value, an edited one is listed under another name.
+            values = [value for reading in report.readings.values() for value in (reading.live or {}).values()]
+            known |= {record.part for record in listed if record.values and record.values[0] in values} - new
+            ids = self._claim(wanted, listed, known, new)
+            deleted = any(record.part not in known | new for record in listed)
         if ids:
             self.engine.emit(Event(kind="note", title=f"{self.cloud.name}: importing the records of {wanted.host}"))
             self.stack.up(self._program(wanted, ids))
         done = self.stack.up(self._program(wanted))
-        if done.pending:
-            self.stack.forget_pending()
-        return bool(ids or done.changes)
+        self.stack.forget_pending()  # an `up` that refreshes does not report them
+        return bool(ids or deleted or done.changes)
 
-    def _claim(self, wanted: NamePlan, strange: list[Listed], new: set[str]) -> Ids:
+    def _claim(self, wanted: NamePlan, listed: list[Listed], known: set[str], new: set[str]) -> Ids:
         """Sort the records that are not in the state: import those of an earlier run of this cluster if needed, delete the
         rest. Raises MachinesError for records of others.
         """
-        mine = [each for each in _marked(wanted, strange) if each.id]
+        marked = _marked(wanted, listed)
+        strange = [record for record in listed if record.part not in known]
+        if not marked and any(record.type == "TXT" for record in listed):
+            strange = listed  # another owner has taken the name, whatever the state says
+        mine = [record for record in strange if record in marked and record.id]
         if others := [each for each in strange if each not in mine]:
             raise MachinesError(
                 "cloud/name-taken",
@@ -101,8 +126,7 @@ class Names:
         """Existing records at both names; empty if the cloud cannot list them."""
         if not self.cloud.lists_names():
             return []
-        found = ask(self.engine, lambda: tuple(self.cloud.listed(plan)))
-        return [each for each in found if each.type in PARTS and each.name in plan.names and _counts(plan, each)]
+        return ask(self.engine, lambda: _relevant(plan, self.cloud.listed(plan)))
 
     def _program(self, plan: NamePlan, ids: Ids | None = None) -> Callable[[], None]:
         def run() -> None:
@@ -116,6 +140,10 @@ class Names:
 def stack_name(cloud: str) -> str:
     """Name of the stack."""
     return f"{cloud}-dns"
+
+
+def _relevant(plan: NamePlan, records: Iterable[Listed]) -> list[Listed]:
+    return [record for record in records if record.type in PARTS and record.name in plan.names and _counts(plan, record)]
 
 
 def _counts(plan: NamePlan, each: Listed) -> bool:

@@ -1,6 +1,6 @@
-"""Local notes about stacks, so that a stack whose program has not changed is not planned again.
+"""Local notes about stacks: the last operation ended well, with this program.
 
-This is only a shortcut: without a matching note, the engine compares program and state.
+This is only a shortcut: with a matching note, a stack that agrees with its cloud needs no `up`.
 """
 
 from __future__ import annotations

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 import threading
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
@@ -11,6 +12,7 @@ from typing import Any
 
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import CloudPlan
+from sloth.model.cloud_drift import Corrections
 from sloth.pulumi.stack import Program, camel
 
 BATCH = 50  # servers declared at once: each keeps most of a megabyte busy until it is known
@@ -35,6 +37,16 @@ class Answers:
         self.balancer = str(value)
 
 
+@dataclass(frozen=True, kw_only=True)
+class Adjustments:
+    """Changes to what the plugin declares that follow from a comparison with the cloud, by logical name."""
+
+    ignored: Mapping[str, Collection[str]] = field(default_factory=dict)  # properties that stay as they are
+    tags: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # property -> tags of others to keep
+    corrections: Corrections = field(default_factory=dict)
+    question: Callable[[], None] | None = None  # asked in the same run
+
+
 def program(
     cloud: Cloud,
     plan: CloudPlan,
@@ -44,6 +56,7 @@ def program(
     adopt: Ids | None = None,
     still: Callable[[str], bool] | None = None,
     off: Collection[str] = (),
+    adjustments: Adjustments | None = None,
 ) -> Program:
     """Build the program of one stack. `shared`: ids created by another stack; without them this stack declares the network.
 
@@ -58,6 +71,8 @@ def program(
             _leave_alone(still)
         if cloud.starts:
             _start(cloud, off)
+        if adjustments:
+            _adjust(adjustments)
         common = _Ids(shared) if shared is not None else _network(cloud, plan, answers)
         servers: dict[str, Mapping[str, Any]] = {}
         for start in range(0, len(plan.servers), BATCH):
@@ -164,6 +179,30 @@ def _leave_alone(still: Callable[[str], bool]) -> None:
         opts = pulumi.ResourceOptions.merge(args.opts, pulumi.ResourceOptions(ignore_changes=["*"]))
         return pulumi.ResourceTransformationResult(props=args.props, opts=opts)
 
+    register_stack_transformation(transform)
+
+
+def _adjust(adjustments: Adjustments) -> None:
+    """Apply the adjustments to all resources that are declared from now on."""
+    import pulumi
+    from pulumi.runtime import register_stack_transformation
+
+    def transform(args: pulumi.ResourceTransformationArgs) -> pulumi.ResourceTransformationResult:
+        corrections = adjustments.corrections.get(args.name, {})
+        props: dict[str, Any] = {**args.props, **corrections}
+        for key, foreign in adjustments.tags.get(args.name, {}).items():
+            if isinstance(foreign, Mapping):
+                props[key] = {**foreign, **(props.get(key) or {})}
+            else:
+                props[key] = [*(props.get(key) or ()), *foreign]
+        corrected = {camel(key) for key in corrections}
+        ignored = [*(args.opts.ignore_changes or ()), *sorted(adjustments.ignored.get(args.name, ()))]
+        opts = copy.copy(args.opts)  # resources may share their options
+        opts.ignore_changes = [path for path in ignored if camel(path) not in corrected]
+        return pulumi.ResourceTransformationResult(props=props, opts=opts)
+
+    if adjustments.question:
+        adjustments.question()
     register_stack_transformation(transform)
 
 

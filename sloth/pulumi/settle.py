@@ -1,75 +1,49 @@
-"""Updates one stack to its plan: preview, refuse unexpected replacements, import unrecorded resources, then change."""
+"""Updates one stack to its plan: compare with the cloud, refuse replacements, import unrecorded resources, then change."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import partial
-from pathlib import Path
 
-from sloth.contracts.cloud import Cloud
 from sloth.errors import MachinesError
-from sloth.model.cloud import CloudPlan, Found
 from sloth.model.event import Event
-from sloth.pulumi import notes
+from sloth.pulumi import notes, restore
+from sloth.pulumi.compare import Comparison, compare, warn
 from sloth.pulumi.events import UNKNOWN, Change, Report
 from sloth.pulumi.notes import Note
-from sloth.pulumi.program import Answers, Ids, program
+from sloth.pulumi.program import Answers, Ids
 from sloth.pulumi.stack import EngineStack, Program
+from sloth.pulumi.task import Task, node_of
 
-
-@dataclass(frozen=True, kw_only=True)
-class Task:
-    """One stack and its plan."""
-
-    cloud: Cloud
-    stack: EngineStack
-    plan: CloudPlan
-    shared: Mapping[str, str] | None = None  # ids from the first stack; None = this is the first
-    found: Sequence[Found] = ()  # what the survey saw
-    gone: frozenset[str] = frozenset()  # nodes whose machines go now
-    leaving: frozenset[str] = frozenset()  # nodes that go soon: until then their resources stay as they are
-    off: frozenset[str] = frozenset()  # nodes whose servers are switched off, to be started
-
-    @property
-    def folder(self) -> Path:
-        """Folder of the stack's note."""
-        return self.stack.engine.work
-
-    def digest(self) -> str:
-        """Digest of the plan."""
-        engine = self.stack.engine
-        return notes.digest(self.plan, self.shared, f"{engine.command.version} {self.cloud.sdk.module}")
-
-    def refresh(self) -> None:
-        """Remove missing resources from the state. Existing servers are not read, because some clouds return their user-data."""
-        mine = {server.name for server in self.plan.servers}
-        self.stack.refresh(but=[(one.token, one.node) for one in self.found if one.kind == "server" and one.node in mine])
+__all__ = ["Task", "Word", "find_tagless", "guard", "in_words", "node_of", "preview_changes", "settle", "strays_of"]
 
 
 def preview_changes(task: Task) -> tuple[Report, Answers]:
-    """Preview the changes."""
+    """Preview the changes against the cloud. Writes no state."""
+    comparison = compare(task)
+    warn(task, comparison)
     note = notes.read(task.folder, task.stack.name)
-    if note is not None and note.digest == task.digest() and not _missing(task, note.servers):
-        return Report(), _answers(note)
-    answers = Answers()
-    plain = program(task.cloud, task.plan, answers, shared=task.shared)
-    return task.stack.preview(plain), answers
+    if note is not None and _is_settled(task, note, comparison):
+        return comparison.as_plan(), _answers(note)
+    return comparison.as_plan(), comparison.answers
 
 
 def settle(task: Task) -> tuple[bool, Answers]:
     """Apply the plan; return whether anything changed. Raises SlothError. After an interruption, the next call continues."""
     note = notes.read(task.folder, task.stack.name)
-    missing = _missing(task, note.servers if note else ())
-    if note is not None and note.digest == task.digest() and not (missing or task.off):
-        return False, _answers(note)
-    notes.drop(task.folder, task.stack.name)
-    if task.off:
-        task.stack.seen_off(task.off, task.cloud.starts)
-    if missing:
-        task.refresh()  # somebody deleted servers: the state has to learn it
-    changed, answers = _change(task, known=note is not None)
+    if note is None and not task.found:  # there is nothing at the cloud that could be lost
+        changed, answers = _create(task)
+    else:
+        if task.off:
+            task.stack.seen_off(task.off, task.cloud.starts)
+        comparison = compare(task)
+        if note is not None and _is_settled(task, note, comparison):
+            warn(task, comparison)
+            _sweep(task)
+            return False, _answers(note)
+        notes.drop(task.folder, task.stack.name)
+        changed, answers = _change(task, comparison, known=note is not None)
     if not task.leaving:  # else the stack is not all that the plan says; the deletion that follows leaves a note
         servers = tuple(server.name for server in task.plan.servers)
         note = Note(digest=task.digest(), servers=servers, shared=answers.shared, balancer=answers.balancer)
@@ -77,35 +51,60 @@ def settle(task: Task) -> tuple[bool, Answers]:
     return changed, answers
 
 
-def _change(task: Task, *, known: bool) -> tuple[bool, Answers]:
+def _is_settled(task: Task, note: Note, comparison: Comparison) -> bool:
+    return note.digest == task.digest() and not (task.off or comparison.report.changes or comparison.added_rules)
+
+
+def _create(task: Task) -> tuple[bool, Answers]:
     answers = Answers()
-    whole = partial(program, task.cloud, task.plan, answers, shared=task.shared, still=_still(task), off=task.off)
-    plain = whole()
-    report, taken = Report(), False
-    if known or task.found:  # else there is nothing at the cloud that could be lost
-        report = _seen_through(task, plain)
-        if strays := strays_of(task, report):
-            report, taken = _taken_over(task, plain, strays), True
-        if not known and (parts := find_tagless(task.stack, task.cloud.tagless, report, lambda ids: whole(adopt=ids))):
-            # cut off, or another machine's
-            report, taken = _taken_over(task, plain, parts), True
-        if known and not (taken or report.changes):
-            _sweep(task)
-            return False, answers
-    # Without a note also where nothing is to be changed: if a run was cut off while it took things over, the state may not know
-    # yet what they depend on.
-    done = _up(task, plain, report)
+    done = _up(task, task.program(answers), Report())
     if _missing(task, done.kept):  # nothing was seen of a cluster that this machine does not know, but the state has it
-        task.refresh()
-        done = _up(task, plain, Report())
-    return taken or bool(done.changes), answers
+        return _change(task, compare(task), known=True)
+    return bool(done.changes), answers
 
 
-def _taken_over(task: Task, plain: Program, ids: Ids) -> Report:
-    """Changes that remain after the import."""
+def _change(task: Task, comparison: Comparison, *, known: bool) -> tuple[bool, Answers]:
+    report = _prepare(task, comparison)
+    deleted = {(reading.token, reading.id) for reading in comparison.report.readings.values() if reading.live is None}
+    # Some clouds list deleted resources for a while.
+    strays = {key: ident for key, ident in strays_of(task, report).items() if (key[0], ident) not in deleted}
+    if strays:
+        comparison = _take_over(task, strays)
+        report = _prepare(task, comparison)
+    parts = {}
+    if not known:  # cut off, or another machine's
+        parts = find_tagless(task.stack, task.cloud.tagless, report, partial(task.program, Answers(), comparison.adjustments))
+    if parts:
+        comparison = _take_over(task, parts)
+        report = _prepare(task, comparison)
+    warn(task, comparison)
+    restore.delete_added_rules(task, comparison.added_rules)
+    # Also where nothing is to be changed: if a run was cut off while it took things over, the state may not know yet what they
+    # depend on.
+    answers = Answers()
+    with restore.keeping_tags(task, comparison.adjustments.tags):
+        done = _up(task, task.program(answers, comparison.adjustments), report)
+    return bool(strays or parts or done.changes or comparison.added_rules), answers
+
+
+def _prepare(task: Task, comparison: Comparison) -> Report:
+    """Refuse harmful changes, and bring the state up to date. Returns the changes that `up` will make."""
+    restore.refuse_lost_volumes(task, comparison)
+    guard(task, comparison.report)
+    if not any(reading.stale for reading in comparison.report.readings.values()):
+        return comparison.report
+    restore.update_state(task, comparison)
+    # `up` compares with the state, which has learned only a part: guard exactly what it will do.
+    report = task.stack.preview(task.program(Answers(), comparison.adjustments))
+    guard(task, report)
+    return report
+
+
+def _take_over(task: Task, ids: Ids) -> Comparison:
+    """Import the resources, and compare again."""
     _report_ids(task, ids)
     task.stack.take_over(task.cloud, ids)
-    return _seen_through(task, plain)
+    return compare(task)
 
 
 def _sweep(task: Task) -> None:
@@ -113,16 +112,6 @@ def _sweep(task: Task) -> None:
     for who in task.stack.engine.sweep(task.stack.name):
         title = f"{task.cloud.name}: removed the lock of a dead run ({who})"
         task.stack.engine.emit(Event(kind="note", title=title))
-
-
-def _seen_through(task: Task, plain: Program) -> Report:
-    """Preview after missing servers were removed from the state. Refuses harmful changes."""
-    report = task.stack.preview(plain)
-    if _missing(task, report.kept):
-        task.refresh()
-        report = task.stack.preview(plain)
-    guard(task, report)
-    return report
 
 
 def _up(task: Task, wanted: Program, expected: Report) -> Report:
@@ -224,14 +213,6 @@ def _way_out(nodes: Sequence[str]) -> str:
     return f"sloth up {' '.join(f'--replace {node}' for node in nodes)}"
 
 
-def node_of(name: str, nodes: frozenset[str] | set[str]) -> str:
-    """Node that a resource belongs to (its server, or `NODE-part`); "" if it is shared."""
-    if name in nodes:
-        return name
-    owners = [node for node in nodes if name.startswith(f"{node}-")]
-    return max(owners, key=len, default="")
-
-
 def in_words(change: Change) -> str:
     because = f" because of {', '.join(change.causes)}" if change.causes else ""
     return f"{change.action} {change.name} ({change.token.rpartition(':')[2]}){because}"
@@ -245,14 +226,6 @@ def _missing(task: Task, known: Collection[str]) -> frozenset[str]:
     there = {one.node for one in task.found if one.kind == "server"}
     wanted = {server.name for server in task.plan.servers if server.user_data.reveal()}
     return frozenset((wanted & frozenset(known)) - there)
-
-
-def _still(task: Task) -> Callable[[str], bool] | None:
-    """Whether a resource belongs to a leaving node: its changes are ignored so that they cannot block the removal."""
-    if not task.leaving:
-        return None
-    nodes = {server.name for server in task.plan.servers}
-    return lambda name: node_of(name, nodes) in task.leaving
 
 
 def _answers(note: Note) -> Answers:

@@ -20,7 +20,7 @@ from sloth.model.cloud import EMPTY
 from sloth.model.secret import Secret
 from sloth.pulumi.cleanup import Hush, ignore_log_errors
 from sloth.pulumi.command import Command
-from sloth.pulumi.events import Change, Emit, Progress, Report, name_of
+from sloth.pulumi.events import SECRET_KEY, Change, Emit, Progress, Report, name_of
 from sloth.pulumi.faults import translate
 from sloth.pulumi.holders import Holders
 from sloth.pulumi.plugins import version
@@ -34,7 +34,7 @@ Program = Callable[[], Awaitable[None] | None]
 SCRATCH = "scratch"
 SCRATCH_KEY = Secret("scratch", known=False)  # nothing is kept there
 # How the engine writes a secret (pulumi/pulumi, sdk/go/common/resource/sig); this one is of nothing.
-_NOTHING = {"4dabf18193072939515e22adb298388d": "1b47061264138c4ac30d75fd1eb44270", "plaintext": "null"}
+_NOTHING = {SECRET_KEY: "1b47061264138c4ac30d75fd1eb44270", "plaintext": "null"}
 _FEW = 20  # nodes up to which the engine needs little memory
 PARALLEL = 64  # resource operations at once in one stack: most of them only wait for a server to boot
 
@@ -71,6 +71,8 @@ class Engine:
             "PULUMI_BACKEND_URL": _durable(self.backend),
             "PULUMI_CONFIG_PASSPHRASE": self.passphrase.reveal(),
             "PULUMI_FALLBACK_TO_STATE_SECRETS_MANAGER": "true",  # another machine has no settings file of this stack
+            # Else a refresh also plans the way back to the state, and fails where there is none, as for a volume that has grown.
+            "PULUMI_ENABLE_LEGACY_REFRESH_DIFF": "true",
             "PULUMI_SKIP_UPDATE_CHECK": "true",
             "PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION": "true",  # plugins come with a checksum, or not at all
             "PULUMI_DIY_BACKEND_DISABLE_CHECKPOINT_BACKUPS": "true",  # the history keeps one after every update already
@@ -100,9 +102,9 @@ class EngineStack:
         self.name = name
         self._unfinished: list[Change] = []  # what the last operation failed to create
 
-    def preview(self, program: Program) -> Report:
-        """Preview `up`. Changes nothing and creates no stack. Raises SlothError."""
-        how = {**self._how(), **self._refresh}
+    def preview(self, program: Program, *, refresh: bool = False) -> Report:
+        """Preview `up`; with `refresh`, against the cloud. Changes nothing and creates no stack. Raises SlothError."""
+        how = {**self._how(), "refresh": refresh or None, **self._refresh}
         try:
             return self._run(
                 "plan", lambda stack, take: stack.preview(program=ignore_log_errors(program), on_event=take, **how), make=False
@@ -142,10 +144,17 @@ class EngineStack:
         progress.end()
         return report
 
-    def refresh(self, but: Sequence[tuple[str, str]] = ()) -> Report:
-        """Update the state from the cloud, except for some resources (token, logical name). Raises SlothError."""
-        left = [f"urn:pulumi:{self.name}::{self.engine.project}::{token}::{name}" for token, name in but]
-        return self._run("refresh", lambda stack, take: stack.refresh(exclude=left, on_event=take, **self._how()))
+    def refresh(self, urns: Sequence[str]) -> None:
+        """Update these resources of the state from the cloud. Raises SlothError."""
+        if urns:
+            self._run("refresh", lambda stack, take: stack.refresh(target=list(urns), on_event=take, **self._how()))
+
+    @contextmanager
+    def editing(self) -> Iterator[list[dict[str, Any]]]:
+        """Yield the resources of the state, and write them back. Raises SlothError."""
+        deployment = self.state()
+        yield deployment.get("resources") or []
+        self._restore(deployment)
 
     def take_over(self, cloud: Cloud, found: Mapping[tuple[str, str], str], sealed: Mapping[str, Sequence[str]] = EMPTY) -> None:
         """Import existing resources into the state: (token, logical name) -> id. The next `up` adds their dependencies. Raises

@@ -16,9 +16,7 @@ from tests.clouds.graph import graph
     [
         ("aws", "ccm", ['"kubernetes.io/cluster/shop": "shared"', '"toPort": 32767']),
         ("digitalocean", "ccm", ['"30000-32767", "protocol": "tcp", "sourceAddresses": ["10.110.0.0/16"]', '"10256"']),
-        ("digitalocean", "csi", ['"volumeIds"]']),
         ("azure", "ccm", ['"shop-services"', '"destinationAddressPrefix": "10.110.0.0/16"', '"priority": 4010']),
-        ("gcp", "csi", ['"attachedDisks",']),
     ],
 )
 def test_only_with_the_addon(name, addon, words):

@@ -84,7 +84,8 @@ def test_all_that_holds_a_secret_is_sealed_when_it_is_taken_over(name, spec):
         for prop, value in made["inputs"].items()
         if SECRET in str(value)
     }
-    assert found == {(token, prop) for token, props in CLOUDS[name].sealed.items() for prop in props}
+    outputs = {("vultr:index/instance:Instance", "kvm")}  # secrets that are no input
+    assert found == {(token, prop) for token, props in CLOUDS[name].sealed.items() for prop in props} - outputs
 
 
 @each_case

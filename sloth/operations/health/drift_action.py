@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import asdict
 from typing import Any
 
@@ -9,10 +10,13 @@ from sloth.errors import KubernetesError, ManyErrors
 from sloth.health.severity import Severity, worst
 from sloth.hints import with_options
 from sloth.managed.refusals import refuse_managed
+from sloth.model.cloud_drift import NOT_COMPARED
 from sloth.model.drift import Drifted
 from sloth.model.options import Options, Outcome
+from sloth.model.plan import MachineChange
 from sloth.operations.health.drift_flow import phases
 from sloth.operations.health.manifest_drift import find_manifest_drift
+from sloth.operations.health.phase_name_drift import NameDrift
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.spec import known_spec
 
@@ -52,12 +56,29 @@ def find_drift(context: RunContext) -> list[Drifted]:
     context.rehearsal.leaving = leaving
     found: list[Drifted] = []
     context.run(phases(context.tools, found.append), cluster)
-    machines = [
-        Drifted(layer="machines", node=change.node, what=change.title, detail=", ".join(change.cause) or change.detail)
-        for change in context.rehearsal.machines
-        if change.action != "keep" and change.node not in leaving.get(change.provider, ())
-    ]
-    return [*machines, *found]
+    rehearsal = context.rehearsal
+    staying = [change for change in rehearsal.machines if change.node not in leaving.get(change.provider, ())]
+    names = [Drifted(layer="machines", node="", what=step.title) for step in rehearsal.changes if step.phase == NameDrift.title]
+    unread = [Drifted(layer="machines", node="", what=text, unread=True) for text in rehearsal.warnings.get(NameDrift.title, ())]
+    return [*machine_drift(staying), *names, *unread, *found]
+
+
+def machine_drift(changes: Iterable[MachineChange]) -> list[Drifted]:
+    """Convert planned changes to drift. A `keep` with a cause is a difference that `up` leaves."""
+    found = []
+    for change in changes:
+        detail = ", ".join(change.cause) or change.detail
+        unread = NOT_COMPARED in change.cause
+        if change.action != "keep":
+            what = change.title
+        elif unread:
+            what = f"{change.kind} {change.name} at {change.provider} could not be compared"
+        elif change.cause:
+            what = f"{change.kind} {change.name} differs, and `up` leaves it"
+        else:
+            continue
+        found.append(Drifted(layer="machines", node=change.node, what=what, detail=detail, unread=unread))
+    return found
 
 
 def _failure(found: list[Drifted], hint: str) -> Any:

@@ -1,4 +1,4 @@
-"""The flow of `sloth status --drift`: compares machines, mesh, hosts, Kubernetes and addons with the spec.
+"""The flow of `sloth status --drift`: compares machines, the DNS name, mesh, hosts, Kubernetes and addons with the spec.
 
 It runs with rehearsing adapters. Unlike `sloth plan`, it continues if a node does not answer, and ignores stamps.
 """
@@ -8,6 +8,7 @@ from __future__ import annotations
 from sloth.model.phase import Phase
 from sloth.operations.health.phase_addon_drift import AddonDrift
 from sloth.operations.health.phase_drift import HostDrift, KubernetesDrift, MachineDrift, MeshDrift, Reporter
+from sloth.operations.health.phase_name_drift import NameDrift
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
 from sloth.phases.leases import Leases
@@ -23,6 +24,7 @@ def phases(tools: Tools, report: Reporter) -> list[Phase]:
         Preflight(),
         Machines(tools.make_key),
         MachineDrift(report),
+        NameDrift(report),
         Connect(tools.login_for, rotate=False),
         Inspect(tools.distribution, lenient=True),
         MeshDrift(report),

@@ -112,7 +112,7 @@ def test_made_left_alone_moved_and_deleted(desk):
     assert all(target in desk.texts() for target in PLAN.targets)
     made = len(desk.fake.calls)
     assert not desk.publish(PLAN, PLAN)
-    assert len(desk.fake.calls) == made  # nobody was asked
+    assert {call.method for call in desk.fake.calls[made:]} <= {"Read", "Invoke"}
     desk.forget()
     assert not desk.publish(PLAN, PLAN)
     assert desk.publish(ELSEWHERE, PLAN)

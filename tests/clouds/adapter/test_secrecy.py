@@ -39,15 +39,13 @@ def test_a_server_whose_run_was_killed_is_sealed_and_knows_what_it_depends_on(wo
     assert world.down() == []
 
 
-def test_servers_that_stay_are_not_asked_for_when_one_is_gone(world):
+def test_servers_that_stay_stay_sealed_when_one_is_gone(world):
     world.begin()
     lose(world, "work-1")
     world.fake.calls.clear()
     world.up()
     assert "work-1" in world.servers()
     assert leaks(world) == []
-    asked = {call.name for call in world.fake.calls if call.method == "Read"}
-    assert "work-1" in asked and not {"control-1", "work-2"} & asked
 
 
 def test_servers_of_a_state_that_is_lost_are_deleted_without_a_trace(world):

@@ -251,6 +251,8 @@ class Fake(base.Fake):
             refs={"subnets[]": Ref(token=SUBNET), "securityGroups[]": Ref(token=GROUP)},
             checks=_spans,
             replaces=frozenset({"loadBalancerType", "internal"}),
+            # source: terraform-provider-aws, customizeDiffLoadBalancerNLB
+            replaces_if={"subnets": lambda old, new: not set(old or ()) <= set(new or ())},
         ),
         TARGETS: Rules(
             id=lambda fake, item: _arn(TARGETS, f"api-{fake.number():x}/{fake.number():016x}"),

@@ -256,9 +256,11 @@ class Fake(base.Fake):
             self._gone.append(item)
 
     def _search(self, args: Mapping[str, Any]) -> dict[str, Any]:
-        key, value = self._label(args)
         if args["scope"] != f"projects/{PROJECT}":
             raise Refused(f"googleapi: Error 403: Permission denied on {args['scope']}, forbidden")
+        if args["assetTypes"] == ["compute.googleapis.com/Firewall"] and not args.get("query"):
+            return {"results": [_hit(item, "Firewall", item.id) for item in self.all("Firewall")]}
+        key, value = self._label(args)
         hits = [
             _hit(item, kind, ident)
             for item, kind, ident in self._indexed()

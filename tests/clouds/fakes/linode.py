@@ -210,7 +210,12 @@ class Fake(base.Fake):
         RECORD: zones.record("domainId", "recordType"),
         VPC: Rules(unique="label", known={"region": "region"}, replaces=frozenset({"region"}), checks=_vpc_fits),
         SUBNET: Rules(refs={"vpcId": Ref(token=VPC)}, replaces=frozenset({"vpcId", "ipv4"}), checks=_subnet_fits),
-        FIREWALL: Rules(unique="label", checks=_firewall_fits, outputs=lambda fake, item: {"status": "enabled"}),
+        FIREWALL: Rules(
+            unique="label",
+            checks=_firewall_fits,
+            computed=frozenset({"linodes", "nodebalancers"}),
+            outputs=lambda fake, item: {"status": "enabled"},
+        ),
         GROUP: Rules(
             unique="label",
             known={"region": "region"},
@@ -297,7 +302,14 @@ class Fake(base.Fake):
     # source: terraform-provider-linode, docs/resources/vpc_subnet.md, Import
     def read(self, token: str, ident: str) -> Item | None:
         """As any; an id to import by may have the parents' before it (`VPC,SUBNET`)."""
-        return super().read(token, ident.rpartition(",")[2])
+        item = super().read(token, ident.rpartition(",")[2])
+        if item is None or token != FIREWALL:
+            return item
+        outputs = dict(item.outputs)
+        for key, kind in (("linodes", INSTANCE), ("nodebalancers", BALANCER)):
+            born_behind = [int(device.id) for device in self.all(kind) if device["firewallId"] == int(item.id)]
+            outputs[key] = sorted({*item.get(key, ()), *born_behind})
+        return Item(token, item.id, item.name, item.inputs, outputs)
 
     def update(self, token: str, ident: str, inputs: dict[str, Any]) -> Item:
         """`booted` starts an instance."""

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from ipaddress import ip_network
 from typing import Any
 
-from tests.clouds.fakes import base, zones
+from tests.clouds.fakes import base, neutron, zones
 from tests.clouds.fakes.rules import Item, Ref, Refused, Rules
 
 RECORD = "openstack:dns/recordSet:RecordSet"
@@ -148,7 +148,7 @@ def _listener_fits(fake: Fake, item: Item) -> str:
     return f"400 Allowed CIDR {wrong[0]} is not of the address version of the VIP" if wrong else _tags_fit(fake, item)
 
 
-class Fake(base.Fake):
+class Fake(neutron.WithNeutron):
     """Kinds, catalogues and functions of OpenStack."""
 
     plugin = "openstack"
@@ -429,7 +429,7 @@ class Fake(base.Fake):
         "openstack:blockstorage/getVolumeV3:getVolumeV3": lambda fake, args: fake._found(VOLUME, args),
         "openstack:loadbalancer/getLoadbalancerV2:getLoadbalancerV2": _balancer,
         "openstack:images/getImage:getImage": _image,
-        "openstack:identity/getAuthScope:getAuthScope": lambda fake, args: {"projectId": PROJECT, "region": REGION},
+        "openstack:identity/getAuthScope:getAuthScope": lambda fake, args: fake.scope(args, PROJECT, REGION),
     }
 
 

@@ -95,9 +95,10 @@ class Servicer(ResourceProviderServicer):
             for name, value in request.news.fields.items():
                 planned.properties.fields[name].CopyFrom(value)
             return planned
-        item = self._do(
-            "Update", request, context, lambda: self._fake.update(_token(request), request.id, plain(request.news)), request.news
-        )
+        token, news = _token(request), plain(request.news)
+        if live := self._fake.items.get((token, request.id)):  # a plugin sends nothing for an ignored property
+            news |= {key: live.inputs[key] for key in request.ignoreChanges if key in live.inputs}
+        item = self._do("Update", request, context, lambda: self._fake.update(token, request.id, news), request.news)
         return pb.UpdateResponse(properties=self._told(item, item.outputs))
 
     def Delete(self, request: Any, context: Any) -> Any:

@@ -54,7 +54,8 @@ def _instance(fake: Fake, item: Item) -> dict[str, Any]:
     inside = [fake.address(f"{net['v4Subnet']}/{net['v4SubnetMask']}") for net in nets]
     return {
         "mainIp": fake.address(), "internalIp": next(iter(inside), ""), "status": "active", "powerStatus": "running",
-        "serverStatus": "ok", "defaultPassword": "fake-root-password", "vcpuCount": cpus, "ram": memory, "disk": 80, "kvm": "",
+        "serverStatus": "ok", "defaultPassword": "fake-root-password", "vcpuCount": cpus, "ram": memory, "disk": 80,
+        "kvm": f"https://console.example/{item.id}",
         "os": SYSTEMS[str(item.inputs["osId"])][0], "features": [], "allowedBandwidth": 3000, "dateCreated": "",
         "netmaskV4": "255.255.254.0", "gatewayV4": "203.0.113.1", "v6MainIp": "", "v6Network": "", "v6NetworkSize": 0,
     }  # fmt: skip
@@ -152,7 +153,8 @@ class Fake(base.Fake):
         RULE: _rules(
             refs={"firewallGroupId": Ref(token=GROUP, holds=False)}, checks=_rule_fits,
             replaces=frozenset({"firewallGroupId", "ipType", "notes", "port", "protocol", "source", "subnet", "subnetSize"}),
-            id=lambda fake, item: str(fake.number()),
+            # source: terraform-provider-vultr, vultr/resource_vultr_firewall_rule.go (imported as "GROUP,NUMBER")
+            id=lambda fake, item: str(fake.number()), alias=lambda item: f"{item['firewallGroupId']},{item.id}",
         ),
         KEY: _rules(outputs=lambda fake, item: {"dateCreated": ""}),
         INSTANCE: _rules(
@@ -202,6 +204,15 @@ class Fake(base.Fake):
             item.outputs["attachedToInstance"] = ""
             raise Unfinished(f"error attaching block storage ({item.id}): {LOCKED}", item)
         return item
+
+    # source: ediri_vultr, firewall_group.py (`rule_count`)
+    def read(self, token: str, ident: str) -> Item | None:
+        """A firewall group tells how many rules it has now."""
+        item = super().read(token, ident)
+        if item is None or token != GROUP:
+            return item
+        count = sum(rule["firewallGroupId"] == ident for rule in self.all(RULE))
+        return Item(token, item.id, item.name, item.inputs, {**item.outputs, "ruleCount": count})
 
     def update(self, token: str, ident: str, inputs: dict[str, Any]) -> Item:
         """As any; a volume is attached only if another server is named than before."""

@@ -7,7 +7,7 @@ from types import SimpleNamespace as Some
 from sloth.errors import MachinesError
 from sloth.model.cloud import CloudPlan, Found, ServerPlan
 from sloth.model.secret import Secret
-from sloth.pulumi.events import Change, Report
+from sloth.pulumi.events import Change, Reading, Report
 from tests.unit.clouds.toy import ToyCloud
 
 SERVER, NETWORK = "toy:index/server:Server", "toy:index/network:Network"
@@ -20,7 +20,7 @@ class Cut(BaseException):
 class Declared:
     """What `settle` gives to the engine: a program, as data."""
 
-    def __init__(self, cloud, plan, answers, *, shared=None, adopt=None, still=None, off=()):
+    def __init__(self, cloud, plan, answers, *, shared=None, adopt=None, still=None, off=(), adjustments=None):
         self.off = off
         self.plan, self.answers, self.shared, self.adopt = plan, answers, shared, adopt or {}
         self.still = still or (lambda name: False)
@@ -86,17 +86,25 @@ class Stack:
             raise Cut
         return answer
 
-    def preview(self, program):
-        return self._call("preview", lambda: self._report(program))
+    def preview(self, program, *, refresh=False):
+        return self._call("preview", lambda: self._refreshed(program) if refresh else self._report(program))
+
+    def _refreshed(self, program):
+        deleted = (self.state & set(self.world.births)) - set(self.world.ids)
+        self.state -= deleted
+        report = self._report(program)
+        self.state |= deleted
+        report.readings = {name: Reading(token=SERVER, name=name, id=name, live=None, stale=True) for name in deleted}
+        return report
 
     def up(self, program, *, total=0):
         self.totals.append(total)
         return self._call("up", lambda: self._up(program))
 
-    def refresh(self, *, but=()):
-        kept = {name for token, name in but}
-        assert all(token == SERVER for token, _ in but) and kept <= set(self.world.ids)
-        return self._call("refresh", lambda: self._refresh(kept))
+    def refresh(self, urns):
+        assert not set(urns) & set(self.world.ids), "user-data would stand in the state in plain"
+        if urns:
+            self._call("refresh", lambda: self.state.difference_update(urns))
 
     def seen_off(self, names, starts):
         assert set(starts) == {SERVER}
@@ -150,9 +158,6 @@ class Stack:
                 self.pending.add(name)
                 raise Cut
         (self.state.discard if change.action == "delete" else self.state.add)(name)
-
-    def _refresh(self, kept):
-        self.state = {name for name in self.state if name in self.world.ids or name in kept}
 
     def _take(self, ids):
         for (_, name), ident in ids.items():

@@ -25,7 +25,8 @@ def pre(op, name="work-1", token=SERVER, **more):
 
 
 def meta(op, name="work-1", token=SERVER, keys=None, diffs=None, inputs=None):
-    return Some(op=op, urn=urn(name, token), type=token, keys=keys, diffs=diffs, new=Some(inputs=inputs))
+    state = Some(id="7", inputs=inputs, outputs=inputs)
+    return Some(op=op, urn=urn(name, token), type=token, keys=keys, diffs=diffs, old=state, new=state)
 
 
 def done(op, name="work-1", token=SERVER):

@@ -14,7 +14,7 @@ from sloth.model.plan import MachineRequest
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec
-from sloth.pulumi import layout, machines, notes, settle
+from sloth.pulumi import layout, machines, notes
 from sloth.pulumi.machines import CloudMachines
 from sloth.pulumi.supervise import Pulse
 from tests.unit.clouds.toy import ToyCloud, catalogue, pool, spec
@@ -96,7 +96,7 @@ def run(tmp_path, monkeypatch):
     run = Run(tmp_path)
     monkeypatch.setattr(machines, "ask", lambda engine, question: question())
     monkeypatch.setattr(machines, "EngineStack", run.stacks)
-    monkeypatch.setattr(settle, "program", Declared)
+    monkeypatch.setattr("sloth.pulumi.task.program", Declared)
     monkeypatch.setattr(run.stop, "wait", lambda seconds: None)
     return run
 
@@ -108,7 +108,7 @@ def test_machines_come_in_the_order_asked_and_the_second_time_nothing_is_done(ru
     assert run.up(*reversed(NODES)) == list(reversed(NODES))
     assert run.stacks.order == [("up", "toy")]
     assert run.up(*NODES) == list(NODES)
-    assert run.stacks.order == []
+    assert run.stacks.order == [("preview", "toy")]
 
 
 def test_a_placement_keeps_all_that_the_server_is_made_of(run):
@@ -184,7 +184,7 @@ def test_where_the_engine_can_start_a_server_it_does(run):
     assert run.up(*NODES) == list(NODES)
     assert (run.world.off, run.world.ids) == (set(), before)
     assert run.up(*NODES) == list(NODES)
-    assert run.stacks.order == []
+    assert run.stacks.order == [("preview", "toy")]
 
 
 def test_limits_that_are_not_told_are_a_note(run):
@@ -260,14 +260,14 @@ def test_nodes_are_recreated_by_leaving_and_coming_again(run):
     assert run.stacks.order[-1] == ("up", "toy")
 
 
-def test_after_a_deletion_the_next_run_needs_no_engine(run):
+def test_after_a_deletion_the_next_run_only_compares(run):
     run.up(*NODES)
     there = run.machines()
     there.apply(run.requests("control-1", "work-1"))
     there.delete(["work-2"])
     run.record = run.record.without_placements(["work-2"])
     run.up("control-1", "work-1")
-    assert run.stacks.order == []
+    assert run.stacks.order == [("preview", "toy")]
 
 
 def test_many_stacks_the_first_is_first_and_emptied_ones_are_emptied(run, monkeypatch):

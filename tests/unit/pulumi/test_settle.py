@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
 from sloth.errors import MachinesError
@@ -16,7 +14,7 @@ from tests.unit.pulumi.engine import CLOUD, NETWORK, SERVER, Cut, Declared, Stac
 
 @pytest.fixture(autouse=True)
 def declared(monkeypatch):
-    monkeypatch.setattr(module, "program", Declared)
+    monkeypatch.setattr("sloth.pulumi.task.program", Declared)
 
 
 @pytest.fixture
@@ -50,13 +48,13 @@ def test_fresh_needs_one_call(stack, world):
     assert set(world.ids) == {"network", "work-1", "work-2"}
 
 
-def test_nothing_to_do_needs_no_call_and_gives_the_same_answers(stack):
+def test_nothing_to_do_needs_one_preview_and_gives_the_same_answers(stack):
     _, first = settle(task(stack, "work-1"))
     changed, again = settle(task(stack, "work-1"))
     assert (changed, again.shared) == (False, first.shared)
-    assert stack.calls == []
+    assert stack.calls == ["preview"]
     report, seen = preview_changes(task(stack, "work-1"))
-    assert (report.changes, seen.shared, stack.calls) == ({}, first.shared, [])
+    assert (report.changes, seen.shared, stack.calls) == ({}, first.shared, ["preview"])
 
 
 def test_one_more_is_looked_at_first(stack, world):
@@ -74,13 +72,11 @@ def test_without_a_note_it_is_looked_at_and_nothing_is_done(stack, world):
     assert stack.calls == ["preview", "up"]  # which changes nothing: it may be that the state lacks dependencies
     assert world.births == ["network", "work-1"]
     settle(task(stack, "work-1"))
-    assert stack.calls == []
+    assert stack.calls == ["preview"]
 
 
 def test_a_dead_runs_lock_goes_also_where_nothing_is_to_be_done(stack):
     settle(task(stack, "work-1"))
-    note = notes.read(stack.engine.work, "toy")
-    notes.write(stack.engine.work, "toy", replace(note, digest="of another version"))
     stack.locks["toy"] = "ann@desk, process 7"
     assert settle(task(stack, "work-1"))[0] is False
     assert stack.locks == {}
@@ -201,7 +197,7 @@ def test_a_server_that_is_gone_and_was_not_asked_for_is_left_alone(stack, world)
     settle(task(stack, "work-1"))
     del world.ids["work-1"]
     settle(task(stack, plan=plan("work-1", data="")))
-    assert stack.calls == []
+    assert stack.calls == ["preview"]
     assert world.births == ["network", "work-1"]
 
 
@@ -238,7 +234,7 @@ def test_cut_off_between_any_two_calls_the_next_run_converges(stack, world, mome
     assert stack.loose == set()
     assert sorted(world.births) == ["network", "work-1", "work-2", "work-2", "work-3"]
     settle(task(stack, *wanted))
-    assert stack.calls == []
+    assert stack.calls == ["preview"]
 
 
 @pytest.mark.parametrize(("name", "owner"), [

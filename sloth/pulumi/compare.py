@@ -1,0 +1,152 @@
+"""Compares one stack with its cloud, without writing any state."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from sloth.model.cloud_drift import NOT_COMPARED, AddedRule, DriftRules, LiveResource, LiveStack
+from sloth.model.event import Event
+from sloth.pulumi.drift import Policy, StateUpdate, find_tolerated, plan_state_update
+from sloth.pulumi.events import Change, Report
+from sloth.pulumi.program import Adjustments, Answers
+from sloth.pulumi.reader import EngineReader
+from sloth.pulumi.task import Task
+
+
+@dataclass(kw_only=True)
+class Comparison:
+    """How a cloud differs from the plan of a stack."""
+
+    report: Report  # what the engine would change
+    answers: Answers
+    adjustments: Adjustments
+    update: StateUpdate
+    unrestored: list[Change] = field(default_factory=list)  # drift that stays
+    lost_volumes: list[Change] = field(default_factory=list)  # deleted data volumes of servers that still exist
+    added_rules: Sequence[AddedRule] = ()
+    unread: str = ""  # why added rules could not be looked for
+
+    def as_plan(self) -> Report:
+        """Return all findings as changes; those that `up` does not undo have the action `keep`."""
+        changes = dict(self.report.changes)
+        for volume in self.lost_volumes:
+            changes[volume.urn] = replace(volume, action="keep", causes=("deleted",))
+        for rule in self.added_rules:
+            changes[rule.id] = Change(token=rule.token, name=rule.name, action="delete", causes=("added at the cloud",))
+        for change in self.unrestored:
+            changes[f"keep {change.urn}"] = change
+        if self.unread:
+            changes[NOT_COMPARED] = Change(token="Firewall", name="rules", action="keep", causes=(NOT_COMPARED,))  # noqa: S106
+        return replace(self.report, changes=changes)
+
+
+@dataclass
+class _Question:
+    """A question inside a program, whose failure does not end that program."""
+
+    ask: Callable[[], Any] | None
+    answer: Any = field(default=None, repr=False)
+    failure: str = ""
+
+    def __call__(self) -> None:
+        if self.ask is None:
+            return
+        try:
+            self.answer = self.ask()
+        except Exception as error:  # the SDK has no class for a refusal
+            self.failure = str(error)
+
+
+def compare(task: Task) -> Comparison:
+    """Read every resource and preview the program: one run of the engine, or two if it needs adjustments. Raises SlothError."""
+    rules = task.cloud.drift_rules()
+    policy = _policy(task, rules)
+    question = _Question(rules.question if task.shared is None else None)
+    report, answers = _preview(task, Adjustments(question=question))
+    live = LiveStack(plan=task.plan, resources=_live_resources(report), found=task.found, answer=question.answer)
+    tolerated = find_tolerated(report, policy)
+    unrestored = [
+        replace(change, action="keep", causes=tuple(sorted(tolerated.reported[change.name])))
+        for change in report.changes.values()
+        if change.name in tolerated.reported
+    ]
+    corrections = rules.corrections(live) if rules.corrections else {}
+    adjustments = Adjustments(ignored=tolerated.ignored, tags=tolerated.tags, corrections=corrections)
+    report.changes = {urn: change for urn, change in report.changes.items() if not tolerated.covers(change)}
+    # What remains may only follow from a change that is ignored now.
+    if corrections or (report.changes and (tolerated.ignored or tolerated.tags)):
+        report, answers = _preview(task, adjustments)
+    comparison = Comparison(
+        report=report,
+        answers=answers,
+        adjustments=adjustments,
+        update=plan_state_update(report, policy, tolerated),
+        unrestored=unrestored,
+        lost_volumes=[change for change in _deleted_volumes(task, report) if task.node_of(change.name) in live.resources],
+        unread=question.failure,
+    )
+    if rules.added_rules and task.shared is None and not question.failure:
+        try:
+            comparison.added_rules = rules.added_rules(live, EngineReader(task.cloud, task.stack.engine))
+        except LookupError as error:
+            comparison.unread = str(error)
+    return comparison
+
+
+def warn(task: Task, comparison: Comparison) -> None:
+    """Report the drift that `up` cannot undo."""
+    texts = [
+        f"{change.name}: {', '.join(change.causes)} changed at the cloud; not restored, because that could restart or replace it"
+        for change in comparison.unrestored
+    ]
+    for volume in _deleted_volumes(task, comparison.report):
+        if volume in comparison.lost_volumes:
+            texts.append(f"volume {volume.name} was deleted at the cloud; sloth up --replace {task.node_of(volume.name)}")
+        else:
+            texts.append(f"volume {volume.name} was deleted with its server; the new one is empty")
+    if comparison.unread:
+        texts.append(f"cannot tell which firewall rules were added at the cloud: {comparison.unread}")
+    for text in texts:
+        task.stack.engine.emit(Event(kind="warning", title=f"{task.cloud.name}: {text}"))
+
+
+def _preview(task: Task, adjustments: Adjustments) -> tuple[Report, Answers]:
+    """Preview against the cloud. Nothing is recreated for a node that leaves, or for which this run has no user-data."""
+    answers = Answers()
+    report = task.stack.preview(task.program(answers, adjustments), refresh=True)
+    skipped = task.leaving | {server.name for server in task.plan.servers if not server.user_data.reveal()}
+    deleted = {urn: reading.name for urn, reading in report.readings.items() if reading.live is None}
+    lost_servers = skipped & set(deleted.values())
+    for urn, reading in list(report.readings.items()):
+        node = task.node_of(reading.name)
+        if node in lost_servers or (node in skipped and urn in deleted):
+            report.changes.pop(urn, None)
+            # The state keeps it as it is, so that `up` sees no reason to create it.
+            report.readings[urn] = replace(reading, live=reading.live or {}, declared=reading.stored)
+    return report, answers
+
+
+def _policy(task: Task, rules: DriftRules) -> Policy:
+    servers = {server.name for server in task.plan.servers}
+    sealed = {key for keys in task.cloud.sealed.values() for key in keys}
+    return Policy(protected=servers | _volume_names(task), restored=rules.restored - sealed, fluid=task.cloud.fluid)
+
+
+def _volume_names(task: Task) -> set[str]:
+    return {f"{server.name}-{volume.name}" for server in task.plan.servers for volume in server.volumes}
+
+
+def _deleted_volumes(task: Task, report: Report) -> list[Change]:
+    names = _volume_names(task)
+    recreated = [change for urn, change in report.changes.items() if change.action == "create" and urn in report.readings]
+    return [change for change in recreated if change.name in names]
+
+
+def _live_resources(report: Report) -> dict[str, LiveResource]:
+    return {
+        reading.name: LiveResource(token=reading.token, id=reading.id, properties=reading.live)
+        for reading in report.readings.values()
+        if reading.live
+    }

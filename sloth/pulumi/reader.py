@@ -1,0 +1,67 @@
+"""Implements `CloudReader`: reads resources that no stack contains."""
+
+from __future__ import annotations
+
+import json
+import re
+import ssl
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from http.client import HTTPException
+from typing import Any
+from urllib.error import HTTPError
+
+from sloth.contracts.cloud import Cloud
+from sloth.errors import ConfigError, CredentialsError, MachinesError
+from sloth.net.requests import Rules, read_url
+from sloth.pulumi.plugins import version
+from sloth.pulumi.stack import SCRATCH, Engine, EngineStack
+
+_ABSENT = re.compile(r"does not exist|not found", re.IGNORECASE)
+_MAX_ANSWER = 8 << 20  # bytes
+
+
+@dataclass(frozen=True)
+class EngineReader:
+    """Reads from one cloud. Failures are LookupErrors."""
+
+    cloud: Cloud
+    engine: Engine
+
+    def read(self, token: str, ids: Sequence[str]) -> dict[str, Mapping[str, Any]]:
+        """Return the properties of those of the resources that exist, by id."""
+        if not ids:
+            return {}
+        try:
+            return self._read_all(token, ids)
+        except (ConfigError, CredentialsError, MachinesError) as error:
+            if not _ABSENT.search(error.detail):
+                raise LookupError(f"{error.summary}: {error.detail}") from None
+        if len(ids) == 1:
+            return {}
+        # One missing resource fails the whole run.
+        middle = len(ids) // 2
+        return self.read(token, ids[:middle]) | self.read(token, ids[middle:])
+
+    def get_json(self, url: str, headers: Mapping[str, str], ca_file: str | None = None) -> Any:
+        """Send a GET request, and parse the answer."""
+        try:
+            rules = Rules(context=ssl.create_default_context(cafile=ca_file))
+            return json.loads(read_url(url, rules, headers, limit=_MAX_ANSWER))
+        except (OSError, ValueError, HTTPException) as error:
+            if isinstance(error, HTTPError):
+                error.close()
+            raise LookupError(f"{url}: {error}") from None
+
+    def _read_all(self, token: str, ids: Sequence[str]) -> dict[str, Mapping[str, Any]]:
+        sdk = self.cloud.sdk
+
+        def declare() -> None:
+            import pulumi
+
+            for index, ident in enumerate(ids):
+                options = pulumi.ResourceOptions(id=ident, version=version(sdk), plugin_download_url=sdk.server or None)
+                pulumi.CustomResource(token, str(index), {}, options)
+
+        report = EngineStack(self.engine.scratch(), SCRATCH).of_nothing(declare)
+        return {ids[int(reading.name)]: reading.live for reading in report.readings.values() if reading.live}

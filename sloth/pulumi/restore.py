@@ -1,0 +1,104 @@
+"""The steps around `up` that undo changes which were made at the cloud."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from typing import Any
+
+from sloth.errors import MachinesError, SlothError
+from sloth.model.cloud_drift import AddedRule
+from sloth.model.event import Event
+from sloth.pulumi.compare import Comparison
+from sloth.pulumi.drift import DERIVED_TAGS, drifted_properties, without_tags
+from sloth.pulumi.events import name_of
+from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.task import Task
+
+# A bridged plugin describes the shape of its outputs here. The description is optional, and wrong after an edit.
+_SHAPE = "__pulumi_raw_state_delta"
+
+
+def refuse_lost_volumes(task: Task, comparison: Comparison) -> None:
+    """Refuse to give a running node an empty volume in place of a deleted one. Raises MachinesError."""
+    names = sorted(volume.name for volume in comparison.lost_volumes)
+    if not names:
+        return
+    nodes = sorted({task.node_of(name) for name in names})
+    raise MachinesError(
+        "cloud/volume-deleted",
+        f"{task.cloud.name}: {', '.join(names)}: the volume was deleted at the cloud",
+        detail="a new volume would be empty; replacing a node recreates all its volumes, and asks first",
+        where=nodes[0],
+        hint=f"sloth up {' '.join(f'--replace {node}' for node in nodes)}",
+    )
+
+
+def update_state(task: Task, comparison: Comparison) -> None:
+    """Write the drift that will be restored into the state, so that the engine sees it. Raises SlothError."""
+    _announce(task, comparison)
+    task.stack.refresh(comparison.update.refresh)
+    if not comparison.update.patch:
+        return
+    with task.stack.editing() as resources:
+        for resource in resources:
+            if values := comparison.update.patch.get(resource["urn"]):
+                _patch(resource, values)
+
+
+def _patch(resource: dict[str, Any], values: Mapping[str, Any]) -> None:
+    inputs = resource.setdefault("inputs", {})
+    inputs.update({key: value for key, value in values.items() if key in inputs})
+    outputs = resource.setdefault("outputs", {})
+    outputs.update(values)
+    outputs.pop(_SHAPE, None)
+
+
+def _announce(task: Task, comparison: Comparison) -> None:
+    names = []
+    for urn, change in comparison.report.changes.items():
+        reading = comparison.report.readings.get(urn)
+        if reading and reading.stale and (reading.live is None or drifted_properties(change, reading) - DERIVED_TAGS):
+            names.append(change.name)
+    if names:
+        _note(task, f"restoring what was changed at the cloud: {', '.join(sorted(names))}")
+
+
+@contextmanager
+def keeping_tags(task: Task, tags: Mapping[str, Mapping[str, Any]]) -> Iterator[None]:
+    """Take the tags of others out of the stored inputs after an update: the next run would delete them as former labels."""
+    try:
+        yield
+    except SlothError:
+        with suppress(SlothError):
+            _disown_tags(task, tags)
+        raise
+    _disown_tags(task, tags)
+
+
+def _disown_tags(task: Task, tags: Mapping[str, Mapping[str, Any]]) -> None:
+    if not tags:
+        return
+    with task.stack.editing() as resources:
+        for resource in resources:
+            for key, foreign in tags.get(name_of(resource["urn"]), {}).items():
+                inputs = resource.get("inputs", {})
+                own = without_tags(inputs.pop(key, None), foreign)
+                if own:
+                    inputs[key] = own
+
+
+def delete_added_rules(task: Task, rules: Sequence[AddedRule]) -> None:
+    """Import the rules into a stack of their own, and delete them with it. Raises SlothError."""
+    if not rules:
+        return
+    _note(task, f"deleting firewall rules that were added at the cloud: {', '.join(rule.name for rule in rules)}")
+    stack = EngineStack(task.stack.engine, f"{task.stack.name}-rules")
+    stack.remove(force=True)  # what an interrupted run has imported
+    stack.take_over(task.cloud, {(rule.token, f"added-{index}"): rule.id for index, rule in enumerate(rules)})
+    stack.destroy()
+    stack.remove()
+
+
+def _note(task: Task, text: str) -> None:
+    task.stack.engine.emit(Event(kind="note", title=f"{task.cloud.name}: {text}"))

@@ -1,0 +1,65 @@
+"""One stack with its plan, and which node each of its resources belongs to."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from sloth.contracts.cloud import Cloud
+from sloth.model.cloud import CloudPlan, Found
+from sloth.pulumi import notes
+from sloth.pulumi.program import Adjustments, Answers, Ids, program
+from sloth.pulumi.stack import EngineStack, Program
+
+
+@dataclass(frozen=True, kw_only=True)
+class Task:
+    """One stack and its plan."""
+
+    cloud: Cloud
+    stack: EngineStack
+    plan: CloudPlan
+    shared: Mapping[str, str] | None = None  # ids from the first stack; None = this is the first
+    found: Sequence[Found] = ()  # what the survey saw
+    gone: frozenset[str] = frozenset()  # nodes whose machines go now
+    leaving: frozenset[str] = frozenset()  # nodes that go soon: until then their resources stay as they are
+    off: frozenset[str] = frozenset()  # nodes whose servers are switched off, to be started
+
+    @property
+    def folder(self) -> Path:
+        """Folder of the stack's note."""
+        return self.stack.engine.work
+
+    def digest(self) -> str:
+        """Digest of the plan."""
+        engine = self.stack.engine
+        return notes.digest(self.plan, self.shared, f"{engine.command.version} {self.cloud.sdk.module}")
+
+    def node_of(self, name: str) -> str:
+        """Return the node that a resource belongs to; "" if it is shared."""
+        return node_of(name, {server.name for server in self.plan.servers} | self.gone)
+
+    def program(self, answers: Answers, adjustments: Adjustments | None = None, adopt: Ids | None = None) -> Program:
+        """Build the stack's program. Changes of leaving nodes are ignored, so that they cannot block the removal."""
+        return program(
+            self.cloud,
+            self.plan,
+            answers,
+            shared=self.shared,
+            adopt=adopt,
+            still=self._is_leaving if self.leaving else None,
+            off=self.off,
+            adjustments=adjustments,
+        )
+
+    def _is_leaving(self, name: str) -> bool:
+        return self.node_of(name) in self.leaving
+
+
+def node_of(name: str, nodes: frozenset[str] | set[str]) -> str:
+    """Node that a resource belongs to (its server, or `NODE-part`); "" if it is shared."""
+    if name in nodes:
+        return name
+    owners = [node for node in nodes if name.startswith(f"{node}-")]
+    return max(owners, key=len, default="")

@@ -1,0 +1,197 @@
+"""Changes in a cloud's console, with the real engine: a plan sees them, `up` undoes them, and no server is replaced."""
+
+from __future__ import annotations
+
+import copy
+import json
+
+import pytest
+
+from sloth.pulumi.command import Command
+from tests.clouds.adapter.test_names import ABLE, PLAN, desk  # noqa: F401  a fixture
+from tests.clouds.adapter.test_secrecy import leaks
+from tests.clouds.adapter.world import failing
+from tests.clouds.plugins import CLOUDS
+
+VOLUME = {"volumes": [{"name": "data", "size": "100Gi"}]}
+OFFICE = "198.51.100.7/32"
+# By cloud: the firewall that is opened, properties that are emptied, and how the names of deleted resources begin.
+DAMAGE = {
+    "aws": ("nodes", {"work-1": "vpcSecurityGroupIds", "private": "routes"}, ("api", "control-1-target", "work-1-data-")),
+    "azure": ("firewall", {}, ("subnet-firewall", "private-nat", "balancer-api", "control-1-balanced", "work-1-data-")),
+    "digitalocean": ("", {"work-1": "volumeIds", "control-1": "name", "balancer": "dropletIds"}, ("firewall",)),
+    "gcp": ("ssh", {"work-1": "attachedDisks", "balancer-service": "backends"}, ("nat", "mesh")),
+    "hcloud": ("firewall", {"control-1": "firewallIds", "work-1-data": "serverId"}, ("way-out", "api", "control-1-")),
+    "linode": ("firewall", {"work-1-data": "linodeId"}, ("control-1-target",)),
+    "openstack": ("", {"work-1-port": "securityGroupIds"}, ("firewall-ssh", "control-1-member", "work-1-data-")),
+    "vultr": ("", {"work-1": "firewallGroupId", "work-1-data": "attachedToInstance"}, ("firewall-ssh", "balancer")),
+}
+
+
+def resources(world):
+    """Return the cloud's items that the state has, by logical name."""
+    keys = [(resource["type"], resource.get("id")) for resource in world.deployment()["resources"]]
+    return {world.fake.items[key].name: world.fake.items[key] for key in keys if key in world.fake.items}
+
+
+def edit(item, **properties):
+    item.inputs.update(properties)
+    item.outputs.update(properties)
+
+
+def delete(world, item):
+    del world.fake.items[item.token, item.id]
+
+
+def plan(world):
+    """Return the plan's actions and names, and check that it has written no state."""
+    before = {path: path.read_bytes() for path in world.state.rglob("*") if path.is_file()}
+    machines = world.machines()
+    changes = machines.preview(world.requests(machines), ())
+    assert {path: path.read_bytes() for path in world.state.rglob("*") if path.is_file()} == before
+    return {(change.action, change.name) for change in changes}
+
+
+@pytest.mark.parametrize("cloud", DAMAGE)
+def test_damage_is_planned_and_undone(elsewhere, cloud):
+    world = elsewhere(cloud, work=1, balancer=True, options={**VOLUME, "public": not CLOUDS[cloud].abilities.private})
+    world.up()
+    items = resources(world)
+    before = copy.deepcopy(items)
+    firewall, emptied, prefixes = DAMAGE[cloud]
+    deleted = {name for name in items if name.startswith(prefixes)}
+    assert all(any(name.startswith(prefix) for name in deleted) for prefix in prefixes)
+    if firewall:
+        edit(items[firewall], **json.loads(json.dumps(items[firewall].inputs).replace(OFFICE, "0.0.0.0/0")))
+    for name, key in emptied.items():
+        edit(items[name], **{key: type(items[name][key])()})
+    for name in deleted:
+        delete(world, items[name])
+    updated = {*emptied, firewall} - {""}
+    planned = plan(world)
+    assert planned >= {("update", name) for name in updated} | {("create", name) for name in deleted}
+    assert {action for action, _ in planned} == {"create", "update"}
+    world.up()
+    after = resources(world)
+    assert {name for name in before if after[name].id != before[name].id} <= deleted
+    assert {name: after[name].inputs for name in updated} == {name: before[name].inputs for name in updated}
+    assert plan(world) == set()
+    assert leaks(world) == []
+
+
+def test_an_up_with_nothing_to_do_is_a_survey_and_one_preview(world, monkeypatch):
+    world.begin()
+    server = resources(world)["work-1"]
+    edit(server, labels={**server["labels"], "controller": "yes"})
+    verbs = []
+    run = Command.run
+
+    def counted(self, words, *rest, **more):
+        verbs.append(words[0])
+        return run(self, words, *rest, **more)
+
+    monkeypatch.setattr(Command, "run", counted)
+    world.up()
+    assert verbs == ["preview", "preview"]
+
+
+def test_tags_of_others_survive_labels_that_come_and_go(world):
+    world.begin()
+    for name in ("work-1", "firewall"):
+        item = resources(world)[name]
+        edit(item, labels={**item["labels"], "controller": "yes"})
+    for labels in ({"team": "web"}, {}):
+        world.labels = labels
+        world.up()
+        for name in ("work-1", "firewall"):
+            found = resources(world)[name]["labels"]
+            assert (found.get("controller"), found.get("team")) == ("yes", labels.get("team"))
+    assert plan(world) == set()
+
+
+def test_a_resized_server_is_reported_and_left_while_a_deleted_firewall_returns(world):
+    world.begin()
+    items = resources(world)
+    edit(items["work-1"], serverType="cx33")
+    assert plan(world) == {("keep", "work-1")}
+    delete(world, items["firewall"])
+    for name in world.names:
+        edit(items[name], firewallIds=[])
+    world.up()
+    after = resources(world)
+    assert [after[name]["firewallIds"] for name in world.names] == [[int(after["firewall"].id)]] * 3
+    assert after["work-1"]["serverType"] == "cx33"
+    assert any("serverType" in event.title for event in world.events if event.kind == "warning")
+    assert plan(world) == {("keep", "work-1")}
+
+
+def test_a_deleted_volume_returns_only_with_a_new_node(elsewhere):
+    world = elsewhere("hcloud", work=1, options=VOLUME)
+    world.up()
+    delete(world, resources(world)["work-1-data"])
+    world.calls()
+    assert plan(world) == {("keep", "work-1-data")}
+    for _ in range(2):
+        error = failing(world.up)
+        assert (error.code, error.hint) == ("cloud/volume-deleted", "sloth up --replace work-1")
+    world.up(["control-1"])
+    assert world.calls() == []
+    world.delete("work-1")
+    world.up()
+    assert "work-1-data" in resources(world)
+
+
+def add_rule(world, like, **properties):
+    return world.fake.create(like.token, "by-hand", {**like.inputs, **properties})
+
+
+@pytest.mark.parametrize(
+    ("cloud", "like", "opened"),
+    [
+        ("gcp", "ssh", {"name": "by-hand", "description": "", "sourceRanges": ["0.0.0.0/0"]}),
+        ("openstack", f"firewall-ssh-{OFFICE}", {"remoteIpPrefix": "0.0.0.0/0"}),
+        ("vultr", f"firewall-ssh-{OFFICE}", {"subnet": "0.0.0.0", "subnetSize": 0}),
+    ],
+    ids=["gcp", "openstack", "vultr"],
+)
+def test_an_added_rule_is_deleted(elsewhere, cloud, like, opened):
+    world = elsewhere(cloud, work=0)
+    world.up()
+    before = set(world.fake.items)
+    add_rule(world, resources(world)[like], **opened)
+    assert [action for action, _ in plan(world)] == ["delete"]
+    world.up()
+    assert set(world.fake.items) == before
+    assert plan(world) == set()
+
+
+def test_linodes_firewall_gets_its_servers_back(elsewhere):
+    world = elsewhere("linode", work=0)
+    world.up()
+    delete(world, resources(world)["firewall"])
+    world.up()
+    after = resources(world)
+    assert after["firewall"]["linodes"] == [int(after["control-1"].id)]
+    assert plan(world) == set()
+
+
+def test_vultrs_console_url_is_encrypted(elsewhere):
+    world = elsewhere("vultr", work=0)
+    world.fake.faults.lost = {"control-1"}
+    failing(world.up)
+    world.work = 1
+    world.up()
+    for name in ("control-1", "work-1"):  # imported, and created
+        url = resources(world)[name]["kvm"]
+        assert not [path for path, text in world.files().items() if url in text]
+
+
+@pytest.mark.parametrize("desk", ABLE, indirect=True)
+def test_a_name_that_points_elsewhere_is_restored(desk):  # noqa: F811
+    desk.publish(PLAN, None)
+    (record,) = [item for item in desk.fake.items.values() if PLAN.targets[0] in json.dumps(item.inputs)]
+    edit(record, **json.loads(json.dumps(record.inputs).replace(PLAN.targets[0], "192.0.2.66")))
+    assert desk.publish(PLAN, PLAN)
+    assert "192.0.2.66" not in desk.texts()
+    assert all(target in desk.texts() for target in PLAN.targets)
+    assert not desk.publish(PLAN, PLAN)

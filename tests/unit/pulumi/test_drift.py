@@ -1,0 +1,108 @@
+"""Which drift is restored, which stays, and what the state learns of it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from types import SimpleNamespace as Some
+
+import pytest
+
+from sloth.errors import MachinesError
+from sloth.model.cloud import Volume
+from sloth.model.cloud_drift import DriftRules
+from sloth.model.plan import MachineChange
+from sloth.operations.health.drift_action import machine_drift
+from sloth.pulumi.drift import Policy, StateUpdate, find_tolerated, plan_state_update
+from sloth.pulumi.events import SECRET_KEY, Change, Reading, Report
+from sloth.pulumi.settle import Task, preview_changes, settle
+from tests.unit.pulumi.engine import CLOUD, Stack, World, plan
+
+POLICY = Policy(protected={"server"}, restored={"firewall", "networks"}, fluid={"route"})
+STORED = {"size": "small", "firewall": 7, "tags": {"own": "1"}, "backups": False, "__defaults": ["backups"]}
+
+
+def differing(name, action, live=None, declared=None):
+    """Build the preview of one resource whose cloud or program differs from the state."""
+    live = STORED | (live or {})
+    declared = STORED | (declared or {})
+    causes = tuple(key for key in live if live[key] != declared.get(key))
+    reading = Reading(token=name, name=name, id="1", live=live, stored=STORED, declared=declared, stale=live != STORED)
+    return Report(changes={name: Change(token=name, name=name, action=action, causes=causes)}, readings={name: reading})
+
+
+@pytest.mark.parametrize(("name", "action", "live", "outcome"), [
+    ("server", "update", {"firewall": None}, "restored"),
+    ("server", "update", {"tags": {"other": "1"}}, "restored"),
+    ("server", "update", {"size": "large"}, "reported"),
+    ("server", "replace", {"size": "large"}, "reported"),
+    ("server", "replace", {"firewall": 8}, "reported"),
+    ("server", "update", {"backups": True}, "no drift"),
+    ("server", "update", {"networks": [3]}, "no drift"),
+    ("server", "update", {"tags": {"own": "1", "controller": "1"}}, "no drift"),
+    ("network", "update", {"tags": {"own": "1", "controller": "1"}, "tagsAll": {}}, "no drift"),
+    ("network", "update", {"tags": {"own": "2", "controller": "1"}}, "restored"),
+    ("network", "update", {"disabled": True}, "restored"),
+    ("network", "replace", {"size": "large"}, "reported"),
+    ("route", "replace", {"size": "large"}, "restored"),
+])  # fmt: skip
+def test_drift_is_restored_only_where_that_is_harmless(name, action, live, outcome):
+    report = differing(name, action, live)
+    tolerated = find_tolerated(report, POLICY)
+    assert tolerated.covers(report.changes[name]) == (outcome != "restored")
+    assert bool(tolerated.reported) == (outcome == "reported")
+
+
+@pytest.mark.parametrize("declared", [{"size": "large"}, {"tags": {}}])
+def test_a_change_of_the_spec_is_never_taken_for_drift(declared):
+    assert find_tolerated(differing("server", "replace", declared=declared), POLICY).ignored == {}
+
+
+def test_the_state_learns_only_the_restored_properties_of_a_server():
+    live = {"firewall": None, "size": "large", "userData": "a key", "networks": {SECRET_KEY: ""}}
+    report = differing("server", "update", live)
+    assert plan_state_update(report, POLICY, find_tolerated(report, POLICY)) == StateUpdate(patch={"server": {"firewall": None}})
+
+
+def test_a_server_is_not_refreshed_even_if_nothing_of_it_is_tolerated():
+    report = differing("server", "update", {"firewall": None})
+    assert plan_state_update(report, POLICY, find_tolerated(report, POLICY)).refresh == []
+
+
+def task_with(tmp_path, *reports):
+    """Build a task whose previews give these reports, and which has a server with a volume."""
+    stack = Stack(tmp_path, World())
+    previews = iter(reports)
+    stack.preview = lambda program, refresh=False: next(previews)
+    wanted = plan("work-1")
+    server = replace(wanted.servers[0], volumes=(Volume(name="data", size=10),))
+    return Task(cloud=CLOUD, stack=stack, plan=replace(wanted, servers=(server,)), found=[Some(token="")])
+
+
+def test_a_deleted_volume_is_refused_before_the_state_forgets_it(tmp_path):
+    report = differing("work-1", "update")
+    report.changes = {"disk": Change(token="Volume", name="work-1-data", action="create", urn="disk")}
+    report.readings["disk"] = Reading(token="Volume", name="work-1-data", id="2", live=None, stale=True)
+    task = task_with(tmp_path, report)
+    with pytest.raises(MachinesError) as caught:
+        settle(task)
+    assert (caught.value.code, task.stack.calls) == ("cloud/volume-deleted", [])
+
+
+def test_a_replacement_that_only_the_updated_state_shows_is_refused(tmp_path):
+    task = task_with(tmp_path, differing("network", "update", {"size": "large"}), differing("work-1", "replace"))
+    with pytest.raises(MachinesError) as caught:
+        settle(task)
+    assert (caught.value.code, task.stack.calls) == ("cloud/would-replace", ["refresh"])
+
+
+def test_rules_that_cannot_be_listed_are_unknown(tmp_path, monkeypatch):
+    def refuse(live, reader):
+        raise LookupError("403")
+
+    monkeypatch.setattr(type(CLOUD), "drift_rules", lambda self: DriftRules(added_rules=refuse))
+    task = task_with(tmp_path, Report())
+    (change,) = preview_changes(task)[0].changes.values()
+    assert [event.kind for event in task.stack.said if "403" in event.title] == ["warning"]
+    same = MachineChange(node="", action=change.action, kind="firewall", name=change.name, provider="toy")
+    rows = machine_drift([same, replace(same, cause=("size",)), replace(same, cause=change.causes)])
+    assert [row.unread for row in rows] == [False, True]
