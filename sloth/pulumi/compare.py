@@ -103,7 +103,7 @@ def warn(task: Task, comparison: Comparison) -> None:
     ]
     for volume in _deleted_volumes(task, comparison.report):
         if volume in comparison.lost_volumes:
-            texts.append(f"volume {volume.name} was deleted at the cloud; sloth up --replace {task.node_of(volume.name)}")
+            texts.append(f"volume {volume.name} was deleted at the cloud, with its data")
         else:
             texts.append(f"volume {volume.name} was deleted with its server; the new one is empty")
     if comparison.unread:

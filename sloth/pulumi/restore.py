@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any
@@ -15,20 +16,22 @@ from sloth.pulumi.events import name_of
 from sloth.pulumi.stack import EngineStack
 from sloth.pulumi.task import Task
 
+_EMPTY = "SLOTH_EMPTY_VOLUMES"  # deleted volumes that may be recreated; the only control plane cannot be replaced
 # A bridged plugin describes the shape of its outputs here. The description is optional, and wrong after an edit.
 _SHAPE = "__pulumi_raw_state_delta"
 
 
 def refuse_lost_volumes(task: Task, comparison: Comparison) -> None:
     """Refuse to give a running node an empty volume in place of a deleted one. Raises MachinesError."""
-    names = sorted(volume.name for volume in comparison.lost_volumes)
+    accepted = os.environ.get(_EMPTY, "").split(",")
+    names = sorted(volume.name for volume in comparison.lost_volumes if volume.name not in accepted)
     if not names:
         return
     nodes = sorted({task.node_of(name) for name in names})
     raise MachinesError(
         "cloud/volume-deleted",
         f"{task.cloud.name}: {', '.join(names)}: the volume was deleted at the cloud",
-        detail="a new volume would be empty; replacing a node recreates all its volumes, and asks first",
+        detail=f"a new one would be empty; to create it without replacing the node: {_EMPTY}={','.join(names)} sloth up",
         where=nodes[0],
         hint=f"sloth up {' '.join(f'--replace {node}' for node in nodes)}",
     )

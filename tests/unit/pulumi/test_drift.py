@@ -15,7 +15,7 @@ from sloth.operations.health.drift_action import machine_drift
 from sloth.pulumi.drift import Policy, StateUpdate, find_tolerated, plan_state_update
 from sloth.pulumi.events import SECRET_KEY, Change, Reading, Report
 from sloth.pulumi.settle import Task, preview_changes, settle
-from tests.unit.pulumi.engine import CLOUD, Stack, World, plan
+from tests.unit.pulumi.engine import CLOUD, Declared, Stack, World, plan
 
 POLICY = Policy(protected={"server"}, restored={"firewall", "networks"}, fluid={"route"})
 STORED = {"size": "small", "firewall": 7, "tags": {"own": "1"}, "backups": False, "__defaults": ["backups"]}
@@ -78,7 +78,8 @@ def task_with(tmp_path, *reports):
     return Task(cloud=CLOUD, stack=stack, plan=replace(wanted, servers=(server,)), found=[Some(token="")])
 
 
-def test_a_deleted_volume_is_refused_before_the_state_forgets_it(tmp_path):
+def test_a_deleted_volume_is_refused_before_the_state_forgets_it(tmp_path, monkeypatch):
+    monkeypatch.setenv("SLOTH_EMPTY_VOLUMES", "work-1-data2")
     report = differing("work-1", "update")
     report.changes = {"disk": Change(token="Volume", name="work-1-data", action="create", urn="disk")}
     report.readings["disk"] = Reading(token="Volume", name="work-1-data", id="2", live=None, stale=True)
@@ -86,6 +87,11 @@ def test_a_deleted_volume_is_refused_before_the_state_forgets_it(tmp_path):
     with pytest.raises(MachinesError) as caught:
         settle(task)
     assert (caught.value.code, task.stack.calls) == ("cloud/volume-deleted", [])
+    monkeypatch.setenv("SLOTH_EMPTY_VOLUMES", "work-2-data,work-1-data")
+    monkeypatch.setattr("sloth.pulumi.task.program", Declared)
+    task = task_with(tmp_path, report, report)
+    settle(task)
+    assert task.stack.calls == ["refresh", "up"]
 
 
 def test_a_replacement_that_only_the_updated_state_shows_is_refused(tmp_path):
