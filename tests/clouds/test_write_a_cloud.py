@@ -6,6 +6,7 @@ import re
 import sys
 from importlib import import_module, invalidate_caches
 from pathlib import Path
+from typing import get_type_hints
 from types import ModuleType, SimpleNamespace
 
 import pulumi
@@ -94,4 +95,4 @@ def test_the_page_names_every_switch_and_field_that_it_lists():
 
     fields = re.findall(r"^  \| `(\w+)` \|", PAGE.read_text(), re.M)
     assert fields
-    assert [name for name in fields if name not in Fake.__annotations__] == []
+    assert [name for name in fields if name not in get_type_hints(Fake)] == []

@@ -102,8 +102,9 @@ class Account:
         assert not harm, f"strangers' resources were touched: {harm}"
 
     def _note_trespass(self, method: str, token: str, ident: str) -> None:
-        if item := self.strangers.get((token, ident)):
-            self._trespasses.append(f"{method} {_title(item)}")
+        with self.lock:
+            if item := self.strangers.get((token, ident)):
+                self._trespasses.append(f"{method} {_title(item)}")
 
     def _note_references(self, item: Item) -> None:
         """Record that a resource joins one of a stranger, such as a rule in their firewall."""

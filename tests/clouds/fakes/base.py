@@ -173,10 +173,10 @@ class Fake(Account):
 
     def update(self, token: str, ident: str, inputs: dict[str, Any]) -> Item:
         """Change a resource in place. Raises Refused."""
+        self._note_trespass("Update", token, ident)
         self._admit("Update")
         self._allow(f"Update {token}")
         with self._whole_account():
-            self._note_trespass("Update", token, ident)
             item = self._existing(token, ident)
             _, fixed = self.replaces(token, item.inputs, inputs)
             fixed = [path for path in fixed if path in self.replaces(token, self.imported(token, item.inputs), inputs)[1]]
@@ -192,10 +192,10 @@ class Fake(Account):
 
     def delete(self, token: str, ident: str) -> None:
         """Delete a resource; one that is gone already is no error. Raises Refused."""
+        self._note_trespass("Delete", token, ident)
         self._admit("Delete")
         self._allow(f"Delete {token}")
         with self._whole_account():
-            self._note_trespass("Delete", token, ident)
             item = self.items.get((token, ident))
             if item is None:
                 return
@@ -228,8 +228,7 @@ class Fake(Account):
     def invoke(self, token: str, args: dict[str, Any]) -> dict[str, Any]:
         """Answer a function as the plugin sends it."""
         # source: terraform-provider-aws 6.46 answers null where getRecords finds nothing; no schema says which others do
-        answer = self.ask(token, args)
-        return nulled(answer) if self.faults.nulls else answer
+        return nulled(self.ask(token, args))
 
     # Helpers for subclasses
 

@@ -145,6 +145,8 @@ class Fake(Service, gcp.Fake):
     cluster_type, pool_type = CLUSTER, POOL
     exclusive = (CLUSTER,)  # source: [P] resource_container_node_pool.go: pools run side by side
     finalizer = "networking.gke.io/ingress-finalizer-V2"
+    # guess: a list is one call behind a deletion
+    lags = {"gcp:compute/getNetworkEndpointGroups:getNetworkEndpointGroups": 1}
     guesses = 8
     rights = RIGHTS
     interrupted = False

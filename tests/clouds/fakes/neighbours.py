@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from ipaddress import ip_network
 from typing import Any
 
-from tests.clouds.fakes import aws, azure, digitalocean, gcp, hcloud, linode, openstack, vultr
+from tests.clouds.fakes import aws, azure, digitalocean, eks, gcp, gke, hcloud, linode, openstack, vultr
 from tests.clouds.fakes.account import Store
 from tests.clouds.fakes.rules import Item
 
@@ -47,15 +47,20 @@ def build(fake: Any) -> Store:
     scratch._numbers = itertools.count(3_000_001)
     scratch._hosts["203.0.113.0/24"] = ip_network("192.0.2.0/24").hosts()
     for number, (name, tags) in enumerate(_owners(fake)):
-        populate(Neighbour(scratch, name, f"172.29.{number}.0/24", tags))
+        neighbour = Neighbour(scratch, name, f"172.29.{number}.0/24", tags)
+        populate(neighbour)
+        if isinstance(fake, eks.Fake):
+            _eks(neighbour)
+        if isinstance(fake, gke.Fake):
+            _gke(neighbour)
     return scratch.own
 
 
 def _owners(fake: Any) -> Iterator[tuple[str, dict[str, str]]]:
     cluster = fake.namesake
     yield "billing", {}
-    # Another cluster of sloth, whose names begin like ours.
-    yield f"{cluster}-2", {"sloth:cluster": f"{cluster}-2"}
+    # Another cluster of sloth, whose names begin like ours. One of our very name would make the first `up` refuse.
+    yield f"{cluster}-2", {"sloth:cluster": f"{cluster}-2", "sloth:id": "2222222222222222"}
     if fake.faults.namesake:
         # Another tool's cluster of our name. At AWS, Kubernetes' controllers give ours the same tags.
         at_aws = {f"kubernetes.io/cluster/{cluster}": "owned", "elbv2.k8s.aws/cluster": cluster, "KubernetesCluster": cluster}
@@ -74,7 +79,7 @@ def _aws(who: Neighbour) -> None:
     add(aws.INTERNET, "gateway", vpcId=vpc.id)
     add(aws.TABLE, "routes", vpcId=vpc.id)
     add(aws.NAT, "nat", allocationId=address.id, subnetId=subnet.id)
-    add(aws.KEY, "key", keyName=f"{who.name}-key", publicKey=who.name)
+    add(aws.KEY, "admin", keyName=who.name, publicKey=who.name)
     add(aws.INSTANCE, "control-1", subnetId=subnet.id, instanceType="m7i.large", ami=who.fake.image)
     add(aws.VOLUME, "dynamic-pvc-1", availabilityZone=zone, size=500)
     add(aws.BALANCER, "balancer", subnets=[subnet.id], securityGroups=[group.id]).outputs["vpcId"] = vpc.id
@@ -184,6 +189,23 @@ def _openstack(who: Neighbour) -> None:
     add(openstack.BALANCER, "balancer", vipSubnetId=subnet.id)
     who.add(openstack.KEY, name=who.name, publicKey=who.name)
     who.add(openstack.VOLUME, name=f"{who.name}-pvc-1", size=500, metadata=who.tags)
+
+
+def _eks(who: Neighbour) -> None:
+    """Add what sloth would sweep if it lay in our VPC."""
+    subnet = who.fake.all(aws.SUBNET)[-1]
+    arn = f"arn:aws:elasticloadbalancing:{aws.REGION}:{aws.ACCOUNT}:loadbalancer/classic-{who.name}"
+    who.fake.put(eks.CLASSIC, f"classic-{who.name}", arn=arn, subnets=[subnet.id], tags=who.tags)
+    who.fake.put(eks.INTERFACE, f"eni-{who.name}", subnetId=subnet.id, tags={"cluster.k8s.amazonaws.com/name": who.name})
+
+
+def _gke(who: Neighbour) -> None:
+    """Add what sloth would sweep if it lay in our network."""
+    subnet = who.fake.all(gcp.SUBNET)[-1]
+    zone = f"{subnet['region']}-a"
+    name = f"k8s1-{who.name}"
+    ident = f"projects/{gcp.PROJECT}/zones/{zone}/networkEndpointGroups/{name}"
+    who.fake.put(gke.ENDPOINTS, ident, name=name, zone=zone, network=subnet["network"], subnetwork=subnet.id)
 
 
 _CLOUDS = {

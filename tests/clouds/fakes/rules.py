@@ -91,7 +91,6 @@ class Faults:
     full: set[str] = field(default_factory=set)  # locations, sizes or SIZE@LOCATION without capacity
     sold_out: set[str] = field(default_factory=set)  # the same, but every catalogue still offers them
     retired: set[str] = field(default_factory=set)  # ids of images that are not listed, and from which no new server boots
-    nulls: bool = False  # functions answer null for an empty list or map
     lag: bool = False  # functions still list what was deleted: `Account.lags`
     namesake: bool = False  # another tool has a cluster of our name; set it before the first call
     lost: set[str | int] = field(default_factory=set)  # creates (by logical name, or the k-th from 1) that succeed unheard
