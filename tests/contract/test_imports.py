@@ -79,6 +79,7 @@ TERMINAL_MODULES = (
     "getpass.getpass",
 )
 ALLOWED_STREAMS = {
+    "sloth/runtime/duration_option.py": {"typer"},  # declares an option
     "sloth/config/load.py": {"sys.stdin"},  # the file name `-`
     "sloth/manifests/sources.py": {"sys.stdin"},  # the file name `-`
     "sloth/kube/credentials.py": {"sys.stdin", "sys.stderr"},  # asks whether a kubeconfig's exec plugin has a terminal
