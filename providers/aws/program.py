@@ -101,10 +101,11 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
         preserve_client_ip="false",
         health_check={"protocol": "TCP", "interval": 10},
     )
-    forward = {"port": 6443, "protocol": "TCP", "default_actions": [{"type": "forward", "target_group_arn": targets.arn}]}
-    aws.lb.Listener(**_named(plan, "api-listener"), load_balancer_arn=made.arn, **forward)
+    # Their ids are their ARNs, and the only outputs that the plan of an update always knows.
+    forward = {"port": 6443, "protocol": "TCP", "default_actions": [{"type": "forward", "target_group_arn": targets.id}]}
+    aws.lb.Listener(**_named(plan, "api-listener"), load_balancer_arn=made.id, **forward)
     for name, item in servers.items():
-        aws.lb.TargetGroupAttachment(f"{name}-target", target_group_arn=targets.arn, target_id=item["id"], port=6443)
+        aws.lb.TargetGroupAttachment(f"{name}-target", target_group_arn=targets.id, target_id=item["id"], port=6443)
     return made.dns_name
 
 

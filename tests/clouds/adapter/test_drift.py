@@ -195,3 +195,17 @@ def test_a_name_that_points_elsewhere_is_restored(desk):  # noqa: F811
     assert "192.0.2.66" not in desk.texts()
     assert all(target in desk.texts() for target in PLAN.targets)
     assert not desk.publish(PLAN, PLAN)
+
+
+def test_the_balancer_of_aws_follows_control_planes_into_new_zones_and_stays(elsewhere):
+    world = elsewhere("aws", work=0, balancer=True)
+    world.up()
+    first = resources(world)["api"]
+    place = {**world.record.placements("aws")["control-1"], "location": "eu-central-1c"}
+    world.record = world.record.with_placements("aws", {"control-2": place})
+    world.control = 2
+    world.up()
+    world.delete("control-2")
+    after = resources(world)
+    assert after["api"].id == first.id
+    assert sorted(after["api"]["subnets"]) == sorted([*first["subnets"], after["public-eu-central-1c"].id])

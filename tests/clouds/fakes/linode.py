@@ -302,7 +302,7 @@ class Fake(base.Fake):
     # source: terraform-provider-linode, docs/resources/vpc_subnet.md, Import
     def read(self, token: str, ident: str) -> Item | None:
         """As any; an id to import by may have the parents' before it (`VPC,SUBNET`)."""
-        item = super().read(token, ident.rpartition(",")[2])
+        item = super().read(token, ident if token == RECORD else ident.rpartition(",")[2])
         if item is None or token != FIREWALL:
             return item
         outputs = dict(item.outputs)
