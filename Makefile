@@ -5,11 +5,11 @@ VENV := .venv
 BIN := $(VENV)/bin
 DEMO := templates/specs/demo.yaml
 CODE := sloth providers distributions addons templates tests tools integrations
-GROUPS := unit coverage kube web micro assistant managed services mesh observe scan lab e2e clouds installs long distributions integrations vm
-SUITES ?= always
+GROUPS := unit coverage kube web micro assistant managed services mesh observe scan lab e2e clouds providers installs long distributions integrations vm
+SUITES ?= test
 export SLOTH_CHECKOUT := $(CURDIR)
 
-.PHONY: help install setup up down ui test due rotate all suites quick check lint types imports scripts vendor explore $(GROUPS) bench docs picture sync descriptors kubelet lock release fmt clean
+.PHONY: help install setup up down ui prerequisites test gate all accept suites quick check lint types imports scripts vendor explore $(GROUPS) bench docs picture sync descriptors kubelet lock release fmt clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -51,23 +51,24 @@ down: install ## delete the demo cluster
 ui: install $(VENV)/web ## open the web UI on a simulated cluster; needs no Docker
 	$(BIN)/sloth ui --demo
 
-test: setup ## checks, a first run, unit tests, one real cluster; or other suites: make test SUITES=long/backup
+prerequisites:
+	@$(PYTHON) -m tests.prerequisites
+
+test: prerequisites setup ## linter, types, unit tests, one real cluster; or other suites: make test SUITES=long/backup
 	$(BIN)/python -m tests.run $(SUITES)
 
-due: setup ## the suites whose inputs changed since they last passed
-	$(BIN)/python -m tests.run due
+gate: ## what CI runs: make test, and the shortest real test of each capability
 
-rotate: setup ## the suites that passed longest ago, for 12 minutes
-	$(BIN)/python -m tests.run rotate
+all: ## every suite (many hours)
 
-all: setup ## every suite, whatever the ledger says (hours)
-	$(BIN)/python -m tests.run all
-
-suites: setup ## list the suites, and when each last passed
+suites: setup ## list the suites, the folders that they concern, and their minutes
 	@$(BIN)/python -m tests.run
 
-$(GROUPS): setup
+gate all $(GROUPS): prerequisites setup
 	$(BIN)/python -m tests.run $@
+
+accept: setup ## try a cluster's life on your own account: make accept PROVIDER=hcloud [DISTRIBUTION=k3s] [YES=1]
+	$(BIN)/python -m tools.accept $(if $(PROVIDER),--provider $(PROVIDER)) $(if $(DISTRIBUTION),--distribution $(DISTRIBUTION)) $(if $(filter 1,$(YES)),--yes)
 
 quick: lint ## ruff, and the unit tests of what is not committed yet
 	$(BIN)/python -m tests.quick

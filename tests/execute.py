@@ -18,8 +18,8 @@ from xml.etree import ElementTree
 
 from tests import again
 from tests.homes import memory, new_home
+from tests.services import OFFLINE
 from tests.suites import Suite
-from tests.tools import MISSING
 
 BIN = Path(sys.executable).parent
 TEST_LIMIT = 900  # seconds for one test, as in pyproject.toml
@@ -37,10 +37,10 @@ class Result:
     verdict: Verdict
     seconds: int = 0
     tests: int = 0
-    skipped: int = 0
+    skips: Sequence[str] = ()  # the reason of each skipped test
     unsteady: Sequence[str] = ()  # passed at the second try only
     failures: Sequence[str] = ()  # of the first try, each with its error's first line
-    lacks_tools: bool = False  # CI would fail tests that were skipped here
+    reason: str = ""  # why the suite did not run
 
 
 @dataclass(frozen=True)
@@ -50,10 +50,11 @@ class Shell:
     root: Path
     env: Mapping[str, str]
     deadline: float | None
+    wrapper: Sequence[str] = ()
 
     def __call__(self, command: list[str]) -> int:
         print("+ " + " ".join(command), flush=True)
-        program = [*ENDS_WITH_RUNNER, str(BIN / command[0]), *command[1:]]
+        program = [*self.wrapper, *ENDS_WITH_RUNNER, str(BIN / command[0]), *command[1:]]
         with subprocess.Popen(program, cwd=self.root, env=self.env, stdin=subprocess.DEVNULL, start_new_session=True) as process:
             try:
                 code = process.wait(None if self.deadline is None else self.deadline - time.monotonic())
@@ -71,7 +72,9 @@ def execute(suite: Suite, root: Path, limit: float | None, *, repeat: bool = Tru
     place = memory() if suite.in_memory else None
     with new_home() as env, tempfile.TemporaryDirectory(prefix="sloth-", dir=place, ignore_cleanup_errors=True) as files:
         env |= {**suite.env, **({"TMPDIR": files} if place else {})}
-        shell, report = Shell(root, env, None if limit is None else started + limit), Path(files) / "junit.xml"
+        deadline = None if limit is None else started + limit
+        shell = Shell(root, env, deadline, OFFLINE if "offline" in suite.needs else ())
+        report = Path(files) / "junit.xml"
         try:
             if suite.commands:
                 code, unsteady = max(shell(list(command)) != 0 for command in suite.commands), []
@@ -81,11 +84,10 @@ def execute(suite: Suite, root: Path, limit: float | None, *, repeat: bool = Tru
                 code, unsteady = _pytest(suite, report, shell, repeat)
         except subprocess.TimeoutExpired:
             return Result("timed out", round(time.monotonic() - started), failures=_failures(report))
-        tests, skipped = _count(report)
+        tests, skips = _count(report)
         failures = _failures(report) if code else []
-        lacks_tools = report.exists() and f'message="{MISSING}' in report.read_text("utf-8")
-    verdict: Verdict = "failed" if code else "skipped" if 0 < tests == skipped else "passed"
-    return Result(verdict, round(time.monotonic() - started), tests, skipped, unsteady, failures, lacks_tools)
+    verdict: Verdict = "failed" if code else "skipped" if 0 < tests == len(skips) else "passed"
+    return Result(verdict, round(time.monotonic() - started), tests, skips, unsteady, failures)
 
 
 def _pytest(suite: Suite, report: Path, shell: Shell, repeat: bool) -> tuple[int, list[str]]:
@@ -111,10 +113,12 @@ def _pytest(suite: Suite, report: Path, shell: Shell, repeat: bool) -> tuple[int
     return again.pytest(command, alone, shell)
 
 
-def _count(report: Path) -> tuple[int, int]:
-    """All tests, and the skipped ones."""
+def _count(report: Path) -> tuple[int, list[str]]:
+    """Return the number of tests, and the reason of each skip."""
     found = ElementTree.parse(report).find("testsuite") if report.exists() else None
-    return (0, 0) if found is None else (int(found.attrib["tests"]), int(found.attrib["skipped"]))
+    if found is None:
+        return 0, []
+    return int(found.attrib["tests"]), [skip.get("message", "") for skip in found.iter("skipped")]
 
 
 def _failures(report: Path) -> list[str]:

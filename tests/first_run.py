@@ -21,6 +21,7 @@ from pathlib import Path
 from urllib.request import ProxyHandler, build_opener
 
 from tests.homes import new_home
+from tests.prerequisites import succeeds
 
 ROOT = Path(__file__).resolve().parent.parent
 STOP = "from sloth.operations.doctor.look import stop_engine; from sloth.files.paths import data_dir; stop_engine(data_dir())"
@@ -144,7 +145,7 @@ def from_the_readme(folder: Path, env: Mapping[str, str], umask: int = 0o002) ->
 def main() -> None:
     """In a new home, with nothing in pip's cache."""
     started = time.monotonic()
-    if subprocess.run(["docker", "version"], capture_output=True, check=False).returncode == 0:
+    if succeeds("docker", "version"):
         print("a Docker engine is running already and is used: that sloth starts one is not tried this time", flush=True)
     with tempfile.TemporaryDirectory(prefix="sloth-first-", ignore_cleanup_errors=True) as name:
         folder = Path(name)

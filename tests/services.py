@@ -1,7 +1,9 @@
-"""What suites need besides the virtual environment: a Docker engine with the mirror, and Pulumi."""
+"""What suites need besides the virtual environment. The runner prepares each once, while it has the network."""
 
 from __future__ import annotations
 
+import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -12,18 +14,31 @@ from sloth.operations.doctor.engine import answers
 from sloth.operations.doctor.look import stop_engine
 from sloth.pulumi.install import install_tool
 from tests.homes import new_home
+from tests.prerequisites import can_use_docker, succeeds
 
 SLOTH = Path(sys.executable).with_name("sloth")
+_AS_ROOT = ("--map-root-user",) if os.geteuid() else ()
+# Runs the command that follows in a network namespace with loopback only.
+OFFLINE = ("unshare", "--net", *_AS_ROOT, "sh", "-c", 'ip link set lo up && exec "$@"', "sh")
+
+
+class UnavailableError(Exception):
+    """This machine cannot provide a service."""
 
 
 @contextmanager
 def docker() -> Iterator[None]:
-    """An engine that was started here is stopped afterwards."""
+    """Provide a Docker engine and the mirror. An engine that was started here is stopped afterwards."""
+    if not can_use_docker():
+        raise UnavailableError("needs Docker")
     ours = not answers()
+    # An ordinary user is not asked for sudo's password in the middle of a run.
+    fix = [] if os.geteuid() else ["--fix", "--yes"]
     with new_home() as env:
         try:
-            for words in (["doctor", "--fix", "--yes"], ["mirror", "create"]):
-                subprocess.run([SLOTH, *words], env=env, cwd=env["HOME"], check=True)
+            if subprocess.run([SLOTH, "doctor", *fix], env=env, cwd=env["HOME"], check=False).returncode:
+                raise UnavailableError("this machine cannot run nodes: .venv/bin/sloth doctor --fix")
+            subprocess.run([SLOTH, "mirror", "create"], env=env, cwd=env["HOME"], check=True)
             yield
         finally:
             if ours:
@@ -32,6 +47,25 @@ def docker() -> Iterator[None]:
 
 @contextmanager
 def pulumi() -> Iterator[None]:
-    """Downloaded or built once."""
+    """Download or build Pulumi."""
     install_tool(lambda event: print(f"  {event.title} {event.detail}", flush=True) if event.kind == "note" else None)
     yield
+
+
+@contextmanager
+def npm() -> Iterator[None]:
+    """Check for Node.js."""
+    if not shutil.which("npm"):
+        raise UnavailableError("needs npm")
+    yield
+
+
+@contextmanager
+def offline() -> Iterator[None]:
+    """Check that a suite can get a network namespace."""
+    if not succeeds(*OFFLINE, "true"):
+        raise UnavailableError("needs a network namespace: Linux with iproute2, as root or with user namespaces")
+    yield
+
+
+SERVICES = {"docker": docker, "pulumi": pulumi, "npm": npm, "offline": offline}

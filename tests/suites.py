@@ -10,8 +10,7 @@ from typing import Literal
 ROOT = Path(__file__).resolve().parent.parent
 CODE = ("sloth", "providers", "distributions", "addons", "templates", "tests", "tools", "integrations")
 
-Kind = Literal["always", "due", "rotation"]
-Need = Literal["docker", "pulumi"]  # `docker` includes the mirror
+Kind = Literal["test", "gate", "long"]
 
 
 @dataclass(frozen=True)
@@ -20,26 +19,23 @@ class Suite:
 
     name: str
     kind: Kind
+    minutes: int  # about, on two cores with warm caches
     tests: tuple[str, ...] = ()
-    inputs: tuple[str, ...] = ()  # whose change makes it run again, besides its tests
+    concerns: tuple[str, ...] = ()  # run it after a change there
     without: tuple[str, ...] = ()
     options: tuple[str, ...] = ()  # of pytest
     commands: tuple[tuple[str, ...], ...] = ()  # in place of pytest
-    needs: tuple[Need, ...] = ()
+    needs: tuple[str, ...] = ()  # of tests/services.py
     env: Mapping[str, str] = field(default_factory=dict)
     workers: int = 1
     in_memory: bool = False  # its temporary files
-    limit: int = 60  # minutes, as long as the ledger has no time for it
+    measured: bool = False  # counts toward the floor of the coverage
     builds: int = 0  # more minutes at its first run on a machine
 
     @property
     def group(self) -> str:
         """`long` for `long/backup`."""
         return self.name.partition("/")[0]
-
-    def watched(self) -> list[str]:
-        """The paths that its digest covers."""
-        return sorted({*self.tests, *self.inputs, "requirements"})
 
     def includes(self, file: str) -> bool:
         """Whether pytest is given this file."""
@@ -57,32 +53,42 @@ def modules(folder: str, names: str) -> tuple[str, ...]:
     return tuple(f"tests/{folder}/test_{name}.py" for name in names.split())
 
 
-def on_nodes(name: str, kind: Kind, tests: tuple[str, ...], inputs: tuple[str, ...], **more) -> Suite:
+def on_nodes(name: str, kind: Kind, minutes: int, tests: tuple[str, ...], concerns: tuple[str, ...], **more) -> Suite:
     """A suite that needs containers."""
-    return Suite(name, kind, tests, inputs, **{"needs": ("docker",), **more})
+    return Suite(name, kind, minutes, tests, concerns, **{"needs": ("docker",), **more})
 
 
-def long(name: str, inputs: tuple[str, ...], **more) -> Suite:
+def on_api(name: str, kind: Kind, minutes: int, tests: tuple[str, ...], concerns: tuple[str, ...], **more) -> Suite:
+    """A suite with a real API server on loopback, which comes from the mirror."""
+    return Suite(name, kind, minutes, tests, concerns, needs=("docker",), in_memory=True, **more)
+
+
+def only(names: str) -> tuple[str, ...]:
+    """Return pytest's options for the tests whose names contain one of these words."""
+    return ("-k", " or ".join(names.split()))
+
+
+def long(name: str, minutes: int, concerns: tuple[str, ...], **more) -> Suite:
     """One module of tests/e2e/long."""
-    return on_nodes(f"long/{name.replace('_', '-')}", "rotation", modules("e2e/long", name), inputs, **more)
+    return on_nodes(f"long/{name.replace('_', '-')}", "long", minutes, modules("e2e/long", name), concerns, **more)
 
 
-def addon(name: str, builds: int) -> Suite:
+def addon(name: str, minutes: int, builds: int) -> Suite:
     """One addon on real nodes."""
     tests = modules("e2e/long/addons", name.replace("-", "_"))
-    return on_nodes(f"long/addon-{name}", "rotation", tests, (f"addons/{name}",), builds=builds)
+    return on_nodes(f"long/addon-{name}", "long", minutes, tests, (f"addons/{name}",), builds=builds)
 
 
-def integration(name: str, tests: tuple[str, ...], inputs: tuple[str, ...], **more) -> Suite:
+def integration(name: str, minutes: int, tests: tuple[str, ...], concerns: tuple[str, ...], **more) -> Suite:
     """sloth with another tool."""
-    return on_nodes(f"integrations/{name}", "rotation", tests, inputs, **more)
+    return on_nodes(f"integrations/{name}", "long", minutes, tests, concerns, **more)
 
 
-def distribution(name: str, inputs: tuple[str, ...]) -> Suite:
+def distribution(name: str, minutes: int, concerns: tuple[str, ...]) -> Suite:
     """The life of a cluster, from creation to restore."""
     tests, options = modules("e2e/long", "distributions"), ("-k", name)
     folder = f"distributions/{name}"
-    return on_nodes(folder, "rotation", tests, (folder, *inputs), options=options, limit=100, builds=8)
+    return on_nodes(folder, "long", minutes, tests, (folder, *concerns), options=options, builds=8)
 
 
 CHECKS = (
@@ -90,7 +96,6 @@ CHECKS = (
     ("ruff", "format", "--check", *CODE),
     ("mypy", "sloth", "providers", "distributions", "addons", "tools"),
     ("lint-imports",),
-    ("python", "-m", "tools.web", "check"),
 )
 PACKAGES = modules("packaging", "client_wheel flake imports micro_wheel release wheel")
 KILLS = modules("unit/app", "kill kill_nodes recover_kill restore_kill upgrade_kill")
@@ -99,7 +104,6 @@ NO_CONTAINERS = paths("tests/", "unit contract cli compat packaging fleet kube w
 WEB_PROCESSES = modules("web/api", "command runs specs")
 NOT_UNIT = (*PACKAGES, *KILLS, *OTHER_CLIENTS, *WEB_PROCESSES)
 NO_SERVER = ("-m", "not kube", "--timeout=180")  # nothing here takes a tenth of that, so a test that hangs is named soon
-COVERAGE = ("--cov", "--cov-branch", "--cov-report=term:skip-covered", "--cov-fail-under=85")
 BY_TEST = ("--dist", "load")
 EVERY_MOMENT = {"SLOTH_ALL_MOMENTS": "1"}
 
@@ -107,7 +111,8 @@ CLOUD_FAILURES = (*modules("clouds/adapter", "interrupts names other_clouds trou
 PULUMI = (*paths("sloth/", "pulumi clouds"), "tests/clouds/fakes")
 CLOUDS = (*PULUMI, *paths("providers/", "aws azure digitalocean gcp hcloud linode openstack vultr"))
 SERVICES = (*PULUMI, *paths("distributions/", "aks eks gke"), *paths("providers/", "aws azure gcp"), "sloth/managed")
-API_AND_PULUMI: tuple[Need, ...] = ("docker", "pulumi")  # the API server comes from the mirror
+CLOUD = ("offline", "pulumi")
+API_AND_PULUMI = ("docker", *CLOUD)  # the API server comes from the mirror
 FLOWS = paths("sloth/", "cluster phases engine state")
 NODES = (*FLOWS, *paths("sloth/", "etcd node_setup"), "distributions/kubeadm")
 MESH = ("templates/mesh", *paths("sloth/", "mesh phases/mesh.py phases/mesh_check.py health/mesh.py"))
@@ -125,123 +130,156 @@ SCAN_ON_NODES = modules("security", "scan_nodes scan_rancher")
 TAILSCALE = paths("sloth/", "mesh/tailscale phases/tailnet.py phases/tailnet_check.py health/tailnet.py")
 CROSSPLANE = (OPERATIONS + "export", "sloth/phases/crossplane_guard.py", *paths("distributions/", "aks eks gke"))
 MACHINE_FAULTS = modules("assistant/cluster", "machines")
+KUBE = (*paths("sloth/", "kube cli/kube catalogue manifests"), "addons")
+HOSTS = (*NODES, "providers/ssh")
+VOLUMES = ("sloth/backup", "sloth/cluster/keep_volumes.py", *paths(OPERATIONS, "backup volumes"))
+RESUMED = (*FLOWS, *paths(OPERATIONS, "backup nodes recover upgrade"))
+
+# The gate's part of larger folders: the shortest test with the real program, and the guards against loss and wrong access.
+KUBE_GUARDS = (
+    *modules("kube", "contract safety release"),
+    *modules("kube/applying", "immutable saved_plan"),
+    *modules("kube/addons", "charts_against_helm changes no_secret_shown"),
+    *modules("kube/workloads", "delete drain"),
+    "tests/kube/tenants",
+)
+WEB_GUARDS = modules("web/real", "changes oidc rights")
+WEB_PAGE = modules("web/browser", "login objects")
+MICRO_GATEWAY = modules("micro/real", "gateway gateway_tls service_accounts")
+ASSISTANT_GUARDS = (
+    *modules("assistant/real", "mcp members plans planted_instructions"),
+    *modules("assistant/real/git", "reconcile"),
+)
+CLOUD_GUARDS = (*modules("clouds", "closed"), *modules("clouds/adapter", "life secrecy"))
 
 # fmt: off
 SUITES = (
-    Suite("check", "always", commands=CHECKS, limit=10),
+    Suite("check", "test", 1, commands=CHECKS),
+    Suite("scripts", "test", 1, concerns=WEB, commands=(("python", "-m", "tools.web", "check"),), needs=("npm",)),
     # Before any suite starts Docker: starting it is part of a first run. On a new machine it builds Kubernetes.
-    Suite("first-run", "always", commands=(("python", "-m", "tests.first_run"),), limit=45),
-    Suite("unit", "always", NO_CONTAINERS, without=NOT_UNIT, options=NO_SERVER, workers=3, in_memory=True, limit=30),
-    on_nodes("cluster", "always", ("tests/e2e/two_nodes",), (), limit=25),
+    Suite("first-run", "gate", 2, commands=(("python", "-m", "tests.first_run"),), builds=12),
+    Suite("unit", "test", 5, NO_CONTAINERS, without=NOT_UNIT, options=NO_SERVER, workers=2, in_memory=True, measured=True),
+    on_nodes("cluster", "test", 5, ("tests/e2e/two_nodes",), ()),
 
-    Suite("kube", "due", ("tests/kube",), (*paths("sloth/", "kube cli/kube catalogue manifests"), "addons"),
-          without=OTHER_CLIENTS, options=("-m", "kube"), needs=("docker",), workers=2, in_memory=True, builds=2),
-    Suite("managed/flows", "due", ("tests/managed/flows",), (*FLOWS, "sloth/managed"), needs=("docker",), in_memory=True),
-    Suite("managed/crossplane", "due", ("tests/managed/crossplane",), CROSSPLANE, needs=("docker",), in_memory=True),
-    Suite("web/real", "due", ("tests/web/real",), (*WEB, "sloth/kube"), needs=("docker",), workers=2, in_memory=True),
-    Suite("web/processes", "due", WEB_PROCESSES, (*WEB, "sloth/runtime"), options=BY_TEST, workers=2, in_memory=True),
-    Suite("web/browser", "due", ("tests/web/browser",), WEB, workers=2, builds=1),
-    on_nodes("web/cluster", "due", ("tests/web/cluster",), WEB, builds=1),
-    Suite("micro/real", "due", ("tests/micro/real",), MICRO, needs=("docker",), workers=2, builds=1),
-    on_nodes("micro/cluster", "due", ("tests/micro/cluster",), MICRO, builds=2),
-    Suite("assistant/real", "due", ("tests/assistant/real",), ASSISTANT, needs=("docker",), workers=2, builds=1),
-    Suite("observe/real", "due", ("tests/observe/real",), OBSERVE, needs=("docker",), in_memory=True, builds=1),
-    Suite("scan/rules", "due", ("tests/security",), SCAN, without=SCAN_ON_NODES, needs=("docker",), in_memory=True),
-    Suite("kills", "due", KILLS, (*FLOWS, *paths(OPERATIONS, "backup nodes recover upgrade")),
-          options=BY_TEST, workers=2, in_memory=True),
-    Suite("names", "due", ("tests/names",), paths("sloth/", "names phases/dns.py model/dns_services.py"), builds=1),
-    Suite("packages", "due", PACKAGES, RELEASE, workers=2, in_memory=True),
-    Suite("standin-flags", "due", modules("standins", "agree refusals"), (*RANCHER, *paths("distributions/", "k3s rke2")),
+    Suite("coverage", "gate", 1, commands=(("coverage", "report", "--format=total", "--precision=1", "--fail-under=85"),)),
+    on_api("kube/guards", "gate", 2, KUBE_GUARDS, KUBE, options=("-m", "kube"), workers=2, builds=1),
+    on_api("managed/flows", "gate", 1, ("tests/managed/flows",), (*FLOWS, "sloth/managed")),
+    on_api("managed/crossplane", "gate", 1, ("tests/managed/crossplane",), CROSSPLANE),
+    on_api("web/guards", "gate", 2, WEB_GUARDS, (*WEB, "sloth/kube"), workers=2),
+    Suite("web/page", "gate", 1, WEB_PAGE, WEB, needs=("npm",), workers=2, builds=1),
+    Suite("micro/gateway", "gate", 1, MICRO_GATEWAY, MICRO, needs=("docker",), workers=2, builds=1),
+    Suite("assistant/guards", "gate", 2, ASSISTANT_GUARDS, ASSISTANT, needs=("docker",), workers=2, builds=1),
+    on_api("observe/real", "gate", 1, ("tests/observe/real",), OBSERVE, builds=1),
+    on_api("scan/rules", "gate", 1, ("tests/security",), SCAN, without=SCAN_ON_NODES),
+    Suite("kills", "gate", 2, KILLS, RESUMED, options=BY_TEST, workers=2, in_memory=True),
+    Suite("names", "gate", 1, ("tests/names",), paths("sloth/", "names phases/dns.py model/dns_services.py"), builds=1),
+    Suite("packages", "gate", 1, PACKAGES, RELEASE, workers=2, in_memory=True),
+    Suite("standin-flags", "gate", 1, modules("standins", "agree refusals"), (*RANCHER, *paths("distributions/", "k3s rke2")),
           workers=2, builds=1),
-    Suite("mesh/chaos", "due", modules("mesh", "chaos"), (*MESH, *paths("tests/mesh/", "lab.py scenes.py traffic.py"))),
-    on_nodes("lab", "due", ("tests/lab",), (*MESH, *paths("sloth/", "ssh node_setup"), "providers/local"), workers=2),
-    Suite("mesh/guests", "due", modules("mesh", "guests"), (*GUESTS, "tests/mesh/guests.py"), needs=("docker",)),
+    Suite("mesh/relays", "gate", 1, modules("mesh", "chaos"), MESH, options=only("two_strict_nats relay_dies mesh_down")),
+    on_nodes("e2e/quorum", "gate", 3, modules("e2e", "ha"), NODES, options=only("five_nodes guard_refuses down_leaves")),
+    on_nodes("e2e/own-hosts", "gate", 3, modules("e2e", "existing_hosts"), HOSTS,
+             options=only("refused become_a_cluster down_leaves")),
+    on_nodes("e2e/backup", "gate", 3, modules("e2e/long", "volumes"), VOLUMES, options=only("encrypted comes_back")),
+    Suite("clouds/guards", "gate", 4, CLOUD_GUARDS, CLOUDS, needs=CLOUD, workers=2, in_memory=True),
+    Suite("services/life", "gate", 2, modules("managed/services", "programs tokens life"), SERVICES, needs=API_AND_PULUMI),
+
+    on_api("kube/real", "long", 6, ("tests/kube",), KUBE, without=(*OTHER_CLIENTS, *KUBE_GUARDS),
+           options=("-m", "kube"), workers=2, builds=2),
+    on_api("web/real", "long", 3, ("tests/web/real",), (*WEB, "sloth/kube"), without=WEB_GUARDS, workers=2),
+    Suite("web/processes", "long", 1, WEB_PROCESSES, (*WEB, "sloth/runtime"), options=BY_TEST, workers=2, in_memory=True),
+    Suite("web/browser", "long", 2, ("tests/web/browser",), WEB, without=WEB_PAGE, needs=("npm",), workers=2, builds=1),
+    on_nodes("web/cluster", "long", 3, ("tests/web/cluster",), WEB, builds=1),
+    Suite("micro/real", "long", 3, ("tests/micro/real",), MICRO, without=MICRO_GATEWAY, needs=("docker",), workers=2, builds=1),
+    on_nodes("micro/cluster", "long", 7, ("tests/micro/cluster",), MICRO, builds=2),
+    Suite("assistant/real", "long", 2, ("tests/assistant/real",), ASSISTANT, without=ASSISTANT_GUARDS,
+          needs=("docker",), workers=2, builds=1),
+    Suite("mesh/chaos", "long", 2, modules("mesh", "chaos"), MESH),
+    Suite("mesh/guests", "long", 1, modules("mesh", "guests"), GUESTS, needs=("docker",)),
+    on_nodes("lab", "long", 4, ("tests/lab",), (*MESH, *paths("sloth/", "ssh node_setup"), "providers/local"), workers=2),
     # Alone: beside another cluster, its five nodes starve on two cores.
-    on_nodes("e2e/ha", "due", modules("e2e", "ha"), NODES),
-    on_nodes("e2e/hosts", "due", modules("e2e", "faults existing_hosts"), (*NODES, "providers/ssh"), workers=2),
-    on_nodes("e2e/clouds", "due", modules("e2e", "clouds"), (*PULUMI, "tests/e2e/cloud_bed.py"), needs=("docker", "pulumi")),
-    Suite("clouds/fakes", "due", ("tests/clouds",), CLOUDS, without=("tests/clouds/runs", *CLOUD_FAILURES),
-          needs=("pulumi",), workers=2, in_memory=True),
-    Suite("clouds/runs", "due", modules("clouds/runs", "bad_input secrets"), PULUMI,
-          needs=("pulumi",), workers=2, in_memory=True),
-    Suite("services/life", "due", modules("managed/services", "programs tokens life"), SERVICES, needs=API_AND_PULUMI),
-    on_nodes("installs", "due", ("tests/integrations/installs",), RELEASE, builds=2),
-
-    Suite("coverage", "rotation", NO_CONTAINERS, without=NOT_UNIT, options=(*NO_SERVER, *COVERAGE), workers=3, in_memory=True),
-    Suite("other-clients", "rotation", OTHER_CLIENTS, ("sloth/kube",), needs=("docker",), builds=1),
-    Suite("assistant/model", "rotation", ("tests/assistant/small_model",), ("sloth/assistant/model",), builds=4),
-    on_nodes("assistant/cluster", "rotation", ("tests/assistant/cluster",), ASSISTANT, without=MACHINE_FAULTS, builds=1),
-    on_nodes("assistant/machines", "rotation", MACHINE_FAULTS, ("sloth/assistant/diagnosis", "sloth/health")),
-    on_nodes("observe/cluster", "rotation", ("tests/observe/cluster",), OBSERVE),
-    on_nodes("scan/nodes", "rotation", modules("security", "scan_nodes"), SCAN),
-    on_nodes("scan/rancher", "rotation", modules("security", "scan_rancher"), (*SCAN, *RANCHER), builds=8),
-    Suite("mesh/tailscale", "rotation", modules("mesh", "tailscale"), TAILSCALE, options=BY_TEST, workers=3, builds=8),
-    Suite("clouds/failures", "rotation", CLOUD_FAILURES, PULUMI, needs=("pulumi",), workers=2, in_memory=True),
-    Suite("clouds/kills", "rotation", modules("clouds/runs", "kills"), PULUMI,
-          options=BY_TEST, needs=("pulumi",), workers=2, in_memory=True),
-    Suite("services/changes", "rotation", modules("managed/services", "fields changes"), SERVICES, needs=API_AND_PULUMI),
-    Suite("services/form", "rotation", modules("managed/services", "form"), ("sloth/web/runs",), needs=API_AND_PULUMI, builds=1),
-    Suite("services/kills", "rotation", modules("managed/services", "kills"), SERVICES, needs=API_AND_PULUMI),
+    on_nodes("e2e/ha", "long", 12, modules("e2e", "ha"), NODES),
+    on_nodes("e2e/hosts", "long", 9, modules("e2e", "faults existing_hosts"), HOSTS, workers=2),
+    on_nodes("e2e/clouds", "long", 3, modules("e2e", "clouds"), PULUMI, needs=("docker", "pulumi")),
+    Suite("clouds/fakes", "long", 8, ("tests/clouds",), CLOUDS, without=("tests/clouds/runs", *CLOUD_FAILURES, *CLOUD_GUARDS),
+          needs=CLOUD, workers=2, in_memory=True),
+    Suite("clouds/runs", "long", 5, ("tests/clouds/runs",), PULUMI,
+          without=(*modules("clouds/runs", "kills large"), *CLOUD_GUARDS), needs=CLOUD, workers=2, in_memory=True),
+    on_nodes("installs", "long", 16, ("tests/integrations/installs",), RELEASE, builds=2),
+    Suite("other-clients", "long", 1, OTHER_CLIENTS, ("sloth/kube",), needs=("docker",), builds=1),
+    Suite("assistant/model", "long", 1, ("tests/assistant/small_model",), ("sloth/assistant/model",), builds=4),
+    on_nodes("assistant/cluster", "long", 10, ("tests/assistant/cluster",), ASSISTANT, without=MACHINE_FAULTS, builds=1),
+    on_nodes("assistant/machines", "long", 16, MACHINE_FAULTS, ("sloth/assistant/diagnosis", "sloth/health")),
+    on_nodes("observe/cluster", "long", 1, ("tests/observe/cluster",), OBSERVE),
+    on_nodes("scan/nodes", "long", 4, modules("security", "scan_nodes"), SCAN),
+    on_nodes("scan/rancher", "long", 10, modules("security", "scan_rancher"), (*SCAN, *RANCHER), builds=8),
+    Suite("mesh/tailscale", "long", 6, modules("mesh", "tailscale"), TAILSCALE, options=BY_TEST, workers=3, builds=8),
+    Suite("clouds/failures", "long", 13, CLOUD_FAILURES, PULUMI, needs=CLOUD, workers=2, in_memory=True),
+    Suite("clouds/kills", "long", 3, modules("clouds/runs", "kills"), PULUMI,
+          options=BY_TEST, needs=CLOUD, workers=2, in_memory=True),
+    Suite("services/changes", "long", 9, modules("managed/services", "fields changes"), SERVICES, needs=API_AND_PULUMI),
+    Suite("services/form", "long", 2, modules("managed/services", "form"), ("sloth/web/runs",), needs=API_AND_PULUMI, builds=1),
+    Suite("services/kills", "long", 5, modules("managed/services", "kills"), SERVICES, needs=API_AND_PULUMI),
     # Each test takes minutes and needs the earlier ones.
-    on_nodes("vm/ssh", "rotation", modules("vm", "ssh_host"), ("sloth/node_setup",), options=("--exitfirst",), builds=4),
-    Suite("vm/mesh", "rotation", modules("vm", "mesh"), MESH, limit=120, builds=4),
-    on_nodes("vm/laptop", "rotation", modules("vm", "laptop"), ("providers/local",), options=("--exitfirst",), builds=4),
+    on_nodes("vm/ssh", "long", 48, modules("vm", "ssh_host"), ("sloth/node_setup",), options=("--exitfirst",), builds=4),
+    Suite("vm/mesh", "long", 38, modules("vm", "mesh"), MESH, builds=4),
+    on_nodes("vm/laptop", "long", 45, modules("vm", "laptop"), ("providers/local",), options=("--exitfirst",), builds=4),
 
-    Suite("long/every-kill", "rotation", KILLS, options=BY_TEST, env=EVERY_MOMENT, workers=2, in_memory=True),
-    Suite("long/every-cloud-kill", "rotation", modules("clouds/runs", "kills"),
-          options=BY_TEST, env=EVERY_MOMENT, needs=("pulumi",), workers=2, in_memory=True),
-    Suite("long/every-service-kill", "rotation", modules("managed/services", "kills"),
+    Suite("long/every-kill", "long", 4, KILLS, RESUMED, options=BY_TEST, env=EVERY_MOMENT, workers=2, in_memory=True),
+    Suite("long/every-cloud-kill", "long", 43, modules("clouds/runs", "kills"), PULUMI,
+          options=BY_TEST, env=EVERY_MOMENT, needs=CLOUD, workers=2, in_memory=True),
+    Suite("long/every-service-kill", "long", 19, modules("managed/services", "kills"), SERVICES,
           options=(*BY_TEST, "--timeout=3600"), env=EVERY_MOMENT, needs=API_AND_PULUMI, workers=2),
-    Suite("long/large-clouds", "rotation", (*modules("clouds/runs", "large"), *modules("clouds", "lost_answers")),
-          options=BY_TEST, env=EVERY_MOMENT, needs=("pulumi",), workers=2, in_memory=True),
-    long("addon_network_policy", ("addons/network-policy",)),
-    long("addons_on_every_minor", ("addons",), builds=6),
-    long("addons_unchanged", ("sloth/catalogue",)),
-    long("air_gap", ("sloth/artifacts", OPERATIONS + "mirror")),
-    long("autoscaler", (OPERATIONS + "autoscaler",)),
-    long("backup", ("sloth/backup", OPERATIONS + "backup")),
-    long("chaos", ("sloth/etcd", OPERATIONS + "recover"), builds=8),
-    long("company_network", ("sloth/node_setup/outbound.py",)),
-    long("conformance", (OPERATIONS + "conformance",), builds=5),
-    long("daily_use", ("providers/local", "sloth/runtime/images", *paths(OPERATIONS, "images power"))),
-    long("hardening", ("sloth/phases/harden.py", "sloth/node_setup/hardening.py", "sloth/certificates")),
-    long("kills", ("sloth/engine",)),
-    long("links", GUESTS),
-    long("oidc", ("sloth/node_setup/authentication.py",)),
-    long("own_pod_network", ("sloth/phases/pod_network.py",)),
-    long("playbooks", ("docs/guide/disaster-recovery.md", OPERATIONS + "recover")),
-    long("relays", ("sloth/mesh", "templates/mesh")),
-    long("rotation", ("sloth/certificates", OPERATIONS + "certificates")),
-    long("settings", ("sloth/phases/settings.py", OPERATIONS + "certificates")),
-    long("slow_machine", ("sloth/model/limits.py",)),
-    long("tailscale", TAILSCALE, builds=8),
-    long("upgrade", (OPERATIONS + "upgrade",), builds=8),
-    long("upstream", ("sloth/artifacts",)),
-    long("volumes", ("sloth/backup", "sloth/cluster/keep_volumes.py", *paths(OPERATIONS, "backup volumes"))),
-    long("whole_conformance", (OPERATIONS + "conformance",), limit=180, builds=5),
-    addon("argocd", builds=15),
-    addon("cert-manager", builds=8),
-    addon("external-dns", builds=8),
-    addon("flux", builds=10),
-    addon("headscale", builds=5),
-    addon("monitoring", builds=15),
-    addon("registry", builds=2),
-    addon("sealed-secrets", builds=3),
-    addon("traefik", builds=1),
-    addon("velero", builds=8),
+    Suite("long/large-clouds", "long", 24, (*modules("clouds/runs", "large"), *modules("clouds", "lost_answers")), PULUMI,
+          options=BY_TEST, env=EVERY_MOMENT, needs=CLOUD, workers=2, in_memory=True),
+    long("addon_network_policy", 3, ("addons/network-policy",)),
+    long("addons_on_every_minor", 3, ("addons",), builds=6),
+    long("addons_unchanged", 1, ("sloth/catalogue",)),
+    long("air_gap", 1, ("sloth/artifacts", OPERATIONS + "mirror")),
+    long("autoscaler", 2, (OPERATIONS + "autoscaler",)),
+    long("backup", 11, ("sloth/backup", OPERATIONS + "backup")),
+    long("chaos", 33, ("sloth/etcd", OPERATIONS + "recover"), builds=8),
+    long("company_network", 2, ("sloth/node_setup/outbound.py",)),
+    long("conformance", 40, (OPERATIONS + "conformance",), builds=5),
+    long("daily_use", 3, ("providers/local", "sloth/runtime/images", *paths(OPERATIONS, "images power"))),
+    long("hardening", 9, ("sloth/phases/harden.py", "sloth/node_setup/hardening.py", "sloth/certificates")),
+    long("kills", 4, ("sloth/engine",)),
+    long("links", 10, GUESTS),
+    long("oidc", 3, ("sloth/node_setup/authentication.py",)),
+    long("own_pod_network", 3, ("sloth/phases/pod_network.py",)),
+    long("playbooks", 28, ("docs/guide/disaster-recovery.md", OPERATIONS + "recover")),
+    long("relays", 13, ("sloth/mesh", "templates/mesh")),
+    long("rotation", 29, ("sloth/certificates", OPERATIONS + "certificates")),
+    long("settings", 13, ("sloth/phases/settings.py", OPERATIONS + "certificates")),
+    long("slow_machine", 19, ("sloth/model/limits.py",)),
+    long("tailscale", 22, TAILSCALE, builds=8),
+    long("upgrade", 17, (OPERATIONS + "upgrade",), builds=8),
+    long("upstream", 2, ("sloth/artifacts",)),
+    long("volumes", 3, VOLUMES),
+    long("whole_conformance", 59, (OPERATIONS + "conformance",), builds=5),
+    addon("argocd", 6, builds=15),
+    addon("cert-manager", 10, builds=8),
+    addon("external-dns", 13, builds=8),
+    addon("flux", 10, builds=10),
+    addon("headscale", 8, builds=5),
+    addon("monitoring", 26, builds=15),
+    addon("registry", 7, builds=2),
+    addon("sealed-secrets", 10, builds=3),
+    addon("traefik", 4, builds=1),
+    addon("velero", 18, builds=8),
 
-    on_nodes("distributions/standins", "rotation", modules("standins", "control_plane hardening versions"), RANCHER, builds=8),
-    distribution("kubeadm", ()),
-    distribution("k3s", RANCHER),
-    distribution("rke2", RANCHER),
+    on_nodes("distributions/standins", "long", 21, modules("standins", "control_plane hardening versions"), RANCHER, builds=8),
+    distribution("kubeadm", 68, ()),
+    distribution("k3s", 23, RANCHER),
+    distribution("rke2", 34, RANCHER),
 
-    integration("arm64", modules("integrations", "arm64 arm64_image"), (), builds=15),
-    integration("autoscaler", modules("integrations", "autoscaler_at_clouds"), (OPERATIONS + "autoscaler",), needs=("pulumi",)),
-    integration("aws", modules("integrations/cloud_addons", "aws"), paths("addons/", "aws-ccm aws-csi"), builds=8),
-    integration("azure", modules("integrations/cloud_addons", "azure"), paths("addons/", "azure-ccm azure-csi"), builds=8),
-    integration("gcp", modules("integrations/cloud_addons", "gcp"), paths("addons/", "gcp-ccm gcp-csi"), builds=8),
-    integration("site", modules("integrations", "site"), ("mkdocs.yml", "integrations/site"), needs=(), builds=1),
-    integration("terraform", modules("integrations", "terraform"), ("integrations/terraform",), builds=3),
-    integration("vscode", modules("integrations", "vscode"), ("integrations/vscode",), needs=(), builds=3),
+    integration("arm64", 26, modules("integrations", "arm64 arm64_image"), ("sloth/artifacts",), builds=15),
+    integration("autoscaler", 1, modules("integrations", "autoscaler_at_clouds"), (OPERATIONS + "autoscaler",), needs=CLOUD),
+    integration("aws", 1, modules("integrations/cloud_addons", "aws"), paths("addons/", "aws-ccm aws-csi"), builds=8),
+    integration("azure", 1, modules("integrations/cloud_addons", "azure"), paths("addons/", "azure-ccm azure-csi"), builds=8),
+    integration("gcp", 1, modules("integrations/cloud_addons", "gcp"), paths("addons/", "gcp-ccm gcp-csi"), builds=8),
+    integration("site", 1, modules("integrations", "site"), ("mkdocs.yml", "integrations/site"), needs=(), builds=1),
+    integration("terraform", 4, modules("integrations", "terraform"), ("integrations/terraform",), builds=3),
+    integration("vscode", 2, modules("integrations", "vscode"), ("integrations/vscode",), needs=(), builds=3),
 )
 # fmt: on

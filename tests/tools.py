@@ -17,14 +17,13 @@ from sloth.artifacts.build_from_source.debian import write_layer
 from sloth.files.paths import cache_dir
 
 _ROOT = cache_dir().resolve() / "test-tools"  # read now: tests change the environment
-MISSING = "this machine lacks a tool: "  # begins a skip's reason; the runner looks for it
 
 
 def missing(reason: str) -> NoReturn:
     """Skip the test for want of a tool. CI has them all, so there a skip would hide a broken setup."""
     if os.environ.get("CI"):
         pytest.fail(reason, pytrace=False)
-    pytest.skip(MISSING + reason)
+    pytest.skip(reason)
 
 
 def require(program: str) -> str:

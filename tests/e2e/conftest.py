@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster import Bed
+from tests.tools import require
 
 
 def pytest_collection_modifyitems(items):
@@ -32,7 +33,7 @@ def probe_image(tmp_path_factory):
     folder = tmp_path_factory.mktemp("probe")
     source = Path(__file__).parent / "probe"
     subprocess.run(
-        ["go", "build", "-trimpath", "-ldflags", "-s -w", "-o", str(folder / "probe"), "."],
+        [require("go"), "build", "-trimpath", "-ldflags", "-s -w", "-o", str(folder / "probe"), "."],
         cwd=source,
         check=True,
         env={**__import__("os").environ, "CGO_ENABLED": "0"},

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fcntl
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -12,6 +13,8 @@ STATIC = HERE.parents[1] / "sloth/web/static"
 
 def install_modules() -> Path:
     """Return `node_modules`, installed as the lock file says."""
+    if not shutil.which("npm"):
+        raise SystemExit("npm is not installed: install Node.js 20 or newer, https://nodejs.org")
     modules = HERE / "node_modules"
     installed = modules / ".installed-lock"
     with (HERE / "package-lock.json").open() as lock:

@@ -5,7 +5,8 @@ import re
 import pytest
 
 from tests import quick
-from tests.ledger import Ledger
+from tests.run import select
+from tests.services import SERVICES
 from tests.suites import ROOT, SUITES
 
 FILES = sorted(str(path.relative_to(ROOT)) for path in (ROOT / "tests").rglob("test_*.py"))
@@ -24,7 +25,7 @@ def test_tests_of_the_real_api_server_are_in_a_suite_that_has_one():
 
 
 def test_paths_exist():
-    named = {path for suite in SUITES for path in (*suite.watched(), *suite.without)}
+    named = {path for suite in SUITES for path in (*suite.tests, *suite.concerns, *suite.without)}
     assert sorted(path for path in named if not (ROOT / path).exists()) == []
 
 
@@ -33,12 +34,28 @@ def test_names_are_unique():
     assert sorted(names) == sorted(set(names))
 
 
-def test_ledger_is_no_input():
-    assert [suite.name for suite in SUITES if {"tests", "tests/passed.txt"} & set(suite.watched())] == []
+def test_each_set_contains_the_smaller_one():
+    test, gate, everything = ({suite.name for suite in select(SUITES, [name])} for name in ("test", "gate", "all"))
+    assert test < gate < everything == {suite.name for suite in SUITES}
+    assert "coverage" in gate
 
 
-def test_ledger_is_readable():
-    assert all(entry.seconds >= 0 and len(entry.digest) == 16 for entry in Ledger(ROOT).entries().values())
+def test_coverage_is_judged_after_all_that_it_measures():
+    assert select(SUITES, ["coverage"])[-1].name == "coverage"
+
+
+def test_words_that_choose_tests_still_name_one():
+    """A renamed test would leave the gate unnoticed."""
+    for suite in select(SUITES, ["gate"]):
+        if "-k" in suite.options:
+            folders = {(ROOT / path).parent for path in suite.tests}
+            code = "".join(path.read_text("utf-8") for folder in folders for path in folder.glob("*.py"))
+            words = suite.options[suite.options.index("-k") + 1].split(" or ")
+            assert [word for word in words if not re.search(rf"(?m)^def \w*{word}", code)] == []
+
+
+def test_every_need_is_a_service():
+    assert {need for suite in SUITES for need in suite.needs} == set(SERVICES)
 
 
 @pytest.mark.parametrize(

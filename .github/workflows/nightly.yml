@@ -1,0 +1,58 @@
+name: nightly
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  list:
+    runs-on: ubuntu-24.04
+    outputs:
+      suites: ${{ steps.list.outputs.suites }}
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - id: list
+        run: |
+          python3 - >> "$GITHUB_OUTPUT" <<'END'
+          import json
+          from tests.suites import SUITES
+          print("suites=" + json.dumps([suite.name for suite in SUITES if suite.kind == "long"]))
+          END
+
+  long:
+    needs: list
+    runs-on: ubuntu-24.04
+    strategy:
+      fail-fast: false
+      max-parallel: 10
+      matrix:
+        suite: ${{ fromJSON(needs.list.outputs.suites) }}
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0, persist-credentials: false}
+      - uses: ./.github/actions/setup
+      - run: sudo env "PATH=$PATH" CI=true make test "SUITES=$SUITE"
+        env:
+          SUITE: ${{ matrix.suite }}
+
+  # These runners reach the projects' own servers, so the nodes get the released programs.
+  accept:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        distribution: [kubeadm, k3s, rke2]
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/setup
+      - run: make install && .venv/bin/sloth doctor --fix --yes
+      - run: make accept PROVIDER=local DISTRIBUTION=${{ matrix.distribution }} YES=1
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: accept-${{ matrix.distribution }}
+          path: build/accept/*.md

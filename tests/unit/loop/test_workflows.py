@@ -1,0 +1,25 @@
+"""The repository's own GitHub workflows."""
+
+import os
+import subprocess
+
+import yaml
+
+from tests import tools
+from tests.suites import ROOT, SUITES
+
+WORKFLOWS = ROOT / ".github/workflows"
+
+
+def test_actionlint_accepts_them():
+    program = tools.conda("actionlint", "1.7.12") / "actionlint"
+    done = subprocess.run([program, *WORKFLOWS.iterdir()], cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_night_runs_every_suite_that_the_gate_does_not(tmp_path):
+    script = yaml.safe_load((WORKFLOWS / "nightly.yml").read_text())["jobs"]["list"]["steps"][-1]["run"]
+    output = tmp_path / "output"
+    subprocess.run(["bash", "-ec", script], cwd=ROOT, env={**os.environ, "GITHUB_OUTPUT": str(output)}, check=True)
+    nightly = yaml.safe_load(output.read_text().removeprefix("suites="))
+    assert nightly == [suite.name for suite in SUITES if suite.kind not in ("test", "gate")]
