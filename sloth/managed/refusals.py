@@ -23,7 +23,6 @@ _INSTEAD = {
     "nodes-reboot": _REPLACE,
     "up --target": ("the cloud changes whole pools", "sloth up"),
     "upgrade --batch": ("the cloud decides how many nodes it upgrades at once", "sloth upgrade apply"),
-    "status --drift": ("its plan shows all that differs", "sloth plan --exit-code"),
     "backup": _BACKUP,
     "restore": _BACKUP,
     "certs": ("the cloud renews its certificates", "sloth kubeconfig --merge"),

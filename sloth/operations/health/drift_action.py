@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any
 
+from sloth.cluster import managed
 from sloth.errors import KubernetesError, ManyErrors
 from sloth.health.severity import Severity, worst
 from sloth.hints import with_options
-from sloth.managed.refusals import refuse_managed
 from sloth.model.cloud_drift import NOT_COMPARED
 from sloth.model.drift import Drifted
 from sloth.model.options import Options, Outcome
 from sloth.model.plan import MachineChange
 from sloth.operations.health.drift_flow import phases
 from sloth.operations.health.manifest_drift import find_manifest_drift
+from sloth.operations.health.phase_addon_drift import addon_drift
 from sloth.operations.health.phase_name_drift import NameDrift
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.spec import known_spec
@@ -24,10 +25,10 @@ from sloth.runtime.spec import known_spec
 def show_drift(options: Options) -> Outcome:
     """Compare the cluster with its spec. Exit 4 if something differs, 5 if something could not be compared."""
     with run_context(options, known_spec(options), "plan", rehearse=True) as context:
-        refuse_managed(context.loaded.spec, "status --drift")
-        found = find_drift(context)
+        found = _find_managed_drift(context) if context.is_managed else find_drift(context)
         name, version = context.loaded.spec.name, context.cluster().version
-        hint = "sloth start" if any(each.unread for each in found) and context.is_switched_off() else "sloth health"
+        may_be_off = not context.is_managed and any(row.unread for row in found)
+        hint = "sloth start" if may_be_off and context.is_switched_off() else "sloth health"
         has_manifests = context.loaded.spec.git.manifests and context.record.kubeconfig
     found += find_manifest_drift(options) if has_manifests else []
     severity = worst([Severity.HEALTHY, *(Severity.UNKNOWN if each.unread else Severity.WARNING for each in found)])
@@ -61,6 +62,20 @@ def find_drift(context: RunContext) -> list[Drifted]:
     names = [Drifted(layer="machines", node="", what=step.title) for step in rehearsal.changes if step.phase == NameDrift.title]
     unread = [Drifted(layer="machines", node="", what=text, unread=True) for text in rehearsal.warnings.get(NameDrift.title, ())]
     return [*machine_drift(staying), *names, *unread, *found]
+
+
+def _find_managed_drift(context: RunContext) -> list[Drifted]:
+    """Compare a managed cluster by a rehearsal of its `up`."""
+    assert context.rehearsal is not None  # noqa: S101  this is a rehearsal
+    cluster = replace(context.cluster(), lose_volumes=True)
+    after = context.run(managed.phases(context, (), lambda losses: None), cluster)
+    found = machine_drift(context.rehearsal.machines)
+    for plan in after.addon_plans.values():
+        if plan.predicted:
+            found.append(Drifted(layer="addons", node="", what=f"{plan.name} was not compared", unread=True))
+        else:
+            found += addon_drift([plan])
+    return found
 
 
 def machine_drift(changes: Iterable[MachineChange]) -> list[Drifted]:

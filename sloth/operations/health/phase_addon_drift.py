@@ -12,6 +12,7 @@ from sloth.catalogue.installation import ExternalInstallation, Installation
 from sloth.catalogue.live import compare
 from sloth.catalogue.source import Fetcher, Say
 from sloth.errors import ConnectError, Interrupted, ManyErrors, SlothError, flat
+from sloth.model.addon_plan import AddonPlan
 from sloth.model.cluster import Cluster
 from sloth.model.drift import Drifted
 from sloth.model.phase import PhaseRun
@@ -56,6 +57,11 @@ def _find_drift(wanted: Sequence[Installation | ExternalInstallation], client: C
         if len(wanted) > 1 and not isinstance(cause, ConnectError):  # one addon must not hide the others
             return [found for each in wanted for found in _find_drift([each], client, say)]
         return [_drift(f"{', '.join(each.name for each in wanted)} was not compared", cause.summary, unread=True)]
+    return addon_drift(plans)
+
+
+def addon_drift(plans: Sequence[AddonPlan]) -> list[Drifted]:
+    """Convert the planned changes of addons to drift."""
     return [
         _drift(f"{plan.name}: {each.action} {each.title}", each.hook or ", ".join(path for path, _, _ in each.fields))
         for plan in plans

@@ -45,7 +45,7 @@ FIELDS = [
 COMMANDS = [
     "ssh work-1", "nodes exec -- true", "nodes remove work-1", "nodes replace work-1", "nodes reboot work-1", "certs check",
     "backup create", "backup list", "backup prune", "recover", "images list", "volumes list", "stop", "start", "mesh status",
-    "status --drift", "up --target work-1", "plan --target work-1", "upgrade apply --batch 2", "export ansible",
+    "up --target work-1", "plan --target work-1", "upgrade apply --batch 2", "export ansible",
     "kubeconfig --user ann", "audit show --api",
 ]  # fmt: skip
 

@@ -1,0 +1,66 @@
+"""What `plan`, `status --drift` and a saved plan make of changes at the cloud; without the phases that log in to nodes."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from typer.testing import CliRunner
+
+from sloth.cli.main import app
+from sloth.cluster import rehearsal
+from sloth.operations.health import drift_action
+from sloth.runtime import artifacts
+from tests.clouds.fakes.hcloud import Fake
+from tests.clouds.fakes.zones import ZONE
+
+PHASES = ("Leases", "Preflight", "Machines", "MachineDrift", "Dns", "NameDrift")
+SPEC = {
+    "access": {"ssh": ["198.51.100.7/32"], "api": ["198.51.100.7/32"]},
+    "providers": {"hcloud": {"size": "cx23", "location": "fsn1"}},
+    "kubernetes": {"api": {"hostname": f"api.{ZONE}"}},
+    "network": {"dns": {"provider": "hcloud", "zone": ZONE}},
+    "pools": [{"name": "control", "role": "control-plane", "provider": "hcloud", "count": 1}],
+}
+
+
+def without_nodes(phases):
+    return lambda *args: [phase for phase in phases(*args) if type(phase).__name__ in PHASES]
+
+
+@pytest.fixture
+def fake(tool, tmp_path, monkeypatch):
+    document = {"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": "shop"}, "spec": SPEC}
+    (tmp_path / "sloth.yaml").write_text(json.dumps(document))
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("SLOTH_DATA_DIR", str(tmp_path / "data"))
+    monkeypatch.setenv("HCLOUD_TOKEN", "hcloud-token-k2Jx81q")
+    monkeypatch.setattr(artifacts, "NEEDING", ())
+    for module in (rehearsal, drift_action):
+        monkeypatch.setattr(module, "phases", without_nodes(module.phases))
+    fake = Fake()
+    with fake.serve() as attached:
+        monkeypatch.setenv("PULUMI_DEBUG_PROVIDERS", attached)
+        yield fake
+
+
+def sloth(line, code=0):
+    result = CliRunner().invoke(app, line.split(), catch_exceptions=False)
+    assert result.exit_code == code, result.output
+    return result.output
+
+
+def test_a_saved_plan_restores_only_the_drift_that_it_has_shown(fake):
+    sloth("up --yes")
+    sloth("plan --out clean.plan")
+    fake.edit(fake.all("Firewall")[0], rules=[])
+    fake.edit(fake.all("Server")[0], serverType="cx33")
+    fake.forget(item for item in fake.all("ZoneRrset") if item["type"] == "A")
+    for output in (sloth("up clean.plan -o json", 16), sloth("status --drift -o json", 4)):
+        assert "update firewall" in output
+        assert f"DNS record api.{ZONE}" in output
+    shown = sloth("plan --out drift.plan")
+    assert [word for word in ("update firewall", "DNS record", "serverType") if word not in shown] == []
+    assert "restoring" in sloth("up drift.plan")
+    fake.edit(fake.all("Server")[0], serverType="cx23")
+    assert "no drift" in sloth("status --drift")
