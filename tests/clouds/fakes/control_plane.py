@@ -146,7 +146,8 @@ def control_plane(folder: Path) -> Iterator[ControlPlane]:
         }
         (folder / "webhook.json").write_text(json.dumps(config))
         webhook = "--authentication-token-webhook"
-        kube = RealKube(folder, flags=(f"{webhook}-config-file={folder / 'webhook.json'}", f"{webhook}-cache-ttl=1ms"))
+        offline = ("--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none")  # else it needs a default route
+        kube = RealKube(folder, flags=(*offline, f"{webhook}-config-file={folder / 'webhook.json'}", f"{webhook}-cache-ttl=1ms"))
         try:
             plane = ControlPlane(kube)
             with plane.client, serving(_Firewall(kube.port, lambda: bool(plane.owner and plane.owner.admits()))) as front:
