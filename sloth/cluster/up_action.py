@@ -19,6 +19,7 @@ from sloth.cluster.versions import refuse_other_version
 from sloth.cluster.volume_loss import check_loss, lost_earlier, with_advice
 from sloth.config.load import Loaded
 from sloth.model.addon_plan import result_lines
+from sloth.model.cluster import Cluster
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.model.volume import Volume
@@ -79,6 +80,7 @@ def bring_up(
 
             page.lines = [*up_lines(data, nodes), *volume_lines(lost)]
     changed = [*data["changed"], *(f"addon {name}" for name in data["changed_addons"])]
+    changed = changed or [f"resources at {name}" for name in data.get("changed_clouds", ())]
     what = f"{data['cluster']}: {pluralize(len(nodes), 'node')} Ready, Kubernetes {data['kubernetes']}"
     more = f" and {len(changed) - _NAMED} more" if len(changed) > _NAMED else ""
     news = f"changed: {', '.join(changed[:_NAMED])}{more}" if changed else "nothing to change"
@@ -86,6 +88,12 @@ def bring_up(
     objects = [line for each in data["addons"] if each["name"] in data["changed_addons"] for line in result_lines(each)]
     text = "\n".join([*objects, f"{what}; {news} ({data['seconds']} s)", *unscheduled, "next: sloth kubeconfig --merge"])
     return with_advice(Outcome("Up", data=data, text=text, warnings=tuple(unscheduled)), lost)
+
+
+def _changed_clouds(context: RunContext, cluster: Cluster) -> list[str]:
+    """Return the clouds of nodes at which this run has changed resources."""
+    providers = sorted({lease.provider for lease in cluster.plan.leases})
+    return [name for name in providers if getattr(context.machines(name), "has_changed", False)]
 
 
 def _without_schedule(loaded: Loaded, record: Record, nodes: Sequence[Mapping[str, str]], changed: Sequence[str]) -> list[str]:
@@ -143,6 +151,7 @@ def _run(
             "changed": sorted(cluster.changed),
             # Everything in a new cluster is new, and its nodes say so.
             "changed_addons": [each.name for each in addons if before.founded],
+            "changed_clouds": _changed_clouds(context, cluster),
             "addons": [each.as_result() for each in addons],
             "nodes": [node.name for node in cluster.nodes],
             "kubernetes": cluster.version,

@@ -47,6 +47,7 @@ class CloudMachines(Machines):
     access: Callable[[], AccessSpec]
     user_data: Callable[[MachineRequest], Secret]
     pinned: Mapping[str, str] = field(default_factory=dict)  # image name -> id, from sloth.lock
+    has_changed: bool = False  # this run has changed something at the cloud
     _found: Sequence[Found] | None = None
     _sure: bool = False  # that it is the cluster's own account: there was something, or nothing is known
     _balancer: str = ""
@@ -154,7 +155,9 @@ class CloudMachines(Machines):
             return before is not None
 
         title = f"DNS record at {self.cloud.name}"
-        return supervise({"dns": job}, self.engine.command, self.stop, title=title, pulse=self.engine.pulse)["dns"]
+        changed = supervise({"dns": job}, self.engine.command, self.stop, title=title, pulse=self.engine.pulse)["dns"]
+        self.has_changed |= changed
+        return changed
 
     def differs(self, wanted: NamePlan) -> bool:
         """Whether `publish` would change the name."""
@@ -295,6 +298,7 @@ class CloudMachines(Machines):
         first |= self._settle(self._tasks(self._others(plans), answers.shared, **nodes))
         if any(changed for changed, _ in first.values()):
             self._found = None
+            self.has_changed = True
 
     def _others(self, plans: Mapping[int, CloudPlan]) -> dict[int, CloudPlan]:
         """All stacks except the first that have servers, or had some and must be emptied."""

@@ -61,6 +61,6 @@ def test_a_saved_plan_restores_only_the_drift_that_it_has_shown(fake):
         assert f"DNS record api.{ZONE}" in output
     shown = sloth("plan --out drift.plan")
     assert [word for word in ("update firewall", "DNS record", "serverType") if word not in shown] == []
-    assert "restoring" in sloth("up drift.plan")
+    assert "changed: resources at hcloud" in sloth("up drift.plan")
     fake.edit(fake.all("Server")[0], serverType="cx23")
     assert "no drift" in sloth("status --drift")
