@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-from sloth.api import Abilities, Cloud, ClusterSpec, Credential, CredentialsError, Sdk, Secret
+from sloth.api import Abilities, Cloud, ClusterSpec, Credential, CredentialsError, Limits, Sdk, Secret
 
 # Other ways that AWS's own tools know; the engine's plugin finds them itself.
 _OTHERS = ("AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
@@ -19,6 +19,10 @@ class Aws(Cloud):
     name = "aws"
     sdk = Sdk(module="pulumi_aws", plugin="aws", extra="aws")
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True, spot=True, several_locations=True)
+    default_image = "debian-13"
+    fallback_images = ("debian-12", "ubuntu-24.04")
+    finds_image_ids = True
+    limits = Limits(max_volume=65536)  # gp3 (EC2 API reference, CreateVolume)
     default_network = "10.120.0.0/16"
     prefixes = (16, 23)  # a VPC has 16 to 28, and sloth cuts it into 32 subnets
     arm_sizes = r"a1\.|[a-z]+\d+g[a-z]*[.-]"  # Graviton: a `g` after the generation
@@ -61,6 +65,10 @@ class Aws(Cloud):
         """Region of the options, else that of the zones, whose names are the region and a letter."""
         zone = next(iter(self.places(spec)), self.example["location"])
         return str(self.options(spec).get("region") or re.sub(r"[a-z]$", "", zone))
+
+    def image_region(self, spec: ClusterSpec) -> str:
+        """Name the cluster's region: an AMI exists in one only."""
+        return self.home(spec)
 
     def region(self, location: str) -> str:
         """A VPC is in one region: `eu-central-1a` -> `eu-central-1`."""

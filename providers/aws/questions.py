@@ -7,7 +7,21 @@ from typing import Any
 
 import pulumi_aws as aws
 
-from sloth.api import CLUSTER_TAG, NODE_TAG, Catalogue, Cloud, ClusterSpec, Found, Machine, Quota, Size, Wanted, hardware, reached
+from sloth.api import (
+    CLUSTER_TAG,
+    NODE_TAG,
+    Catalogue,
+    Cloud,
+    ClusterSpec,
+    Found,
+    Machine,
+    Quota,
+    Size,
+    Wanted,
+    hardware,
+    one,
+    reached,
+)
 
 # Type of an ARN -> kind, type token where its id is what the engine imports, whether it costs money.
 _KINDS: dict[str, tuple[Any, str, bool]] = {
@@ -117,8 +131,14 @@ def _size(name: str, zones: set[str]) -> Size:
 
 
 def _image(name: str) -> str:
-    """Id of the newest image of `OWNER:PATTERN`; "" if unknown. An id stands for itself."""
-    if ":" not in name:
-        return name if name.startswith("ami-") else ""
-    owner, pattern = name.split(":", 1)
-    return str(aws.ec2.get_ami(owners=[owner], most_recent=True, filters=[{"name": "name", "values": [pattern]}]).id)
+    """Look up an AMI by its id, or the newest of `OWNER:PATTERN`; "" if the region has none."""
+    owner, _, pattern = name.partition(":")
+    query: dict[str, Any]
+    if pattern:
+        query = {"owners": [owner], "most_recent": True, "filters": [{"name": "name", "values": [pattern]}]}
+    elif name.startswith("ami-"):  # a deprecated image still boots
+        query = {"include_deprecated": True, "filters": [{"name": "image-id", "values": [name]}]}
+    else:
+        return ""
+    image = one("returned no results|NotFound", aws.ec2.get_ami, **query)
+    return str(image.id) if image else ""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.api import Abilities, Cloud, Credential, Sdk
+from sloth.api import Abilities, Cloud, Credential, Limits, Sdk
 
 
 def zone_of(location: str) -> str:
@@ -16,6 +16,10 @@ class Azure(Cloud):
     name = "azure"
     sdk = Sdk(module="pulumi_azure", plugin="azure", extra="azure")
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True, spot=True, several_locations=True)
+    default_image = "debian-13"
+    fallback_images = ("debian-12", "ubuntu-24.04")
+    finds_image_ids = True
+    limits = Limits(max_volume=65536)  # terraform-provider-azurerm, validate.ManagedDiskSizeGB
     default_network = "10.140.0.0/16"
     names = {"server": (r".{1,64}", "have 64 characters at most"), "volume": (r".{1,80}", "have 80 characters at most")}
     prefixes = (1, 28)  # it is cut into two subnets, which have at least 8 addresses each
@@ -30,7 +34,14 @@ class Azure(Cloud):
     )
     credentials_hint = "create them with az ad sp create-for-rbac and export them: docs/clouds/azure.md"
     # Registering namespaces is for the subscription's owner: nodes need two, and a role that may do it may do too much.
-    settings = {"ARM_SKIP_PROVIDER_REGISTRATION": "true"}
+    # The provider refuses both variables together (terraform-provider-azurerm, provider.go), so the user's own is emptied.
+    settings = {"ARM_RESOURCE_PROVIDER_REGISTRATIONS": "none", "ARM_SKIP_PROVIDER_REGISTRATION": ""}
+    former_settings = {
+        r"skip_?provider_?registration\W+cannot be set at the same time": {
+            "ARM_RESOURCE_PROVIDER_REGISTRATIONS": "",
+            "ARM_SKIP_PROVIDER_REGISTRATION": "true",
+        }
+    }
     power_on, clear = "az vm start --ids {id}", "az resource delete --ids {ids}"
     clinging = frozenset({"azure:core/resourceGroup:ResourceGroup"})  # not deleted while anything is in it
     longest_wait = 90 * 60.0  # the deletion of a resource group (terraform-provider-azurerm, resource_group_resource.go)

@@ -28,6 +28,7 @@ _KINDS: dict[str, tuple[Any, str]] = {  # type of resource -> kind, type token
 _GROUP, _SUBNET = "azure:core/resourceGroup:ResourceGroup", "azure:network/subnet:Subnet"
 _OTHER = ("resource", "")  # of Kubernetes or its users: in the cluster's group, and so the cluster's
 _ABSENT = "NotFound|not found"
+_NO_IMAGE = f"{_ABSENT}|could not find image|no images available"  # terraform-provider-azurerm, platform_image_data_source.go
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
@@ -70,7 +71,7 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     places = {*known, *(f"{region}-{zone}" for region, zones in known.items() for zone in zones)}
     sizes = {name: _size(name) for name in wanted.sizes}
     names = cloud.image_names(wanted, sizes, every=True) if known else {}
-    images = answers({key: _question(name, next(iter(known))) for key, name in names.items()}, _ABSENT)
+    images = answers({key: _question(name, next(iter(known))) for key, name in names.items()}, _NO_IMAGE)
     return Catalogue(
         locations=frozenset(places) or frozenset({"none"}),
         sizes=sizes,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import zlib
 from ipaddress import ip_network
 
-from sloth.api import Abilities, Cloud, ClusterSpec, Credential, Sdk
+from sloth.api import Abilities, Cloud, ClusterSpec, Credential, Limits, Sdk
 
 _VARIABLE = "DIGITALOCEAN_TOKEN"
 # Where networks of clusters go that say nothing: 10.151.0.0 to 10.159.255.255, a /22 each.
@@ -19,6 +19,10 @@ class DigitalOcean(Cloud):
     sdk = Sdk(module="pulumi_digitalocean", plugin="digitalocean", extra="digitalocean")
     # A VPC is of one region, and so are volumes and balancers.
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True)
+    default_image = "debian-13"
+    fallback_images = ("debian-12", "ubuntu-24.04")
+    finds_image_ids = True
+    limits = Limits(max_volume=16384)  # digitalocean/csi-digitalocean, maximumVolumeSizeInBytes
     default_network = "10.150.0.0/16"
     prefixes = (16, 28)
     names = {"volume": (r"[a-z][a-z0-9-]{0,63}", "must start with a letter and have at most 64 characters")}

@@ -138,6 +138,6 @@ def _images(names: tuple[str, ...]) -> Iterator[tuple[str, str]]:
     """Name -> id. `debian-12` is the slug `debian-12-x64`; a custom image or snapshot has its name or id."""
     images = do.get_images().images if names else []
     for name in names:
-        public = (item for item in images if item.slug in (name, f"{name}-x64"))
-        own = (item for item in images if item.private and name in (item.name, str(item.id)))
+        public = (item for item in images if item.slug in (name, f"{name.replace('.', '-')}-x64"))
+        own = (item for item in images if name == str(item.id) or (item.private and name == item.name))
         yield from ((name, str(item.id)) for item in [*public, *own][:1])

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.api import Abilities, Cloud, Credential, Sdk
+from sloth.api import Abilities, Cloud, Credential, Limits, Sdk
 
 
 class Gcp(Cloud):
@@ -13,6 +13,9 @@ class Gcp(Cloud):
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True, spot=True, several_locations=True)
     default_image = "ubuntu-24.04"
     bare_images = "debian"  # of Google
+    fallback_images = ("ubuntu-22.04",)
+    finds_image_ids = True
+    limits = Limits(max_volume=65536)  # Compute Engine API, Disk.sizeGb
     default_network = "10.130.0.0/16"
     prefixes = (1, 29)  # of a subnet
     names = dict.fromkeys(("address", "volume", "balancer"), (r"[a-z][a-z0-9-]{0,62}", "begin with a letter, up to 62 follow"))

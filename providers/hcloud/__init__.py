@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from ipaddress import ip_network
 
-from sloth.api import Abilities, Cloud, ClusterSpec, ConfigError, Credential, NatRoute, Sdk, SlothError
+from sloth.api import Abilities, Cloud, ClusterSpec, ConfigError, Credential, Limits, NatRoute, Sdk, SlothError
 
 # Locations in Europe are of the same network zone.
 _OVERSEAS = {"ash": "us-east", "hil": "us-west", "sin": "ap-southeast"}
@@ -17,7 +17,16 @@ class Hcloud(Cloud):
     name = "hcloud"
     sdk = Sdk(module="pulumi_hcloud", plugin="hcloud", extra="hcloud")
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True, several_locations=True)
-    names = {"server": (r".{1,63}", "must be valid host names with at most 63 characters")}
+    default_image = "debian-13"
+    fallback_images = ("debian-12", "ubuntu-24.04")
+    finds_image_ids = True
+    # Hetzner's API reference, and docs.hetzner.com/cloud/firewalls/overview. No spec reaches the 50 rules of a firewall.
+    names = {
+        "server": (r".{1,63}", "must be valid host names with at most 63 characters"),
+        "volume": (r".{1,64}", "have 64 characters at most"),
+    }
+    prefixes = (8, 24)
+    limits = Limits(min_volume=10, max_volume=10240, max_firewall_sources=500)
     default_network = "10.110.0.0/16"
     arm_sizes = "cax"
     example = {"size": "cx33", "location": "fsn1"}

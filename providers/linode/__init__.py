@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from sloth.api import Abilities, Cloud, ClusterSpec, ConfigError, Credential, PoolSpec, Sdk, Secret, SlothError
+from sloth.api import Abilities, Cloud, ClusterSpec, ConfigError, Credential, Limits, PoolSpec, Sdk, Secret, SlothError
 
 _VARIABLE = "LINODE_TOKEN"
 _LABEL = 64  # characters of a Linode's label; tags hold 50, of which `sloth:cluster:` and `sloth:node:` take 14 and 11
 _CLUSTER, _NODE = 36, 39
-_SMALLEST = 10  # GiB, of a volume
 
 
 class Linode(Cloud):
@@ -19,6 +18,10 @@ class Linode(Cloud):
     sdk = Sdk(module="pulumi_linode", plugin="linode", extra="linode")
     # A VPC is of one region. No private-only servers: it takes no routes, and its NAT gateway (a beta) no legacy interfaces.
     abilities = Abilities(balancer=True, dns=True, volumes=True)
+    default_image = "debian-13"
+    fallback_images = ("debian-12", "ubuntu-24.04")
+    finds_image_ids = True
+    limits = Limits(min_volume=10)
     default_network = "10.160.0.0/16"
     example = {"size": "g6-standard-2", "location": "eu-central"}
     sealed = {"linode:index/instance:Instance": ("metadatas",)}
@@ -54,8 +57,8 @@ class Linode(Cloud):
         return {**super().environment(spec), **beta}
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
-        """Check names for labels and tags, and sizes of volumes."""
-        own = [problem for pool in self.pools(spec) for problem in (*_long(spec, pool), *_small(pool))]
+        """Check names for labels and tags."""
+        own = [problem for pool in self.pools(spec) for problem in _long(spec, pool)]
         return [*super().check(spec), *own]
 
 
@@ -69,17 +72,6 @@ def _long(spec: ClusterSpec, pool: PoolSpec) -> Iterator[ConfigError]:
             where=f"spec.pools[{pool.name}]",
             hint="shorten the pool's or the cluster's name",
         )
-
-
-def _small(pool: PoolSpec) -> Iterator[ConfigError]:
-    for volume in pool.options.get("volumes") or ():
-        if int(str(volume["size"]).removesuffix("Gi")) < _SMALLEST:
-            yield ConfigError(
-                "cloud/small-volume",
-                f"volume {volume['name']} of pool {pool.name} is smaller than Linode allows",
-                where=f"spec.pools[{pool.name}].volumes",
-                hint=f"size: {_SMALLEST}Gi",
-            )
 
 
 PLUGIN = Linode()

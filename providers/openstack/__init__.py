@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from sloth.api import Abilities, Cloud, Credential, Sdk
+import os
+
+from sloth.api import Abilities, Cloud, ClusterSpec, Credential, Sdk
 
 
 class OpenStack(Cloud):
@@ -13,6 +15,9 @@ class OpenStack(Cloud):
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True, several_locations=True)
     example = {"size": "m1.medium", "location": "nova"}  # a location is an availability zone
     sealed = {"openstack:compute/instance:Instance": ("userData",)}
+    default_image = "debian-13"
+    fallback_images = ("debian-12", "ubuntu-24.04")
+    finds_image_ids = True
     default_network = "10.180.0.0/16"
     credentials = (
         Credential("OS_CLOUD", "cloud", "Entry of clouds.yaml", secret=False, ways=("cloud",)),
@@ -43,6 +48,10 @@ class OpenStack(Cloud):
          "the name is ambiguous: delete the wrong resource, or set spec.providers.openstack.externalNetwork"),
         (r"no results|not find|no [\w ]+ found", "not-found", "sloth providers show openstack"),
     )  # fmt: skip
+
+    def image_region(self, spec: ClusterSpec) -> str:
+        """Name the region, which has its own images; "" if only clouds.yaml names it."""
+        return str(self.options(spec).get("region") or os.environ.get("OS_REGION_NAME", ""))
 
 
 PLUGIN = OpenStack()

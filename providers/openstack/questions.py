@@ -123,12 +123,19 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     """Zones, flavors and images; there are no prices. The external network must exist."""
     networking.get_network(external=True, name=cloud.options(spec).get("externalNetwork"))
     flavors = {name: item for name in wanted.sizes if (item := one(NONE, compute.get_flavor, name=name)) and item.name == name}
-    found = {name: _image(name) for name in wanted.images}
+    named = {cloud.image(spec, pool) for pool in cloud.pools(spec)}  # the user's own id may be one that no list has
+    found = {name: _image(name) for name in wanted.images if name in named or not _is_gone(name)}
     return Catalogue(
         locations=frozenset(compute.get_availability_zones().names),
         sizes={name: Size(name=name, cpus=item.vcpus, memory=item.ram) for name, item in flavors.items()},
         images={name: id_ for name, id_ in found.items() if id_},
     )
+
+
+def _is_gone(name: str) -> bool:
+    """Tell whether this is an id that no list has. Hidden and community images still boot, and are listed apart."""
+    lists = (images.get_image_ids(hidden=hidden, visibility=who).ids for hidden in (False, True) for who in (None, "community"))
+    return bool(UUID.fullmatch(name)) and not any(name in ids for ids in lists)
 
 
 def _image(name: str) -> str:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from sloth.api import Abilities, Cloud, Credential, Sdk
+from sloth.api import Abilities, Cloud, ClusterSpec, Credential, Limits, Sdk
+
+# By volume type (vultr/vultr-csi, its documentation of storage classes).
+_LIMITS = {"high_perf": Limits(), "storage_opt": Limits(min_volume=40, max_volume=40960)}
 
 
 class Vultr(Cloud):
@@ -18,6 +21,13 @@ class Vultr(Cloud):
         server="github://api.github.com/dirien/pulumi-vultr",
     )
     abilities = Abilities(balancer=True, dns=True, volumes=True)  # a VPC is of one region
+    default_image = "debian-13"
+    fallback_images = ("debian-12", "ubuntu-24.04")
+    finds_image_ids = True
+    caution = (
+        "servers probably cannot be created: the engine's plugin needs an API that Vultr is reported to have removed. "
+        "`sloth plan` finds out, at no cost"
+    )
     default_network = "10.170.0.0/16"
     example = {"size": "vc2-2c-4gb", "location": "fra", "image": "2136"}
     sealed = {"vultr:index/instance:Instance": ("userData", "kvm")}  # `kvm` is the URL of its console
@@ -37,6 +47,14 @@ class Vultr(Cloud):
         (r"(currently|still|is) attached|has .*attached|servers? .*using", "in-use", ""),
         (r"no results were found|invalid (plan|region|os|instance)|\b404\b", "not-found", "sloth providers show vultr"),
     )  # fmt: skip
+
+    def limits_for(self, spec: ClusterSpec) -> Limits:
+        """Return the limits of the chosen volume type."""
+        return _LIMITS.get(self.options(spec).get("volumeType", "high_perf"), self.limits)
+
+    def obstacle(self) -> str:
+        """Say whether the API that the engine's plugin needs is gone."""
+        return str(self._part("plugin_check").find_obstacle())
 
 
 PLUGIN = Vultr()

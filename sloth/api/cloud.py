@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from sloth.clouds.user_data import host_key
 from sloth.contracts.cloud import Abilities, Cloud, Sdk, Shared
+from sloth.contracts.cloud_limits import Limits
 from sloth.contracts.credentials import Credential
 from sloth.contracts.outputs import fitting, number, user_data
 from sloth.model.cloud import (
@@ -46,6 +47,7 @@ __all__ = [
     "Door",
     "FirewallRule",
     "Found",
+    "Limits",
     "Listed",
     "NamePlan",
     "NatRoute",

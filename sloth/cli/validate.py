@@ -15,6 +15,8 @@ def register(app: typer.Typer) -> None:
     @verb(app, "validate")
     def validate(options: Options) -> Outcome:
         """Check the cluster spec and report all problems."""
+        from sloth import registry
+        from sloth.contracts.cloud_spec import CloudSpec
         from sloth.runtime.addon_paths import require_addon_paths
         from sloth.runtime.spec import load
 
@@ -24,4 +26,6 @@ def register(app: typer.Typer) -> None:
         count = sum(pool.count for pool in spec.pools)
         data = {"cluster": spec.name, "nodes": count, "pools": [pool.name for pool in spec.pools]}
         text = f"{spec.name}: valid, {pluralize(count, 'node')} in {pluralize(len(spec.pools), 'pool')}"
-        return Outcome("Validation", data=data, text=text, warnings=loaded.warnings)
+        plugins = [registry.provider(name) for name in dict.fromkeys(pool.provider for pool in spec.pools)]
+        cautions = [f"{plugin.name}: {plugin.caution}" for plugin in plugins if isinstance(plugin, CloudSpec) and plugin.caution]
+        return Outcome("Validation", data=data, text="\n".join([text, *cautions]), warnings=(*loaded.warnings, *cautions))

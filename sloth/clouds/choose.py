@@ -6,9 +6,12 @@ Sizes in a pool's list are tried in order, locations in turn. All problems are r
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 
 from sloth.clouds.faults import image_fault, location_faults, nowhere_fault, quota_faults, size_faults
-from sloth.clouds.places import Placement, PoolRequest, Spread, image_id, image_key, is_bootable, is_offered, size_of
+from sloth.clouds.images import Images
+from sloth.clouds.places import Placement, PoolRequest, Spread, is_bootable, is_offered, size_of
+from sloth.clouds.refusals import Choice
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError
 from sloth.model.architecture import AMD64
@@ -18,13 +21,23 @@ from sloth.model.spec import ClusterSpec, PoolSpec
 Chosen = tuple[dict[str, Placement], list[ConfigError]]
 
 
-def catalogue_request(cloud: Cloud, spec: ClusterSpec) -> Wanted:
+@dataclass(frozen=True, kw_only=True)
+class Attempts:
+    """What follows from earlier attempts to create the nodes."""
+
+    refused: frozenset[Choice] = frozenset()  # chosen only if nothing else is left
+    locations: Mapping[str, str] = field(default_factory=dict)  # node -> where its volumes are, which cannot move
+
+
+def catalogue_request(cloud: Cloud, spec: ClusterSpec, pinned: Mapping[str, str] | None = None) -> Wanted:
     """All sizes, locations and images in the spec for this cloud, to request from its catalogue."""
     requests = [PoolRequest.of(cloud, spec, pool) for pool in spec.pools if pool.provider == cloud.name]
+    names = [name for request in requests for name in request.images]
+    ids = Images(cloud, spec, pinned or {}).ids_to_check(names)
     return Wanted(
         sizes=tuple(dict.fromkeys(size for request in requests for size in request.sizes)),
         locations=tuple(dict.fromkeys(place for request in requests for place in request.locations)),
-        images=tuple(dict.fromkeys(request.image for request in requests)),
+        images=tuple(dict.fromkeys([*names, *ids])),
     )
 
 
@@ -36,14 +49,16 @@ def choose(
     known: Mapping[str, Placement],
     *,
     pinned: Mapping[str, str] | None = None,
+    attempts: Attempts | None = None,
 ) -> Chosen:
     """Placements of the nodes `new` (by name), and all problems. `known` = placements of existing nodes.
 
-    A placement has `size`, `location`, `image` (an id), `image_name` (its key in the catalogue); `price` per month and `currency`
+    A placement has `size`, `location`, `image` (an id), `image_name` (its key in sloth.lock); `price` per month and `currency`
     if known; `why` if the first choice was not available; `architecture` unless it is amd64. `pinned` = ids by image name, from
     sloth.lock. Pools without new nodes are skipped, because a discontinued size does not affect existing nodes.
     """
     pools = {pool.name: pool for pool in spec.pools if pool.provider == cloud.name}
+    images = Images(cloud, spec, pinned or {})
     spread = Spread()
     for name, placement in known.items():
         if (pool := pools.get(pool_of(name))) and name not in new:
@@ -57,7 +72,7 @@ def choose(
             # A size in a list is a fallback: one that the cloud has given up stops nothing while another can be had.
             problems += [] if _sizes_of(request, catalogue) else size_faults(request, catalogue)
             problems += location_faults(request, catalogue)
-            found, faults = _place(request, catalogue, mine, spread, pinned or {})
+            found, faults = _place(request, catalogue, mine, spread, images=images, attempts=attempts or Attempts())
             placements |= found
             problems += faults
     problems += quota_faults(cloud.name, catalogue, _sizes(pools, new, placements, cloud, spec), pools)
@@ -79,31 +94,40 @@ def pool_of(node: str) -> str:
     return node.rpartition("-")[0]
 
 
-def _place(request: PoolRequest, catalogue: Catalogue, names: Sequence[str], spread: Spread, pinned: Mapping[str, str]) -> Chosen:
+def _place(
+    request: PoolRequest, catalogue: Catalogue, names: Sequence[str], spread: Spread, *, images: Images, attempts: Attempts
+) -> Chosen:
     """Placements and problems of one pool's new nodes."""
     sizes = _sizes_of(request, catalogue)
     places = [place for place in request.locations if not catalogue.locations or place in catalogue.locations]
     placements: dict[str, Placement] = {}
     faults: list[ConfigError] = []
     for name in names if sizes and places else ():  # otherwise the caller has said why
-        turn = spread.order(request.pool, places)
-        found = next(((size, place) for size in sizes for place in turn if is_offered(catalogue, size, place)), None)
-        if found is None:
-            return {}, [nowhere_fault(request, catalogue, sizes, places)]
-        size, place = found
+        allowed = [attempts.locations[name]] if name in attempts.locations else places
+        turn = spread.order(request.pool, allowed)
+        offered = [
+            Choice(request.pool.name, size, place) for size in sizes for place in turn if is_offered(catalogue, size, place)
+        ]
+        if not offered:
+            return {}, [nowhere_fault(request, catalogue, sizes, allowed)]
+        _, size, place = next((choice for choice in offered if choice not in attempts.refused), offered[0])
         architecture = size_of(catalogue, size).architecture
-        image = image_id(catalogue, pinned, request.image, place, architecture)
-        if not image:
-            faults.append(image_fault(request, catalogue, place, architecture))
+        try:
+            image = images.find(catalogue, request.images, place, architecture)
+        except ConfigError as outdated_pin:
+            return {}, [outdated_pin]
         spread.add(request.pool, place)
+        if image is None:
+            faults.append(image_fault(request, catalogue, place, architecture))
+            continue
         placements[name] = {
             "size": size,
             "location": place,
-            "image": image,
-            "image_name": image_key(catalogue, request.image, place, architecture),
+            "image": image.id,
+            "image_name": image.key,
             **({} if architecture == AMD64 else {"architecture": architecture}),
             **_price(catalogue, size, place),
-            **_why(request, size, place, turn[0]),
+            **_why(replace(request, locations=tuple(allowed)), size, place, turn[0]),
         }
     return placements, faults
 
@@ -111,7 +135,7 @@ def _place(request: PoolRequest, catalogue: Catalogue, names: Sequence[str], spr
 def _sizes_of(request: PoolRequest, catalogue: Catalogue) -> list[str]:
     """Usable sizes of the list."""
     known = [size for size in request.sizes if catalogue.sizes is None or size in catalogue.sizes]
-    return [size for size in known if is_bootable(catalogue, request.image, size)]
+    return [size for size in known if is_bootable(catalogue, request.images, size)]
 
 
 def _price(catalogue: Catalogue, size: str, place: str) -> dict[str, object]:

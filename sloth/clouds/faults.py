@@ -36,12 +36,12 @@ def size_faults(request: PoolRequest, catalogue: Catalogue) -> list[ConfigError]
         ConfigError(
             "cloud/architecture",
             f"machine type `{size}` of {request.cloud} is {size_of(catalogue, size).architecture}; "
-            f"image `{request.image}` is not",
+            f"image `{request.images[0]}` is not",
             where=request.paths["size"],
             hint=f"set another size or image in pool {request.pool.name}",
         )
         for size in request.sizes
-        if not is_bootable(catalogue, request.image, size)
+        if not is_bootable(catalogue, request.images, size)
     ]
 
 
@@ -77,15 +77,26 @@ def nowhere_fault(request: PoolRequest, catalogue: Catalogue, sizes: Sequence[st
 def image_fault(request: PoolRequest, catalogue: Catalogue, place: str, architecture: str) -> ConfigError:
     """Error for an unknown image at that location."""
     names = {key.partition("@")[0] for key in images_of(catalogue, architecture)}
-    elsewhere = request.image in names
+    elsewhere = not names.isdisjoint(request.images)
     return ConfigError(
         "cloud/unknown-image",
-        f"{request.cloud} has no image `{request.image}`" + (f" in {place}" if elsewhere else ""),
+        f"{request.cloud} has no image {_list([f'`{name}`' for name in request.images])}" + (f" in {place}" if elsewhere else ""),
         where=request.paths["image"],
         detail=_known("images", names),
         hint=f"remove {place} from the pool's locations, or use another image"
         if elsewhere
-        else _advice(request.image, names, f"sloth providers show {request.cloud}"),
+        else _advice(request.images[0], names, f"sloth providers show {request.cloud}"),
+    )
+
+
+def obstacle_fault(cloud: str, obstacle: str) -> ConfigError:
+    """Build the error for a cloud at which no server can be created."""
+    return ConfigError(
+        "cloud/unusable",
+        f"{cloud}: servers cannot be created; nothing was created",
+        detail=obstacle,
+        where=f"spec.providers.{cloud}",
+        hint="sloth providers show ssh",
     )
 
 

@@ -23,7 +23,7 @@ class PoolRequest:
     cloud: str
     sizes: tuple[str, ...]
     locations: tuple[str, ...]
-    image: str
+    images: tuple[str, ...]
     paths: Mapping[str, str]  # `size`, `location`, `image` -> path
 
     @classmethod
@@ -38,7 +38,7 @@ class PoolRequest:
             cloud=cloud.name,
             sizes=cloud.choices(spec, pool, "size"),
             locations=cloud.choices(spec, pool, "location"),
-            image=cloud.image(spec, pool),
+            images=cloud.image_choices(spec, pool),
             paths=paths,
         )
 
@@ -77,10 +77,11 @@ def images_of(catalogue: Catalogue, architecture: str) -> dict[str, str]:
     return {key.replace(mark, ""): ident for key, ident in catalogue.images.items() if (mark in key) == (architecture == ARM64)}
 
 
-def is_bootable(catalogue: Catalogue, image: str, size: str) -> bool:
-    """False if the cloud has this image only for another architecture than that of the size."""
+def is_bootable(catalogue: Catalogue, images: Sequence[str], size: str) -> bool:
+    """False if the cloud has these images only for another architecture than that of the size."""
     offers = {each: images_of(catalogue, each) for each in (AMD64, ARM64)}
-    has = [each for each, found in offers.items() if image in {*(key.partition("@")[0] for key in found), *found.values()}]
+    names = {kind: {*(key.partition("@")[0] for key in found), *found.values()} for kind, found in offers.items()}
+    has = [kind for kind in names if names[kind].intersection(images)]
     return not has or size_of(catalogue, size).architecture in has
 
 
@@ -89,13 +90,3 @@ def image_key(catalogue: Catalogue, name: str, location: str, architecture: str 
     name = image_for(name, architecture)
     here = f"{name}@{location}"
     return here if here in catalogue.images else name
-
-
-def image_id(catalogue: Catalogue, pinned: Mapping[str, str], name: str, location: str, architecture: str = AMD64) -> str:
-    """Id of an image there: the pinned one, else the cloud's; an id stands for itself. "" if unknown."""
-    key = image_key(catalogue, name, location, architecture)
-    if key in pinned:
-        return pinned[key]
-    if name in images_of(catalogue, architecture).values():
-        return name
-    return catalogue.images.get(key, "")

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from sloth.errors import UsageError
+from sloth.errors import ManyErrors, SlothError, UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Lease, Machine
@@ -107,22 +107,25 @@ class _OnlyMachines:
     def run(self, cluster: Cluster) -> PhaseRun:
         orders = self.inner.run(cluster)
         seen: dict[str, Machine] = {}
-        answer: Any = None
         try:
+            order = next(orders)
             while True:
-                order = orders.send(answer)
-                if isinstance(order, Together):
-                    answers = []
-                    for each in order.orders:
-                        answers.append((yield from self._one(each, seen)))
-                    answer = tuple(answers)
+                try:
+                    answer = yield from self._one(order, seen)
+                except (SlothError, ManyErrors) as error:  # the phase may go on with another size
+                    order = orders.throw(error)
                 else:
-                    answer = yield order
+                    order = orders.send(answer)
         except StopIteration as end:
             narrowed: Cluster = end.value
             return narrowed
 
     def _one(self, order: Order, seen: dict[str, Machine]) -> Any:
+        if isinstance(order, Together):
+            answers = []
+            for part in order.orders:
+                answers.append((yield from self._one(part, seen)))
+            return tuple(answers)
         if isinstance(order, MakeMachines):
             return (yield from self._make(order, seen))
         answer = yield order

@@ -141,7 +141,7 @@ def _run(
             require_addon_paths(loaded)  # before machines are paid for
             context.remember_document()  # what the cluster is founded with, should this run be cut off
             cluster = replace(cluster, record=context.record)
-        cluster = context.run(phases, replace(cluster, lose_volumes=lose_volumes))
+        cluster = context.run(phases, replace(cluster, lose_volumes=lose_volumes, as_planned=checked is not None))
         context.remember_document()
         lost += cluster.lost_volumes
         lost += lost_earlier(context, before, {volume.name for volume in lost} | cluster.kept_volumes)

@@ -64,6 +64,8 @@ class Cloud(CloudSpec):
     credentials_hint: ClassVar[str] = ""  # what to do when there are none; by default to export the variables
     one_way_in: ClassVar[bool] = False  # a mix of two ways to log in is refused: what belongs to another is hidden
     settings: ClassVar[Mapping[str, str]] = {}  # further variables of the engine's plugin
+    # Regular expression of an error -> the variables with which to try again: a stack keeps the settings that it was made with.
+    former_settings: ClassVar[Mapping[str, Mapping[str, str]]] = {}
     # Token of a server -> the properties that hold its user-data: sealed in the state also where the cloud tells them in plain.
     sealed: ClassVar[Mapping[str, Sequence[str]]] = {}
     # Tokens of parts that carry nothing: one that cannot be changed in place may be recreated, old one first.
@@ -205,6 +207,10 @@ class Cloud(CloudSpec):
             return replace(offer, quotas=tuple(questions.quotas(self, spec, wanted)))
         except Exception as error:  # the SDK has no class for a refusal
             return replace(offer, untold=str(error))
+
+    def obstacle(self) -> str:
+        """Say why no server could be created with this account; "" if nothing is known. Query program."""
+        return ""
 
     def options_schema(self) -> Mapping[str, Any]:
         """The common fields and the cloud's own."""

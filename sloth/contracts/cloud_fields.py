@@ -31,8 +31,8 @@ def _common(example: Mapping[str, str]) -> dict[str, Any]:
         "image": {
             **_WORD,
             "title": "Image",
-            "description": "Operating system image. The resolved id is pinned for each node.",
-            "examples": ["debian-12"],
+            "description": "Operating system image; its id is pinned. The default gives way to another if it is not on offer.",
+            "examples": ["debian-13"],
             "x-rule": "the name of an image at the cloud",
         },
     }

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from sloth.contracts.cloud_limits import Limits, check_firewall, check_volumes
 from sloth.contracts.provider import Provider
 from sloth.errors import ConfigError, SlothError
 from sloth.model.architecture import AMD64, ARM64
@@ -31,6 +32,10 @@ class CloudSpec(Provider):
     abilities: ClassVar[Abilities]
     example: ClassVar[Mapping[str, str]]  # `size` and `location` for documentation and error hints
     default_image: ClassVar[str] = "debian-12"
+    fallback_images: ClassVar[Sequence[str]] = ()  # further defaults, in order, for when the cloud does not offer the first
+    finds_image_ids: ClassVar[bool] = False  # its catalogue has every wanted image id that exists, so that pins can be checked
+    limits: ClassVar[Limits] = Limits()
+    caution: ClassVar[str] = ""  # what `sloth validate` warns of in every spec with a pool here
     bare_images: ClassVar[str] = ""  # how names of images begin that have no cloud-init there: user-data would be ignored
     arm_sizes: ClassVar[str] = ""  # regular expression: how names of arm64 machine types begin
     first_zone: ClassVar[str] = ""  # if locations must be zones: what makes one of a region's name, which ends with a digit
@@ -67,8 +72,21 @@ class CloudSpec(Provider):
         return ARM64 if self.arm_sizes and re.match(self.arm_sizes, first) else AMD64
 
     def image(self, spec: ClusterSpec, pool: PoolSpec) -> str:
-        """Image name of a pool."""
+        """Name of the image that a pool prefers."""
         return str(pool.options.get("image") or self.options(spec).get("image") or self.default_image)
+
+    def image_choices(self, spec: ClusterSpec, pool: PoolSpec) -> tuple[str, ...]:
+        """List a pool's images in order of preference. One that the spec names has no fallback."""
+        fallbacks = () if self.choices(spec, pool, "image") else self.fallback_images
+        return (self.image(spec, pool), *fallbacks)
+
+    def image_region(self, spec: ClusterSpec) -> str:
+        """Name the region to which image ids belong; "" if they are valid everywhere."""
+        return ""
+
+    def limits_for(self, spec: ClusterSpec) -> Limits:
+        """Return the limits, which a cloud may let depend on its options."""
+        return self.limits
 
     def places(self, spec: ClusterSpec) -> tuple[str, ...]:
         """All locations in the spec for this cloud without duplicates, the provider's own first."""
@@ -97,6 +115,9 @@ class CloudSpec(Provider):
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
         """Pools must have sizes and locations that share a network, and need only supported features."""
         problems: list[SlothError] = [problem for pool in self.pools(spec) for problem in self._of_pool(spec, pool)]
+        if self.pools(spec):
+            problems += check_volumes(self.limits_for(spec), self.pools(spec))
+            problems += check_firewall(self.limits_for(spec), self.name, spec.access)
         return [*problems, *self._of_names(spec), *self._of_places(spec), *self._of_network(spec)]
 
     def _of_names(self, spec: ClusterSpec) -> Iterator[ConfigError]:

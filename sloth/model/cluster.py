@@ -39,6 +39,7 @@ class Cluster:
     endpoint: str = ""  # `host:port` under which this machine reaches the API
     changed: frozenset[str] = frozenset()  # nodes on which this run changed something
     addon_plans: Mapping[str, AddonPlan] = field(default_factory=lambda: EMPTY)  # of the addons that this run installs
+    as_planned: bool = False  # a saved plan is applied: no machine may get another size or location
     lose_volumes: bool = False  # nodes may leave with the only copy of a volume
     kept_volumes: frozenset[str] = frozenset()  # names of those that this run carries over to new nodes
     lost_volumes: tuple[Volume, ...] = ()  # of the nodes that leave in this run

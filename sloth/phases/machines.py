@@ -6,6 +6,8 @@ from collections import defaultdict
 from dataclasses import dataclass, replace
 
 from sloth.catalogue.clouds import balancer_labels
+from sloth.clouds.refusals import NoCapacity
+from sloth.errors import ManyErrors
 from sloth.model.cluster import Cluster
 from sloth.model.node import Lease, Machine, Node
 from sloth.model.phase import MakeMachines, PhaseRun, SurveyMachines, Together, UpdateRecord
@@ -13,13 +15,14 @@ from sloth.model.plan import MachineRequest
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
 from sloth.phases.clean import remember
+from sloth.phases.fallback import fall_back, forget_refusals
 from sloth.phases.leases import MakeKey
 from sloth.phases.outdated_machines import report_outdated
 
 
 @dataclass(frozen=True)
 class Machines:
-    """Create missing and start stopped machines; delete nothing."""
+    """Create missing and start stopped machines, with the next size or location where a cloud has no capacity."""
 
     make_key: MakeKey
     title: str = "Machines"
@@ -34,11 +37,17 @@ class Machines:
         before = {machine.name: machine for survey in surveys for machine in survey}
         yield from report_outdated(cluster, before, strict=self.strict)
         cluster = yield from self._give_boot_keys(cluster, [x.name for x in cluster.plan.leases if x.name not in before])
-        orders = tuple(
-            MakeMachines(provider=provider, wanted=tuple(request(lease, cluster) for lease in leases))
-            for provider, leases in by_provider.items()
-        )
-        made = yield Together(orders=orders)
+        while True:  # each round uses up a size in a location
+            orders = tuple(
+                MakeMachines(provider=provider, wanted=tuple(request(lease, cluster) for lease in leases))
+                for provider, leases in by_provider.items()
+            )
+            try:
+                made = yield Together(orders=orders)
+                break
+            except (NoCapacity, ManyErrors) as failure:
+                cluster = yield from fall_back(cluster, failure)
+        cluster = yield from forget_refusals(cluster, by_provider)
         machines: dict[str, Machine] = {machine.name: machine for each in made for machine in each}
         fresh = {x.name for x in cluster.plan.leases if x.name not in before or not before[x.name].running}
         nodes = tuple(node_of(lease, machines[lease.name], cluster.spec) for lease in cluster.plan.leases)

@@ -30,16 +30,21 @@ class Preflight:
         new = yield from _new(cluster)
         if not new:
             return cluster
-        known = {provider: _staying(cluster, provider, names) for provider, names in new.items()}
-        answers: dict[str, Placements | Exception] = yield Choose(names=new, known=known)
-        _raise([answer for answer in answers.values() if isinstance(answer, Exception)])
-        chosen = {provider: answer for provider, answer in answers.items() if not isinstance(answer, Exception)}
+        chosen = yield from choose_placements(cluster, new)
         if chosen:
-            cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: _placed(record, chosen))))
+            cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: with_placements(record, chosen))))
         for provider, placements in chosen.items():
             for text, warning in report(provider, placements):
                 yield Say(text=text, warning=warning)
         return (yield from ensure_artifacts(cluster, [name for placements in chosen.values() for name in placements]))
+
+
+def choose_placements(cluster: Cluster, new: Mapping[str, tuple[str, ...]]) -> Generator[Order, Any, dict[str, Placements]]:
+    """Ask providers where these nodes go. Raises the problems of all of them together."""
+    known = {provider: _staying(cluster, provider, names) for provider, names in new.items()}
+    answers: dict[str, Placements | Exception] = yield Choose(names=new, known=known)
+    _raise([answer for answer in answers.values() if isinstance(answer, Exception)])
+    return {provider: answer for provider, answer in answers.items() if not isinstance(answer, Exception)}
 
 
 def _new(cluster: Cluster) -> Generator[Order, Any, dict[str, tuple[str, ...]]]:
@@ -63,9 +68,11 @@ def _staying(cluster: Cluster, provider: str, new: Sequence[str]) -> Placements:
     return {name: place for name, place in cluster.record.placements(provider).items() if name not in new}
 
 
-def _placed(record: Record, chosen: Mapping[str, Placements]) -> Record:
+def with_placements(record: Record, chosen: Mapping[str, Placements]) -> Record:
+    """Save placements, and forget the architectures of the nodes' former machines."""
     for provider, placements in chosen.items():
         record = record.with_placements(provider, placements)
+        record = record.with_architectures({name: "" for name in placements if record.node(name).architecture})
     return record
 
 

@@ -7,11 +7,13 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from sloth.clouds.choose import catalogue_request, choose, pool_of, skipped_size_notes
+from sloth.clouds.choose import catalogue_request, skipped_size_notes
+from sloth.clouds.faults import obstacle_fault
+from sloth.clouds.images import Images
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.provider import Machines
 from sloth.engine.stop import Stop
-from sloth.errors import ConfigError, CredentialsError, MachinesError
+from sloth.errors import CredentialsError, MachinesError
 from sloth.model.cloud import CloudPlan, Found
 from sloth.model.event import Event
 from sloth.model.identity import id_of
@@ -22,9 +24,11 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, ClusterSpec
 from sloth.pulumi import layout, notes, settle
+from sloth.pulumi.capacity import clear_refused
 from sloth.pulumi.events import Change, Report
 from sloth.pulumi.names import Names, stack_name
 from sloth.pulumi.patience import patiently
+from sloth.pulumi.placing import place_nodes
 from sloth.pulumi.program import Answers
 from sloth.pulumi.questions import ask
 from sloth.pulumi.settle import Task
@@ -59,22 +63,22 @@ class CloudMachines(Machines):
 
     def preflight(self, new: Sequence[str], known: Mapping[str, Mapping[str, object]]) -> Mapping[str, Mapping[str, object]]:
         """Choose size, location and image of each new node. Raises ConfigError."""
-        request = catalogue_request(self.cloud, self.spec)
-        account, catalogue = ask(self.engine, lambda: (self.cloud.account(self.spec), self.cloud.catalogue(self.spec, request)))
+        request = catalogue_request(self.cloud, self.spec, self.pinned)
+        account, catalogue, obstacle = ask(
+            self.engine, lambda: (self.cloud.account(self.spec), self.cloud.catalogue(self.spec, request), self.cloud.obstacle())
+        )
         self._same(account)
+        if obstacle:
+            raise obstacle_fault(self.cloud.name, obstacle)
         if catalogue.untold:
             text = f"{self.cloud.name}: the account's limits are unknown, so they were not checked"
             self.engine.emit(Event(kind="note", title=text, detail=catalogue.untold))
         for text in skipped_size_notes(self.cloud, self.spec, catalogue, new):
             self.engine.emit(Event(kind="note", title=text))
-        placements, problems = choose(self.cloud, self.spec, catalogue, new, known, pinned=self.pinned)
-        if problems:
-            raise problems[0] if len(problems) == 1 else _all(self.cloud.name, problems)
-        details = {name: layout.details(self.spec, pool_of(name)) for name in placements}
-        roles = {name: str(kept["role"]) for name, kept in details.items()}
-        numbers = layout.assign(list(placements), roles, known)
+        images = Images(self.cloud, self.spec, self.pinned)
+        placements = place_nodes(new, known, images=images, catalogue=catalogue, record=self.record(), engine=self.engine)
         whose = {"account": account} if account else {}
-        return {name: {**place, **details[name], "stack": numbers[name], **whose} for name, place in placements.items()}
+        return {name: {**place, **whose} for name, place in placements.items()}
 
     def apply(self, wanted: Sequence[MachineRequest]) -> Sequence[Machine]:
         """Create or update these servers and their shared resources. Those of leaving nodes stay until `delete`."""
@@ -313,9 +317,18 @@ class CloudMachines(Machines):
     def _apply_task(self, task: Task) -> tuple[bool, Answers]:
         try:
             return settle.settle(task)
-        except MachinesError:
+        except MachinesError as error:
             task.stack.take_back(self.cloud.halves)
+            if error.code == "cloud/capacity":
+                raise clear_refused(task, task.stack.failure, error, self._find_again) from None
             raise
+
+    def _find_again(self) -> Sequence[Found]:
+        """Survey the cloud in the middle of changes, and keep nothing of it."""
+        self._found = None
+        found = self._find_resources()
+        self._found = None
+        return found
 
     def _seen(self, names: Sequence[str]) -> Sequence[Machine]:
         """The machines of these nodes, in order. Retries, because some clouds list new servers and addresses late."""
@@ -406,13 +419,3 @@ def _detail(place: Mapping[str, object]) -> str:
         return ""
     price = f", {place['price']:.2f} {place.get('currency', '')} a month" if "price" in place else ""
     return f"{place['size']} in {place['location']}, {place.get('image_name', place['image'])}{price}"
-
-
-def _all(cloud: str, problems: Sequence[ConfigError]) -> ConfigError:
-    return ConfigError(
-        "cloud/preflight",
-        f"{cloud}: {len(problems)} requested resources are not available",
-        detail="\n".join(f"{each.where}: {each.summary}" for each in problems),
-        hint="correct them in the spec, then `sloth up`",
-        problems=tuple(problems),
-    )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import json
 import os
+import re
 import shutil
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -20,7 +21,7 @@ from sloth.model.cloud import EMPTY
 from sloth.model.secret import Secret
 from sloth.pulumi.cleanup import Hush, ignore_log_errors
 from sloth.pulumi.command import Command
-from sloth.pulumi.events import SECRET_KEY, Change, Emit, Progress, Report, name_of
+from sloth.pulumi.events import SECRET_KEY, Emit, Progress, Report, name_of
 from sloth.pulumi.faults import translate
 from sloth.pulumi.holders import Holders
 from sloth.pulumi.plugins import version
@@ -52,6 +53,7 @@ class Engine:
     passphrase: Secret
     environment: Mapping[str, Secret | str] = field(default_factory=dict)  # of the cloud's plugin: credentials, region
     faults: Sequence[tuple[str, str, str]] = ()
+    former_settings: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # as in Cloud
     parallel: int = PARALLEL
     nodes: int = 0  # of the cluster
     emit: Emit = lambda event: None
@@ -100,7 +102,7 @@ class EngineStack:
         # `preview` and `up` read everything from the cloud first.
         self._refresh: dict[str, Any] = {"refresh": True} if refreshes else {}
         self.name = name
-        self._unfinished: list[Change] = []  # what the last operation failed to create
+        self.failure = Report()  # of the last operation that failed
 
     def preview(self, program: Program, *, refresh: bool = False) -> Report:
         """Preview `up`; with `refresh`, against the cloud. Changes nothing and creates no stack. Raises SlothError."""
@@ -214,7 +216,8 @@ class EngineStack:
 
     def take_back(self, tokens: Collection[str]) -> None:
         """Delete incompletely created resources, which the engine would treat as complete. Raises SlothError."""
-        failed = {one.urn for one in self._unfinished if one.token in tokens}
+        created = [change for change in self.failure.changes.values() if change.action == "create"]
+        failed = {change.urn for change in created if change.token in tokens and change.name in self.failure.failed}
         half = [each["urn"] for each in self.state().get("resources") or [] if each["urn"] in failed] if failed else []
         if half:
             self._run("deletion", lambda stack, take: stack.destroy(target=half, on_event=take, **self._how()))
@@ -295,6 +298,8 @@ class EngineStack:
         except CommandError as error:
             if self.engine.command.signals:
                 raise self._interrupted() from None
+            if self._use_former_settings(str(error)):
+                return self._cli(words, verb)
             raise translate(self.engine.cloud, verb or " ".join(words[:2]), [], str(error), self.engine.faults) from None
 
     def _holders(self) -> Holders:
@@ -319,11 +324,17 @@ class EngineStack:
                 self._create()
             elif type(failure).__name__ == "ConcurrentUpdateError":
                 self._unlock(holders, str(failure))
-            else:
-                self._unfinished = [
-                    one for one in report.changes.values() if one.action == "create" and one.name in report.failed
-                ]
+            elif not self._use_former_settings("\n".join([*report.errors, str(failure)])):
+                self.failure = report
                 raise translate(self.engine.cloud, verb, report.errors, str(failure), self.engine.faults)
+
+    def _use_former_settings(self, output: str) -> bool:
+        """Switch to the settings that this error of an older stack asks for; return whether any changed."""
+        before = self.engine.environment
+        for pattern, settings in self.engine.former_settings.items():
+            if re.search(pattern, output, re.IGNORECASE):
+                self.engine = replace(self.engine, environment={**before, **settings})
+        return self.engine.environment != before
 
     def _attempt(self, act: Callable[[_Stack, Callable[[Any], None]], object]) -> tuple[Report, Exception | None]:
         from pulumi.automation.errors import CommandError

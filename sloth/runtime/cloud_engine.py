@@ -78,6 +78,7 @@ def engine_of(cloud: Cloud, spec: ClusterSpec, root: Path, emit: Emit, *, state:
         passphrase=key or SCRATCH_KEY,
         environment={**variables, **cloud.environment(spec)},
         faults=cloud.faults,
+        former_settings=cloud.former_settings,
         pulse=Pulse(cloud.longest_wait),
         nodes=sum(pool.count for pool in spec.pools),
         emit=emit,
@@ -163,7 +164,7 @@ def query_offer(cloud: Cloud, spec: ClusterSpec) -> Catalogue:
     request = Wanted(
         sizes=request.sizes or (cloud.example["size"],),
         locations=request.locations or (cloud.example["location"],),
-        images=request.images or (cloud.default_image,),
+        images=request.images or (cloud.default_image, *cloud.fallback_images),
     )
     with TemporaryDirectory(prefix="sloth-") as folder:
         return ask(engine_of(cloud, spec, Path(folder), lambda _event: None), lambda: cloud.catalogue(spec, request))

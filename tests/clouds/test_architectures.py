@@ -7,15 +7,16 @@ import pytest
 from sloth import registry
 from sloth.clouds.choose import catalogue_request, choose
 from sloth.model.spec import ClusterSpec, PoolSpec
-from tests.clouds import specs
+from tests.clouds import fakes, specs
 from tests.clouds.graph import asked, graph
 
 ARM = {
-    "hcloud": ("cax11", "114690389"),
-    "aws": ("t4g.medium", "ami-0debian12arm"),
-    "azure": ("Standard_D2ps_v5", "Debian:debian-12:12-arm64:0.20260101.2000"),
+    "hcloud": ("cax11", "310557660"),
+    "aws": ("t4g.medium", "ami-0debian13arm"),
+    "azure": ("Standard_D2ps_v5", "Debian:debian-13:13-arm64:0.20260101.2001"),
     "gcp": ("c4a-standard-2", "projects/ubuntu-os-cloud/global/images/ubuntu-2404-noble-arm64-v20260101"),
 }
+PINNED = {name: fakes.find(name).image for name in ARM}  # for amd64
 
 
 def spec_of(cloud, *sizes, **options):
@@ -27,8 +28,9 @@ def spec_of(cloud, *sizes, **options):
 
 def placed(cloud, **options):
     spec = spec_of(cloud, cloud.example["size"], ARM[cloud.name][0], **options)
-    offer = asked(cloud, lambda: cloud.catalogue(spec, catalogue_request(cloud, spec)))
-    return choose(cloud, spec, offer, ["p0-1", "p1-1"], {}, pinned={cloud.default_image: "pinned-for-amd64"})
+    pinned = {cloud.default_image: PINNED[cloud.name]}
+    offer = asked(cloud, lambda: cloud.catalogue(spec, catalogue_request(cloud, spec, pinned)))
+    return choose(cloud, spec, offer, ["p0-1", "p1-1"], {}, pinned=pinned)
 
 
 @pytest.mark.parametrize("name", ARM)
@@ -36,8 +38,8 @@ def test_each_pool_gets_the_image_of_its_architecture_also_with_an_earlier_lock(
     cloud = registry.provider(name)
     placements, problems = placed(cloud)
     assert problems == []
-    assert [(each["image"], each["image_name"], each.get("architecture")) for each in placements.values()] == [
-        ("pinned-for-amd64", cloud.default_image, None),
+    assert [(each["image"], each["image_name"].partition("@")[0], each.get("architecture")) for each in placements.values()] == [
+        (PINNED[name], cloud.default_image, None),
         (ARM[name][1], f"{cloud.default_image}+arm64", "arm64"),
     ]
 

@@ -205,7 +205,7 @@ def test_a_zone_that_nobody_asked_for_does_not_end_a_run_at_aws():
 def test_an_unknown_image_of_aws_is_left_out_of_the_catalogue():
     request = Wanted(sizes=("m7i.large",), locations=("eu-central-1a",), images=("debian-12", "beos-5", "ami-0mine"))
     offer = asked(AWS, lambda: AWS.catalogue(ClusterSpec(name="shop"), request))
-    assert offer.images == {"debian-12": fakes.find("aws").image, "ami-0mine": "ami-0mine"}
+    assert offer.images == {"debian-12": fakes.find("aws").image}
     assert (offer.sizes["m7i.large"].cpus, offer.sizes["m7i.large"].memory) == (2, 8192)
 
 

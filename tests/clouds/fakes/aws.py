@@ -318,8 +318,8 @@ class Fake(base.Fake):
     def _ami(self, args: Mapping[str, Any]) -> dict[str, Any]:
         patterns = [pattern.rstrip("*") for rule in args.get("filters", ()) for pattern in rule["values"]]
         found = [ident for ident, name in self.offered(IMAGES).items() if ident in patterns or name.startswith(tuple(patterns))]
-        if not found or not args.get("owners"):
-            raise self.refuse("not-found", what=f"image {patterns}")
+        if not found or not (args.get("owners") or found[0] in patterns):
+            raise self.refuse("not-found", what=f"image {patterns}: Your query returned no results")
         return {"id": found[0], "imageId": found[0]}
 
     def _zone(self, args: Mapping[str, Any]) -> dict[str, Any]:

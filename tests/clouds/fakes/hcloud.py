@@ -104,7 +104,7 @@ class Fake(base.Fake):
     guesses = 31
     image = "114690387"
     # source: hetznercloud/terraform-provider-hcloud, docs/resources/server.md: a valid hostname as per RFC 1123
-    names = {SERVER: r"[A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?"}
+    names = {SERVER: r"[A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?", VOLUME: r".{1,64}"}
     # source: docs.hetzner.cloud, labels
     keys = r"([a-z0-9.-]{1,253}/)?[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?"
     catalogues = {

@@ -429,6 +429,7 @@ class Fake(neutron.WithNeutron):
         "openstack:blockstorage/getVolumeV3:getVolumeV3": lambda fake, args: fake._found(VOLUME, args),
         "openstack:loadbalancer/getLoadbalancerV2:getLoadbalancerV2": _balancer,
         "openstack:images/getImage:getImage": _image,
+        "openstack:images/getImageIds:getImageIds": lambda fake, args: {"ids": sorted({*IMAGES.values()} - fake.faults.retired)},
         "openstack:identity/getAuthScope:getAuthScope": lambda fake, args: fake.scope(args, PROJECT, REGION),
     }
 

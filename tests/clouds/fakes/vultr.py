@@ -282,6 +282,7 @@ class Fake(base.Fake):
         "vultr:index/getVpc:getVpc": lambda fake, args: _only(
             fake._stored(VPC, "description", "region", "v4Subnet", "v4SubnetMask"), args
         ),
+        "vultr:index/getVpc2:getVpc2": lambda fake, args: _only([], args),  # an account that still has this API
         "vultr:index/getPlan:getPlan": _plan,
         "vultr:index/getRegion:getRegion": lambda fake, args: _only(
             [{"id": name, "city": city, "country": land, "continent": part} for name, (city, land, part) in REGIONS.items()], args

@@ -1,0 +1,72 @@
+"""Chooses the image of a new node: the spec's or the first default on offer, at the id that sloth.lock pins."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+
+from sloth.clouds.places import image_key, images_of
+from sloth.contracts.cloud import Cloud
+from sloth.errors import ConfigError
+from sloth.model.cloud import Catalogue
+from sloth.model.spec import ClusterSpec
+
+
+@dataclass(frozen=True)
+class Image:
+    """An image at a cloud."""
+
+    key: str  # in sloth.lock: `NAME[+arm64][@REGION]`
+    id: str
+
+
+@dataclass(frozen=True)
+class Images:
+    """One cloud's images, with the pins of sloth.lock."""
+
+    cloud: Cloud
+    spec: ClusterSpec
+    pinned: Mapping[str, str]  # key -> id
+
+    def ids_to_check(self, names: Collection[str]) -> list[str]:
+        """List the pinned ids of these images, for the cloud to confirm."""
+        if not self.cloud.finds_image_ids:
+            return []
+        return [ident for key, ident in self.pinned.items() if _name_of(key) in names]
+
+    def find(self, catalogue: Catalogue, names: Sequence[str], location: str, architecture: str) -> Image | None:
+        """Return the first of these images that is on offer. Raises ConfigError if its pin is outdated.
+
+        Pinned names come first, so that a cluster grows with the system that its nodes run.
+        """
+        in_use = {_name_of(key) for key in self.pinned}
+        for name in sorted(names, key=lambda name: name not in in_use):
+            image = self._resolve(catalogue, name, location, architecture)
+            if image.id:
+                return image
+        return None
+
+    def _resolve(self, catalogue: Catalogue, name: str, location: str, architecture: str) -> Image:
+        """Resolve one name; the id is empty if the cloud does not offer it."""
+        offered = images_of(catalogue, architecture).values()
+        plain_key = image_key(catalogue, name, location, architecture)
+        current = name if name in offered else catalogue.images.get(plain_key, "")
+        region = self.cloud.image_region(self.spec)
+        key = f"{plain_key}@{region}" if region else plain_key
+        # A pin without a region may be of any region. It counts where the cloud knows its id.
+        pin = self.pinned.get(key) or self.pinned.get(plain_key)
+        if pin and (pin in offered or not self.cloud.finds_image_ids):
+            return Image(key, pin)
+        if current and key in self.pinned:
+            raise ConfigError(
+                "cloud/pinned-image",
+                f"{self.cloud.name} does not offer the image {pin}, which sloth.lock pins for {key}",
+                detail=f"{name} is now {current}; existing nodes keep their image",
+                where="sloth.lock",
+                hint=f"replace {pin} with {current} in sloth.lock, then `sloth up`",
+            )
+        return Image(key, current)
+
+
+def _name_of(key: str) -> str:
+    return key.partition("@")[0].removesuffix("+arm64")

@@ -1,0 +1,87 @@
+"""Clears away what was created for servers that a cloud refused, so that their nodes can be placed elsewhere."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Collection, Mapping, Sequence
+
+from sloth.clouds.places import Placement
+from sloth.clouds.refusals import NoCapacity
+from sloth.errors import MachinesError
+from sloth.model.cloud import Found
+from sloth.model.event import Event
+from sloth.pulumi import layout
+from sloth.pulumi.events import Report, name_of
+from sloth.pulumi.faults import classify
+from sloth.pulumi.stack import Engine, EngineStack
+from sloth.pulumi.task import Task
+
+_SURVEY = threading.Lock()  # stacks fail in parallel, and their surveys share one scratch stack
+
+
+def clear_refused(task: Task, report: Report, error: MachinesError, survey: Callable[[], Sequence[Found]]) -> MachinesError:
+    """Delete the remains of refused servers and return NoCapacity; return `error` if no new server was refused.
+
+    `report` is that of the failed operation. Only what it created is deleted, so no data can be lost.
+    """
+    created = {change.name: change for change in report.changes.values() if change.action == "create"}
+    existing = {found.node for found in task.found if found.kind == "server"}
+    new = [server for server in task.plan.servers if server.name not in existing]
+    refused = [server.name for server in new if server.name in created and _lacks_capacity(task, report, server.name)]
+    if not refused:
+        return error
+    with _SURVEY:
+        servers = {found.node: found for found in survey() if found.kind == "server"}
+    in_state = _names_in(task.stack)
+    # A cloud may keep a server that it could not place, in a failed state. It holds the node's name.
+    failed = {(servers[name].token, name): servers[name].id for name in refused if name in servers and name not in in_state}
+    if failed:
+        task.stack.take_over(task.cloud, failed)
+    # After a failure the engine begins nothing more. A server that it did begin may exist, whatever its answer was.
+    begun = {*created, *in_state, *servers}
+    waiting = [server for server in new if server.name in refused or server.name not in begun]
+    volumes = [f"{server.name}-{volume.name}" for server in waiting for volume in server.volumes]
+    _delete(task, {created[name].urn for name in (*refused, *volumes) if name in created})
+    return NoCapacity(error, provider=task.cloud.name, refused=refused, waiting=[server.name for server in waiting])
+
+
+def with_volumes(engine: Engine, placements: Mapping[str, Placement]) -> dict[str, Placement]:
+    """Select the placements of nodes that already have a volume at the cloud."""
+    candidates = {name: placement for name, placement in placements.items() if placement.get("volumes")}
+    in_state: set[str] = set()
+    for number in {int(placement.get("stack", 0)) for placement in candidates.values()}:
+        in_state |= _names_in(EngineStack(engine, layout.stack_name(engine.cloud, number)))
+    return {
+        name: placement
+        for name, placement in candidates.items()
+        if any(f"{name}-{volume['name']}" in in_state for volume in placement["volumes"])
+    }
+
+
+def _lacks_capacity(task: Task, report: Report, name: str) -> bool:
+    fault = classify(report.failed.get(name, ""), task.cloud.faults)
+    return fault is not None and fault.kind == "capacity"
+
+
+def _names_in(stack: EngineStack) -> set[str]:
+    return {name_of(resource["urn"]) for resource in stack.state().get("resources") or ()}
+
+
+def _delete(task: Task, urns: Collection[str]) -> None:
+    """Delete those of these resources that exist. Raises MachinesError if anything else would go with them."""
+    resources = task.stack.state().get("resources") or ()
+    going = {resource["urn"] for resource in resources if resource["urn"] in urns}
+    if not going:
+        return
+    names = ", ".join(sorted(map(name_of, going)))
+    for resource in resources:
+        if resource["urn"] not in going and going.intersection(resource.get("dependencies") or ()):
+            raise MachinesError(
+                "cloud/capacity",
+                f"{task.cloud.name}: no capacity available",
+                detail=f"no other size was tried, because {name_of(resource['urn'])} depends on {names}",
+                where=task.cloud.name,
+                hint="sloth plan",
+            )
+    task.stack.engine.emit(Event(kind="note", title=f"{task.cloud.name}: deleting what was just created in vain: {names}"))
+    task.stack.destroy(sorted(going))

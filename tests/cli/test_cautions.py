@@ -1,0 +1,22 @@
+"""`validate` warns of a cloud's known defect."""
+
+import pytest
+
+from sloth import registry
+
+REAL_PROVIDER = registry.provider  # the fixture replaces it with a toy
+
+SPEC = """apiVersion: sloth.dev/v1
+kind: Cluster
+metadata: {name: shop}
+spec:
+  pools: [{name: control, role: control-plane, provider: CLOUD, count: 1, size: small, location: north}]
+"""
+
+
+@pytest.mark.parametrize(("cloud", "warns"), [("vultr", True), ("linode", False)])
+def test_validate_warns_of_vultr_only(sloth, cloud, warns, monkeypatch):
+    monkeypatch.setattr(registry, "provider", REAL_PROVIDER)
+    done = sloth("validate", "-f", "-", input=SPEC.replace("CLOUD", cloud))
+    assert done.exit_code == 0, done.stderr
+    assert ("cannot be created" in done.stdout) is warns

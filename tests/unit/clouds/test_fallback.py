@@ -1,0 +1,104 @@
+"""Whole runs at a provider that refuses what its catalogue offers."""
+
+import pytest
+
+from sloth.clouds.choose import Attempts, choose, pool_of
+from sloth.clouds.refusals import Choice, NoCapacity, refused_choices
+from sloth.cluster.plan_action import show_plan
+from sloth.cluster.up_action import bring_up
+from sloth.errors import MachinesError
+from sloth.model.phase import ChoosePlacements, MakeMachines, Say, SurveyMachines
+from sloth.phases.machines import Machines
+from sloth.runtime.logins import make_key
+from sloth.testing import FakeMachines
+from tests.unit.app.world import World
+from tests.unit.clouds.toy import TOY, catalogue, pool, spec
+from tests.unit.phases.orders import Player, cluster
+
+SPEC = spec(pool("cp"), pool("work"), size=["small", "big"], location=["north", "south"])
+FULL = MachinesError("cloud/capacity", "no capacity available", hint="sloth up")
+
+
+class Scarce(FakeMachines):
+    def __init__(self, world):
+        super().__init__(world.directory, after=world.tick)
+        self.world = world
+        self.sold_out = {"small"}
+        self.tried = []
+
+    def preflight(self, new, known):
+        attempts = Attempts(refused=refused_choices(self.world.state.load(), "local"))
+        placements, _ = choose(TOY, SPEC, catalogue(), new, known, attempts=attempts)
+        return {name: {**placement, "pool": pool_of(name)} for name, placement in placements.items()}
+
+    def apply(self, wanted):
+        existing = {machine.name for machine in self.survey()}
+        new = [request for request in wanted if request.name not in existing]
+        for request in new:
+            if request.placement["size"] in self.sold_out:
+                self.tried.append(Choice.of(request.placement))
+                raise NoCapacity(FULL, provider="local", refused=[request.name], waiting=[other.name for other in new])
+        return super().apply(wanted)
+
+
+@pytest.fixture
+def world(tmp_path, monkeypatch):
+    world = World(tmp_path).install(monkeypatch)
+    world.machines = Scarce(world)
+    world.write(workers=1)
+    return world
+
+
+def sizes(world):
+    return [placement["size"] for _, placement in sorted(world.state.load().placements("local").items())]
+
+
+def test_each_choice_is_tried_once_and_later_nodes_begin_with_the_first(world):
+    bring_up(world.options, yes=True)
+    assert sorted(world.machines.tried) == [(name, "small", place) for name in ("cp", "work") for place in ("north", "south")]
+    world.machines.sold_out = set()
+    world.write(workers=2)
+    bring_up(world.options, yes=True)
+    assert sizes(world) == ["big", "big", "small"]
+
+
+def test_a_run_with_targets_falls_back_too(world):
+    bring_up(world.options, yes=True, targets=["cp-1"])
+    assert sizes(world) == ["big"]
+
+
+def test_when_nothing_is_left_the_error_lists_it_and_the_next_run_starts_over(world):
+    world.machines.sold_out = {"small", "big"}
+    for _ in range(2):
+        with pytest.raises(NoCapacity) as caught:
+            bring_up(world.options, yes=True)
+    assert "big in north, small in north, small in south" in caught.value.detail
+    assert world.machines.tried == [("cp", "small", "north"), ("cp", "small", "south"), ("cp", "big", "north")] * 2
+
+
+def test_a_saved_plan_gets_no_other_machine_and_the_next_plan_goes_on(world):
+    file = world.directory / "plan.json"
+    for _ in range(2):
+        show_plan(world.options, out=file)
+        with pytest.raises(NoCapacity) as caught:
+            bring_up(world.options, yes=True, plan=file)
+        assert caught.value.hint == "sloth plan"
+    assert world.machines.tried == [("cp", "small", "north"), ("cp", "small", "south")]
+
+
+def test_the_price_is_announced_and_the_architecture_saved_before_the_next_attempt():
+    old = {"pool": "cp", "size": "arm", "location": "north", "price": 4.5, "currency": "EUR"}
+    start = cluster("cp-1")
+    record = start.record.with_placements("local", {"cp-1": old}).with_architectures({"cp-1": "arm64"})
+    failures = [NoCapacity(FULL, provider="local", refused=["cp-1"], waiting=["cp-1"]), RuntimeError("cut off")]
+
+    def fail(order):
+        raise failures.pop(0)
+
+    chosen = {"local": {"cp-1": old | {"size": "big", "price": 20.0}}}
+    player = Player({SurveyMachines: (), MakeMachines: fail, ChoosePlacements: chosen})
+    with pytest.raises(RuntimeError):
+        player.play(Machines(make_key), cluster("cp-1", record=record))
+    assert "20.00 instead of 4.50 EUR" in player.of(Say)[0].text
+    assert player.record.placements("local") == chosen["local"]
+    assert player.record.node("cp-1").architecture == ""

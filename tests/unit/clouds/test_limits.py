@@ -1,0 +1,41 @@
+"""What a cloud would refuse in the middle of a run is refused with the spec."""
+
+import pytest
+
+from sloth import registry
+from sloth.model.spec import AccessSpec, ClusterSpec, OpenPort, PoolSpec
+
+
+def codes(name, *, size=100, volume="data", cluster="shop", ports=(), **options):
+    cloud = registry.provider(name)
+    volumes = [{"name": volume, "size": f"{size}Gi"}]
+    pool = PoolSpec(name="work", role="worker", provider=name, count=1, options={"volumes": volumes})
+    access = AccessSpec(ssh=("auto",), api=("auto",), ports=ports)
+    spec = ClusterSpec(name=cluster, pools=(pool,), providers={name: {**cloud.example, **options}}, access=access)
+    return [problem.code for problem in cloud.check(spec)]
+
+
+def ports(sources):
+    networks = [f"10.{number // 256}.{number % 256}.0/24" for number in range(sources)]
+    return tuple(OpenPort(port=1000 + start, sources=tuple(networks[start : start + 50])) for start in range(0, sources, 50))
+
+
+@pytest.mark.parametrize(
+    ("name", "last", "beyond", "code"),
+    [
+        ("hcloud", {"size": 10}, {"size": 9}, "cloud/small-volume"),
+        ("hcloud", {"size": 10240}, {"size": 10241}, "cloud/limit"),
+        ("hcloud", {"network": "10.1.0.0/24"}, {"network": "10.1.0.0/25"}, "cloud/network-size"),
+        ("hcloud", {"cluster": "c" * 40, "volume": "v" * 16}, {"volume": "v" * 17}, "cloud/bad-name"),
+        ("hcloud", {"ports": ports(494)}, {"ports": ports(495)}, "cloud/limit"),
+        ("aws", {"size": 65536}, {"size": 65537}, "cloud/limit"),
+        ("azure", {"size": 65536}, {"size": 65537}, "cloud/limit"),
+        ("gcp", {"size": 65536}, {"size": 65537}, "cloud/limit"),
+        ("digitalocean", {"size": 16384}, {"size": 16385}, "cloud/limit"),
+        ("linode", {"size": 10}, {"size": 9}, "cloud/small-volume"),
+        ("vultr", {"size": 39}, {"volumeType": "storage_opt"}, "cloud/small-volume"),
+    ],
+)
+def test_the_last_allowed_value_passes_and_the_next_is_refused(name, last, beyond, code):
+    assert codes(name, **last) == []
+    assert codes(name, **(last | beyond)) == [code]
