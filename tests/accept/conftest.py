@@ -1,0 +1,19 @@
+"""Each run gets its own folders, and a price list that needs no network."""
+
+import pytest
+
+from sloth.runtime import price_list
+
+
+def server_type(name, price):
+    prices = [{"location": "fsn1", "price_monthly": {"net": price}}]
+    return {"name": name, "cores": 4, "memory": 8, "architecture": "x86", "prices": prices}
+
+
+@pytest.fixture(autouse=True)
+def isolated(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("SLOTH_DATA_DIR", str(tmp_path / "data"))
+    monkeypatch.delenv("SLOTH_STATE", raising=False)
+    answer = {"server_types": [server_type("cx33", "7.30"), server_type("cx43", "14.60")], "pricing": {"currency": "EUR"}}
+    monkeypatch.setattr(price_list, "_get", lambda *_: answer)

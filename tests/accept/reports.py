@@ -1,0 +1,19 @@
+"""Reads the report of a test's run."""
+
+import re
+from pathlib import Path
+
+STEPS = ["up", "pod with a volume", "one more node", "backup", "restore", "down", "last look"]
+
+
+def read_report():
+    [file] = Path("build/accept").iterdir()
+    return file.read_text()
+
+
+def list_steps(result):
+    return re.findall(rf"(?m)^## (.+): {result} ", read_report())
+
+
+def read_cluster_name():
+    return re.search(r"- cluster: (\S+)", read_report())[1]

@@ -1,0 +1,142 @@
+"""Create a small cluster, use it, restore it from a backup, delete it, and check that nothing is left."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import secrets
+import shlex
+import shutil
+import sys
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+
+from sloth import __version__, registry
+from sloth.config.load import load
+from sloth.contracts.cloud import Cloud
+from sloth.errors import SlothError
+from sloth.files.paths import data_dir
+from sloth.files.yaml_text import yaml_text
+from sloth.model.secret_fields import learn_secrets
+from tools.accept.checks import Checks
+from tools.accept.commands import Failed, Sloth, Stopped, say
+from tools.accept.report import Report
+from tools.accept.spec import build_spec, describe_price, read_settings
+
+EXIT_CODES = {"passed": 0, "failed": 1, "refused": 2, "interrupted": 130}
+_DOWN = ("down", "--yes", "--forget-backups")
+
+
+def main(words: Sequence[str], program: Sequence[str] = (sys.executable, "-m", "sloth")) -> int:
+    """Do one run and return its exit code. `program` is the command that starts sloth."""
+    arguments = _parse(words)
+    cluster = f"accept-{secrets.token_hex(4)}"
+    # Not beside the report: that folder gets published, and deleted with the other build results.
+    sloth = Sloth(program, data_dir() / "accept" / cluster, cluster)
+    file = arguments.reports / f"{arguments.provider}-{arguments.distribution}-{cluster}.md"
+    try:
+        report = _prepare(sloth, arguments)
+        if not arguments.yes:
+            _confirm()
+        report.write(file)  # so that a killed run leaves the command that deletes its cluster
+    except (Failed, SlothError, OSError) as error:
+        say(_describe_refusal(error))
+        return _abandon(sloth, "refused")
+    except (Stopped, KeyboardInterrupt):
+        return _abandon(sloth, "interrupted")
+    say(f"If this process is killed, delete the cluster with: {report.delete_command}")
+    with sloth.catch_signals():
+        for title, check in Checks(sloth).in_order().items():
+            if not report.record(title, check):
+                break
+        _delete_cluster(sloth, report)
+        say(f"\n{report.render()}\nReport: {file}")
+        report.write(file)
+        if report.left == []:
+            shutil.rmtree(sloth.folder)
+    return EXIT_CODES[report.result]
+
+
+def _parse(words: Sequence[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m tools.accept", description=__doc__)
+    parser.add_argument("--provider", required=True, help="a cloud, or local")
+    parser.add_argument("--distribution", default="kubeadm", help="kubeadm (default), k3s or rke2")
+    parser.add_argument("--yes", action="store_true", help="do not ask before machines are created")
+    parser.add_argument("--settings", type=Path, metavar="FILE", help="YAML with spec.providers, spec.access or spec.artifacts")
+    parser.add_argument("--reports", type=Path, metavar="FOLDER", default=Path("build/accept"), help="default: build/accept")
+    return parser.parse_args(words)
+
+
+def _prepare(sloth: Sloth, arguments: argparse.Namespace) -> Report:
+    """Write the spec, check it with the provider, and show the price. Creates nothing there."""
+    # PWD has the name of a password.
+    learn_secrets({name: value for name, value in os.environ.items() if name != "PWD"})
+    settings = read_settings(arguments.settings) if arguments.settings else {}
+    document = build_spec(sloth.cluster, arguments.provider, arguments.distribution, settings, sloth.folder)
+    sloth.folder.mkdir(mode=0o700, parents=True)
+    spec_file = sloth.folder / "sloth.yaml"
+    spec_file.write_text(yaml_text(document), "utf-8")
+    spec = load([spec_file]).spec
+    provider = registry.provider(arguments.provider)
+    if isinstance(provider, Cloud):
+        provider.environment(spec)  # refuses missing credentials, and masks the others from now on
+    with sloth.catch_signals():
+        sloth.run("plan")
+    facts = {
+        "cluster": sloth.cluster,
+        "provider": arguments.provider,
+        "distribution": arguments.distribution,
+        "sloth": __version__,
+        "started": f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC",
+        "price": describe_price(arguments.provider, document["spec"]["providers"][arguments.provider]),
+    }
+    say("\n".join(f"{name}: {value}" for name, value in facts.items()))
+    command = [*sloth.program, "down", "--file", str(spec_file), "--state-dir", str(data_dir())]
+    return Report(facts, shlex.join(command))
+
+
+def _confirm() -> None:
+    if not sys.stdin.isatty():
+        raise Failed("a confirmation is needed, but there is no terminal: add --yes (for make: YES=1)")
+    say("Create this cluster, test it and delete it? [y/N]")
+    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        raise Failed("not confirmed")
+
+
+def _describe_refusal(error: Exception) -> str:
+    if isinstance(error, SlothError):
+        return f"{error.code}: {error.summary}\n{error.detail}\nhint: {error.hint}"
+    return str(error)
+
+
+def _abandon(sloth: Sloth, result: str) -> int:
+    shutil.rmtree(sloth.folder, ignore_errors=True)
+    say("Nothing was created.")
+    return EXIT_CODES[result]
+
+
+def _delete_cluster(sloth: Sloth, report: Report) -> None:
+    """Delete the cluster, and note what is left if the provider says so."""
+    sloth.deleting = True
+    say("Deleting the cluster. Ctrl-C does not stop this.")
+
+    def delete() -> str:
+        data = sloth.run(*_DOWN)
+        if data["left"]:
+            report.left = data["left"]
+        return f"{len(data['deleted'])} deleted, {len(data['left'])} left"
+
+    def look_again() -> str:
+        # The record is gone now, so this `down` knows only what the provider lists.
+        data = sloth.run(*_DOWN)
+        report.left = [*data["deleted"], *data["left"]]
+        if report.left:
+            raise Failed("a second `sloth down` still found resources")
+        return "a second `sloth down` found no resource"
+
+    deleted = report.record("down", delete)
+    if not deleted:
+        deleted = report.record("down, second attempt", delete)
+    if deleted and not report.left:
+        report.record("last look", look_again)
