@@ -1,6 +1,6 @@
 """Retention: what stays, for every set of backups and every policy."""
 
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from sloth.backup.record import dated_in_future
@@ -21,6 +21,7 @@ def newest(names, taken):
 
 
 @given(situations())
+@example(({"old": 1, "middle": 2, "new": 3}, {"old", "middle"}, {"last": 1}))
 def test_the_newest_and_the_newest_verified_one_always_stay(situation):
     taken, verified, policy = situation
     kept = keep(taken, verified, policy)
@@ -89,3 +90,8 @@ def test_only_those_that_stand_out_of_order_are_told(order):
 
 def test_what_lies_ahead_by_more_than_clocks_differ():
     assert dated_in_future({"old": 0, "now": 1000, "soon": 1300, "never": 5000}, 1000) == {"never"}
+
+
+def test_nothing_stays_for_a_rule_that_the_policy_lacks():
+    taken = {str(week): week * WEEK for week in range(5)}
+    assert keep(taken, {"0", "1"}, {"last": 1}) == {"4", "1"}

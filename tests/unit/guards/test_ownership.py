@@ -1,0 +1,54 @@
+"""A managed cluster is changed only if the record knows it."""
+
+from dataclasses import replace
+
+import pytest
+
+from sloth.managed.cloud import FindCluster, require_own
+from sloth.managed.layout import Layout
+from sloth.model.cluster import Cluster
+from sloth.model.managed import Seen, SeenCluster
+from sloth.model.phase import AtService
+from sloth.model.plan import Plan
+from sloth.model.record import Record
+from sloth.model.secret import Secret
+from sloth.model.spec import ClusterSpec, KubernetesSpec, PoolSpec
+from tests.unit.guards.refusal import refused
+from tests.unit.phases.orders import Player
+
+RUNNING = Seen(cluster=SeenCluster(version="1.36"), account="111")
+LAYOUT = Layout(version="1.36", addons_version="1.36", account="111")
+
+
+@pytest.fixture
+def new():
+    pool = PoolSpec(name="work", role="worker", provider="aws", count=1, options={"location": "eu-central-1a"})
+    spec = ClusterSpec(name="shop", kubernetes=KubernetesSpec(distribution="eks"), pools=(pool,))
+    return Cluster(spec=spec, record=Record(cluster="shop"), plan=Plan(leases=()))
+
+
+def recorded(cluster, layout=LAYOUT):
+    return replace(cluster, record=replace(layout.into(cluster.record), kubeconfig=Secret("k")))
+
+
+def test_namesake_is_not_adopted(new):
+    require_own(new)
+    with refused("managed/exists"):
+        require_own(replace(new, seen=RUNNING))
+
+
+def test_vanished_cluster_is_not_created_again(new):
+    require_own(replace(recorded(new), seen=RUNNING))
+    with refused("managed/gone"):
+        require_own(recorded(new))
+
+
+def test_namesake_in_another_account_is_refused(new):
+    assert Player({AtService: RUNNING}).play(FindCluster(), recorded(new)).seen == RUNNING
+    with refused("cloud/other-account"):
+        Player({AtService: replace(RUNNING, account="222")}).play(FindCluster(), recorded(new))
+
+
+def test_namesake_in_another_region_is_refused(new):
+    with refused("plan/field-fixed"):
+        Player({AtService: RUNNING}).play(FindCluster(), recorded(new, replace(LAYOUT, region="elsewhere")))
