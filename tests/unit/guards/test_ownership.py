@@ -1,4 +1,4 @@
-"""A managed cluster is changed only if the record knows it."""
+"""A cluster is changed only if the record knows it."""
 
 from dataclasses import replace
 
@@ -7,6 +7,7 @@ import pytest
 from sloth.managed.cloud import FindCluster, require_own
 from sloth.managed.layout import Layout
 from sloth.model.cluster import Cluster
+from sloth.model.identity import id_of
 from sloth.model.managed import Seen, SeenCluster
 from sloth.model.phase import AtService
 from sloth.model.plan import Plan
@@ -52,3 +53,8 @@ def test_namesake_in_another_account_is_refused(new):
 def test_namesake_in_another_region_is_refused(new):
     with refused("plan/field-fixed"):
         Player({AtService: RUNNING}).play(FindCluster(), recorded(new, replace(LAYOUT, region="elsewhere")))
+
+
+def test_recorded_id_does_not_change_with_the_key():
+    assert id_of(Record(cluster="shop", cluster_id="a", engine_key=Secret("new"))) == "a"
+    assert id_of(Record(cluster="shop")) == ""

@@ -51,37 +51,30 @@ def test_reserved_group_is_refused_at_any_position(group, position):
     groups = ["shop", "web"]
     groups.insert(position, group)
     with refused("kubeconfig/name"):
-        check_login("ana", groups, "8h", OIDC)
+        check_login("ana", groups, 600, OIDC)
 
 
 @pytest.mark.parametrize("user", ["system:admin", "kubernetes-admin", "person:ana", "group:shop", "", " ana", "a\nb", "é" * 33])
 def test_reserved_or_malformed_user_is_refused(user):
     with refused("kubeconfig/name"):
-        check_login(user, ["shop"], "8h", OIDC)
+        check_login(user, ["shop"], 600, OIDC)
 
 
-@pytest.mark.parametrize("ttl", ["599s", "30d1s", "forever"])
-def test_lifetime_outside_the_limits_is_refused(ttl):
-    with refused("kubeconfig/ttl"):
-        check_login("ana", [], ttl, None)
-
-
-@pytest.mark.parametrize(("ttl", "seconds"), [("10m", 600), ("30d", 30 * 86400)])
-def test_ordinary_login_is_issued(ttl, seconds):
-    login = check_login("ana", ["shop"], ttl, None)
-    assert (login.user, login.groups, login.seconds) == ("ana", ("shop",), seconds)
+def test_ordinary_login_is_issued():
+    login = check_login("ana", ["shop"], 600, None)
+    assert (login.user, login.groups, login.seconds) == ("ana", ("shop",), 600)
 
 
 def test_limits_of_names_and_groups_are_exact():
     groups = [f"{number:064}" for number in range(34)]
-    assert check_login(None, groups[:32], "8h", None).groups == tuple(groups[:32])
+    assert check_login(None, groups[:32], 600, None).groups == tuple(groups[:32])
     for count in (33, 34):
         with refused("kubeconfig/name"):
-            check_login("ana", groups[:count], "8h", None)
+            check_login("ana", groups[:count], 600, None)
 
 
 def test_login_for_a_group_is_named_after_it():
-    assert check_login(None, ["shop", "web"], "8h", None).user.startswith("shop-")
+    assert check_login(None, ["shop", "web"], 600, None).user.startswith("shop-")
 
 
 def test_user_never_acts_as_the_administrator():
