@@ -3,34 +3,93 @@
 from __future__ import annotations
 
 import base64
+from collections.abc import Iterator
 from typing import Any
 
 from pulumi_azure import containerservice, core
 
-from sloth.api import CLUSTER_TAG, Cloud, ClusterSpec, Found, Secret, Seen, SeenCluster, SeenPool, one
+from sloth.api import CLUSTER_TAG, FOREIGN_ID, ID_TAG, Cloud, ClusterSpec, Found, Secret, Seen, SeenCluster, SeenPool, one
 
 from . import PLUGIN, SYSTEM
 
 _ABSENT = "NotFound|not found"
+_GROUP = "azure:core/resourceGroup:ResourceGroup"
+_RIGHT = "Microsoft.Resources/subscriptions/resources/read"
+# What AKS keeps in the node resource group, by the last part of the type. None of it holds data.
+_OF_AKS = frozenset({
+    "virtualmachinescalesets", "virtualnetworks", "networksecuritygroups", "routetables", "loadbalancers",
+    "userassignedidentities",
+})  # fmt: skip
+_ADDRESS_TAGS = frozenset({"aks-managed-type", "k8s-azure-cluster-name"})  # for the way out, and for a Service
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
-    """The resource group if it has the cluster's tag, and the cluster in it. Balancers and disks go with the cluster."""
+    """List the resource group, the cluster in it, and all else that would be deleted with either."""
     name = f"{spec.name}-group"
     group = one(_ABSENT, core.get_resource_group, name=name)
-    if group is None or (group.tags or {}).get(CLUSTER_TAG) != spec.name:
+    if group is None:
         return Seen()
-    found = [Found(kind="group", id=group.id, name=name, token="azure:core/resourceGroup:ResourceGroup")]  # noqa: S106
+    owner = _owner(group, spec.name)
+    found = [Found(kind="group", id=group.id, name=name, token=_GROUP, cluster_id=owner, reusable=owner != FOREIGN_ID)]
+    if owner == FOREIGN_ID:
+        return Seen(resources=tuple(found))
+    found += _others_in_group(name, group.id, spec.name)
     cluster = one(_ABSENT, containerservice.get_kubernetes_cluster, name=spec.name, resource_group_name=name)
     if cluster is None:
         return Seen(resources=tuple(found))
-    found.append(Found(kind="resource", id=cluster.id, name=spec.name, token=PLUGIN.cluster_type))
+    owner = _owner(cluster, spec.name)
+    found.append(
+        Found(kind="resource", id=cluster.id, name=spec.name, token=PLUGIN.cluster_type, cluster_id=owner, parent=group.id)
+    )
     for pool in cluster.agent_pool_profiles:
         if pool.name != SYSTEM:
-            found.append(
-                Found(kind="resource", id=f"{cluster.id}/agentPools/{pool.name}", name=pool.name, token=PLUGIN.pool_type)
-            )
+            ident = f"{cluster.id}/agentPools/{pool.name}"
+            found.append(Found(kind="resource", id=ident, name=pool.name, token=PLUGIN.pool_type, parent=cluster.id))
+    found += _others_in_node_group(f"{spec.name}-nodes", cluster.id)
     return Seen(cluster=_cluster(cluster), resources=tuple(found))
+
+
+def _owner(item: Any, cluster: str) -> str:
+    tags = item.tags or {}
+    return str(tags.get(ID_TAG, "")) if tags.get(CLUSTER_TAG) == cluster else FOREIGN_ID
+
+
+def _contents(group: str) -> list[Any] | None:
+    """List a resource group; None if the role does not allow it, which only `down` must mind."""
+    answer = one("AuthorizationFailed", core.get_resources, resource_group_name=group)
+    return None if answer is None else list(answer.resources)
+
+
+def _others_in_group(group: str, parent: str, cluster: str) -> Iterator[Found]:
+    """List all but the cluster. If that is refused, the engine's plugin still deletes no group that holds anything."""
+    for item in _contents(group) or ():
+        if (_type(item), item.name) == ("managedclusters", cluster):
+            continue
+        if _type(item) == "virtualmachines" and _owner(item, cluster) != FOREIGN_ID:  # a namesake with its own nodes
+            yield Found(kind="server", id=item.id, name=item.name, parent=parent, cluster_id=FOREIGN_ID)
+        else:
+            yield _external(item, parent)
+
+
+def _others_in_node_group(group: str, parent: str) -> Iterator[Found]:
+    """List what AKS did not make for itself. It deletes this group with the cluster, whatever is in it."""
+    contents = _contents(group)
+    if contents is None:
+        yield Found(kind="group", id=group, name=f"with unknown contents: the role lacks {_RIGHT}", parent=parent, external=True)
+    for item in contents or ():
+        its_address = _type(item) == "publicipaddresses" and not _ADDRESS_TAGS.isdisjoint(item.tags or {})
+        if _type(item) not in _OF_AKS and not its_address:
+            yield _external(item, parent)
+
+
+def _type(item: Any) -> str:
+    return str(item.type).rpartition("/")[2].lower()
+
+
+def _external(item: Any, parent: str) -> Found:
+    """Describe it without a type token: the role of AKS may neither read nor delete it."""
+    kind: Any = "volume" if _type(item) == "disks" else "resource"
+    return Found(kind=kind, id=item.id, name=item.name, parent=parent, external=True)
 
 
 def versions(cloud: Cloud, spec: ClusterSpec) -> dict[str, str]:

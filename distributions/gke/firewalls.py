@@ -30,7 +30,9 @@ def leaked_rules(cloud: Cloud, spec: ClusterSpec, network: str) -> Iterator[Foun
         page = json.loads(answer.data)
         for rule in page.get("items", ()):
             if rule["network"].endswith(f"/{network}") and rule["name"].startswith(_OF_KUBERNETES):
-                yield Found(kind="firewall", id=f"{collection}/{rule['name']}", name=rule["name"], token=_FIREWALL)
+                yield Found(
+                    kind="firewall", id=f"{collection}/{rule['name']}", name=rule["name"], token=_FIREWALL, parent=network
+                )
         if not page.get("nextPageToken"):
             return
         query["pageToken"] = page["nextPageToken"]

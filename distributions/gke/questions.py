@@ -10,7 +10,7 @@ from typing import Any
 
 from pulumi_gcp import compute, container, organizations, projects, serviceaccount
 
-from sloth.api import CLUSTER_TAG, Cloud, ClusterSpec, Found, Seen, SeenCluster, SeenPool, answers, one
+from sloth.api import CLUSTER_TAG, FOREIGN_ID, Cloud, ClusterSpec, Found, Seen, SeenCluster, SeenPool, answers, one
 
 from . import NODE_ROLE, PLUGIN, account_id, channel_of
 from .firewalls import leaked_rules
@@ -30,11 +30,15 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
     project, region = organizations.get_client_config().project, cloud.region(cloud.places(spec)[0])
     found = [*_ground(spec.name, project, region), *_account(spec.name, project)]
     cluster = one(_ABSENT, container.get_cluster, name=spec.name, location=region)
-    if cluster is not None and (cluster.effective_labels or {}).get("sloth-cluster") == spec.name:
-        ident = f"projects/{project}/locations/{region}/clusters/{spec.name}"
-        found.append(Found(kind="resource", id=ident, name=spec.name, token=PLUGIN.cluster_type))
+    labels = (cluster.effective_labels or {}) if cluster else {}
+    owner = labels.get("sloth-id", "") if labels.get("sloth-cluster") == spec.name else FOREIGN_ID
+    ident = f"projects/{project}/locations/{region}/clusters/{spec.name}"
+    if cluster is not None:
+        found.append(Found(kind="resource", id=ident, name=spec.name, token=PLUGIN.cluster_type, cluster_id=owner))
+    if owner != FOREIGN_ID:
         for pool in cluster.node_pools or ():
-            found.append(Found(kind="resource", id=f"{ident}/nodePools/{pool.name}", name=pool.name, token=PLUGIN.pool_type))
+            path = f"{ident}/nodePools/{pool.name}"
+            found.append(Found(kind="resource", id=path, name=pool.name, token=PLUGIN.pool_type, parent=ident))
         return Seen(cluster=_cluster(cluster), resources=tuple(found))
     # Only without a cluster: its controllers run in the control plane, and would create these again.
     network = next((item.id for item in found if item.kind == "network"), "")
@@ -105,4 +109,4 @@ def _endpoint_groups(network: str, region: str) -> Iterator[Found]:
         for group in answer.network_endpoint_groups or ():
             if group.network.endswith(network) and group.name.startswith("k8s"):
                 ident = f"{network.partition('/global/')[0]}/zones/{zone}/networkEndpointGroups/{group.name}"
-                yield Found(kind="group", id=ident, name=group.name, token=_ENDPOINTS)
+                yield Found(kind="group", id=ident, name=group.name, token=_ENDPOINTS, parent=network)

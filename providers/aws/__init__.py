@@ -17,6 +17,7 @@ class Aws(Cloud):
     """Amazon EC2."""
 
     name = "aws"
+    reads_id = True
     sdk = Sdk(module="pulumi_aws", plugin="aws", extra="aws")
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True, spot=True, several_locations=True)
     default_image = "debian-13"

@@ -9,6 +9,7 @@ import pulumi_aws as aws
 
 from sloth.api import (
     CLUSTER_TAG,
+    ID_TAG,
     NODE_TAG,
     Catalogue,
     Cloud,
@@ -22,6 +23,8 @@ from sloth.api import (
     one,
     reached,
 )
+
+from . import controllers
 
 # Type of an ARN -> kind, type token where its id is what the engine imports, whether it costs money.
 _KINDS: dict[str, tuple[Any, str, bool]] = {
@@ -45,17 +48,24 @@ _BY_NAME = ("placement-group", "key-pair")  # the engine imports these by their 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     """All resources with the tag of sloth or of Kubernetes' controllers."""
-    alive, found = _alive(spec.name), {}
-    for key, values in ((CLUSTER_TAG, [spec.name]), (f"kubernetes.io/cluster/{spec.name}", ["owned"])):
-        answer = aws.resourcegroupstaggingapi.get_resources(tag_filters=[{"key": key, "values": values}])
-        for item in answer.resource_tag_mapping_lists:
-            kind, ident = _split(item.resource_arn)
-            if kind in _KINDS and ident in alive.get(kind, {ident}):
-                found[ident] = _found(kind, ident, dict(item.tags or {}))
-    vpc = next((item.id for item in found.values() if item.kind == "network"), "")
-    servers = [item for item in found.values() if item.kind == "server"]
-    machines = reached({item.id: _machine(cloud, item, vpc) for item in servers})
-    return [replace(item, machine=machines.get(item.id)) for item in found.values()]
+    alive = _alive(spec.name)
+    answer = aws.resourcegroupstaggingapi.get_resources(tag_filters=[{"key": CLUSTER_TAG, "values": [spec.name]}])
+    found = []
+    for row in answer.resource_tag_mapping_lists:
+        kind, ident = _split(row.resource_arn)
+        if kind in _KINDS and ident in alive.get(kind, {ident}):
+            found.append(_found(kind, ident, dict(row.tags or {})))
+    vpcs = [item for item in found if item.kind == "network"]
+    machines = reached({item.id: _machine(cloud, item, _vpc_of(item, vpcs)) for item in found if item.kind == "server"})
+    tagged = {item.id for item in found}
+    found += [item for item in controllers.survey(spec.name, [vpc.id for vpc in vpcs]) if item.id not in tagged]
+    return [replace(item, machine=machines.get(item.id)) for item in found]
+
+
+def _vpc_of(server: Found, vpcs: list[Found]) -> str:
+    """Return the VPC with the server's cluster id; any other while only one of them has got it."""
+    matching = [vpc for vpc in vpcs if vpc.cluster_id == server.cluster_id]
+    return next((vpc.id for vpc in matching or vpcs), "")
 
 
 def account() -> str:
@@ -64,12 +74,12 @@ def account() -> str:
 
 def _alive(cluster: str) -> dict[str, set[str]]:
     """Existing resources of kinds that cost money: the tagging service lists deleted ones for an hour."""
-    ours, theirs = {CLUSTER_TAG: cluster}, {f"kubernetes.io/cluster/{cluster}": "owned"}
+    ours = {CLUSTER_TAG: cluster}
     running = ["pending", "running", "stopping", "stopped"]
     there = [{"name": "state", "values": ["pending", "available", "deleting"]}]
     return {
         "instance": {*aws.ec2.get_instances(instance_tags=ours, instance_state_names=running).ids},
-        "volume": {*aws.ebs.get_ebs_volumes(tags=ours).ids, *aws.ebs.get_ebs_volumes(tags=theirs).ids},
+        "volume": {*aws.ebs.get_ebs_volumes(tags=ours).ids},
         "natgateway": {*aws.ec2.get_nat_gateways(tags=ours, filters=there).ids},
     }
 
@@ -85,7 +95,9 @@ def _found(kind: str, ident: str, tags: dict[str, str]) -> Found:
     what, token, billable = _KINDS[kind]
     name = tags.get("Name", ident)
     ident = name if kind in _BY_NAME else ident
-    return Found(kind=what, id=ident, name=name, node=tags.get(NODE_TAG, ""), token=token, costs=billable)
+    return Found(
+        kind=what, id=ident, name=name, node=tags.get(NODE_TAG, ""), token=token, costs=billable, cluster_id=tags.get(ID_TAG, "")
+    )
 
 
 def _machine(cloud: Cloud, item: Found, vpc: str) -> Machine:

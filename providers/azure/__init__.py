@@ -14,6 +14,7 @@ class Azure(Cloud):
     """Microsoft Azure: one region, one resource group, one network. Locations are the region or its zones."""
 
     name = "azure"
+    reads_id = True
     sdk = Sdk(module="pulumi_azure", plugin="azure", extra="azure")
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True, spot=True, several_locations=True)
     default_image = "debian-13"

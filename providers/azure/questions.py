@@ -3,13 +3,29 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
 from pulumi_azure import compute, core, network
 
-from sloth.api import CLUSTER_TAG, NODE_TAG, Catalogue, Cloud, ClusterSpec, Found, Machine, Size, Wanted, answers, one, reached
+from sloth.api import (
+    CLUSTER_TAG,
+    FOREIGN_ID,
+    ID_TAG,
+    NODE_TAG,
+    Catalogue,
+    Cloud,
+    ClusterSpec,
+    Found,
+    Machine,
+    Size,
+    Wanted,
+    answers,
+    one,
+    reached,
+)
 
 from . import zone_of
 from .program import ZONE_TAG
@@ -26,7 +42,7 @@ _KINDS: dict[str, tuple[Any, str]] = {  # type of resource -> kind, type token
     "microsoft.network/loadbalancers": ("load balancer", "lb/loadBalancer:LoadBalancer"),
 }
 _GROUP, _SUBNET = "azure:core/resourceGroup:ResourceGroup", "azure:network/subnet:Subnet"
-_OTHER = ("resource", "")  # of Kubernetes or its users: in the cluster's group, and so the cluster's
+_OTHER = ("resource", "")
 _ABSENT = "NotFound|not found"
 _NO_IMAGE = f"{_ABSENT}|could not find image|no images available"  # terraform-provider-azurerm, platform_image_data_source.go
 
@@ -37,14 +53,26 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     group = one(_ABSENT, core.get_resource_group, name=name)
     if group is None or (group.tags or {}).get(CLUSTER_TAG) != spec.name:
         return []
-    # Without a filter for tags: system disks carry none, and what Kubernetes made in the group is the cluster's as well.
+    # Without a filter for tags: the group can only be deleted with all that is in it.
     items = core.get_resources(resource_group_name=name).resources
     servers = _of("server", items)
     asked = {item.id: partial(compute.get_virtual_machine, name=item.name, resource_group_name=name) for item in servers}
     states = answers(asked, _ABSENT)
     machines = reached({item.id: _machine(cloud, item, states[item.id]) for item in servers if item.id in states})
-    own = Found(kind="group", id=group.id, name=name, token=_GROUP)
-    return [own, *_subnets(name, items), *(_found(item, machines.get(item.id)) for item in items)]
+    own = Found(kind="group", id=group.id, name=name, token=_GROUP, cluster_id=group.tags.get(ID_TAG, ""), reusable=True)
+    found = [_found(item, spec.name, group.id, machines.get(item.id)) for item in items]
+    found = [item for item in found if item.kind != "server" or item.machine]  # the list still has deleted ones
+    return [own, *_subnets(name, items), *_with_system_disks(spec.name, found)]
+
+
+def _with_system_disks(cluster: str, found: Sequence[Found]) -> Iterator[Found]:
+    """Give each system disk, which may have no tags, the owner of its machine."""
+    servers = {f"{cluster}-{item.node}-disk": item for item in found if item.kind == "server" and item.node}
+    for item in found:
+        if item.kind == "volume" and (server := servers.get(item.name)):
+            yield replace(item, node=server.node, parent=server.id, cluster_id=None, external=False)
+        else:
+            yield item
 
 
 def _of(kind: str, items: Sequence[Any]) -> list[Any]:
@@ -57,8 +85,8 @@ def _subnets(group: str, items: Sequence[Any]) -> list[Found]:
         item.id: partial(network.get_virtual_network, name=item.name, resource_group_name=group) for item in _of("network", items)
     }
     return [
-        Found(kind="subnet", id=f"{net.id}/subnets/{subnet}", name=subnet, token=_SUBNET)
-        for net in answers(nets, _ABSENT).values()
+        Found(kind="subnet", id=f"{net.id}/subnets/{subnet}", name=subnet, token=_SUBNET, parent=ident)
+        for ident, net in answers(nets, _ABSENT).items()
         for subnet in net.subnets
     ]
 
@@ -94,10 +122,18 @@ def _machine(cloud: Cloud, item: Any, state: Any) -> Machine:
     )
 
 
-def _found(item: Any, machine: Machine | None) -> Found:
+def _found(item: Any, cluster: str, group: str, machine: Machine | None) -> Found:
     kind, token = _KINDS.get(item.type.lower(), _OTHER)
-    node = (item.tags or {}).get(NODE_TAG, "")
-    return Found(kind=kind, id=item.id, name=item.name, node=node, token=token and f"azure:{token}", machine=machine)
+    tags = item.tags or {}
+    found = Found(kind=kind, id=item.id, name=item.name, token=token and f"azure:{token}", machine=machine, parent=group)
+    if token and tags.get(CLUSTER_TAG) == cluster:
+        return replace(found, node=tags.get(NODE_TAG, ""), cluster_id=tags.get(ID_TAG, ""))
+    if item.type.lower().endswith("/managedclusters") and tags.get(CLUSTER_TAG) == cluster:  # a namesake at AKS has the group
+        return replace(found, cluster_id=FOREIGN_ID)
+    # Azure's controller manager names its load balancers after the cluster, and tags the addresses that it creates.
+    its_balancer = kind == "load balancer" and item.name in (cluster, f"{cluster}-internal")
+    its_address = kind == "address" and tags.get("k8s-azure-cluster-name") == cluster
+    return replace(found, external=not (its_balancer or its_address))
 
 
 def _size(name: str) -> Size:

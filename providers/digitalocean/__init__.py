@@ -16,6 +16,7 @@ class DigitalOcean(Cloud):
     """DigitalOcean, one team."""
 
     name = "digitalocean"
+    reads_id = True
     sdk = Sdk(module="pulumi_digitalocean", plugin="digitalocean", extra="digitalocean")
     # A VPC is of one region, and so are volumes and balancers.
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True)

@@ -11,7 +11,22 @@ from typing import Any
 
 import pulumi_digitalocean as do
 
-from sloth.api import CLUSTER_TAG, NODE_TAG, Catalogue, Cloud, ClusterSpec, Found, Machine, Quota, Size, Wanted, one, reached
+from sloth.api import (
+    CLUSTER_TAG,
+    FOREIGN_ID,
+    NODE_TAG,
+    Catalogue,
+    Cloud,
+    ClusterSpec,
+    Found,
+    Machine,
+    Quota,
+    Size,
+    Wanted,
+    id_among,
+    one,
+    reached,
+)
 
 from .program import NOTHING, tag
 
@@ -42,11 +57,11 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     return [
         *_servers(cloud, droplets),
         *_volumes(cloud, spec, sum(item.volumes_count for item in known), droplets),
-        *(_found("load balancer", item) for item in _balancers(spec, vpc)),
-        *([_found("gateway", gateway)] if gateway else []),
-        *([_found("network", vpc, stays=_LASTS if vpc.default else "")] if vpc else []),
+        *_balancers(spec, vpc, {int(item.id) for item in droplets}),
+        *([_found("gateway", gateway, external=not hidden)] if gateway else []),
+        *([_network(spec, vpc)] if vpc else []),
         *(_found("ssh key", key) for key in keys),
-        *(Found(kind="group", id=mark, name=f"{spec.name}-tag", token=_TOKENS["group"]) for _ in known),
+        *(Found(kind="group", id=mark, name=f"{spec.name}-tag", token=_TOKENS["group"], reusable=True) for _ in known),
     ]
 
 
@@ -60,11 +75,17 @@ def _found(kind: Any, item: Any, **more: Any) -> Found:
     return Found(kind=kind, id=str(item.id), name=item.name, token=_TOKENS[kind], **more)
 
 
+def _network(spec: ClusterSpec, vpc: Any) -> Found:
+    if vpc.description != f"{CLUSTER_TAG}={spec.name}":
+        return _found("network", vpc, cluster_id=FOREIGN_ID)
+    return _found("network", vpc, stays=_LASTS, reusable=True) if vpc.default else _found("network", vpc)
+
+
 def _servers(cloud: Cloud, droplets: Any) -> Iterator[Found]:
     machines = reached({item.id: _machine(cloud, item) for item in droplets})
     for item in droplets:
         node = machines[item.id].name
-        yield _found("server", item, node=node, machine=machines[item.id] if node else None)
+        yield _found("server", item, node=node, machine=machines[item.id] if node else None, cluster_id=id_among(item.tags))
 
 
 def _node(item: Any) -> str:
@@ -89,15 +110,16 @@ def _volumes(cloud: Cloud, spec: ClusterSpec, tagged: int, droplets: Any) -> lis
         for pool, node, disk in (cloud.disks(spec) if tagged else ())
         for region in cloud.choices(spec, pool, "location")
     }
+    mark = tag(CLUSTER_TAG, spec.name)
     named = [
-        _found("volume", item, node=node)
+        _found("volume", item, node=node, cluster_id=id_among(item.tags), external=mark not in (item.tags or ()))
         for (name, region), node in about.items()
         if (item := one(NOTHING, do.get_volume, name=name, region=region))
     ]
     known = {item.id for item in named}
     held = [(disk, item) for item in droplets for disk in item.volume_ids or () if disk not in known]
     attached = [
-        Found(kind="volume", id=disk, name=f"{disk} of {item.name}", node=_node(item), token=_TOKENS["volume"])
+        Found(kind="volume", id=disk, name=f"{disk} of {item.name}", node=_node(item), token=_TOKENS["volume"], external=True)
         for disk, item in held
     ]
     rest = tagged - len(named) - len(attached)
@@ -105,13 +127,20 @@ def _volumes(cloud: Cloud, spec: ClusterSpec, tagged: int, droplets: Any) -> lis
     return [*named, *attached, *([more] if rest > 0 else [])]
 
 
-def _balancers(spec: ClusterSpec, vpc: Any) -> Iterator[Any]:
-    """Every load balancer in the cluster's network belongs to it, whether sloth or a cloud controller created it."""
+def _balancers(spec: ClusterSpec, vpc: Any, droplets: set[int]) -> Iterator[Found]:
+    """List the load balancers in the cluster's network. A region's default network also gets those of everybody else."""
     texts = [text for project in do.get_projects().projects for text in project.resources or ()]
     for text in sorted(text for text in texts if text.startswith("do:loadbalancer:")):
         item = one(NOTHING, do.get_load_balancer, id=text.rsplit(":", 1)[1])
-        if item and (item.name == f"{spec.name}-balancer" or (vpc and item.vpc_uuid == vpc.id)):
-            yield item
+        if not (item and vpc and item.vpc_uuid == vpc.id):
+            continue
+        targets = {int(ident) for ident in item.droplet_ids or ()}
+        if item.name == f"{spec.name}-balancer":
+            yield _found("load balancer", item)
+        elif not vpc.default:
+            yield _found("load balancer", item, parent=vpc.id)
+        elif targets & droplets:
+            yield _found("load balancer", item, external=True)
 
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:

@@ -9,6 +9,7 @@ class Gcp(Cloud):
     """Google Cloud: one region, one VPC with one subnet. Locations are zones."""
 
     name = "gcp"
+    reads_id = True
     sdk = Sdk(module="pulumi_gcp", plugin="gcp", extra="gcp")
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True, spot=True, several_locations=True)
     default_image = "ubuntu-24.04"

@@ -109,9 +109,10 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
         for zone, ids in sorted(members.items())
     ]
     probe = {"tcp_health_check": {"port": 6443}, "check_interval_sec": 5}
-    check = compute.RegionHealthCheck(**plan.called("balancer-check"), **probe, **where)
+    check = compute.RegionHealthCheck(**plan.called("balancer-check"), **_tag(plan), **probe, **where)
     service = compute.RegionBackendService(
         **plan.called("balancer-service"),
+        **_tag(plan),
         protocol="TCP",
         health_checks=check.id,
         backends=[{"group": group.self_link, "balancing_mode": "CONNECTION"} for group in groups],

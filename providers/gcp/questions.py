@@ -33,10 +33,12 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     project, label = organizations.get_client_config().project, f"labels.sloth-cluster={spec.name}"
     hits = cloudasset.get_search_all_resources(scope=f"projects/{project}", query=label, asset_types=_TYPES).results
     nodes = {_path(hit.name): (hit.labels or {}).get("sloth-node", "") for hit in hits}
+    ids = {_path(hit.name): (hit.labels or {}).get("sloth-id", "") for hit in hits}
     for region in dict.fromkeys(map(cloud.region, cloud.places(spec))):
         for item in compute.get_addresses(region=region, filter=label).addresses:
             node, zone = item.labels.get("sloth-node", ""), item.labels.get("sloth-zone")
             nodes[_path(item.self_link)] = node
+            ids[_path(item.self_link)] = item.labels.get("sloth-id", "")
             name = item.labels.get("sloth-instance", f"{spec.name}-{node}")
             nodes |= {f"projects/{project}/zones/{zone}/instances/{name}": node} if zone else {}
         for collection, part in _ONCE.items():
@@ -47,7 +49,13 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     replies = answers({path: _question(path, spec.name) for path in nodes}, _ABSENT)
     there = {path: item for path, item in replies.items() if _ours(item, spec.name)}
     ways = reached({path: _machine(cloud, nodes[path], path, item) for path, item in there.items() if "/instances/" in path})
-    return [_found(path, nodes[path], ways.get(path)) for path in there]
+    return [_found(path, nodes[path], ways.get(path), _cluster_id(item, ids.get(path))) for path, item in there.items()]
+
+
+def _cluster_id(item: Any, listed: str | None) -> str | None:
+    """Return the id in a resource's labels, else that from a list. A description has none: another one replaces a network."""
+    labels = getattr(item, "labels", None)
+    return str(labels.get("sloth-id", "")) if labels else listed
 
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
@@ -81,10 +89,10 @@ def _machine(cloud: Cloud, node: str, path: str, item: Any) -> Machine:
     )
 
 
-def _found(path: str, node: str, machine: Machine | None) -> Found:
+def _found(path: str, node: str, machine: Machine | None, cluster_id: str | None) -> Found:
     collection, name = path.split("/")[-2:]
     kind, token, _ = _KINDS[collection]
-    return Found(kind=kind, id=path, name=name, node=node, token=f"gcp:compute/{token}", machine=machine)
+    return Found(kind=kind, id=path, name=name, node=node, token=f"gcp:compute/{token}", machine=machine, cluster_id=cluster_id)
 
 
 def _ours(item: Any, cluster: str) -> bool:

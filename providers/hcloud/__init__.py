@@ -15,6 +15,7 @@ class Hcloud(Cloud):
     """Hetzner Cloud."""
 
     name = "hcloud"
+    reads_id = True
     sdk = Sdk(module="pulumi_hcloud", plugin="hcloud", extra="hcloud")
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True, several_locations=True)
     default_image = "debian-13"

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from ipaddress import ip_address, ip_network
 from typing import Any
 
 import pulumi_hcloud as hcloud
 
 from sloth.api import (
     CLUSTER_TAG,
+    ID_TAG,
     NODE_TAG,
     Catalogue,
     Cloud,
@@ -31,25 +34,31 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     ours = f"{_CLUSTER}={spec.name}"
     servers = hcloud.get_servers(with_selector=ours).servers
     ids = {int(server.id) for server in servers}
-    balancers = [item for item in hcloud.get_load_balancers().load_balancers if _is_ours(item, spec.name) or _targets(item) & ids]
+    networks = hcloud.get_networks(with_selector=ours).networks
+    inside = {int(network.id) for network in networks}
+    balancers = [
+        item
+        for item in hcloud.get_load_balancers().load_balancers
+        if _is_ours(item, spec.name) or _targets(item) & ids or item.network_id in inside
+    ]
     volumes = [item for item in hcloud.get_volumes().volumes if _is_ours(item, spec.name) or item.server_id in ids]
-    machines = reached({item.id: _machine(cloud, item) for item in servers})
+    machines = reached({item.id: _machine(cloud, item, networks) for item in servers})
     others: dict[Any, tuple[str, list[Any]]] = {
-        "load balancer": ("loadBalancer:LoadBalancer", balancers),
         "volume": ("volume:Volume", volumes),
         "address": ("primaryIp:PrimaryIp", hcloud.get_primary_ips(with_selector=ours).primary_ips),
-        "network": ("network:Network", hcloud.get_networks(with_selector=ours).networks),
+        "network": ("network:Network", networks),
         "firewall": ("firewall:Firewall", hcloud.get_firewalls(with_selector=ours).firewalls),
         "ssh key": ("sshKey:SshKey", hcloud.get_ssh_keys(with_selector=ours).ssh_keys),
         "placement group": ("placementGroup:PlacementGroup", hcloud.get_placement_groups(with_selector=ours).placement_groups),
     }
     return [
-        *(_found("server", "server:Server", item, machines[item.id]) for item in servers),
-        *(_found(kind, token, item) for kind, (token, items) in others.items() for item in items),
+        *(_found(spec.name, "server", "server:Server", item, machines[item.id]) for item in servers),
+        *(_balancer(spec.name, item, inside) for item in balancers),
+        *(_found(spec.name, kind, token, item) for kind, (token, items) in others.items() for item in items),
     ]
 
 
-def _found(kind: Any, token: str, item: Any, machine: Machine | None = None) -> Found:
+def _found(cluster: str, kind: Any, token: str, item: Any, machine: Machine | None = None) -> Found:
     return Found(
         kind=kind,
         id=str(item.id),
@@ -57,7 +66,22 @@ def _found(kind: Any, token: str, item: Any, machine: Machine | None = None) -> 
         node=(item.labels or {}).get(_NODE, ""),
         token=f"hcloud:index/{token}",
         machine=machine,
+        cluster_id=_cluster_id(item),
+        external=not _is_ours(item, cluster),
     )
+
+
+def _balancer(cluster: str, item: Any, networks: set[int]) -> Found:
+    """Describe a load balancer. One that the controller manager has put into the cluster's network is the cluster's."""
+    found = _found(cluster, "load balancer", "loadBalancer:LoadBalancer", item)
+    if not found.external or item.network_id not in networks:
+        return found
+    of_service = "hcloud-ccm/service-uid" in (item.labels or {})
+    return replace(found, cluster_id=None, parent=str(int(item.network_id)), external=not of_service)
+
+
+def _cluster_id(item: Any) -> str:
+    return str((item.labels or {}).get(LABELS[ID_TAG], ""))
 
 
 def _is_ours(item: Any, cluster: str) -> bool:
@@ -68,14 +92,24 @@ def _targets(balancer: Any) -> set[int]:
     return {int(target.server_id) for target in balancer.targets or () if target.server_id}
 
 
-def _machine(cloud: Cloud, item: Any) -> Machine:
-    place = next(iter(item.networks or ()), None)
+def _private_place(server: Any, networks: list[Any]) -> tuple[str, str]:
+    """Return the server's address in its cluster's network, and the network's id, which a list of servers leaves at 0."""
+    matching = [network for network in networks if _cluster_id(network) == _cluster_id(server)]
+    for network in matching or networks:
+        for place in server.networks or ():
+            if place.ip and ip_address(place.ip) in ip_network(network.ip_range):
+                return place.ip, str(int(network.id))
+    return "", ""
+
+
+def _machine(cloud: Cloud, item: Any, networks: list[Any]) -> Machine:
+    private, network = _private_place(item, networks)
     return cloud.machine(
         (item.labels or {}).get(_NODE, ""),
         str(item.id),
         address=item.ipv4_address,
-        private=place.ip if place else "",
-        network=int(place.network_id) if place else "",
+        private=private,
+        network=network,
         running=item.status in ("running", "initializing", "starting"),
         region=item.location,  # Hetzner does not tell its data centres apart any more: a location is both region and zone
     )

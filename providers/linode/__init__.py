@@ -15,6 +15,7 @@ class Linode(Cloud):
     """Linode, one account."""
 
     name = "linode"
+    reads_id = True
     sdk = Sdk(module="pulumi_linode", plugin="linode", extra="linode")
     # A VPC is of one region. No private-only servers: it takes no routes, and its NAT gateway (a beta) no legacy interfaces.
     abilities = Abilities(balancer=True, dns=True, volumes=True)

@@ -7,7 +7,7 @@ from typing import Any
 
 import pulumi_linode as linode
 
-from sloth.api import CLUSTER_TAG, NODE_TAG, Catalogue, Cloud, ClusterSpec, Found, Size, Wanted
+from sloth.api import CLUSTER_TAG, NODE_TAG, Catalogue, Cloud, ClusterSpec, Found, Size, Wanted, id_among
 
 from .program import fit, public, tag
 
@@ -33,21 +33,24 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     ids = {item.id for item in servers}
     vpcs = linode.get_vpcs(filters=[linode.GetVpcsFilterArgs(name="label", values=[fit(f"{spec.name}-network", 64)])]).vpcs
     subnets = [(vpc, subnet) for vpc in vpcs for subnet in vpc.subnets]
-    inside = {int(item.id) for _, subnet in subnets for item in subnet.nodebalancers or ()}
+    inside = {int(item.id): str(vpc.id) for vpc, subnet in subnets for item in subnet.nodebalancers or ()}
     group = [linode.GetPlacementGroupsFilterArgs(name="label", values=[fit(f"{spec.name}-placement")])]
     wall = [linode.GetFirewallsFilterArgs(name="tags", values=[mark])]
     names = _names(cloud, spec)
     balancers, volumes = linode.get_nodebalancers().nodebalancers, linode.get_volumes().volumes
+    of_services = [item for item in balancers if mark not in item.tags and item.id in inside]
     return [
         *(_server(cloud, item) for item in servers),
+        *_all("load balancer", (item for item in balancers if mark in item.tags), names),
+        *_all("volume", (item for item in volumes if mark in item.tags), names),
         # Those of Linode's cloud controller and storage driver carry no tag of ours, but they hang on our network and servers.
-        *_all("load balancer", (item for item in balancers if mark in item.tags or item.id in inside), names),
-        *_all("volume", (item for item in volumes if mark in item.tags or item.linode_id in ids), names),
+        *(_found("load balancer", item, cluster_id=None, parent=inside[item.id]) for item in of_services),
+        *(_found("volume", item, external=True) for item in volumes if mark not in item.tags and item.linode_id in ids),
         *_all("network", vpcs),
-        *(_found("subnet", subnet, id=f"{vpc.id},{subnet.id}") for vpc, subnet in subnets),
+        *(_found("subnet", subnet, id=f"{vpc.id},{subnet.id}", parent=str(vpc.id)) for vpc, subnet in subnets),
         *_all("firewall", linode.get_firewalls(filters=wall).firewalls, names),
         *_all("placement group", linode.get_placement_groups(filters=group).placement_groups, names),
-        *_ports(spec, balancers),
+        *_ports(spec, (item for item in balancers if mark in item.tags)),
     ]
 
 
@@ -57,7 +60,8 @@ def _ports(spec: ClusterSpec, balancers: Iterable[Any]) -> Iterator[Found]:
         for port in linode.get_nodebalancer_configs(nodebalancer_id=item.id).nodebalancer_configs:
             if port.port == 6443:
                 kind, ident = "linode:index/nodeBalancerConfig:NodeBalancerConfig", f"{item.id},{port.id}"
-                yield Found(kind="load balancer", id=ident, name=f"{spec.name}-balancer-api", token=kind, costs=False)
+                name = f"{spec.name}-balancer-api"
+                yield Found(kind="load balancer", id=ident, name=name, token=kind, costs=False, parent=str(item.id))
 
 
 def _names(cloud: Cloud, spec: ClusterSpec) -> dict[str, str]:
@@ -67,7 +71,9 @@ def _names(cloud: Cloud, spec: ClusterSpec) -> dict[str, str]:
 
 
 def _found(kind: Any, item: Any, **more: Any) -> Found:
-    fields = {"id": str(item.id), "name": item.label, "node": _node(getattr(item, "tags", ())), **more}
+    tags = getattr(item, "tags", None)
+    cluster_id = id_among(tags) if tags else None
+    fields = {"id": str(item.id), "name": item.label, "node": _node(tags), "cluster_id": cluster_id, **more}
     return Found(kind=kind, token=_TOKENS[kind], **fields)
 
 

@@ -11,6 +11,7 @@ class OpenStack(Cloud):
     """OpenStack with Nova, Neutron and Glance. Optional: Cinder for volumes, Octavia for load balancers."""
 
     name = "openstack"
+    reads_id = True
     sdk = Sdk(module="pulumi_openstack", plugin="openstack", extra="openstack")
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True, several_locations=True)
     example = {"size": "m1.medium", "location": "nova"}  # a location is an availability zone

@@ -7,12 +7,27 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
 from pulumi_openstack import blockstorage, compute, identity, images, loadbalancer, networking
 
-from sloth.api import CLUSTER_TAG, Catalogue, Cloud, ClusterSpec, Found, Machine, Quota, Size, Wanted, one, reached
+from sloth.api import (
+    CLUSTER_TAG,
+    ID_TAG,
+    Catalogue,
+    Cloud,
+    ClusterSpec,
+    Found,
+    Machine,
+    Quota,
+    Size,
+    Wanted,
+    id_among,
+    one,
+    reached,
+)
 
 # The plugin's ways to say "none". A cloud that lacks a service ("No suitable endpoint could be found") has none of it either.
 NONE = r"no results|could not find any|no [\w ]+ found|not found|\b404\b"
@@ -24,10 +39,10 @@ UNSETTLED = "Invalid power_state"  # what `getInstanceV2` says of a server that 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     """Servers through their ports' tag, the rest by tag or name."""
     tag = [f"{CLUSTER_TAG}:{spec.name}"]
-    seen = [networking.get_port(port_id=id_) for id_ in networking.get_port_ids(tags=tag).ids]
-    ports = {port.name.removeprefix(f"{spec.name}-").removesuffix("-port"): port for port in seen}
+    listed = [one(NONE, networking.get_port, port_id=id_) for id_ in networking.get_port_ids(tags=tag).ids]
+    ports = [(port.name.removeprefix(f"{spec.name}-").removesuffix("-port"), port) for port in listed if port]
     wanted = (f"{pool.name}-{ordinal}" for pool in cloud.pools(spec) for ordinal in range(1, pool.most + 1))
-    nodes = sorted({*ports, *wanted})
+    nodes = sorted({*dict(ports), *wanted})
     # By description, since a node's name may be too long for a tag. One address may be the load balancer's.
     asked = {node: one(NONE, networking.get_floating_ip, description=f"{spec.name}-{node}-address", tags=tag) for node in nodes}
     addresses = {node: item for node, item in asked.items() if item}
@@ -39,15 +54,17 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     ]
 
 
-def _servers(cloud: Cloud, spec: ClusterSpec, ports: dict[str, Any], public: dict[str, str]) -> Iterator[Found]:
-    states = {node: _state(port.device_id) if port.device_id else ("", "") for node, port in ports.items()}
-    there = {node: port for node, port in ports.items() if states[node][0]}
-    machines = reached({node: _machine(cloud, node, port, public.get(node, ""), states[node]) for node, port in there.items()})
+def _servers(cloud: Cloud, spec: ClusterSpec, ports: list[tuple[str, Any]], public: dict[str, str]) -> Iterator[Found]:
+    """List each node's port, and the server that has it."""
+    states = {port.id: _state(port.device_id) if port.device_id else ("", "") for _, port in ports}
+    there = [(node, port) for node, port in ports if states[port.id][0]]
+    machines = reached({port.id: _machine(cloud, node, port, public.get(node, ""), states[port.id]) for node, port in there})
     token = "openstack:compute/instance:Instance"  # noqa: S105 - the engine's name of a type
-    for node, port in sorted(ports.items()):
-        yield _found("interface", port, port.name, "networking/port:Port", node)
-        if machine := machines.get(node):
-            yield Found(kind="server", id=machine.id, name=f"{spec.name}-{node}", node=node, token=token, machine=machine)
+    for node, port in sorted(ports, key=lambda pair: pair[0]):
+        found = _found("interface", port, port.name, "networking/port:Port", node)
+        yield found
+        if machine := machines.get(port.id):
+            yield replace(found, kind="server", id=machine.id, name=f"{spec.name}-{node}", token=token, machine=machine)
 
 
 def _machine(cloud: Cloud, node: str, port: Any, address: str, state: tuple[str, str]) -> Machine:
@@ -71,7 +88,9 @@ def _state(id_: str) -> tuple[str, str]:
 def _volumes(cloud: Cloud, spec: ClusterSpec, nodes: list[str]) -> Iterator[Found]:
     for _, node, disk in cloud.disks(spec, nodes):
         if item := one(NONE, blockstorage.get_volume_v3, name=f"{spec.name}-{disk}"):
-            yield _found("volume", item, f"{spec.name}-{disk}", "blockstorage/volume:Volume", node)
+            found = _found("volume", item, f"{spec.name}-{disk}", "blockstorage/volume:Volume", node)
+            tags = item.metadata or {}
+            yield replace(found, cluster_id=tags.get(ID_TAG, ""), external=tags.get(CLUSTER_TAG) != spec.name)
 
 
 def _shared(spec: ClusterSpec, tag: list[str]) -> Iterator[Found]:
@@ -93,7 +112,7 @@ def _shared(spec: ClusterSpec, tag: list[str]) -> Iterator[Found]:
         # Its interface is of the same project, its port to the outside of none; owners' names differ with the kind of router.
         for id_ in networking.get_port_ids(device_id=router.id, tenant_id=router.tenant_id).ids:
             kind = "openstack:networking/routerInterface:RouterInterface"
-            yield Found(kind="gateway", id=id_, name=f"{router.name}-interface", token=kind, costs=False)
+            yield Found(kind="gateway", id=id_, name=f"{router.name}-interface", token=kind, costs=False, parent=router.id)
     free: list[tuple[Any, str, Callable[..., Any], dict[str, Any]]] = [
         ("subnet", "networking/subnet:Subnet", networking.get_subnet, {"tags": tag}),
         ("network", "networking/network:Network", networking.get_network, {"tags": tag}),
@@ -116,7 +135,9 @@ def _members(api: str, pool: Any) -> Iterator[Found]:
 
 
 def _found(kind: Any, item: Any, name: str, token: str, node: str = "", *, costs: bool | None = None) -> Found:
-    return Found(kind=kind, id=item.id, name=name, node=node, token=f"openstack:{token}", costs=costs)
+    tags = getattr(item, "all_tags", None)  # only the network service's functions return them
+    cluster_id = id_among(tags) if tags else None
+    return Found(kind=kind, id=item.id, name=name, node=node, token=f"openstack:{token}", costs=costs, cluster_id=cluster_id)
 
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:

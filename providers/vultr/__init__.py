@@ -12,6 +12,7 @@ class Vultr(Cloud):
     """Vultr. Every server has a public address. No spot servers."""
 
     name = "vultr"
+    reads_id = True
     # The SDK's plugin file names the place but no version; SDK and plugin are released with the same number.
     sdk = Sdk(
         module="ediri_vultr",

@@ -10,7 +10,7 @@ from typing import Any
 
 import ediri_vultr as vultr
 
-from sloth.api import CLUSTER_TAG, NODE_TAG, Catalogue, Cloud, ClusterSpec, Found, Size, Wanted, one
+from sloth.api import CLUSTER_TAG, NODE_TAG, Catalogue, Cloud, ClusterSpec, Found, Size, Wanted, id_among, one
 
 # Image names of the spec -> names in Vultr's list of operating systems.
 IMAGES = {
@@ -40,7 +40,7 @@ def _server(cloud: Cloud, spec: ClusterSpec, item: Any) -> Found:
         running=item.power_status == "running",
         region=item.region,  # a region of Vultr is one site
     )
-    return _found("server", item.id, item.label, "instance:Instance", node=node, machine=machine)
+    return _found("server", item.id, item.label, "instance:Instance", node=node, machine=machine, cluster_id=id_among(item.tags))
 
 
 def _volumes(cloud: Cloud, spec: ClusterSpec, existing: set[str]) -> Iterator[Found]:
@@ -53,7 +53,8 @@ def _volumes(cloud: Cloud, spec: ClusterSpec, existing: set[str]) -> Iterator[Fo
 def _shared(spec: ClusterSpec) -> Iterator[Found]:
     api, firewall, key, network = (f"{spec.name}-{part}" for part in ("balancer", "firewall", "ssh-key", "network"))
     if item := _one(vultr.get_load_balancer, label=api):
-        yield _found("load balancer", item.id, api, "loadBalancer:LoadBalancer")
+        unwanted = spec.kubernetes.load_balancer != "provider"
+        yield _found("load balancer", item.id, api, "loadBalancer:LoadBalancer", external=unwanted)
     if item := _one(vultr.get_firewall_group, description=firewall):
         yield _found("firewall", item.id, firewall, "firewallGroup:FirewallGroup")
     if item := _one(vultr.get_ssh_key, name=key):

@@ -1,4 +1,4 @@
-"""The flow of `sloth down`: deletes everything with the cluster's tag and checks that nothing is left."""
+"""The flow of `sloth down`: deletes all that is provably the cluster's, and checks that none of it is left."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def phases(
     """
     release: list[Phase] = [Release(made, report)] if made and made.going else []
     if tools.reach:
-        kept = [disk.handle for disk in made.disks if disk.stays] if made else []
+        kept = made.retained if made else ()
         return [*(tools.reach if release else ()), *release, DeleteCluster(kept)]
     clean: list[Phase] = [CleanHosts(tools.distribution)] if existing else []
     login: list[Phase] = [Survey(), Connect(tools.login_for, through_mesh=False)] if release or clean else []

@@ -10,12 +10,14 @@ from typing import Any
 from sloth import registry
 from sloth.backup.catalogue import describe_remaining
 from sloth.cluster.down import find_resources_phases, phases
+from sloth.cluster.down_report import Accounts
 from sloth.cluster.release import CloudResources
 from sloth.cluster.summary import down_lines
 from sloth.cluster.summary_file import Page, write_summary
 from sloth.cluster.volume_loss import find_loss
 from sloth.contracts.cloud import Cloud
-from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, UsageError, flat
+from sloth.contracts.ownership import KnowsOwners
+from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, StateError, UsageError, flat
 from sloth.files.paths import cluster_dir
 from sloth.managed.cloud import FindCluster
 from sloth.managed.layout import layout_of, plugins_of
@@ -32,6 +34,7 @@ from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.kubeconfig_remove import forget, remembered_files, remove_cluster
 from sloth.runtime.spec import data_root, known_spec
 
+_NO_RECORD = "there is no record of it here; operators share it with --state"
 _PACKAGES = "These packages, which sloth installed, will be removed from the hosts unless they are in use:"
 
 
@@ -74,11 +77,9 @@ def _take_down(
         )
     with run_context(options, loaded, "down") as context:
         clouds = _clouds(context)
-        if context.is_managed:
-            going, made = _find_managed(context, clouds, force=force)
-        else:
-            going = context.resources()
-            made = _made(context, clouds if going else [])
+        accounts = _accounts(context, clouds, force=force)
+        find = _find_managed if context.is_managed else _find_machines
+        going, made = find(context, clouds, accounts, force=force)
         going = [*(each for each in going if not made.knows(each)), *made.going]
         backups = describe_remaining(options, spec, context.record, forget=forget_backups)
         existing = any(pool.hosts for pool in spec.pools)
@@ -87,20 +88,21 @@ def _take_down(
             _guard_crossplane(context, answers=not (loss.error or made.trouble))
         hosts = [f"the node on host {lease.name}" for lease in context.record.leases if not lease.ordinal and ask_for_hosts]
         if (going or hosts or loss.text or (backups and forget_backups)) and not yes:
-            more = [loss.text.rstrip(), _describe_packages(context) if existing else "", *made.staying, backups]
+            more = [loss.text.rstrip(), _describe_packages(context) if existing else "", _describe_staying(accounts), backups]
             confirm_deletion(options.user, spec.name, [*going, *hosts], "\n".join(filter(None, more)))
         elif loss.text:
             context.adapters.emit(Event(kind="warning", title=loss.text.rstrip()))
         kubeconfig = context.record.kubeconfig
-        left = [made]
-        context.run(phases(context.tools, existing=existing, made=made, report=left.append), context.cluster(as_recorded=True))
-        names = context.dns_records()
+        context.run(
+            phases(context.tools, existing=existing, made=made, report=accounts.update), context.cluster(as_recorded=True)
+        )
+        rest = [*_remaining(spec, accounts), *context.dns_records()]
         kubeconfigs = _take_out(options, spec.name, kubeconfig)
         context.forget(backups=forget_backups)
         for link in spec.mesh.links if going or existing else ():
             context.warn(f"take {spec.name} out of spec.mesh.links of {link.cluster} too, and run `sloth up` there")
-    rest = [*_left(left[-1] if _keeps_disks(spec) else replace(left[-1], disks=())), *names]
-    data = {"cluster": spec.name, "deleted": [each for each in going if each not in rest], "left": rest, "billed": bool(clouds)}
+    deleted = [line for line in going if not any(kept == line or kept.startswith(f"{line}: ") for kept in rest)]
+    data = {"cluster": spec.name, "deleted": deleted, "left": rest, "billed": bool(clouds)}
     data |= {"find": [cloud.kubernetes["list"] for cloud in clouds if cloud.kubernetes]} if rest else {}
     data |= {"volumes": [volume.as_dict() for volume in loss.volumes]} if loss.volumes else {}
     data |= {"kubeconfigs": kubeconfigs} if kubeconfigs else {}
@@ -162,14 +164,49 @@ def _made(context: RunContext, clouds: list[Cloud], more_drivers: Sequence[str] 
     return found[-1]
 
 
-def _find_managed(context: RunContext, clouds: list[Cloud], *, force: bool) -> tuple[list[str], CloudResources]:
+def _has_record(context: RunContext) -> bool:
+    """Whether the record has a cluster, and not only the keys of a deleted one's backups."""
+    return bool(context.record.leases or context.record.managed or context.record.engine_key)
+
+
+def _accounts(context: RunContext, clouds: list[Cloud], *, force: bool) -> Accounts:
+    """Collect the clouds' adapters. `force` goes by name only without a record, because it has other uses with one."""
+    adapters = [(cloud, context.service if context.is_managed else context.machines(cloud.name)) for cloud in clouds]
+    able = [(cloud, adapter) for cloud, adapter in adapters if isinstance(adapter, KnowsOwners)]
+    accounts = Accounts(able, by_name=force and not _has_record(context))
+    accounts.update(CloudResources())
+    return accounts
+
+
+def _find_machines(
+    context: RunContext, clouds: list[Cloud], accounts: Accounts, *, force: bool
+) -> tuple[list[str], CloudResources]:
+    """Return what goes with the nodes, and what Kubernetes made. Raises StateError for a cluster without a record."""
+    if not force and not _has_record(context) and (namesakes := accounts.namesakes()):
+        advice = "if it is yours and its record is lost, `sloth down --force` deletes it"
+        raise StateError(
+            "down/no-record",
+            f"a cluster {context.record.cluster} exists, but there is no record of it here; nothing was deleted",
+            detail="\n".join([advice, *namesakes]),
+            hint="set --state to the place of its record",
+        )
+    going = context.resources()
+    made = _made(context, clouds if going else [])
+    if accounts.by_name and going and clouds:
+        made = replace(made, trouble=_NO_RECORD)
+    accounts.announce(made)
+    return context.resources() if made.disks else going, made
+
+
+def _find_managed(
+    context: RunContext, clouds: list[Cloud], accounts: Accounts, *, force: bool
+) -> tuple[list[str], CloudResources]:
     """What goes with a managed cluster, and what Kubernetes made. Raises KubernetesError if only `force` could go on."""
     seen = context.run([FindCluster()], context.cluster()).seen.cluster
-    going = list(context.service.leftovers())
     service, _ = plugins_of(context.loaded.spec)
     made = _made(context, clouds if seen and not layout_of(context.record).deleting else [], service.drivers)
-    if seen and not context.record.managed:
-        made = CloudResources(trouble="there is no record of it here; operators share it with --state")
+    if not context.record.managed and (seen or accounts.namesakes()):
+        made = CloudResources(trouble=_NO_RECORD)
     if made.trouble and not force:
         raise KubernetesError(
             "down/no-api",
@@ -177,15 +214,31 @@ def _find_managed(context: RunContext, clouds: list[Cloud], *, force: bool) -> t
             detail=f"{made.trouble}\n`sloth status` says why; --force deletes the cluster without them",
             hint="sloth down --force",
         )
+    accounts.announce(made)
+    going = list(context.service.leftovers())
     if not service.keeps_disks:
         going += [f"{disk}: it goes with the cluster, although its policy is Retain" for disk in made.disks if disk.stays]
         made = replace(made, disks=tuple(disk for disk in made.disks if not disk.stays), ids=())
+        accounts.update(made)
     return going, made
 
 
 def _keeps_disks(spec: ClusterSpec) -> bool:
     service = registry.managed(spec.kubernetes.distribution)
     return service is None or service.keeps_disks
+
+
+def _describe_staying(accounts: Accounts) -> str:
+    lines = [*accounts.made.staying, *accounts.staying()]
+    return "\n  ".join(["These stay:", *lines]) if lines else ""
+
+
+def _remaining(spec: ClusterSpec, accounts: Accounts) -> list[str]:
+    """Describe what remains, after a last look at the clouds."""
+    made = accounts.undeleted()
+    if not _keeps_disks(spec):
+        made = replace(made, disks=())
+    return [*_left(made), *accounts.staying()]
 
 
 def _left(made: CloudResources) -> list[str]:

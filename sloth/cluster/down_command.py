@@ -13,7 +13,9 @@ Yes = Annotated[bool, typer.Option("--yes", "-y", help="Do not ask for the clust
 Forget = Annotated[
     bool, typer.Option("--forget-backups", help="Also delete the key of its backups: nobody can decrypt them afterwards.")
 ]
-Force = Annotated[bool, typer.Option("--force", help="Even if its API does not answer, or Crossplane manages resources.")]
+Force = Annotated[
+    bool, typer.Option("--force", help="Even if its API does not answer, its record is lost, or Crossplane manages resources.")
+]
 
 
 def register(app: typer.Typer) -> None:

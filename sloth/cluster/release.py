@@ -6,8 +6,9 @@ delete both. A disk whose reclaim policy is not `Delete` is kept.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -60,11 +61,23 @@ class CloudResources:
     routers: tuple[tuple[str, str, str], ...] = ()  # Ingresses and Gateways: kind, namespace, name
     disks: tuple[Disk, ...] = ()
     ids: tuple[str, ...] = ()  # of all of it, as the clouds list it
+    balancers: Mapping[Named, str] = field(default_factory=dict)  # Service -> usual name of its load balancer
     trouble: str = ""  # why it is not known
 
     def knows(self, text: str) -> bool:
         """Whether a cloud's description of a resource is of one of these."""
-        return any(each in text for each in self.ids)
+        words = set(re.split(r"[\s(),/]+", text.lower()))
+        return any(ident.rpartition("/")[2].lower() in words for ident in self.ids)
+
+    @property
+    def retained(self) -> tuple[str, ...]:
+        """Handles of the disks that must stay."""
+        return tuple(disk.handle for disk in self.disks if disk.stays)
+
+    @property
+    def released(self) -> tuple[str, ...]:
+        """Handles of the other disks, and names of the load balancers."""
+        return (*(disk.handle for disk in self.disks if not disk.stays), *self.balancers.values())
 
     @property
     def going(self) -> list[str]:
@@ -121,11 +134,14 @@ def find(drivers: tuple[str, ...], client: Client, _say: object = None) -> Cloud
     balanced = [each["metadata"] for each in client.each("services", "*") if _is_balanced(each)]
     # A controller that makes something outside the cluster holds the object with a finalizer, whatever its name.
     held = [(kind, each) for kind in _ROUTERS for each in _listed(client, kind) if each.get("finalizers")]
-    disks = tuple(_disks(drivers, client))
+    volumes = list(_disks(drivers, client))
+    retained = {disk.handle for disk in volumes if disk.stays}  # several volumes may name one disk
+    disks = tuple(replace(disk, stays=disk.handle in retained) for disk in volumes)
     return CloudResources(
         services=tuple((each["namespace"], each["name"]) for each in balanced),
         routers=tuple((kind, each["namespace"], each["name"]) for kind, each in held),
         disks=disks,
+        balancers={(meta["namespace"], meta["name"]): _balancer(meta["uid"]) for meta in balanced},
         ids=(*(_balancer(each["uid"]) for each in balanced), *(disk.handle for disk in disks)),
     )
 
@@ -165,9 +181,9 @@ def _disks(drivers: tuple[str, ...], client: Client) -> Iterator[Disk]:
 
 def _source(spec: Mapping[str, Any]) -> tuple[str, str]:
     """A volume's CSI driver and its id there; empty if it has none."""
-    for kind, (driver, field) in _IN_TREE.items():
+    for kind, (driver, key) in _IN_TREE.items():
         if kind in spec:
-            return driver, spec[kind][field]
+            return driver, spec[kind][key]
     csi = spec.get("csi", {})
     return csi.get("driver", ""), csi.get("volumeHandle", "")
 

@@ -59,6 +59,7 @@ class Cloud(CloudSpec):
     """A provider whose machines the Pulumi engine creates."""
 
     sdk: ClassVar[Sdk]
+    reads_id: ClassVar[bool] = False  # `plan.tags()` has ID_TAG, and the survey returns it as `Found.cluster_id`
     user: ClassVar[str] = "sloth"  # made by user-data, with sudo
     credentials: ClassVar[Sequence[Credential]] = ()
     credentials_hint: ClassVar[str] = ""  # what to do when there are none; by default to export the variables

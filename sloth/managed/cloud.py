@@ -17,6 +17,7 @@ from sloth.model.cloud import Catalogue
 from sloth.model.cluster import Cluster
 from sloth.model.identity import id_of, with_identity
 from sloth.model.managed import NodePool, Seen
+from sloth.model.ownership import describe
 from sloth.model.phase import AtService, Order, PhaseRun, Say, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
@@ -58,11 +59,12 @@ def current(cluster: Cluster) -> Layout:
 def require_own(cluster: Cluster) -> None:
     """Refuse a cluster that the record does not know, and never create a known one again. Raises StateError, MachinesError."""
     name, title = cluster.spec.name, plugins_of(cluster.spec)[0].title
-    if cluster.seen.cluster and not cluster.record.managed:
+    namesakes = [describe(item, title) for item in cluster.seen.namesakes]
+    if namesakes or (cluster.seen.cluster and not cluster.record.managed):
         raise StateError(
             "managed/exists",
             f"{title} has a cluster {name} already, but there is no record of it here; nothing was changed",
-            detail="sloth adopts no cluster; operators share the record with --state",
+            detail="\n".join(["sloth adopts no cluster; operators share the record with --state", *namesakes]),
             hint="set --state to the place of its record, or choose another metadata.name",
         )
     if cluster.record.kubeconfig and not cluster.seen.cluster:

@@ -137,7 +137,7 @@ def plan_of(spec: ClusterSpec, layout: Layout, seen: SeenCluster | None = None, 
     settings = spec.kubernetes.options
     return ManagedPlan(
         cluster=spec.name,
-        cluster_id=cluster_id,
+        cluster_id=cluster_id if cloud.reads_id else "",
         network=cloud.cidr(spec),
         options=cloud.options(spec),
         servers=(),

@@ -85,6 +85,7 @@ class Seen:
     leaked: tuple[Found, ...] = ()  # what the cloud's controllers made; deleted after the pools, and again after the cluster
     caller: str = ""  # the credentials' principal, as `admins` would name it; "" at a service without `admins`
     account: str = ""  # core fills it in
+    namesakes: tuple[Found, ...] = ()  # core fills it in: what others have under the names that the cluster needs
 
 
 @dataclass(frozen=True, kw_only=True)

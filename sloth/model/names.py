@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass, field
 from typing import Any
 
 from sloth.model.cloud import CLUSTER_TAG
@@ -67,6 +67,8 @@ class NamePlan:
     zone: str
     ttl: int = 300  # seconds
     targets: tuple[str, ...] = ()  # addresses; or one name
+    cluster_id: str = ""
+    predates_id: bool = field(default=False, compare=False)  # a mark without the id may be the cluster's
 
     @property
     def alias(self) -> bool:
@@ -76,7 +78,13 @@ class NamePlan:
     @property
     def mark(self) -> str:
         """Content of the TXT record."""
-        return f"{CLUSTER_TAG}={self.cluster}"
+        name = f"{CLUSTER_TAG}={self.cluster}"
+        return f"{name}/{self.cluster_id}" if self.cluster_id else name
+
+    def owns(self, marks: Collection[str]) -> bool:
+        """Whether these values of the TXT record show that the name is the cluster's."""
+        own = {self.mark, f"{CLUSTER_TAG}={self.cluster}"} if self.predates_id else {self.mark}
+        return bool(marks) and own.issuperset(marks)
 
     @property
     def names(self) -> tuple[str, str]:

@@ -51,7 +51,7 @@ class OctoDns:
     def _delete(self, known: NamePlan) -> bool:
         with self._explain(known):
             zone = self._read(self._create(), known)
-            if zone is None or _ours(zone, known).get("TXT") != {known.mark}:
+            if zone is None or not known.owns(_ours(zone, known).get("TXT", ())):
                 return False
             self._apply(known, known.entries()[:1])
             return self._apply(known, [])
@@ -67,7 +67,7 @@ class OctoDns:
                 hint=f"set `zone: {child}`, or choose another hostname",
             )
         found = _ours(zone, plan)
-        if found and found.get("TXT") != {plan.mark}:
+        if found and not plan.owns(found.get("TXT", ())):
             raise MachinesError(
                 "cloud/name-taken",
                 f"{self._name}: {plan.host} already has records of another owner; nothing was changed",

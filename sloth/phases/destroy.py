@@ -1,4 +1,4 @@
-"""Phase: delete everything with the cluster's tag, and check the result."""
+"""Phase: delete all resources of the cluster, and check the result."""
 
 from __future__ import annotations
 

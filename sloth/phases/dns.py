@@ -10,6 +10,7 @@ from typing import Any
 from sloth.errors import ConfigError, CredentialsError, Interrupted, MachinesError, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.dns_services import is_octodns
+from sloth.model.identity import id_of, predates_id
 from sloth.model.names import NamePlan
 from sloth.model.phase import BalanceApi, PhaseRun, PublishDns, Say, UpdateRecord
 from sloth.model.record import Record
@@ -117,8 +118,8 @@ def _remembered(record: Record, provider: str, plan: NamePlan, options: Mapping[
 
 
 def _known(cluster: Cluster, provider: str, memory: Mapping[str, Any]) -> NamePlan:
-    return NamePlan(
-        cluster=cluster.spec.name,
+    return replace(
+        _plan(cluster),
         host=str(memory["host"]),
         zone=str(memory["zone"]),
         ttl=int(memory["ttl"]),
@@ -128,7 +129,14 @@ def _known(cluster: Cluster, provider: str, memory: Mapping[str, Any]) -> NamePl
 
 def _plan(cluster: Cluster) -> NamePlan:
     spec = cluster.spec
-    return NamePlan(cluster=spec.name, host=spec.kubernetes.hostname, zone=spec.network.dns.zone, ttl=spec.network.dns.ttl)
+    return NamePlan(
+        cluster=spec.name,
+        host=spec.kubernetes.hostname,
+        zone=spec.network.dns.zone,
+        ttl=spec.network.dns.ttl,
+        cluster_id=id_of(cluster.record),
+        predates_id=predates_id(cluster.record),
+    )
 
 
 def _targets(cluster: Cluster) -> Any:

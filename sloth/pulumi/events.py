@@ -86,7 +86,7 @@ class Report:
             self.changes[meta.urn] = replace(change, diffs=tuple(meta.diffs or ()))
 
     def _finish(self, meta: Any) -> None:
-        if getattr(meta.op, "value", meta.op) not in ("refresh", "read") or meta.type.startswith("pulumi:"):
+        if getattr(meta.op, "value", meta.op) not in ("refresh", "read", "import") or meta.type.startswith("pulumi:"):
             return
         old = meta.old or meta.new
         live = (meta.new.outputs or {}) if meta.new else None

@@ -86,7 +86,7 @@ def plans(
     balance = members if spec.kubernetes.load_balancer == "provider" and cloud.abilities.balancer else ()
     base = CloudPlan(
         cluster=spec.name,
-        cluster_id=cluster_id,
+        cluster_id=cluster_id if cloud.reads_id else "",
         network=cloud.cidr(spec),
         options=cloud.options(spec),
         servers=(),

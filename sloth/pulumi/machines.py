@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 
 from sloth.clouds.choose import catalogue_request, skipped_size_notes
 from sloth.clouds.faults import obstacle_fault
@@ -13,12 +13,13 @@ from sloth.clouds.images import Images
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.provider import Machines
 from sloth.engine.stop import Stop
-from sloth.errors import CredentialsError, MachinesError
+from sloth.errors import CredentialsError, MachinesError, StateError
 from sloth.model.cloud import CloudPlan, Found
 from sloth.model.event import Event
 from sloth.model.identity import id_of
 from sloth.model.names import NamePlan
 from sloth.model.node import Machine
+from sloth.model.ownership import Deletion, Owners, describe
 from sloth.model.plan import SERVER, Action, MachineChange, MachineRequest
 from sloth.model.record import Record
 from sloth.model.secret import Secret
@@ -26,6 +27,7 @@ from sloth.model.spec import AccessSpec, ClusterSpec
 from sloth.pulumi import layout, notes, settle
 from sloth.pulumi.capacity import clear_refused
 from sloth.pulumi.events import Change, Report
+from sloth.pulumi.inventory import Inventory
 from sloth.pulumi.names import Names, stack_name
 from sloth.pulumi.patience import patiently
 from sloth.pulumi.placing import place_nodes
@@ -34,6 +36,7 @@ from sloth.pulumi.questions import ask
 from sloth.pulumi.settle import Task
 from sloth.pulumi.stack import Engine, EngineStack
 from sloth.pulumi.supervise import LAST, supervise
+from sloth.pulumi.teardown import Teardown
 
 _SEEN = 120.0  # seconds until a server that was made must be listed by its cloud
 _GONE = "SLOTH_ALL_IS_GONE"  # set by a user who knows that the machines were deleted by other hands
@@ -52,13 +55,12 @@ class CloudMachines(Machines):
     user_data: Callable[[MachineRequest], Secret]
     pinned: Mapping[str, str] = field(default_factory=dict)  # image name -> id, from sloth.lock
     has_changed: bool = False  # this run has changed something at the cloud
-    _found: Sequence[Found] | None = None
     _sure: bool = False  # that it is the cluster's own account: there was something, or nothing is known
     _balancer: str = ""
     _staying: frozenset[str] = frozenset()  # nodes that this run has asked for; all others are about to leave
 
     def survey(self) -> Sequence[Machine]:
-        """Every server with the cluster's tag, as listed by the cloud."""
+        """Every server of the cluster, as listed by the cloud."""
         return [found.machine for found in self._find_resources() if found.machine is not None]
 
     def preflight(self, new: Sequence[str], known: Mapping[str, Mapping[str, object]]) -> Mapping[str, Mapping[str, object]]:
@@ -70,6 +72,7 @@ class CloudMachines(Machines):
         self._same(account)
         if obstacle:
             raise obstacle_fault(self.cloud.name, obstacle)
+        self._refuse_taken_names(new)
         if catalogue.untold:
             text = f"{self.cloud.name}: the account's limits are unknown, so they were not checked"
             self.engine.emit(Event(kind="note", title=text, detail=catalogue.untold))
@@ -83,6 +86,7 @@ class CloudMachines(Machines):
     def apply(self, wanted: Sequence[MachineRequest]) -> Sequence[Machine]:
         """Create or update these servers and their shared resources. Those of leaving nodes stay until `delete`."""
         requests = {request.name: request for request in wanted}
+        self._refuse_taken_names()
         off = self._off(requests)
         # One of the others that has no server gets none: it leaves, and this run has no user-data for it.
         there = {found.node for found in self._find_resources() if found.kind == "server"}
@@ -99,15 +103,24 @@ class CloudMachines(Machines):
         placements = {name: place for name, place in self._recorded().items() if name not in names}
         if not placements:
             self.destroy()
+            for item in self.owners().unproven:
+                self.engine.emit(Event(kind="note", title=f"{describe(item, self.cloud.name)} was kept"))
             return
-        later = self._spared([one for one in self._find_resources() if one.node in names and one.token in self.cloud.clinging])
+        self._refuse_taken_names()
+        found = self._find_resources()
+        # As in `apply`: a node that leaves later and has no server gets none.
+        there = {item.node for item in found if item.kind == "server"}
+        record = self.record() or Record(cluster=self.spec.name)
+        placements = {name: place for name, place in placements.items() if name in there or not record.node(name).leaving}
+        later = [item for item in found if item.node in names and item.token in self.cloud.clinging]
+        self._teardown.spare(later)
         self._apply_plans(self._plans(placements, {}), gone=frozenset(names), leaving=frozenset(placements) - self._staying)
-        if later:
-            self._delete_strays(later)
+        self._teardown.delete_strays(later)
 
     def preview(self, wanted: Sequence[MachineRequest], leaving: Sequence[str]) -> Sequence[MachineChange]:
         """Predict the changes of `apply` and `delete`. Replacements are shown, not refused."""
         requests = {request.name: request for request in wanted}
+        self._refuse_taken_names()
         off = sorted(self._off(requests))
         starts = [MachineChange(node=name, action="start", kind=SERVER, name=name, provider=self.cloud.name) for name in off]
         placements = {**self._recorded(), **{name: request.placement for name, request in requests.items()}}
@@ -123,29 +136,18 @@ class CloudMachines(Machines):
         return starts + [self._in_plan(change, known, placements) for report in reports for change in report.changes.values()]
 
     def destroy(self) -> None:
-        """Delete every stack, then everything else with the cluster's tag."""
-        # In another account nothing is there, and the engine would forget all of it.
-        lasting = [one for one in self._find_resources() if one.stays]
-        later = self._spared([one for one in self._find_resources() if one.token in self.cloud.clinging])
-        self._spared(lasting)
-        stacks = self._stacks()
-        for group in ([name for name in stacks if name != self.cloud.name], [self.cloud.name]):
-            jobs = {name: lambda name=name: self._destroy(EngineStack(self.engine, name)) for name in group}
-            try:
-                supervise(jobs, self.engine.command, self.stop, title="delete", pulse=self.engine.pulse)
-            except MachinesError:
-                self._refuse_strange()
-                raise
-        self._refuse_strange()
-        # What is only a part of something goes with it.
-        whole = [one for one in self._find_resources() if one.token and not one.stays and one.token not in self.cloud.tagless]
-        left = {**later, **_keys(whole)}
-        if left:
-            self._delete_strays(left)
-        for name in stacks:
-            EngineStack(self.engine, name).remove()
-        for one in lasting:
-            self.engine.emit(Event(kind="note", title=f"{self.cloud.name}: {one.kind} {one.name} was kept: it {one.stays}"))
+        """Delete all that is provably the cluster's."""
+        self._find_resources()  # in another account nothing is there, and the engine would forget all of it
+        self._teardown.delete_all()
+
+    def expect(self, deletion: Deletion) -> None:
+        """Use this evidence from now on."""
+        self._inventory.deletion = deletion
+
+    def owners(self) -> Owners:
+        """Sort what exists now by owner."""
+        self._find_resources()
+        return self._inventory.verified()
 
     def publish(self, wanted: NamePlan | None, before: NamePlan | None) -> bool:
         """Publish the API's name in this cloud's DNS, or delete it."""
@@ -173,8 +175,8 @@ class CloudMachines(Machines):
         self.engine.command.end(LAST)
 
     def leftovers(self) -> Sequence[str]:
-        """Remaining resources with the cluster's tag that cost money or would block a new cluster with that name."""
-        return [f"{one.kind} {one.name} ({self.cloud.name}, {one.id})" for one in self._find_resources() if not one.stays]
+        """Describe what `destroy` would delete."""
+        return [describe(item, self.cloud.name) for item in self.owners().deletable]
 
     def balance(self, targets: Sequence[str]) -> str:
         """Address of the API's load balancer if the spec has one; `apply` has created it."""
@@ -184,17 +186,46 @@ class CloudMachines(Machines):
         """Address of an existing load balancer, after `preview`."""
         return f"{self._balancer}:6443" if self._balancer else ""
 
+    @cached_property
+    def _inventory(self) -> Inventory:
+        def stacks() -> list[EngineStack]:
+            return [EngineStack(self.engine, name) for name in self._stacks()]
+
+        return Inventory(cloud=self.cloud, survey=self._list, record=self.record, stacks=stacks)
+
+    @property
+    def _teardown(self) -> Teardown:
+        stack = partial(EngineStack, self.engine)
+        return Teardown(cloud=self.cloud, engine=self.engine, stop=self.stop, inventory=self._inventory, stack=stack)
+
+    def _list(self) -> Sequence[Found]:
+        asks = bool(self._accounts)
+        account, found = ask(self.engine, lambda: (self.cloud.account(self.spec) if asks else "", self.cloud.survey(self.spec)))
+        self._same(account)
+        return found
+
     def _find_resources(self) -> Sequence[Found]:
-        if self._found is None:
-            asks = bool(self._accounts)
-            account, found = ask(
-                self.engine, lambda: (self.cloud.account(self.spec) if asks else "", self.cloud.survey(self.spec))
+        """Return the cluster's own resources."""
+        ours = self._inventory.owners().ours
+        if not (ours or self._sure or os.environ.get(_GONE)) and self._recorded():
+            self._not_elsewhere()
+        self._sure = True
+        return ours
+
+    def _refuse_taken_names(self, new: Collection[str] = ()) -> None:
+        """Refuse to build where others have the cluster's names, or those of these nodes' parts. Raises StateError."""
+        self._find_resources()
+        owners = self._inventory.owners()
+        # What cannot have a tag would pass for the new node's own from now on.
+        taken = [item for item in owners.namesakes if owners.name_is_taken or (item.cluster_id is None and item.node in new)]
+        if taken:
+            raise StateError(
+                "cloud/exists",
+                f"{self.cloud.name}: the name {self.spec.name} is taken by resources that are not in the record here",
+                detail="\n".join(["nothing was changed there", *(describe(item, self.cloud.name) for item in taken)]),
+                where="metadata.name",
+                hint="set --state to the place of their record, or choose another metadata.name",
             )
-            self._same(account)
-            if not (found or self._sure or os.environ.get(_GONE)):
-                self._not_elsewhere()
-            self._found, self._sure = found, True
-        return self._found
 
     def _off(self, names: Collection[str]) -> frozenset[str]:
         """Stopped servers for the engine to start. Raises MachinesError if it cannot."""
@@ -223,7 +254,7 @@ class CloudMachines(Machines):
         """Refuse credentials that show nothing although machines are known, because not every cloud reports the account.
         Raises CredentialsError.
         """
-        known = [name for stack in self._stacks() for name in EngineStack(self.engine, stack).names(self.cloud.sealed)]
+        known = self._inventory.known_servers()
         if known:
             raise CredentialsError(
                 "cloud/nothing-there",
@@ -301,7 +332,7 @@ class CloudMachines(Machines):
         self._balancer = answers.balancer
         first |= self._settle(self._tasks(self._others(plans), answers.shared, **nodes))
         if any(changed for changed, _ in first.values()):
-            self._found = None
+            self._inventory.reset()
             self.has_changed = True
 
     def _others(self, plans: Mapping[int, CloudPlan]) -> dict[int, CloudPlan]:
@@ -325,9 +356,9 @@ class CloudMachines(Machines):
 
     def _find_again(self) -> Sequence[Found]:
         """Survey the cloud in the middle of changes, and keep nothing of it."""
-        self._found = None
+        self._inventory.reset()
         found = self._find_resources()
-        self._found = None
+        self._inventory.reset()
         return found
 
     def _seen(self, names: Sequence[str]) -> Sequence[Machine]:
@@ -339,7 +370,7 @@ class CloudMachines(Machines):
                 return [machines[name] for name in names]
             self.stop.check()
             self.stop.wait(2.0)
-            self._found = None
+            self._inventory.reset()
         raise MachinesError(
             "cloud/not-listed",
             f"{self.cloud.name}: created {', '.join(missing)}, but the cloud does not list an address for them",
@@ -351,42 +382,8 @@ class CloudMachines(Machines):
         """All stacks in the record or on this machine."""
         numbers = {int(str(place.get("stack", 0))) for place in self._recorded().values()}
         names = {layout.stack_name(self.cloud.name, number) for number in {0, *numbers}}
-        own = {name for name in notes.stacks(self.engine.work) if name != stack_name(self.cloud.name)}  # `publish` sees to that
-        return sorted(names | own)
-
-    def _destroy(self, stack: EngineStack) -> None:
-        notes.drop(self.engine.work, stack.name)
-        patiently(stack.destroy, self.engine, self.stop)
-
-    def _spared(self, things: Sequence[Found]) -> dict[tuple[str, str], str]:
-        """Make the next deletion only forget these resources; return their names."""
-        if things:
-            for name in self._stacks():
-                EngineStack(self.engine, name).spare({(one.token, one.id) for one in things})
-        return _keys(things)
-
-    def _delete_strays(self, left: Mapping[tuple[str, str], str]) -> None:
-        """Import resources that no stack contains into a separate stack, and delete them with it."""
-        stack = EngineStack(self.engine, f"{self.cloud.name}-strays")
-        text = f"{self.cloud.name}: deleting {len(left)} more resources with the cluster's tag"
-        self.engine.emit(Event(kind="note", title=text, detail="\n".join(name for _, name in left)))
-        stack.take_over(self.cloud, left)
-        self._destroy(stack)
-        stack.remove()
-        self._found = None
-
-    def _refuse_strange(self) -> None:
-        """Report resources that block the deletion and that sloth cannot delete. Raises MachinesError."""
-        self._found = None
-        strange = [one for one in self._find_resources() if not one.token] if self.cloud.clear else []
-        if strange:
-            raise MachinesError(
-                "cloud/in-the-way",
-                f"{self.cloud.name}: cannot delete {len(strange)} other resources in the cluster's group",
-                detail="\n".join(one.id for one in strange),
-                where=self.cloud.name,
-                hint=self.cloud.clear.format(ids=" ".join(one.id for one in strange)),
-            )
+        apart = {stack_name(self.cloud.name), f"{self.cloud.name}-strays"}  # `publish` and Teardown see to these
+        return sorted(names | (set(notes.stacks(self.engine.work)) - apart))
 
     def _in_plan(self, change: Change, nodes: Iterable[str], placements: Mapping[str, Mapping[str, object]]) -> MachineChange:
         node = settle.node_of(change.name, set(nodes))
@@ -401,11 +398,6 @@ class CloudMachines(Machines):
             cause=change.causes,
             detail=_detail(place),
         )
-
-
-def _keys(things: Sequence[Found]) -> dict[tuple[str, str], str]:
-    """(token, unique name) -> id, for the import into a stack."""
-    return {(one.token, f"{one.name}-{one.id}"): one.id for one in things}
 
 
 def kind_of(token: str) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import TypeVar
 
 from sloth.contracts.cloud import Cloud
@@ -17,10 +18,13 @@ from sloth.errors import MachinesError
 from sloth.model.cloud import Catalogue, Found, Wanted
 from sloth.model.event import Event
 from sloth.model.managed import POOL, ManagedPlan, Seen
+from sloth.model.ownership import Deletion, Owners, describe
 from sloth.model.plan import MachineChange
+from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.pulumi import notes
 from sloth.pulumi.events import Change, Report, name_of
+from sloth.pulumi.inventory import Inventory, import_ids
 from sloth.pulumi.machines import kind_of
 from sloth.pulumi.patience import patiently
 from sloth.pulumi.program import Ids, declaring
@@ -28,10 +32,10 @@ from sloth.pulumi.questions import ask
 from sloth.pulumi.settle import find_tagless, in_words
 from sloth.pulumi.stack import Engine, EngineStack, Program
 from sloth.pulumi.supervise import LAST, supervise
+from sloth.pulumi.teardown import in_deletion_order
 
 T = TypeVar("T")
-# What the state does not know has no recorded dependencies, so it is deleted by kind: these last, in this order.
-_LATE = (("address", "firewall", "subnet"), ("router",), ("network", "group"))
+_NOTHING = Seen()
 
 
 @dataclass(kw_only=True)
@@ -44,15 +48,29 @@ class EngineService:
     engine: Callable[[], Engine]  # with the record's key, which a new cluster gets during the run
     stop: Stop
     access: Callable[[], Sequence[str]]
+    record: Callable[[], Record | None]  # as it is saved now
     edited: Sequence[str] = ()  # fields of the spec that differ from those of the last run
-    _seen: Seen | None = None
+    _listed: Seen = _NOTHING  # the last survey, whoever owns it
 
     def survey(self) -> Seen:
-        """Asks again only after a change."""
-        if self._seen is None:
-            cloud, spec = self.cloud, self.spec
-            self._seen = ask(self.engine(), lambda: replace(self.service.survey(cloud, spec), account=cloud.account(spec)))
-        return self._seen
+        """Return the cluster's own part of the survey. Asks again only after a change."""
+        owners = self._inventory.owners()
+        foreign = self._has_foreign_cluster(owners)
+        return replace(
+            self._listed,
+            cluster=None if foreign else self._listed.cluster,
+            resources=tuple(item for item in self._listed.resources if item in owners.ours),
+            leaked=tuple(item for item in self._listed.leaked if item in owners.ours),
+            namesakes=owners.namesakes if foreign or owners.name_is_taken else (),
+        )
+
+    def expect(self, deletion: Deletion) -> None:
+        """Use this evidence from now on."""
+        self._inventory.deletion = deletion
+
+    def owners(self) -> Owners:
+        """Sort what exists now by owner."""
+        return self._inventory.verified()
 
     def offer(self, wanted: Wanted) -> tuple[Catalogue, Mapping[str, str]]:
         cloud, spec = self.cloud, self.spec
@@ -73,16 +91,33 @@ class EngineService:
         return self._supervised(title, lambda: patiently(lambda: self._apply(plan, going), self.engine(), self.stop))
 
     def destroy(self, keep: Collection[str]) -> Sequence[str]:
-        self._supervised("delete", lambda: self._destroy(keep))
-        return self.leftovers(keep)
+        """Delete all that is provably the cluster's, except for these disks; return what is left of it."""
+        self._retain(keep)
+        self._supervised("delete", self._destroy)
+        return self.leftovers()
 
     def leftovers(self, keep: Collection[str] = ()) -> list[str]:
-        seen = self.survey()
-        things = _deletable((*seen.resources, *seen.leaked), keep)
+        """Describe what `destroy` would delete. Refuses what it would refuse."""
+        self._retain(keep)
+        things = self._deletable()
         return [f"{self._kind(one.token) or one.kind} {one.name} ({self.cloud.name}, {one.id})" for one in things]
 
     def end(self) -> None:
         self.engine().command.end(LAST)
+
+    @cached_property
+    def _inventory(self) -> Inventory:
+        return Inventory(cloud=self.cloud, survey=self._list, record=self.record, stacks=lambda: [self._stack])
+
+    def _list(self) -> Sequence[Found]:
+        def question() -> Seen:
+            return replace(self.service.survey(self.cloud, self.spec), account=self.cloud.account(self.spec))
+
+        self._listed = ask(self.engine(), question)
+        return (*self._listed.resources, *self._listed.leaked)
+
+    def _has_foreign_cluster(self, owners: Owners) -> bool:
+        return any(item.token == self.service.cluster_type for item in owners.namesakes)
 
     @property
     def _stack(self) -> EngineStack:
@@ -110,7 +145,7 @@ class EngineService:
         if self.survey().resources and not settled:
             parts = find_tagless(stack, tagless, report, lambda ids: self._program(plan, ids))
             report = self._take_over(plan, going, parts) if parts else report
-        self._seen = None
+        self._inventory.reset()
         done = stack.up(self._program(plan), total=len(report.changes))
         if done.pending:
             stack.forget_pending()
@@ -188,32 +223,60 @@ class EngineService:
     def _kind(self, token: str) -> str:
         return {self.service.cluster_type: "cluster", self.service.pool_type: POOL}.get(token) or kind_of(token)
 
-    def _destroy(self, keep: Collection[str]) -> None:
+    def _retain(self, handles: Collection[str]) -> None:
+        deletion = self._inventory.deletion
+        self.expect(replace(deletion, retained=(*deletion.retained, *handles)))
+
+    def _deletable(self) -> list[Found]:
+        """Return all that goes. Raises MachinesError if the cluster would take along what must stay."""
+        owners = self.owners()
+        clusters = [item for item in owners.ours if item.token == self.service.cluster_type]
+        if inside := [item for cluster in clusters for item in owners.others_in(cluster)]:
+            raise MachinesError(
+                "down/would-take-along",
+                f"{self.service.title} would also delete resources that may have to stay, so the cluster was not deleted",
+                detail="\n".join(describe(item, self.cloud.name) for item in inside),
+                hint="move or delete them in the cloud's console, then run the command again",
+            )
+        return owners.deletable
+
+    def _leaked(self) -> list[Found]:
+        return [item for item in self._deletable() if item in self._listed.leaked]
+
+    def _destroy(self) -> None:
         stack = self._stack
+        self._inventory.reset()  # the controllers have worked since the question
+        self._deletable()
+        owners = self.owners()
+        if not owners.trusts_state or self._has_foreign_cluster(owners):
+            stack.remove(force=True)  # its ids are names, which now mean the resources of somebody else
         notes.drop(self.engine().work, stack.name)
         stack.amend(self.service.deletable)
         if self.service.pools_first:
-            self._delete([self.service.pool_type], keep)
+            self._delete([self.service.pool_type])
         else:
             known = stack.state().get("resources") or ()
             stack.spare([(x["type"], x["id"]) for x in known if x["type"] == self.service.pool_type])
         with suppress(MachinesError):  # some of it is held by the control plane, and goes after that
-            self._delete_found(_deletable(self.survey().leaked, keep), patient=False)
-        self._delete([self.service.cluster_type], keep)
-        self._delete_found(_deletable(self.survey().leaked, keep))
-        self._delete([], keep)
+            self._delete_found(self._leaked(), patient=False)
+        self._delete([self.service.cluster_type])
+        self._delete_found(self._leaked())
+        owners = self.owners()
+        if staying := [*owners.occupied, *owners.others]:
+            stack.spare([(item.token, item.id) for item in staying])
+        self._delete([])
         stack.remove()
 
-    def _delete(self, tokens: Collection[str], keep: Collection[str]) -> None:
+    def _delete(self, tokens: Collection[str]) -> None:
         """Resources of these kinds, or all. Those that the state lacks go first: nothing in it can depend on them."""
         stack = EngineStack(self.engine(), self.service.name)
         known = [x for x in stack.state().get("resources") or () if x["type"] in tokens or (not tokens and x.get("id"))]
-        found = [one for one in _deletable(self.survey().resources, keep) if one.token in tokens or not tokens]
+        found = [one for one in self._deletable() if one.token in tokens or not tokens]
         self._delete_found(
             [one for one in found if not any(x["id"] == one.id or self._is(one, x["type"], name_of(x["urn"])) for x in known)]
         )
         if known:
-            self._seen = None
+            self._inventory.reset()
             patiently(lambda: stack.destroy([x["urn"] for x in known] if tokens else ()), self.engine(), self.stop)
 
     def _delete_found(self, things: Sequence[Found], *, patient: bool = True) -> None:
@@ -222,13 +285,11 @@ class EngineService:
         if not things:
             return
         self._note(f"deleting what the engine's state does not have: {', '.join(one.name for one in things)}")
-        self._seen = None
+        self._inventory.reset()
         stack = EngineStack(self.engine(), f"{self.service.name}-strays")
-        ranks = {one: next((rank for rank, kinds in enumerate(_LATE, 1) if one.kind in kinds), 0) for one in things}
-        for rank in sorted(set(ranks.values())):
+        for batch in in_deletion_order(things):
             stack.remove(force=True)  # what an earlier try has imported
-            ids = {(one.token, f"{one.name}-{number}"): one.id for number, one in enumerate(things) if ranks[one] == rank}
-            stack.take_over(self.cloud, ids, self.service.sealed)
+            stack.take_over(self.cloud, import_ids(batch), self.service.sealed)
             stack.amend(self.service.deletable)
             if patient:
                 patiently(stack.destroy, self.engine(), self.stop)
@@ -238,9 +299,3 @@ class EngineService:
 
     def _note(self, text: str) -> None:
         self.engine().emit(Event(kind="note", title=f"{self.service.title}: {text}"))
-
-
-def _deletable(things: Sequence[Found], keep: Collection[str]) -> list[Found]:
-    """Without what the cloud or a reclaim policy keeps. A disk's handle is its id, or a path that ends with its name."""
-    kept = {word for handle in keep for word in (handle, handle.rpartition("/")[2])}
-    return [one for one in things if not one.stays and not {one.id, one.name} & kept]

@@ -72,6 +72,11 @@ class Names:
     def withdraw(self, known: NamePlan) -> None:
         """Delete the name, including records that have the marker but are not in the state. Raises SlothError."""
         notes.drop(self.engine.work, self.stack.name)
+        listed = self._listed(known)
+        if any(record.type == "TXT" for record in listed) and not _marked(known, listed):
+            self.engine.emit(Event(kind="warning", title=f"{self.cloud.name}: {known.host} has another owner now, and was kept"))
+            self.stack.remove(force=True)
+            return
         self.stack.destroy()
         self.stack.remove()
         self._delete(self.stack, [each for each in _marked(known, self._listed(known)) if each.id])
@@ -154,7 +159,7 @@ def _counts(plan: NamePlan, each: Listed) -> bool:
 def _marked(plan: NamePlan, listed: list[Listed]) -> list[Listed]:
     """The records if the marker is the cluster's, else none."""
     marks = {value for each in listed if each.type == "TXT" for value in each.values}
-    return listed if marks == {plan.mark} else []
+    return listed if plan.owns(marks) else []
 
 
 def _digest(plan: NamePlan, cloud: Cloud) -> str:

@@ -8,6 +8,7 @@ from functools import partial
 
 from sloth.errors import MachinesError
 from sloth.model.event import Event
+from sloth.model.ownership import is_own_part
 from sloth.pulumi import notes, restore
 from sloth.pulumi.compare import Comparison, compare, warn
 from sloth.pulumi.events import UNKNOWN, Change, Report
@@ -160,8 +161,10 @@ def find_tagless(
         ident = _ident(patterns[key[0]], begun.get(key, inputs))
         if ident:
             with suppress(MachinesError):
-                stack.preview(taking({key: ident}))
-                ids[key] = ident
+                readings = stack.preview(taking({key: ident})).readings.values()
+                live = next((reading.live for reading in readings if (reading.token, reading.name) == key), None)
+                if is_own_part(inputs, live or {}):
+                    ids[key] = ident
     return ids
 
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from sloth import tracing
 from sloth.contracts.cloud import Cloud
-from sloth.errors import Interrupted, MachinesError, StateError
+from sloth.errors import ConfigError, CredentialsError, Interrupted, MachinesError, StateError
 from sloth.files.folders import private
 from sloth.model.cloud import EMPTY
 from sloth.model.secret import Secret
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from pulumi.automation import Stack as _Stack
 
 Program = Callable[[], Awaitable[None] | None]
+Name = tuple[str, str]  # type token, logical name
 SCRATCH = "scratch"
 SCRATCH_KEY = Secret("scratch", known=False)  # nothing is kept there
 # How the engine writes a secret (pulumi/pulumi, sdk/go/common/resource/sig); this one is of nothing.
@@ -159,27 +160,43 @@ class EngineStack:
         self._restore(deployment)
 
     def take_over(self, cloud: Cloud, found: Mapping[tuple[str, str], str], sealed: Mapping[str, Sequence[str]] = EMPTY) -> None:
-        """Import existing resources into the state: (token, logical name) -> id. The next `up` adds their dependencies. Raises
-        SlothError.
+        """Import existing resources into the state: (token, logical name) -> id. The next `up` adds their dependencies. Skips
+        those that a list still shows after their deletion. Raises SlothError.
 
         A program cannot do this, because the state would briefly contain the cloud's values, including user-data, in plain text.
         Here the properties to encrypt are declared as secrets without a value: the engine takes the cloud's value and encrypts it
         (pulumi/pulumi, pkg/resource/deploy/step.go, mergeSuppliedProperties).
         """
+        remaining = dict(found)
+        while remaining and (gone := self._import(cloud, remaining, sealed, "--yes", "--skip-preview")):
+            imported = {(resource["type"], name_of(resource["urn"])) for resource in self.resources()}
+            remaining = {key: ident for key, ident in remaining.items() if key not in gone | imported}
+
+    def absent(self, cloud: Cloud, found: Mapping[Name, str]) -> set[Name]:
+        """Return some of these resources that do not exist, if there are any. Changes no state. Raises SlothError."""
+        return EngineStack(self.engine.scratch(), SCRATCH)._import(cloud, found, EMPTY, "--preview-only")
+
+    def _import(self, cloud: Cloud, found: Mapping[Name, str], sealed: Mapping[str, Sequence[str]], *options: str) -> set[Name]:
+        """Run one import; return the resources at which it stopped because they do not exist."""
         sealed = {**cloud.sealed, **sealed}
         about = {"version": version(cloud.sdk), "pluginDownloadUrl": cloud.sdk.server}
         wanted = [
             {"type": token, "name": name, "id": ident, "inputs": dict.fromkeys(sealed.get(token, ()), _NOTHING), **about}
             for (token, name), ident in found.items()
         ]
-        words = ["import", "--yes", "--skip-preview", "--generate-code=false", "--protect=false", "--suppress-outputs"]
-        how = [*words, "--parallel", str(self.engine.parallel), "--file"]
+        words = ["import", *options, "--generate-code=false", "--protect=false", "--suppress-outputs"]
         with self._file({"resources": wanted}) as path:
             try:
-                self._cli([*how, path], "importing")
+                self._cli([*words, "--parallel", str(self.engine.parallel), "--file", path], "importing")
             except _NoStack:
                 self._create()
-                self._cli([*how, path], "importing")
+                return self._import(cloud, found, sealed, *options)
+            except (MachinesError, CredentialsError, ConfigError) as error:
+                output = str(error.__context__)  # the detail has only its end
+                if gone := {key for key, ident in found.items() if f"resource '{ident}' does not exist" in output}:
+                    return gone
+                raise
+        return set()
 
     def destroy(self, urns: Sequence[str] = ()) -> Report:
         """Delete these resources and what depends on them, or everything in the state. Raises SlothError."""
@@ -197,9 +214,9 @@ class EngineStack:
             return {}
         return dict(json.loads(result).get("deployment") or {})
 
-    def names(self, tokens: Collection[str]) -> list[str]:
-        """Logical names of the resources of these kinds in the state. Raises SlothError."""
-        return [name_of(each["urn"]) for each in self.state().get("resources") or [] if each["type"] in tokens]
+    def resources(self) -> list[dict[str, Any]]:
+        """Return the resources in the state that have an id. Raises SlothError."""
+        return [resource for resource in self.state().get("resources") or [] if resource.get("id")]
 
     def half_made(self) -> list[tuple[str, str, Mapping[str, Any]]]:
         """Token, logical name and properties of resources that a killed engine was creating. Raises SlothError."""
@@ -225,7 +242,8 @@ class EngineStack:
     def spare(self, things: Collection[tuple[str, str]]) -> None:
         """Make a deletion only forget these resources, which the cloud does not delete: (token, id). Raises SlothError."""
         deployment = self.state()
-        mine = [each for each in deployment.get("resources") or [] if (each["type"], each.get("id")) in things]
+        keys = {(token, ident.lower()) for token, ident in things}
+        mine = [each for each in deployment.get("resources") or [] if (each["type"], each.get("id", "").lower()) in keys]
         if mine:
             for each in mine:
                 each["retainOnDelete"] = True

@@ -51,6 +51,7 @@ def engine_service(options: Options, loaded: Loaded, record: Record, adapters: A
         spec=spec,
         engine=engine,
         stop=adapters.stop,
+        record=adapters.state.load,
         access=lambda: access_of(only_api, public_address).api,
         edited=changed_fields(record.document, loaded.raw) if record.document else (),
     )

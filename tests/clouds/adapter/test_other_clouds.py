@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from tests.clouds.adapter.world import failing
-from tests.clouds.fakes import azure
 from tests.clouds.plugins import CLOUDS
 
 # Kind of a server, the output that tells a survey whether it runs, and its values for off and on.
@@ -58,22 +57,6 @@ def test_only_new_machines_get_their_nodes_names_for_the_controller_manager(else
     world.addons = ()
     assert len(world.up()) == 3
     assert [name for _, name in world.calls() if "web" in name] == []
-    assert world.down() == []
-    assert world.fake.items == {}
-
-
-def test_azures_resource_group_goes_with_all_that_kubernetes_made_in_it(elsewhere):
-    """The plugin deletes no group while anything is in it."""
-    world = elsewhere("azure")
-    world.up()
-    claim = {"name": "pvc-1", "location": "westeurope", "resourceGroupName": "shop-group", "createOption": "Empty"}
-    world.fake.create(azure.DISK, "pvc-1", {**claim, "storageAccountType": "StandardSSD_LRS", "diskSizeGb": 8})
-    world.fake.strange = ["Microsoft.Compute/snapshots"]
-    error = failing(world.down)
-    assert error.code == "cloud/in-the-way"
-    assert error.hint.startswith("az resource delete --ids /subscriptions/")
-    assert error.hint.endswith("/snapshots-1")
-    world.fake.strange = []
     assert world.down() == []
     assert world.fake.items == {}
 

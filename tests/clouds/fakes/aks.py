@@ -18,6 +18,7 @@ CLUSTER = "azure:containerservice/kubernetesCluster:KubernetesCluster"
 POOL = "azure:containerservice/kubernetesClusterNodePool:KubernetesClusterNodePool"
 GET_CLUSTER = "azure:containerservice/getKubernetesCluster:getKubernetesCluster"
 GET_VERSIONS = "azure:containerservice/getKubernetesServiceVersions:getKubernetesServiceVersions"
+GET_RESOURCES = "azure:core/getResources:getResources"
 ASKED = (
     "azure:core/getResourceGroup:getResourceGroup",
     "azure:core/getLocation:getLocation",
@@ -33,7 +34,7 @@ _POOLS = (f"{_M}/read", f"{_M}/agentPools/read")
 _WRITE_POOL = (*_POOLS, f"{_M}/agentPools/write", f"{_M}/availableAgentPoolVersions/read", *_WAIT)
 # From the calls in [P]. The actions for waiting and for maintenance windows are guesses.
 RIGHTS = {
-    **rights_of(azure.RIGHTS, azure.RESOURCES, *ASKED),
+    **rights_of(azure.RIGHTS, azure.RESOURCES, GET_RESOURCES, *ASKED),
     f"Create {CLUSTER}": (f"{_M}/write", *_READ, *_WAIT),
     f"Read {CLUSTER}": (*_READ, f"{_M}/maintenanceConfigurations/read"),
     f"Update {CLUSTER}": (f"{_M}/write", f"{_M}/agentPools/delete", *_READ, *_WRITE_POOL),
@@ -135,7 +136,7 @@ class Fake(Service, azure.Fake):
     cluster_type, pool_type = CLUSTER, POOL
     exclusive = (CLUSTER, POOL)  # source: Azure/terraform-azurerm-aks#604, Azure/AKS#1913
     finalizer = "service.kubernetes.io/load-balancer-cleanup"
-    guesses = 3
+    guesses = 4
     rights = RIGHTS
     names = {**azure.Fake.names, CLUSTER: r"[a-zA-Z0-9]([-\w]{0,61}[a-zA-Z0-9])?", POOL: r"[a-z][a-z0-9]{0,11}"}  # source: [P]
     texts = {
@@ -147,7 +148,7 @@ class Fake(Service, azure.Fake):
         "caused by a restrictive Pod Disruption Budget (PDB) policy.",
     }
     rules = {
-        **only(azure.Fake.rules, azure.RESOURCES),
+        **only(azure.Fake.rules, azure.RESOURCES, azure.DISK),
         # source: [P] kubernetes_cluster_resource.go: ForceNew and CustomizeDiff
         # guess: an import does not know the temporary name
         CLUSTER: Rules(
@@ -182,7 +183,25 @@ class Fake(Service, azure.Fake):
         # source: [D] delete-node-pool.md; hashicorp/terraform-provider-azurerm#30294
         if token == POOL and (token, ident) in self.items:
             self.drain(self.items[token, ident]["name"])
+        cluster = self.items.get((CLUSTER, ident))
         super().delete(token, ident)
+        if cluster:  # its node resource group goes with it
+            self.forget(disk for disk in self.all(azure.DISK) if disk["resourceGroupName"] == cluster["nodeResourceGroup"])
+
+    def _contents(self, args: Mapping[str, Any]) -> dict[str, Any]:
+        group = args["resourceGroupName"]
+        types = {CLUSTER: _M, azure.DISK: "Microsoft.Compute/disks"}
+        items = [item for token in types for item in self.all(token) if item["resourceGroupName"] == group]
+        rows = [{"id": item.id, "name": item["name"], "type": types[item.token]} for item in items]
+        if self.cluster and group == self.cluster["nodeResourceGroup"]:
+            # guess: what AKS keeps there
+            own = {
+                "Microsoft.Compute/virtualMachineScaleSets": {},
+                "Microsoft.Network/loadBalancers": {},
+                "Microsoft.Network/publicIPAddresses": {"aks-managed-type": "aks-slb-managed-outbound-ip"},
+            }
+            rows += [{"id": f"{_GROUPS}/{group}/{kind}", "name": "aks", "type": kind, "tags": tags} for kind, tags in own.items()]
+        return {"resources": rows}
 
     def _profiles(self) -> list[Mapping[str, Any]]:
         return [*(cluster["defaultNodePool"] for cluster in self.all(CLUSTER)), *(pool.inputs for pool in self.all(POOL))]
@@ -234,6 +253,7 @@ class Fake(Service, azure.Fake):
     functions = {
         **only(azure.Fake.functions, *ASKED),
         GET_CLUSTER: _described,
+        GET_RESOURCES: _contents,
         # guess: the oldest comes first
         GET_VERSIONS: lambda fake, args: {"versions": [*map(_patch, MINORS)]},
     }

@@ -8,7 +8,7 @@ from typing import Any
 
 from tests.clouds.fakes import base, zones
 from tests.clouds.fakes.aws_rights import RIGHTS
-from tests.clouds.fakes.rules import Item, Ref, Rules
+from tests.clouds.fakes.rules import Item, Ref, Refused, Rules
 
 RECORD = "aws:route53/record:Record"
 VPC, SUBNET, INTERNET = "aws:ec2/vpc:Vpc", "aws:ec2/subnet:Subnet", "aws:ec2/internetGateway:InternetGateway"
@@ -54,7 +54,8 @@ def _with_arn(fake: Fake, item: Item) -> dict[str, Any]:
 
 
 def _balancer(fake: Fake, item: Item) -> dict[str, Any]:
-    return {"arn": item.id, "dnsName": f"api-{fake.number()}.elb.{REGION}.amazonaws.com", "vpcId": "", "zoneId": ""}
+    vpc = fake.items[SUBNET, item["subnets"][0]]["vpcId"]
+    return {"arn": item.id, "dnsName": f"api-{fake.number()}.elb.{REGION}.amazonaws.com", "vpcId": vpc, "zoneId": ""}
 
 
 def _key(fake: Fake, item: Item) -> dict[str, Any]:
@@ -128,7 +129,7 @@ class Fake(base.Fake):
     scarce = "m7i.2xlarge"
     # source: aws/aws-sdk#676
     lags = {"aws:resourcegroupstaggingapi/getResources:getResources": 100}
-    guesses = 36
+    guesses = 37
     account = "111122223333"
     image = "ami-0debian12"
     credential = ("accessKey", "secretKey")
@@ -284,6 +285,17 @@ class Fake(base.Fake):
     def _ids(self, token: str, args: Mapping[str, Any]) -> dict[str, Any]:
         return {"ids": [item.id for item in self._tagged(token, args.get("tags"))]}
 
+    def _item(self, token: str, ident: str, *names: str) -> dict[str, Any]:
+        # source: terraform-aws-modules/terraform-aws-eks#2045
+        if (token, ident) not in self.items:
+            raise Refused(f"reading {token.rpartition(':')[2]} ({ident}): couldn't find resource")
+        return {"id": ident, **{name: self.items[token, ident][name] for name in names}}
+
+    def _in_vpc(self, token: str, args: Mapping[str, Any]) -> dict[str, Any]:
+        vpcs = next(rule["values"] for rule in args["filters"] if rule["name"] == "vpc-id")
+        items = self._tagged(token, args.get("tags"))
+        return {"ids": [each.id for each in items if (each["vpcId"] or self.items[SUBNET, each["subnetId"]]["vpcId"]) in vpcs]}
+
     def _resources(self, args: Mapping[str, Any]) -> dict[str, Any]:
         def fits(item: Item) -> bool:
             tags = item.get("tags", {})
@@ -356,6 +368,9 @@ class Fake(base.Fake):
         "aws:index/getAvailabilityZones:getAvailabilityZones": lambda fake, args: {"names": [*ZONES]},
         "aws:ec2/getInstances:getInstances": lambda fake, args: fake._ids(INSTANCE, {"tags": args.get("instanceTags")}),
         "aws:ec2/getInstance:getInstance": _one,
+        "aws:ec2/getSecurityGroups:getSecurityGroups": lambda fake, args: fake._in_vpc(GROUP, args),
+        "aws:lb/getLoadBalancer:getLoadBalancer": lambda fake, args: fake._item(BALANCER, args["arn"], "vpcId"),
+        "aws:lb/getTargetGroup:getTargetGroup": lambda fake, args: fake._item(TARGETS, args["arn"], "vpcId"),
         "aws:ebs/getEbsVolumes:getEbsVolumes": lambda fake, args: fake._ids(VOLUME, args),
         "aws:ec2/getNatGateways:getNatGateways": lambda fake, args: fake._ids(NAT, args),
         "aws:resourcegroupstaggingapi/getResources:getResources": _resources,

@@ -293,7 +293,8 @@ class Fake(base.Fake):
         """The plugin's look-up of one thing by name: an error where there is none."""
         for item in self.all(token):
             if all(item[name] == value for name, value in wanted.items()):
-                return {"id": item.id, "name": item["name"], **wanted}
+                told = {VOLUME: ["tags"], VPC: ["description"], BALANCER: ["dropletIds"]}.get(token, [])
+                return {"id": item.id, "name": item["name"], **{name: item[name] for name in told}, **wanted}
         raise Refused(what)
 
     def _network(self, args: Mapping[str, Any]) -> dict[str, Any]:

@@ -16,7 +16,7 @@ from urllib.parse import parse_qsl, quote, urlsplit
 
 from tests.clouds.fakes import aws
 from tests.clouds.fakes.eks_rights import RIGHTS
-from tests.clouds.fakes.rules import Item, Ref, Refused, Rules
+from tests.clouds.fakes.rules import Item, Ref, Rules
 from tests.clouds.fakes.service import MINORS, Pool, Service, kubernetes_taints, minor, only
 
 CLUSTER, POOL, ADDON = "aws:eks/cluster:Cluster", "aws:eks/nodeGroup:NodeGroup", "aws:eks/addon:Addon"
@@ -107,7 +107,7 @@ class Fake(Service, aws.Fake):
     cluster_type, pool_type = CLUSTER, POOL
     exclusive = (CLUSTER,)  # source: aws/aws-cdk#33452
     finalizer = "ingress.k8s.aws/resources"
-    guesses = 16
+    guesses = 21
     rights = RIGHTS
     caller = "FIRST"
     names = {CLUSTER: r"[0-9A-Za-z][\w-]{0,99}", ROLE: r"[\w+=,.@-]{1,64}"}  # source: [B], and botocore's model `iam`
@@ -256,12 +256,6 @@ class Fake(Service, aws.Fake):
         self.caller = name
         return {"AWS_ACCESS_KEY_ID": name, "AWS_SECRET_ACCESS_KEY": KEYS[name][0]}
 
-    def _item(self, token: str, ident: str, *names: str) -> dict[str, Any]:
-        # source: terraform-aws-modules/terraform-aws-eks#2045
-        if (token, ident) not in self.items:
-            raise Refused(f"reading {token.rpartition(':')[2]} ({ident}): couldn't find resource")
-        return {"id": ident, **{name: self.items[token, ident][name] for name in names}}
-
     def _get_cluster(self, args: Mapping[str, Any]) -> dict[str, Any]:
         told = self._item(CLUSTER, args["name"], "version", "status", "endpoint", "tags", "vpcConfig", "certificateAuthority")
         authority = told.pop("certificateAuthority")
@@ -270,11 +264,6 @@ class Fake(Service, aws.Fake):
     def _get_pool(self, args: Mapping[str, Any]) -> dict[str, Any]:
         told = self._item(POOL, f"{args['clusterName']}:{args['nodeGroupName']}", "version", "scalingConfig")
         return {"version": told["version"], "status": "ACTIVE", "scalingConfigs": [told["scalingConfig"]]}
-
-    def _in_vpc(self, token: str, args: Mapping[str, Any]) -> dict[str, Any]:
-        vpcs = next(rule["values"] for rule in args["filters"] if rule["name"] == "vpc-id")
-        items = self._tagged(token, args.get("tags"))
-        return {"ids": [each.id for each in items if (each["vpcId"] or _subnets(self, [each["subnetId"]])[0]["vpcId"]) in vpcs]}
 
     def _all_tagged(self, args: Mapping[str, Any]) -> dict[str, Any]:
         rows = self._resources(args)["resourceTagMappingLists"]
@@ -314,9 +303,6 @@ class Fake(Service, aws.Fake):
             ]
         },
         "aws:ec2/getNetworkInterfaces:getNetworkInterfaces": lambda fake, args: fake._in_vpc(INTERFACE, args),
-        "aws:ec2/getSecurityGroups:getSecurityGroups": lambda fake, args: fake._in_vpc(aws.GROUP, args),
         "aws:ec2/getSubnet:getSubnet": lambda fake, args: fake._item(aws.SUBNET, args["id"], "vpcId"),
         "aws:elb/getLoadBalancer:getLoadBalancer": lambda fake, args: fake._item(CLASSIC, args["name"], "subnets"),
-        "aws:lb/getLoadBalancer:getLoadBalancer": lambda fake, args: fake._item(aws.BALANCER, args["arn"], "vpcId"),
-        "aws:lb/getTargetGroup:getTargetGroup": lambda fake, args: fake._item(aws.TARGETS, args["arn"], "vpcId"),
     }

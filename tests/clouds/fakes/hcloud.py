@@ -100,7 +100,7 @@ class Fake(base.Fake):
         "hcloud:index/getVolumes:getVolumes": 1,
         "hcloud:index/getLoadBalancers:getLoadBalancers": 1,
     }
-    network_ids = True
+    network_ids = False
     guesses = 31
     image = "114690387"
     # source: hetznercloud/terraform-provider-hcloud, docs/resources/server.md: a valid hostname as per RFC 1123

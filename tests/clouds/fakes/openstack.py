@@ -338,7 +338,8 @@ class Fake(neutron.WithNeutron):
         wanted = {key: value for key, value in args.items() if key != "tags"}
         fit = [item for item in self.all(token) if _has_tags(item, args)]
         item = _one([item for item in fit if all(item[key] == value for key, value in wanted.items())], none)
-        return {"id": item.id, "name": item.get("name", "")}
+        tags = {"allTags": item["tags"]} if token.startswith("openstack:networking") else {}
+        return {"id": item.id, "name": item.get("name", ""), **({"metadata": item["metadata"]} if token == VOLUME else tags)}
 
     def _floating(self, args: Mapping[str, Any]) -> dict[str, Any]:
         found = self._found(FLOATING, args, "No openstack_networking_floatingip_v2 found")

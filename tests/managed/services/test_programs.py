@@ -7,6 +7,7 @@ from dataclasses import replace
 import pulumi
 import pytest
 
+from sloth.api import FOREIGN_ID
 from sloth.errors import ConfigError
 from sloth.managed.support import support_at
 from sloth.model.spec import AccessSpec, KubernetesSpec, NetworkSpec
@@ -66,7 +67,7 @@ def test_plugin_waits_for_the_upgrade_of_a_pool_as_long_as_sloth_does(name, fake
     assert {waits[each].update for each in pools} == {"21600s"} and service.patience == 21600
 
 
-def test_cluster_of_another_tool_with_the_same_name_is_not_seen(name, fake):
+def test_cluster_of_another_tool_with_the_same_name_is_foreign(name, fake):
     declare(name, fake, plan(name))
     fake.make_balancer("web")
     for item in fake.items.values():
@@ -75,7 +76,8 @@ def test_cluster_of_another_tool_with_the_same_name_is_not_seen(name, fake):
             for marks in (values.get("tags", {}), values.get("resourceLabels", {})):
                 marks.pop("sloth:cluster", None), marks.pop("sloth-cluster", None)
     seen = survey(name, fake)
-    assert (seen.cluster, seen.resources, seen.leaked) == (None, (), ())
+    assert (seen.cluster, seen.leaked) == (None, ())
+    assert [item.cluster_id for item in seen.resources] == [FOREIGN_ID]
 
 
 def test_versions_on_offer_come_newest_first_with_dates(name, fake):
@@ -102,7 +104,7 @@ def test_sweep_stays_in_the_clusters_vpc_and_keeps_volumes(name, fake):
     fake.delete(eks.CLUSTER, "shop")
     seen = survey(name, fake)
     assert {each.id for each in seen.leaked} == {*balancers, "sg-shop", fake.all(eks.INTERFACE)[0].id}
-    assert [each.id for each in seen.resources if each.stays] == ["vol-1"]
+    assert [each.id for each in seen.resources if each.external] == ["vol-1"]
 
 
 @only("gke")

@@ -110,8 +110,12 @@ class Stack:
         assert set(starts) == {SERVER}
         self.odd |= dict.fromkeys(names, "update")
 
-    def names(self, tokens):
-        return [name for name in self.state if SERVER in tokens and name != "network"]
+    def resources(self):
+        tokens = {name: NETWORK if name == "network" else SERVER for name in self.state}
+        return [{"type": token, "urn": name, "id": self.world.ids.get(name, "gone")} for name, token in tokens.items()]
+
+    def absent(self, cloud, ids):
+        return {key for key, ident in ids.items() if ident not in self.world.ids.values()}
 
     def take_over(self, cloud, ids):
         return self._call("import", lambda: self._take(ids))
@@ -247,6 +251,9 @@ class Destroyable(Stack):
             del ids[name]
         self.state.clear()
 
-    def remove(self):
+    def remove(self, *, force=False):
+        if force:
+            self.state.clear()
+            return
         assert not self.state
         self._call("remove", lambda: None)

@@ -309,15 +309,15 @@ def test_words_of_kinds():
 
 def test_the_end_of_it_all(run):
     run.up(*NODES)
-    run.world.ids["volume"] = "made-by-kubernetes"
+    run.stacks.known["toy"].state.discard("work-2")  # its answer was lost
     there = run.machines()
-    assert len(there.leftovers()) == 5
+    assert len(there.leftovers()) == 4
     there.destroy()
     assert run.world.ids == {}
     assert list(there.leftovers()) == []
-    words = [("destroy", "toy"), ("adopt", "toy-strays"), ("destroy", "toy-strays"), ("remove", "toy-strays"), ("remove", "toy")]
+    words = [("adopt", "toy-strays"), ("destroy", "toy-strays"), ("remove", "toy-strays"), ("destroy", "toy"), ("remove", "toy")]
     assert run.stacks.order == words
-    assert any("deleting 1 more resources" in event.title and "volume" in event.detail for event in run.told)
+    assert any("deleting 1 more resources" in event.title and "work-2" in event.detail for event in run.told)
     assert notes.read(run.stacks.folder, "toy") is None
 
 
@@ -421,6 +421,7 @@ def test_what_fails_otherwise_is_told_at_once_and_trying_again_ends_with_ctrl_c(
 
 
 def test_what_cannot_be_taken_over_is_told_as_left(run):
+    run.place(*NODES)
     run.cloud.survey = lambda spec: [Found(kind="record", id="r-1", name="api.example.org")]
     there = run.machines()
     there.destroy()
@@ -432,11 +433,11 @@ def test_what_is_in_the_way_and_only_others_can_delete_is_named_with_the_command
     run.cloud.clear = "toy delete {ids}"
     see = run.cloud.survey
     run.cloud.survey = lambda spec: [*see(spec), Found(kind="resource", id="snap-1", name="backup")]
-    for refusals in ([], ["cloud/in-use"] * 100):  # the network may be held by it, too
-        run.stacks.refusals = refusals
-        with pytest.raises(MachinesError) as caught:
-            run.machines().destroy()
-        assert (caught.value.code, caught.value.hint) == ("cloud/in-the-way", "toy delete snap-1")
+    run.stacks.refusals = ["cloud/in-use"] * 100
+    with pytest.raises(MachinesError) as caught:
+        run.machines().destroy()
+    assert caught.value.code == "cloud/in-the-way"
+    assert "snap-1" in caught.value.detail and "toy delete ID" in caught.value.detail
     run.stacks.refusals = []
     run.cloud.survey = see
     run.machines().destroy()

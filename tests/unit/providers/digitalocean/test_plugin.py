@@ -248,6 +248,7 @@ def test_a_regions_default_network_stays_and_is_told():
     fake = fakes.Fake()
     fake.defaults.clear()
     network(fake)
+    fake.edit(fake.all("Vpc")[0], description="sloth:cluster=shop")
     (found,) = [item for item in survey(fake) if item.kind == "network"]
     assert "default" in found.stays
     fault = classify("DELETE https://api.digitalocean.com/v2/vpcs/4f: 403 Can not delete default VPCs", CLOUD.faults)

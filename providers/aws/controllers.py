@@ -1,0 +1,51 @@
+"""Queries AWS for what Kubernetes' controllers made. Their tags have only the cluster's name, which other tools use too."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+import pulumi_aws as aws
+
+from sloth.api import Found, one
+
+_ABSENT = "NotFound|not found|couldn't find|no matching"
+_VOLUME = "aws:ebs/volume:Volume"
+_GROUP = "aws:ec2/securityGroup:SecurityGroup"
+_TARGETS = "aws:lb/targetGroup:TargetGroup"
+_BALANCER = "aws:lb/loadBalancer:LoadBalancer"
+_CLASSIC = "aws:elb/loadBalancer:LoadBalancer"
+
+
+def survey(cluster: str, vpcs: Sequence[str]) -> list[Found]:
+    """List load balancers and security groups in these VPCs, and disks, which are in none."""
+    owned = {f"kubernetes.io/cluster/{cluster}": "owned"}
+    disks = aws.ebs.get_ebs_volumes(tags=owned).ids
+    found = [Found(kind="volume", id=ident, name=ident, token=_VOLUME, external=True) for ident in disks]
+    # The second tag is that of the AWS Load Balancer Controller.
+    for key, value in {**owned, "elbv2.k8s.aws/cluster": cluster}.items():
+        found += [item for item in _balancers(key, value) if item.parent in vpcs]
+        for vpc in vpcs:
+            groups = aws.ec2.get_security_groups(filters=[{"name": "vpc-id", "values": [vpc]}], tags={key: value}).ids
+            found += [Found(kind="firewall", id=ident, name=ident, token=_GROUP, parent=vpc) for ident in groups]
+    return list({item.id: item for item in found}.values())
+
+
+def _balancers(key: str, value: str) -> Iterator[Found]:
+    """Look up each one, because the tagging service does not tell its VPC, and lists deleted ones."""
+    wanted = {"tag_filters": [{"key": key, "values": [value]}], "resource_type_filters": ["elasticloadbalancing"]}
+    for row in aws.resourcegroupstaggingapi.get_resources(**wanted).resource_tag_mapping_lists:
+        arn = row.resource_arn
+        kind, *parts = arn.rpartition(":")[2].split("/")
+        if kind == "loadbalancer" and len(parts) == 1:
+            yield from _classic(parts[0])
+        elif kind == "loadbalancer" and (balancer := one(_ABSENT, aws.lb.get_load_balancer, arn=arn)):
+            yield Found(kind="load balancer", id=arn, name=parts[1], token=_BALANCER, parent=balancer.vpc_id)
+        elif kind == "targetgroup" and (targets := one(_ABSENT, aws.lb.get_target_group, arn=arn)):
+            yield Found(kind="group", id=arn, name=parts[0], token=_TARGETS, parent=targets.vpc_id)
+
+
+def _classic(name: str) -> Iterator[Found]:
+    balancer = one(_ABSENT, aws.elb.get_load_balancer, name=name)
+    if balancer and balancer.subnets:
+        vpc = aws.ec2.get_subnet(id=balancer.subnets[0]).vpc_id
+        yield Found(kind="load balancer", id=name, name=name, token=_CLASSIC, parent=vpc)

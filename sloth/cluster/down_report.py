@@ -1,0 +1,67 @@
+"""Tells the clouds what `down` may delete, and reports what stays there."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+
+from sloth.cluster.release import CloudResources
+from sloth.contracts.cloud import Cloud
+from sloth.contracts.ownership import KnowsOwners
+from sloth.model.cloud import FOREIGN_ID, Found
+from sloth.model.ownership import Deletion, Owners, describe, has_handle
+
+
+@dataclass
+class Accounts:
+    """The clouds of one `down`. Methods that look at them raise SlothError."""
+
+    clouds: Sequence[tuple[Cloud, KnowsOwners]]
+    by_name: bool = False
+    made: CloudResources = field(default_factory=CloudResources)  # as the API last listed it
+    _deletion: Deletion = field(default_factory=Deletion)
+    _announced: list[Found] = field(default_factory=list)
+
+    def announce(self, made: CloudResources) -> None:
+        """Allow the deletion of what Kubernetes made and does not retain."""
+        self._deletion = replace(self._deletion, released=made.released)
+        self.update(made)
+        self._announced = [item for _, account in self.clouds for item in account.owners().deletable]
+
+    def update(self, made: CloudResources) -> None:
+        """Take a later list of the API. It can keep more, but never delete more than was announced."""
+        self.made = made
+        retained = (*self._deletion.retained, *made.retained)
+        self._deletion = replace(self._deletion, retained=retained, by_name=self.by_name)
+        for _, account in self.clouds:
+            account.expect(self._deletion)
+
+    def namesakes(self) -> list[str]:
+        """Describe the resources of clusters of this name that sloth may have created with another record."""
+        found = [(cloud, item) for cloud, account in self.clouds for item in account.owners().namesakes]
+        return [describe(item, cloud.name) for cloud, item in found if item.cluster_id != FOREIGN_ID]
+
+    def staying(self) -> list[str]:
+        """Describe what the clouds have now and sloth leaves, except for retained disks."""
+        return [line for cloud, account in self.clouds for line in _staying(cloud, account.owners())]
+
+    def undeleted(self) -> CloudResources:
+        """Return what Kubernetes made and neither its controllers nor sloth have deleted. Call it after the deletion."""
+
+        def deleted(handle: str) -> bool:
+            return any(has_handle(item, [handle]) for item in self._announced)
+
+        disks = tuple(disk for disk in self.made.disks if disk.stays or not deleted(disk.handle))
+        services = tuple(service for service in self.made.services if not deleted(self.made.balancers.get(service, "")))
+        return replace(self.made, disks=disks, services=services)
+
+
+def _staying(cloud: Cloud, owners: Owners) -> Iterator[str]:
+    for item in owners.namesakes:
+        yield f"{describe(item, cloud.name)}: it has the cluster's name, but is not in its record; ask its owner"
+    for item in owners.unproven:
+        if item.billable or not item.stays:
+            removal = cloud.clear.format(ids=item.id) or "delete it in the cloud's console"
+            yield f"{describe(item, cloud.name)}: no proof that it may go; if nobody needs it: {removal}"
+    for item in owners.occupied:
+        yield f"{describe(item, cloud.name)}: it holds resources that stay"

@@ -1,0 +1,222 @@
+"""Decides which resources of a survey belong to the cluster. Pure functions, for nodes and managed clusters alike.
+
+sloth imports, changes, logs in to and deletes only what `sort_owners` calls ours. docs/decisions/0039-proof-of-ownership.md
+gives the reasons.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Literal
+
+from sloth.model.cloud import FOREIGN_ID, Found
+
+Key = tuple[str, str]  # type token, id in lower case
+Verdict = Literal["ours", "namesake", "unproven", "retained"]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Deletion:
+    """What `down` has learnt from the cluster's API and from the user."""
+
+    retained: tuple[str, ...] = ()  # handles of volumes that their reclaim policy keeps
+    released: tuple[str, ...] = ()  # handles of the other volumes, and names of the load balancers of Services
+    by_name: bool = False  # the record is lost, and the user has asked to delete the cluster of this name
+
+
+@dataclass(frozen=True, kw_only=True)
+class Evidence:
+    """What is known about the cluster at one cloud, apart from the survey."""
+
+    cluster_id: str = ""
+    reserved: bool = False  # the record has machines here, so the cluster's names were free when it was created
+    predates_id: bool = False
+    nodes: frozenset[str] = frozenset()  # in the record
+    created: frozenset[Key] = frozenset()  # in the engine's state, or shown to be ours earlier in this run
+    foreign: frozenset[Key] = frozenset()  # shown to be a namesake's earlier in this run
+    had_servers: bool = False  # the engine's state has some
+    deletion: Deletion = field(default_factory=Deletion)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Owners:
+    """A survey, sorted by owner."""
+
+    ours: tuple[Found, ...] = ()
+    namesakes: tuple[Found, ...] = ()  # of somebody else who uses the cluster's name
+    unproven: tuple[Found, ...] = ()
+    retained: tuple[Found, ...] = ()
+    trusts_state: bool = True  # False: the engine's state may name others' resources, and must not be used to delete
+
+    @property
+    def others(self) -> tuple[Found, ...]:
+        """All that must not be touched."""
+        return (*self.namesakes, *self.unproven, *self.retained)
+
+    @property
+    def occupied(self) -> list[Found]:
+        """Our groups that stay, because their deletion would take along what must not be touched."""
+        return [item for item in self.ours if item.kind == "group" and self.others_in(item)]
+
+    @property
+    def deletable(self) -> list[Found]:
+        """All that `down` deletes."""
+        occupied = self.occupied
+        return [item for item in self.ours if not item.stays and item not in occupied]
+
+    @property
+    def name_is_taken(self) -> bool:
+        """Whether somebody else uses the name where this cluster has nothing of its own."""
+        return bool(self.namesakes) and all(item.reusable for item in self.ours)
+
+    def others_in(self, parent: Found) -> list[Found]:
+        """Return what a resource holds that must not be touched."""
+        return [item for item in self.others if item.parent == parent.id]
+
+
+def key_of(item: Found) -> Key:
+    """Identify a resource. Azure spells one id in several cases."""
+    return item.token, item.id.lower()
+
+
+def describe(item: Found, cloud: str) -> str:
+    """Name a resource for people."""
+    return f"{item.kind} {item.name} ({cloud}, {item.id})"
+
+
+def has_handle(item: Found, handles: Iterable[str]) -> bool:
+    """Whether Kubernetes means this resource by one of these volume handles or names of load balancers."""
+    if item.kind == "load balancer":
+        return item.name in handles
+    if item.kind != "volume":
+        return False
+    # Linode's driver writes `ID-LABEL`, and in-tree volumes of AWS `aws://ZONE/ID`.
+    forms = {item.id.lower(), f"{item.id}-{item.name}".lower()}
+    return any(handle.lower() in forms or handle.endswith(f"/{item.id}") for handle in handles)
+
+
+def is_own_part(declared: Mapping[str, object], live: Mapping[str, object]) -> bool:
+    """Whether a part without tags is the declared one.
+
+    The ids of most contain that of a resource of ours. Google's are mere names, so description and network must match; it
+    returns a network as a link that ends with the id.
+    """
+    if "description" in declared and live.get("description") != declared["description"]:
+        return False
+    return "network" not in declared or str(live.get("network")).endswith(str(declared["network"]))
+
+
+def sort_owners(found: Sequence[Found], evidence: Evidence) -> Owners:
+    """Sort a survey by owner."""
+    # Where ids are names, a list that lags has a resource twice: as ours, and as that of a deleted cluster.
+    own_keys = {key_of(item) for item in found if item.cluster_id and item.cluster_id == evidence.cluster_id}
+    found = [item for item in found if key_of(item) not in own_keys or item.cluster_id == evidence.cluster_id]
+    judge = _Judge(found, evidence)
+    groups: dict[Verdict, list[Found]] = {"ours": [], "namesake": [], "unproven": [], "retained": []}
+    for item in found:
+        groups[judge.decide(item)].append(item)
+    return Owners(
+        ours=_with_own_jump_host(groups["ours"]),
+        namesakes=tuple(groups["namesake"]),
+        unproven=tuple(groups["unproven"]),
+        retained=tuple(groups["retained"]),
+        trusts_state=judge.trusts_state,
+    )
+
+
+class _Judge:
+    """Weighs the evidence for each resource of one survey."""
+
+    def __init__(self, found: Sequence[Found], evidence: Evidence) -> None:
+        self._found = found
+        self._evidence = evidence
+        self._deletion = evidence.deletion
+        tagged = [item for item in found if item.cluster_id and not item.reusable and not _is_external(item)]
+        ids = {item.cluster_id for item in tagged} - {FOREIGN_ID}
+        self._id: str | None = evidence.cluster_id
+        if self._deletion.by_name and len(ids) == 1:
+            (self._id,) = ids
+        self._id_seen = self._id in ids
+        self._contested = any(item.cluster_id != self._id for item in tagged)
+        # Where ids are names, the state of a deleted cluster also fits its successor.
+        succeeded = any(key_of(item) in evidence.created for item in tagged)
+        self.trusts_state = evidence.cluster_id in ids or (evidence.reserved and not succeeded)
+        proven = [item for item in found if self._has_our_id(item) or self._was_created(item)]
+        self._proven_names = {(item.token, item.name) for item in proven}
+        # A second resource in the place of one of ours shows a namesake from before ids.
+        untagged = [item for item in found if item.cluster_id == "" and not self._was_created(item) and not _is_external(item)]
+        self._contested |= any((item.token, item.name) in self._proven_names for item in untagged)
+
+    def decide(self, item: Found) -> Verdict:
+        """Apply the first rule that fits."""
+        if _is_retained(item, self._deletion):
+            return "retained"
+        if item.reusable:
+            return self._decide_reusable(item)
+        if item.cluster_id and not self._has_our_id(item):
+            return "unproven" if _is_external(item) else "namesake"
+        if self._was_created(item):
+            return "ours"
+        if _is_external(item):
+            return "ours" if has_handle(item, self._deletion.released) else "unproven"
+        return "ours" if self._has_our_id(item) else self._decide_untagged(item)
+
+    def _decide_reusable(self, item: Found) -> Verdict:
+        if self._has_our_id(item):
+            return "ours"
+        entitled = self._evidence.reserved or self._deletion.by_name
+        return "ours" if entitled and not self._contested else "unproven"
+
+    def _decide_untagged(self, item: Found) -> Verdict:
+        if item.cluster_id is None and item.parent:
+            # Some clouds number each kind separately, and nothing is in a volume.
+            candidates = (other for other in self._found if other is not item and other.kind != "volume")
+            parent = next((other for other in candidates if other.id == item.parent), None)
+            return self.decide(parent) if parent else "unproven"
+        return "ours" if self._name_counts(item) else "namesake"
+
+    def _name_counts(self, item: Found) -> bool:
+        """Whether a resource without an id is one that this cluster created and the engine's state has missed."""
+        evidence = self._evidence
+        if self._contested or key_of(item) in evidence.foreign or (item.token, item.name) in self._proven_names:
+            return False
+        if self._deletion.by_name:
+            return True
+        in_another_account = evidence.had_servers and not self._proven_names
+        if not evidence.reserved or in_another_account:
+            return False
+        if item.cluster_id is None:
+            return not item.node or item.node in evidence.nodes
+        return evidence.predates_id and (not self._id_seen or item.node in evidence.nodes)
+
+    def _has_our_id(self, item: Found) -> bool:
+        return bool(item.cluster_id) and item.cluster_id == self._id
+
+    def _was_created(self, item: Found) -> bool:
+        return self.trusts_state and key_of(item) in self._evidence.created
+
+
+def _is_external(item: Found) -> bool:
+    """Whether sloth did not create it. Its own volumes belong to nodes; a driver may give others the cluster's tags."""
+    return item.external or (item.kind == "volume" and not item.node)
+
+
+def _is_retained(item: Found, deletion: Deletion) -> bool:
+    """Whether a reclaim policy may keep it. To keep a disk, its name at the end of a handle is enough."""
+    names = {handle.rpartition("/")[2] for handle in deletion.retained}
+    return item.kind == "volume" and (item.name in names or has_handle(item, deletion.retained))
+
+
+def _with_own_jump_host(ours: Sequence[Found]) -> tuple[Found, ...]:
+    """Reach private machines through one of ours: the survey has chosen among all with the cluster's name."""
+    machines = sorted((item.machine for item in ours if item.machine), key=lambda machine: machine.name)
+    own_ids = {machine.id for machine in machines}
+    public = next((machine for machine in machines if machine.address and not machine.jump), None)
+
+    def reroute(item: Found) -> Found:
+        if item.machine and item.machine.jump and item.machine.jump.id not in own_ids:
+            return replace(item, machine=replace(item.machine, jump=public))
+        return item
+
+    return tuple(map(reroute, ours))

@@ -1,0 +1,126 @@
+"""Deletes a cluster's resources at one cloud: those in its stacks, and those of its own that no stack has."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from sloth.contracts.cloud import Cloud
+from sloth.engine.stop import Stop
+from sloth.errors import MachinesError
+from sloth.model.cloud import Found
+from sloth.model.event import Event
+from sloth.model.ownership import Owners, describe, key_of
+from sloth.pulumi import notes
+from sloth.pulumi.inventory import Inventory, import_ids
+from sloth.pulumi.patience import patiently
+from sloth.pulumi.stack import Engine, EngineStack
+from sloth.pulumi.supervise import supervise
+
+_FIRST = ("server", "load balancer")
+# Other kinds have rank 1.
+_RANKS = {"server": 0, "load balancer": 0, "address": 2, "gateway": 2, "firewall": 3, "subnet": 3, "router": 4, "network": 5}
+_CONTAINER = 6
+
+
+def in_deletion_order(items: Sequence[Found]) -> list[list[Found]]:
+    """Group resources by kind, users first. Outside the state, nothing records what depends on what."""
+    batches: dict[int, list[Found]] = {}
+    for item in items:
+        rank = _CONTAINER if item.reusable else _RANKS.get(item.kind, 1)
+        batches.setdefault(rank, []).append(item)
+    return [batches[rank] for rank in sorted(batches)]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Teardown:
+    """Deletions at one cloud. All methods raise SlothError, and can be repeated after an interruption."""
+
+    cloud: Cloud
+    engine: Engine
+    stop: Stop
+    inventory: Inventory
+    stack: Callable[[str], EngineStack]
+
+    def delete_all(self) -> None:
+        """Delete all that is provably the cluster's."""
+        owners = self.inventory.verified()
+        stacks = self.inventory.stacks()
+        try:
+            later = self._empty_stacks(stacks, owners) if owners.trusts_state else []
+            self.inventory.reset()
+            now = self.inventory.verified()
+            # A survey may find a volume only through its server, which is gone by now.
+            listed = {key_of(item) for item in (*now.ours, *now.others)}
+            self.delete_strays([*now.deletable, *(item for item in later if key_of(item) not in listed)])
+        except MachinesError as error:
+            if error.code == "cloud/in-use":
+                self._name_obstacles(error)
+            raise
+        for stack in stacks:
+            notes.drop(self.engine.work, stack.name)
+            stack.remove(force=not owners.trusts_state)
+        for item in owners.ours:
+            if item.stays:
+                self._note(f"{item.kind} {item.name} was kept: it {item.stays}")
+
+    def spare(self, items: Sequence[Found]) -> None:
+        """Make the next deletion in a stack only forget these resources."""
+        if items:
+            for stack in self.inventory.stacks():
+                stack.spare({(item.token, item.id) for item in items})
+
+    def delete_strays(self, items: Sequence[Found]) -> None:
+        """Import resources that no stack has into a separate one, and delete them with it. Parts go with their whole."""
+        wholes = [item for item in items if item.token and item.token not in self.cloud.tagless]
+        if not wholes:
+            return
+        self._note(f"deleting {len(wholes)} more resources of the cluster", "\n".join(item.name for item in wholes))
+        stack = self.stack(f"{self.cloud.name}-strays")
+        stack.remove(force=True)  # what an interrupted run has imported needs new proof
+        self.inventory.reset()
+        clinging = [item for item in wholes if item.token in self.cloud.clinging]
+        batches = in_deletion_order([item for item in wholes if item not in clinging])
+        for batch in filter(None, [*batches, clinging]):
+            stack.take_over(self.cloud, import_ids(batch))
+            self._destroy([stack])
+        stack.remove()
+
+    def _empty_stacks(self, stacks: Sequence[EngineStack], owners: Owners) -> list[Found]:
+        """Delete what the stacks have; return what had to be put off."""
+        created = self.inventory.created()
+        strays = [item for item in owners.deletable if key_of(item) not in created]
+        # A controller's firewall holds the network, and may itself be held by the firewall of the nodes.
+        held = {item.parent for item in strays if item.kind in ("firewall", "group")}
+        later = [item for item in owners.deletable if item.token in self.cloud.clinging or item.id in held]
+        lasting = [item for item in owners.ours if item.stays]
+        disowned = [item for item in owners.others if key_of(item) in created]
+        self.spare([*later, *lasting, *owners.occupied, *disowned])
+        self.delete_strays([item for item in strays if item.kind in _FIRST])
+        self._destroy([stack for stack in stacks if stack.name != self.cloud.name])
+        self._destroy([self.stack(self.cloud.name)])  # it has the network
+        return later
+
+    def _destroy(self, stacks: Sequence[EngineStack]) -> None:
+        for stack in stacks:
+            notes.drop(self.engine.work, stack.name)
+        jobs = {stack.name: partial(patiently, stack.destroy, self.engine, self.stop) for stack in stacks}
+        supervise(jobs, self.engine.command, self.stop, title="delete", pulse=self.engine.pulse)
+
+    def _name_obstacles(self, error: MachinesError) -> None:
+        """Raise an error that names what may block the deletion, if the survey has anything."""
+        self.inventory.reset()
+        owners = self.inventory.verified()
+        obstacles = [item for item in owners.unproven if item.parent and item.kind != "volume"]
+        obstacles += [item for item in owners.deletable if not item.token]
+        if not obstacles:
+            return
+        lines = [error.detail, *(describe(item, self.cloud.name) for item in obstacles)]
+        if self.cloud.clear:
+            lines.append(f"move or delete the one that is in the way: {self.cloud.clear.format(ids='ID')}")
+        summary = f"{self.cloud.name}: a resource that sloth does not delete still uses one of the cluster"
+        raise MachinesError("cloud/in-the-way", summary, detail="\n".join(lines), where=self.cloud.name, hint=error.hint)
+
+    def _note(self, text: str, detail: str = "") -> None:
+        self.engine.emit(Event(kind="note", title=f"{self.cloud.name}: {text}", detail=detail))

@@ -1,0 +1,36 @@
+"""Two people use one name in one project: what the commands do and say."""
+
+from __future__ import annotations
+
+from tests.clouds.runs.bed import NAME
+
+SPEC = f"""apiVersion: sloth.dev/v1
+kind: Cluster
+metadata: {{name: {NAME}}}
+spec:
+  access: {{ssh: ["198.51.100.7/32"], api: ["198.51.100.7/32"]}}
+  pools:
+    - {{name: control, role: control-plane, provider: hcloud, count: 1, size: cx23, location: fsn1}}
+"""
+
+
+def test_only_force_without_any_record_deletes_a_cluster_by_its_name(shop):
+    def colleague(*words):
+        return shop.run(*words, "-o", "json", code=None, SLOTH_DATA_DIR=str(shop.folder / "colleague")).answer
+
+    shop.write(SPEC)
+    shop.run("plan", "--out", "shop.plan")
+    shop.run("up", "shop.plan")
+    items = shop.fakes["hcloud"].items
+    assert {item["labels"]["sloth.dev/id"] for item in items.values() if item["labels"]} == {shop.record().cluster_id}
+    before = set(items)
+    assert colleague("up")["errors"][0]["code"] == "cloud/exists"
+    tidied = colleague("down", "--yes", "--force")["data"]
+    assert tidied["deleted"] == []
+    assert any("control-1" in line for line in tidied["left"])
+    assert colleague("down", "--yes")["errors"][0]["code"] == "down/no-record"
+    assert set(items) == before
+    assert any("control-1" in line for line in colleague("down", "--yes", "--force")["data"]["deleted"])
+    assert shop.servers() == {}
+    again = colleague("down", "--yes")["data"]
+    assert again["deleted"] == again["left"] == []

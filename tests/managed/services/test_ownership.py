@@ -1,0 +1,39 @@
+"""A managed cluster is deleted only with proof, and takes nothing along that must stay."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.clouds.fakes import azure
+
+
+def test_a_colleague_deletes_it_only_with_force(shop):
+    shop.run("up")
+    before = set(shop.fake.items)
+    colleague = {"SLOTH_DATA_DIR": str(shop.folder / "colleague")}
+    assert shop.error("up", **colleague)["code"] == "managed/exists"
+    assert shop.error("down", "--yes", **colleague)["code"] == "down/no-api"
+    assert set(shop.fake.items) == before
+    shop.run("down", "--yes", "--force", **colleague)
+    assert shop.fake.items == {}
+
+    # The first record is stale now, and its state has the ids of the colleague's new cluster.
+    shop.run("up", **colleague)
+    before = set(shop.fake.items)
+    down = shop.data("down", "--yes", "--force")
+    assert down["deleted"] == [] != down["left"]
+    assert set(shop.fake.items) == before
+
+
+@pytest.mark.parametrize("name", ["aks"])
+def test_aks_is_not_deleted_while_its_node_group_holds_a_disk(shop):
+    shop.run("up")
+    disk = shop.fake.put(azure.DISK, "/disks/pvc-1", name="pvc-1", resourceGroupName="shop-nodes")
+    before = set(shop.fake.items)
+    error = shop.error("down", "--yes", "--force")
+    assert error["code"] == "down/would-take-along"
+    assert disk.id in error["detail"]
+    assert set(shop.fake.items) == before
+    shop.fake.edit(disk, resourceGroupName="shop-group")
+    assert len(shop.data("down", "--yes")["left"]) == 2
+    assert {token for token, _ in shop.fake.items} == {azure.RESOURCES, azure.DISK}

@@ -1,0 +1,158 @@
+"""Whose a resource is, rule by rule."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from sloth.model.cloud import FOREIGN_ID, Found
+from sloth.model.identity import id_of, predates_id, with_identity
+from sloth.model.names import NamePlan
+from sloth.model.node import Machine
+from sloth.model.ownership import Deletion, Evidence, has_handle, is_own_part, key_of, sort_owners
+from sloth.model.record import Record
+from sloth.runtime.logins import make_seed
+
+
+def thing(kind, ident, **more):
+    return Found(**{"kind": kind, "id": ident, "name": ident, "token": kind, **more})
+
+
+def having(evidence, *items):
+    """With these in the engine's state."""
+    return replace(evidence, created=frozenset(map(key_of, items)), had_servers=any(item.kind == "server" for item in items))
+
+
+def deleting(**fields):
+    return replace(NEW, deletion=Deletion(**fields))
+
+
+NEW = Evidence(cluster_id="a", reserved=True, nodes=frozenset({"work-1"}))
+OLD = replace(NEW, predates_id=True)
+REFUSED = Evidence(cluster_id="a")
+FORCED = Evidence(deletion=Deletion(by_name=True))
+MINE = thing("server", "mine", node="work-1", cluster_id="a")
+THEIRS = thing("server", "theirs", node="work-1", cluster_id="b")
+UNTAGGED = thing("server", "old", node="work-1", cluster_id="")
+KEY = thing("ssh key", "key")
+NETWORK = thing("network", "net", cluster_id="a")
+BALANCER = thing("load balancer", "lb", parent="net")
+DISK = thing("volume", "vol-1", external=True)
+GROUP = thing("group", "group", cluster_id="b", reusable=True)
+OF_POOL = thing("volume", "data", node="work-1")
+
+# The resource, what else the survey has, the evidence, the verdict.
+CASES = {
+    "our id": (MINE, [THEIRS], REFUSED, "ours"),
+    "another id": (THEIRS, [MINE], NEW, "namesakes"),
+    "another id, although the state has it": (THEIRS, [MINE], having(NEW, THEIRS), "namesakes"),
+    "no id on either side": (UNTAGGED, [], Evidence(predates_id=True), "namesakes"),
+    "no id, but the cluster always had one": (UNTAGGED, [], NEW, "namesakes"),
+    "no id, in the state": (UNTAGGED, [THEIRS], having(NEW, UNTAGGED), "ours"),
+    "in the state of a lost record": (UNTAGGED, [], having(REFUSED, UNTAGGED), "namesakes"),
+    "from before ids": (UNTAGGED, [], OLD, "ours"),
+    "from before ids, half tagged": (UNTAGGED, [NETWORK], OLD, "ours"),
+    "of no node, after the tagging": (replace(UNTAGGED, node="other-1"), [NETWORK], OLD, "namesakes"),
+    "from before ids, in another account": (UNTAGGED, [], having(OLD, MINE), "namesakes"),
+    "beside a twin of ours": (KEY, [MINE, replace(UNTAGGED, name="mine")], OLD, "namesakes"),
+    "a namesake earlier in the run": (UNTAGGED, [], replace(OLD, foreign=frozenset({key_of(UNTAGGED)})), "namesakes"),
+    "cannot have a tag": (KEY, [], NEW, "ours"),
+    "cannot have a tag, and was there first": (KEY, [], REFUSED, "namesakes"),
+    "cannot have a tag, beside a namesake": (KEY, [MINE, THEIRS], NEW, "namesakes"),
+    "cannot have a tag, and is a twin": (replace(KEY, id="second"), [KEY], having(NEW, KEY), "namesakes"),
+    "named after a node": (OF_POOL, [], NEW, "ours"),
+    "named after a node that never was": (replace(OF_POOL, node="work-2"), [], NEW, "namesakes"),
+    "a successor's with the same ids": (KEY, [THEIRS], having(NEW, KEY, THEIRS), "namesakes"),
+    "in our network": (BALANCER, [NETWORK], NEW, "ours"),
+    "in their network": (BALANCER, [replace(NETWORK, cluster_id="b")], NEW, "namesakes"),
+    "in an unknown network": (BALANCER, [replace(OF_POOL, id="net")], NEW, "unproven"),
+    "a stranger's in our network": (replace(BALANCER, external=True), [NETWORK], NEW, "unproven"),
+    "of our Service": (replace(BALANCER, external=True), [], deleting(released=("lb",)), "ours"),
+    "a disk without a policy": (DISK, [], NEW, "unproven"),
+    "a disk with our id, without a policy": (thing("volume", "pvc", cluster_id="a"), [], NEW, "unproven"),
+    "a disk with their id": (replace(DISK, cluster_id="b"), [], deleting(released=("vol-1",)), "unproven"),
+    "a released disk": (DISK, [], deleting(released=("vol-1",)), "ours"),
+    "released and retained": (DISK, [], deleting(released=("vol-1",), retained=("vol-1",)), "retained"),
+    "retained by its name": (replace(OF_POOL, id="7", cluster_id="a"), [], deleting(retained=("zone/data",)), "retained"),
+    "a deleted cluster's group": (GROUP, [], NEW, "ours"),
+    "a group, without a record": (GROUP, [], REFUSED, "unproven"),
+    "a running cluster's group": (GROUP, [THEIRS], NEW, "unproven"),
+    "forced": (THEIRS, [], FORCED, "ours"),
+    "forced, from before ids": (UNTAGGED, [], FORCED, "ours"),
+    "forced, but there are two": (THEIRS, [MINE], FORCED, "namesakes"),
+    "forced, but another tool's": (replace(THEIRS, cluster_id=FOREIGN_ID), [], FORCED, "namesakes"),
+    "forced, but a disk": (DISK, [THEIRS], FORCED, "unproven"),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_verdict(case):
+    item, rest, evidence, verdict = CASES[case]
+    for found in ([item, *rest], [*rest, item]):
+        owners = sort_owners(found, evidence)
+        assert item in getattr(owners, verdict)
+        assert (item in owners.deletable) == (verdict == "ours") == (item not in owners.others)
+
+
+def test_a_group_stays_while_it_holds_anything_that_stays():
+    found = [GROUP, replace(DISK, parent="group")]
+    assert sort_owners(found, NEW).deletable == sort_owners(found, deleting(retained=("vol-1",))).deletable == []
+    assert sort_owners(found, deleting(released=("vol-1",))).deletable == found
+
+
+def test_a_namesake_takes_the_name_only_where_the_cluster_has_nothing():
+    assert sort_owners([UNTAGGED, GROUP], NEW).name_is_taken
+    assert not sort_owners([THEIRS, MINE], NEW).name_is_taken
+    assert not sort_owners([DISK, GROUP], REFUSED).name_is_taken
+
+
+def test_a_deleted_clusters_entry_does_not_hide_ours_with_the_same_id():
+    owners = sort_owners([replace(MINE, cluster_id="b"), MINE], NEW)
+    assert (owners.ours, owners.others) == ((MINE,), ())
+
+
+def test_no_login_passes_through_a_namesakes_machine():
+    foreign = Machine(name="a-1", id="theirs", address="192.0.2.1")
+    public = Machine(name="work-1", id="mine", address="192.0.2.2")
+    private = Machine(name="hidden-1", id="hidden", address="10.0.0.2", jump=foreign)
+    found = [replace(THEIRS, machine=foreign), replace(MINE, machine=public), replace(MINE, id="hidden", machine=private)]
+    assert [item.machine.jump for item in sort_owners(found, NEW).ours] == [None, public]
+
+
+@pytest.mark.parametrize(
+    ("handle", "fits"), [("VOL-1", True), ("aws://zone/vol-1", True), ("vol-1-pvc", True), ("vol-12", False), ("pvc", False)]
+)
+def test_handles(handle, fits):
+    assert has_handle(replace(DISK, name="pvc"), [handle]) == fits
+    assert not has_handle(thing("server", "vol-1"), [handle])
+
+
+def test_a_part_that_is_found_by_name_must_be_as_declared():
+    declared = {"network": "projects/p/global/networks/shop", "description": "sloth:cluster=shop"}
+    assert is_own_part(declared, {**declared, "network": f"https://example.com/{declared['network']}"})
+    assert not any(is_own_part(declared, {**declared, key: "other"}) for key in declared)
+    assert not is_own_part(declared, {})
+
+
+def test_every_cluster_has_its_own_id_for_good():
+    first, second = (with_identity(Record(cluster="shop"), make_seed) for _ in range(2))
+    assert "" != first.cluster_id != second.cluster_id
+    assert with_identity(first, make_seed) == first
+    assert not predates_id(first)
+
+
+def test_a_record_from_before_ids_has_the_same_id_in_a_plan_and_afterwards():
+    old = Record(cluster="shop", engine_key=make_seed())
+    saved = with_identity(old, make_seed)
+    assert id_of(old) == saved.cluster_id != ""
+    assert predates_id(old) and predates_id(saved)
+
+
+@pytest.mark.parametrize("old", [True, False])
+def test_a_dns_mark_without_an_id_counts_only_for_a_cluster_from_before_ids(old):
+    plan = NamePlan(cluster="shop", host="api.example.com", zone="example.com", cluster_id="a", predates_id=old)
+    theirs = replace(plan, cluster_id="b").mark
+    assert plan.owns({plan.mark})
+    assert plan.owns({"sloth:cluster=shop"}) == old
+    assert not any(map(plan.owns, ([], [theirs], [theirs, plan.mark])))
