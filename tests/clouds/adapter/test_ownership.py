@@ -40,6 +40,7 @@ def down(world, **deletion):
 def test_an_old_cluster_gets_its_id_in_place_and_a_colleague_cannot_touch_it(elsewhere, cloud):
     volumes = {"volumes": [{"name": "data", "size": "100Gi"}]}
     world = begin(elsewhere, cloud, record=Record(cluster="shop", ssh_public_key=KEY), options=volumes, balancer=True)
+    world.fake.keeps_outputs = True  # else new tags make addresses and ARNs unknown, which looks like a replacement
     world.up()
     world.calls()
     world.record = with_identity(replace(world.record, engine_key=make_seed()), make_seed)
