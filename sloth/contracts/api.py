@@ -10,6 +10,8 @@ from sloth.model.node import Login
 from sloth.model.secret import Secret
 
 API_PORT = 6443
+# Every API server's certificate has it, whatever its addresses are (kubernetes.io, "PKI certificates and requirements").
+SERVER_NAME = "kubernetes.default.svc"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from sloth.catalogue.ingress import has_ingress
+from sloth.contracts.api import SERVER_NAME
 from sloth.contracts.distribution import Distribution
 from sloth.files.yaml_text import yaml_text
 from sloth.model.cluster import Cluster
@@ -33,9 +34,11 @@ class Kubeconfig:
         balanced: str = yield BalanceApi(provider=server.lease.provider, targets=targets, ingress=ingress_nodes, forward=mesh)
         endpoint = balanced or f"{cluster.spec.kubernetes.hostname or server.machine.address}:{API_PORT}"
         kept = cluster.record.kubeconfig
-        if kept is None or f"https://{endpoint}" not in kept.reveal().split():
+        words = kept.reveal().split() if kept else []
+        tls_name = _tls_name(cluster, endpoint)
+        if f"https://{endpoint}" not in words or (tls_name and tls_name not in words):
             read = yield Each(title=self.title, scripts={server.name: self.distribution.kubeconfig(server, cluster)})
-            text = named(read[server.name], cluster.spec.name, endpoint)
+            text = named(read[server.name], cluster.spec.name, endpoint, tls_name)
             record = yield UpdateRecord(change=lambda record: replace(record, kubeconfig=text))
             cluster = replace(cluster, record=record)
         return replace(cluster, endpoint=endpoint)
@@ -55,7 +58,7 @@ class ReadKubeconfig:
         if server is None or not endpoint:
             return cluster
         read = yield Each(title=self.title, scripts={server.name: self.distribution.kubeconfig(server, cluster)})
-        text = named(read[server.name], cluster.spec.name, endpoint)
+        text = named(read[server.name], cluster.spec.name, endpoint, _tls_name(cluster, endpoint))
         return replace(
             cluster, record=(yield UpdateRecord(change=lambda record: replace(record, kubeconfig=text))), endpoint=endpoint
         )
@@ -67,7 +70,17 @@ def _endpoint(kubeconfig: str) -> str:
     return next((word.removeprefix("https://") for word in words if word.startswith("https://")), "")
 
 
-def named(kubeconfig: Secret, name: str, endpoint: str) -> Secret:
+def _tls_name(cluster: Cluster, endpoint: str) -> str:
+    """Return the name that clients must verify at a cloud's balancer, whose address is in no certificate; else ""."""
+    if cluster.spec.kubernetes.load_balancer != "provider":
+        return ""
+    host = endpoint.rpartition(":")[0]
+    if any(host in node.machine.sans for node in cluster.control_plane):
+        return ""
+    return SERVER_NAME
+
+
+def named(kubeconfig: Secret, name: str, endpoint: str, tls_name: str = "") -> Secret:
     """The kubeconfig with one cluster, user (`NAME-admin`) and context, named after the cluster, at `endpoint`."""
     import yaml
 
@@ -75,6 +88,8 @@ def named(kubeconfig: Secret, name: str, endpoint: str) -> Secret:
     if not document.get("clusters") or not document.get("users"):
         return kubeconfig  # a rehearsal's empty answer
     cluster = {**document["clusters"][0]["cluster"], "server": f"https://{endpoint}"}
+    if tls_name:
+        cluster["tls-server-name"] = tls_name
     user = f"{name}-admin"
     return Secret(
         yaml_text(

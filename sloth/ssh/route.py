@@ -20,7 +20,7 @@ import logging
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from sloth.contracts.api import ApiEndpoint
+from sloth.contracts.api import SERVER_NAME, ApiEndpoint
 from sloth.errors import ConnectError
 from sloth.model.node import Login
 from sloth.ssh.connect import Connector, Patience
@@ -34,8 +34,6 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-# Every API server's certificate has it, whatever its addresses are (kubernetes.io, "PKI certificates and requirements").
-SERVER_NAME = "kubernetes.default.svc"
 QUICK = Patience(total=4.0, auth=2.0, dial=4.0, slow=1)  # nothing is booting here, and there may be another control plane
 _FORBIDDEN = 1  # RFC 4254, 5.1: administratively prohibited
 _LINGER = 15.0  # seconds that the connection outlives its last channel

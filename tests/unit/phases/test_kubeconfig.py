@@ -7,7 +7,7 @@ import yaml
 from sloth.model.phase import BalanceApi, Each, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.spec import AddonSpec, KubernetesSpec
-from sloth.phases.kubeconfig import Kubeconfig, named
+from sloth.phases.kubeconfig import Kubeconfig, ReadKubeconfig, named
 from tests.unit.phases.orders import Named, Player, cluster
 
 ADMIN = Secret(yaml.safe_dump({
@@ -41,6 +41,32 @@ def test_it_is_named_after_the_cluster_and_points_at_the_balancer():
     assert document["users"] == [{"name": "demo-admin", "user": {"client-key-data": "a2V5"}}]
     assert end.endpoint == "127.0.0.1:40000"
     assert isinstance(end.record.kubeconfig, Secret)
+
+
+def behind_balancer(cluster):
+    return replace(cluster, spec=replace(cluster.spec, kubernetes=KubernetesSpec(load_balancer="provider")))
+
+
+def tls_name(cluster):
+    return yaml.safe_load(cluster.record.kubeconfig.reveal())["clusters"][0]["cluster"].get("tls-server-name")
+
+
+def test_at_a_clouds_balancer_clients_verify_a_name_that_the_certificate_has():
+    address = "203.0.113.9:6443"
+    recorded_without_name = player(address).play(PHASE, start())
+    for before in (start(), recorded_without_name):
+        end = player(address).play(PHASE, behind_balancer(before))
+        assert tls_name(end) == "kubernetes.default.svc"
+        assert tls_name(player().play(ReadKubeconfig(Named()), end)) == "kubernetes.default.svc"
+        again = player(address)
+        again.play(PHASE, end)
+        assert not again.of(UpdateRecord)
+
+
+def test_a_balancer_that_the_certificate_names_needs_no_other_name():
+    nodes = tuple(replace(node, machine=replace(node.machine, sans=("127.0.0.1",))) for node in start().nodes)
+    end = player("127.0.0.1:40000").play(PHASE, behind_balancer(replace(start(), nodes=nodes)))
+    assert tls_name(end) is None
 
 
 def test_this_machine_gets_ports_for_the_ingress_of_a_cluster_that_has_one():
