@@ -48,6 +48,12 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker("no_cover")
 
 
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    for marker in item.iter_markers("needs"):
+        for program in marker.args:
+            require(program)
+
+
 @pytest.fixture(autouse=True)
 def secrets_of_a_test_are_not_masked_in_the_next() -> Iterator[None]:
     """A property may make any text a secret, `https://` too."""

@@ -35,6 +35,8 @@ PROGRAMS = (
     Gap("ssh", "tests with OpenSSH", "sudo apt-get install openssh-client"),
     Gap("curl", "tests of downloads on nodes", "sudo apt-get install curl"),
     Gap("openssl", "tests of encryption on nodes", "sudo apt-get install openssl"),
+    Gap("ps", "tests that look at processes", "sudo apt-get install procps"),
+    Gap("ss", "a test of ports in use", "sudo apt-get install iproute2"),
 )
 
 

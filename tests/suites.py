@@ -101,6 +101,7 @@ PACKAGES = modules("packaging", "client_wheel flake imports micro_wheel release 
 KILLS = modules("unit/app", "kill kill_nodes recover_kill restore_kill upgrade_kill")
 OTHER_CLIENTS = ("tests/kube/official", "tests/kube/test_coming_from.py")
 NO_CONTAINERS = paths("tests/", "unit contract cli compat packaging fleet kube web/api micro/unit assistant/unit")
+NO_CONTAINERS += modules("accept", "run")
 WEB_PROCESSES = modules("web/api", "command runs specs")
 NOT_UNIT = (*PACKAGES, *KILLS, *OTHER_CLIENTS, *WEB_PROCESSES)
 NO_SERVER = ("-m", "not kube", "--timeout=180")  # nothing here takes a tenth of that, so a test that hangs is named soon
@@ -150,7 +151,11 @@ ASSISTANT_GUARDS = (
     *modules("assistant/real", "mcp members plans planted_instructions"),
     *modules("assistant/real/git", "reconcile"),
 )
-CLOUD_GUARDS = (*modules("clouds", "closed"), *modules("clouds/adapter", "life secrecy"))
+CLOUD_GUARDS = (
+    *modules("clouds", "closed drift_rules ownership"),
+    *modules("clouds/adapter", "drift_commands life secrecy"),
+    *modules("clouds/runs", "ownership"),
+)
 
 # fmt: off
 SUITES = (
@@ -181,8 +186,10 @@ SUITES = (
     on_nodes("e2e/own-hosts", "gate", 3, modules("e2e", "existing_hosts"), HOSTS,
              options=only("refused become_a_cluster down_leaves")),
     on_nodes("e2e/backup", "gate", 3, modules("e2e/long", "volumes"), VOLUMES, options=only("encrypted comes_back")),
+    on_nodes("e2e/quick-start", "gate", 2, modules("e2e", "quick_start"), ("docs/quick-start.md",)),
     Suite("clouds/guards", "gate", 4, CLOUD_GUARDS, CLOUDS, needs=CLOUD, workers=2, in_memory=True),
-    Suite("services/life", "gate", 2, modules("managed/services", "programs tokens life"), SERVICES, needs=API_AND_PULUMI),
+    Suite("services/life", "gate", 2, modules("managed/services", "programs tokens life ownership"), SERVICES,
+          needs=API_AND_PULUMI),
 
     on_api("kube/real", "long", 6, ("tests/kube",), KUBE, without=(*OTHER_CLIENTS, *KUBE_GUARDS),
            options=("-m", "kube"), workers=2, builds=2),
@@ -205,6 +212,7 @@ SUITES = (
           needs=CLOUD, workers=2, in_memory=True),
     Suite("clouds/runs", "long", 5, ("tests/clouds/runs",), PULUMI,
           without=(*modules("clouds/runs", "kills large"), *CLOUD_GUARDS), needs=CLOUD, workers=2, in_memory=True),
+    on_nodes("accept", "long", 5, modules("accept", "local cloud"), ("tools/accept",), needs=("docker", "pulumi")),
     on_nodes("installs", "long", 16, ("tests/integrations/installs",), RELEASE, builds=2),
     Suite("other-clients", "long", 1, OTHER_CLIENTS, ("sloth/kube",), needs=("docker",), builds=1),
     Suite("assistant/model", "long", 1, ("tests/assistant/small_model",), ("sloth/assistant/model",), builds=4),
@@ -217,7 +225,7 @@ SUITES = (
     Suite("clouds/failures", "long", 13, CLOUD_FAILURES, PULUMI, needs=CLOUD, workers=2, in_memory=True),
     Suite("clouds/kills", "long", 3, modules("clouds/runs", "kills"), PULUMI,
           options=BY_TEST, needs=CLOUD, workers=2, in_memory=True),
-    Suite("services/changes", "long", 9, modules("managed/services", "fields changes"), SERVICES, needs=API_AND_PULUMI),
+    Suite("services/changes", "long", 9, modules("managed/services", "fields changes drift"), SERVICES, needs=API_AND_PULUMI),
     Suite("services/form", "long", 2, modules("managed/services", "form"), ("sloth/web/runs",), needs=API_AND_PULUMI, builds=1),
     Suite("services/kills", "long", 5, modules("managed/services", "kills"), SERVICES, needs=API_AND_PULUMI),
     # Each test takes minutes and needs the earlier ones.

@@ -100,6 +100,7 @@ def _download(folder: Path, packages: Sequence[str]) -> None:
     require("apt-get")
     (folder / "lists/partial").mkdir(parents=True)
     apt = ["apt-get", "-qq", "-o", f"Dir::State::lists={folder / 'lists'}", "-o", f"Dir::Cache={folder / 'lists'}"]
-    subprocess.run([*apt, "update"], check=True)
+    if subprocess.run([*apt, "update"], check=False).returncode:
+        missing("apt-get cannot read its package lists")
     subprocess.run([*apt, "download", *packages], cwd=folder, check=True)
     shutil.rmtree(folder / "lists")

@@ -74,6 +74,7 @@ def test_a_spec_that_is_wrong_fails_and_is_commented(world, forge, action):
     assert forge.artifacts == {}
 
 
+@pytest.mark.needs("curl")
 def test_gitlab_plans_and_applies_that_plan(world, forge):
     template = yaml.safe_load(CI.joinpath("gitlab.yml").read_text())
     assert forge.gitlab(template, "sloth-apply")[0] != 0
@@ -87,6 +88,7 @@ def test_gitlab_plans_and_applies_that_plan(world, forge):
 
 
 @pytest.mark.parametrize("kind", ["github", "gitlab"])
+@pytest.mark.needs("curl")
 def test_plan_that_loses_a_volume_is_applied_only_on_request(world, sloth, forge, action, monkeypatch, kind):
     template = yaml.safe_load(CI.joinpath("gitlab.yml").read_text())
 
@@ -103,6 +105,7 @@ def test_plan_that_loses_a_volume_is_applied_only_on_request(world, sloth, forge
     assert (run("plan"), run("apply"), run("apply", lose="true")) == (0, 15, 0)
 
 
+@pytest.mark.needs("curl")
 def test_gitlab_keeps_one_comment_up_to_date_also_after_a_failure(world, forge):
     template = yaml.safe_load(CI.joinpath("gitlab.yml").read_text())
     code, told = forge.gitlab(template, "sloth-plan", SLOTH_COMMENT_TOKEN="comment-token")
@@ -114,6 +117,7 @@ def test_gitlab_keeps_one_comment_up_to_date_also_after_a_failure(world, forge):
     assert "config/" in comment["body"]
 
 
+@pytest.mark.needs("curl")
 def test_a_job_needs_no_secret_but_its_identity(forge, aws, monkeypatch):  # noqa: F811
     """As in docs/guide/ci.md: STS takes the job's token, and its keys open the bucket and the key of the record."""
     key, identity = new_key(aws), forge.place / "identity"
@@ -139,6 +143,7 @@ def test_a_job_needs_no_secret_but_its_identity(forge, aws, monkeypatch):  # noq
     assert signed == {("ASIA", "s3"), ("ASIA", "kms")}  # temporary keys
 
 
+@pytest.mark.needs("curl")
 def test_a_new_runner_gets_the_engine(forge, action, monkeypatch):
     """`pip install --help` installs nothing."""
     fixes = []

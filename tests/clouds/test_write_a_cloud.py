@@ -6,8 +6,8 @@ import re
 import sys
 from importlib import import_module, invalidate_caches
 from pathlib import Path
-from typing import get_type_hints
 from types import ModuleType, SimpleNamespace
+from typing import get_type_hints
 
 import pulumi
 import pytest

@@ -14,6 +14,7 @@ from tests.fleet import bench_fleet, job, lab
 from tests.fleet.measure import Figures, run
 
 HOSTS = 6
+pytestmark = [pytest.mark.needs("ps"), pytest.mark.skipif(os.geteuid() != 0, reason="only root may give files away")]
 
 
 @pytest.fixture(scope="module")

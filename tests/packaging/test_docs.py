@@ -30,7 +30,6 @@ FENCE = re.compile(r"^[`~]{3}[a-z]*\n(.*?)^[`~]{3}$", re.M | re.S)
 SPAN = re.compile(r"(?<!`)`([^`\n]+)`(?!`)")
 TOP = ("sloth", "providers", "distributions", "addons", "templates", "tests", "tools", "docs", "integrations", "requirements")
 PLACEHOLDER = re.compile(r"\b(?!README)[A-Z]{3,}\b|cirrus")  # cirrus is the cloud that write-a-cloud.md invents
-LEDGER = "tests/passed.txt"  # the test runner creates it
 CODES = set(ENTRY.findall((ROOT / "docs/troubleshooting.md").read_text()))
 
 
@@ -203,7 +202,7 @@ def read_code():
 
 def test_paths_from_the_root_exist():
     def exists(path):
-        return path in (*CODES, LEDGER) or any(ROOT.glob(PLACEHOLDER.sub("*", path).rstrip("/")))
+        return path in CODES or any(ROOT.glob(PLACEHOLDER.sub("*", path).rstrip("/")))
 
     assert_exist(rf"^((?:{'|'.join(TOP)})/[\w./*-]*)$", exists)
 

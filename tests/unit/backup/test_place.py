@@ -108,6 +108,7 @@ def sent(sending, folder: Path, name: str):
     )
 
 
+@pytest.mark.needs("curl")
 def test_a_node_brings_it_to_a_bucket_by_itself_signed_by_curl(aws: AwsServer, tmp_path, monkeypatch):
     monkeypatch.setenv("BACKUP_KEY", "node-key-id")
     monkeypatch.setenv("BACKUP_SECRET", 'odd"secret\\half')
@@ -148,6 +149,7 @@ def test_a_bucket_that_refuses_gets_no_manifest(aws, tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("prefix", ["", "CONTAINERD_"])
+@pytest.mark.needs("curl")
 def test_node_uploads_through_its_proxy(tmp_path, monkeypatch, prefix):
     asked = []
 

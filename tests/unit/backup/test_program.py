@@ -113,6 +113,7 @@ def test_a_cut_archive_does_not_open(site, share):
         b"".join(decrypt(io.BytesIO(data[: int(len(data) * share)]), keys().key))
 
 
+@pytest.mark.needs("openssl")
 def test_openssl_itself_opens_it(site, tmp_path):
     """Nobody needs sloth for that."""
     name = made(site)
@@ -127,12 +128,14 @@ def test_openssl_itself_opens_it(site, tmp_path):
     assert done.stdout == archive(site, name)
 
 
+@pytest.mark.needs("openssl")
 def test_what_openssl_seals_in_one_piece_opens_too(tmp_path):
     data = b"x" * 700000
     assert b"".join(decrypt(io.BytesIO(sealed(tmp_path, "-aes-256-gcm", data)), keys().key)) == data
 
 
 @pytest.mark.parametrize("how", ["-aes-256-cbc", "-aes-128-gcm"])
+@pytest.mark.needs("openssl")
 def test_a_weaker_seal_is_refused(tmp_path, how):
     with pytest.raises(NotSealed):
         b"".join(decrypt(io.BytesIO(sealed(tmp_path, how, b"x")), keys().key))

@@ -64,6 +64,7 @@ def signature(path, headers, body, region):
     return words["Signature"], hmac.new(key, text.encode(), hashlib.sha256).hexdigest()
 
 
+@pytest.mark.needs("curl")
 def test_it_is_right(server, tmp_path, monkeypatch):
     url, seen = server
     monkeypatch.setenv("ID", "AKEXAMPLE")

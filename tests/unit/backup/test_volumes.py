@@ -56,6 +56,7 @@ def folder(tmp_path):
     return made
 
 
+@pytest.mark.needs("openssl")
 def test_folder_comes_back_as_it_was_on_a_node_without_it(folder, tmp_path):
     packed = pack(folder)
     assert packed.returncode == 0 and b"secret rows" not in packed.stdout
@@ -84,6 +85,7 @@ def test_mount_of_a_container_is_found(tmp_path, source, target, used):
     assert found.split() == [str(container.pid)] * used
 
 
+@pytest.mark.needs("openssl")
 def test_present_data_is_moved_aside(folder, tmp_path):
     packed = pack(folder).stdout
     (folder / "newer").touch()
@@ -100,12 +102,14 @@ def test_broken_archive_leaves_the_folder_alone(folder, tmp_path):
 
 # tar(1), RETURN VALUE: 1 = files changed while they were archived, 2 = fatal error
 @pytest.mark.parametrize(("tar", "expected"), [(1, CHANGED), (2, 1)])
+@pytest.mark.needs("openssl")
 def test_failure_of_tar_is_not_hidden_by_the_pipe(folder, tmp_path, tar, expected):
     (tmp_path / "tar").write_text(f"#!/bin/sh\necho part; exit {tar}\n")
     (tmp_path / "tar").chmod(0o755)
     assert pack(folder, PATH=f"{tmp_path}:{os.environ['PATH']}").returncode == expected
 
 
+@pytest.mark.needs("openssl")
 def test_change_between_the_reading_of_two_files_is_seen(folder, tmp_path):
     (tmp_path / "tar").write_text('#!/bin/sh\necho part; echo row >"$2/wal"\n')
     (tmp_path / "tar").chmod(0o755)

@@ -18,6 +18,7 @@ def openssl(*words, stdin=""):
     return subprocess.run(["openssl", *words], input=stdin, capture_output=True, text=True, check=True).stdout
 
 
+@pytest.mark.needs("openssl")
 def test_it_is_an_authority_of_that_name_for_ten_years():
     certificate, key = make_authority("kubernetes 2026-01-01")
     assert isinstance(key, Secret) and key.reveal().startswith("-----BEGIN EC PRIVATE KEY-----"), "kubeadm reads this form"
@@ -29,6 +30,7 @@ def test_it_is_an_authority_of_that_name_for_ten_years():
     assert datetime.datetime.now(datetime.UTC) - begin > datetime.timedelta(hours=23), "a clock may be ahead of the nodes'"
 
 
+@pytest.mark.needs("openssl")
 def test_what_it_signs_is_trusted_by_who_trusts_it_and_by_nobody_else(tmp_path):
     for name in ("old", "new"):
         certificate, key = make_authority(f"kubernetes {name}")  # a name of its own: not everybody looks further than the name
@@ -90,6 +92,7 @@ def bundles(authority):
     return authority.chain, authority.new
 
 
+@pytest.mark.needs("openssl")
 def test_who_trusts_the_old_or_the_new_root_trusts_what_is_new(tmp_path):
     old, key = make_authority("server old")
     other, _ = make_authority("somebody else")
@@ -103,6 +106,7 @@ def test_who_trusts_the_old_or_the_new_root_trusts_what_is_new(tmp_path):
     assert not trusted(tmp_path, shown, both, other)
 
 
+@pytest.mark.needs("openssl")
 def test_the_next_rotation_signs_with_what_the_last_one_left(tmp_path):
     old, key = make_authority("server old")
     first = cross_sign("server 1", old, key)

@@ -81,6 +81,7 @@ def test_the_token_goes_to_no_other_address(server, monkeypatch):
         assert other.asked == []
 
 
+@pytest.mark.needs("openssl")
 def test_only_verified_tls_leaves_this_machine(tls, tls_authority, monkeypatch):
     monkeypatch.setenv("VAULT_TOKEN", TOKEN)
     assert "VAULT_ADDR is not set" in refused("secret/cloud#token").detail
@@ -108,6 +109,7 @@ def test_one_redirect_of_standby_is_followed(server):
         assert "HTTP 307" in refused("secret/cloud#token").detail
 
 
+@pytest.mark.needs("openssl")
 def test_redirect_away_from_tls_is_refused(server, tls, tls_authority, monkeypatch):
     with vault(tls) as standby:
         standby.leads_to = server.address

@@ -154,7 +154,7 @@ def test_what_the_fix_makes_passes_the_check(tmp_path: Path, fake: list[str], um
     finally:
         os.umask(before)
     assert stop_engine(data)
-    assert host.data_dir(replace(context(tmp_path), data_dir=data)).ok
+    assert host.data_dir(replace(context(tmp_path, uid=os.geteuid()), data_dir=data)).ok
 
 
 def test_a_stranger_with_the_same_pid_is_left_alone(tmp_path: Path) -> None:

@@ -346,6 +346,7 @@ def test_evidence_has_the_last_errors_of_kubelet_and_containerd(plugin: Distribu
     assert "failed to load config" in said and "no space left" in said and "fine" not in said
 
 
+@pytest.mark.needs("ps")
 def test_etcd_has_ended_before_its_data_is_copied(tmp_path: Path) -> None:
     """RKE2's etcd is a pod: it outlives the unit."""
     of = cluster(RKE2, 3, 0)

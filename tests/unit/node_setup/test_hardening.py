@@ -95,6 +95,7 @@ def test_kubelet_flags_repeat_the_users_settings():
     assert "--pod-max-pids=9000 " in files(KUBEADM, made)["/etc/systemd/system/kubelet.service.d/10-kubeadm.conf"].content
 
 
+@pytest.mark.needs("openssl")
 def test_certificate_is_for_serving_under_the_leased_name_only(tmp_path):
     authority, key = make_authority("new")
     (tmp_path / "ca.crt").write_text(authority + make_authority("old")[0])  # as during a rotation

@@ -47,6 +47,7 @@ def test_the_question_is_one_that_a_shell_answers():
     assert "@" not in asked.replace('"$@"', "")
 
 
+@pytest.mark.needs("ss")
 def test_a_port_in_use_is_seen_with_its_process():
     code = (
         "import socket, time; s = socket.create_server(('127.0.0.1', 0)); print(s.getsockname()[1], flush=True); time.sleep(60)"

@@ -161,6 +161,7 @@ def test_a_run_that_fails_after_an_interrupt_begins_nothing_more(cli, tmp_path):
         command.run([], "/", {})
 
 
+@pytest.mark.needs("ps")
 def test_it_has_a_session_of_its_own_so_that_the_terminals_signal_does_not_reach_it(cli):
     text = cli("ps -o sid= -p $$").run([], "/", {}).stdout
     assert int(text) != os.getsid(0)

@@ -420,6 +420,7 @@ def encrypted(folder, pair: KeyPair) -> str:
     return str(file)
 
 
+@pytest.mark.needs("ssh")
 def test_the_agent_s_keys_are_tried_in_turn(server, agent) -> None:
     agent(new_pair())
     agent(server.user_key)
@@ -427,16 +428,19 @@ def test_the_agent_s_keys_are_tried_in_turn(server, agent) -> None:
     assert len(server.logins) == 2
 
 
+@pytest.mark.needs("ssh")
 def test_an_agent_without_the_right_key_is_refused(server, agent) -> None:
     agent(new_pair())
     assert refusal(server.login(key=None)).code == "connect/auth-refused"
 
 
+@pytest.mark.needs("ssh")
 def test_a_file_with_a_passphrase_is_used_through_the_agent(server, agent, tmp_path) -> None:
     agent(server.user_key)
     connected(server.login(key=None, key_file=encrypted(tmp_path, server.user_key)))
 
 
+@pytest.mark.needs("ssh")
 def test_a_file_with_a_passphrase_and_no_agent(server, tmp_path, monkeypatch) -> None:
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     file = encrypted(tmp_path, server.user_key)
@@ -445,6 +449,7 @@ def test_a_file_with_a_passphrase_and_no_agent(server, tmp_path, monkeypatch) ->
     assert error.hint == f"ssh-add {file}"
 
 
+@pytest.mark.needs("ssh")
 def test_a_given_key_with_a_passphrase_is_refused_with_the_reason(server, tmp_path) -> None:
     text = Path(encrypted(tmp_path, server.user_key)).read_text()
     error = refusal(server.login(key=Secret(text)))
@@ -453,6 +458,7 @@ def test_a_given_key_with_a_passphrase_is_refused_with_the_reason(server, tmp_pa
 
 
 @pytest.mark.parametrize("kind", ["ecdsa", "rsa"])
+@pytest.mark.needs("ssh")
 def test_other_kinds_of_user_keys_log_in_too(serve, tmp_path, kind) -> None:
     file = tmp_path / "id"
     subprocess.run(["ssh-keygen", "-q", "-t", kind, "-N", "", "-f", file], check=True)
@@ -460,6 +466,7 @@ def test_other_kinds_of_user_keys_log_in_too(serve, tmp_path, kind) -> None:
     connected(serve(user_key=pair).login())
 
 
+@pytest.mark.needs("ssh")
 def test_a_host_that_hangs_up_after_a_refused_key_is_an_auth_error(server, agent, monkeypatch) -> None:
     from tests.unit.ssh.ssh_server import Interface
 

@@ -42,6 +42,7 @@ TYPED = {
 
 @pytest.mark.parametrize("typed", TYPED)
 @pytest.mark.parametrize("form", FORMS)
+@pytest.mark.needs("ssh", "openssl")
 def test_what_ssh_reads_is_read(tmp_path, form, typed):
     path = tmp_path / "id"
     FORMS[form](path)
@@ -50,6 +51,7 @@ def test_what_ssh_reads_is_read(tmp_path, form, typed):
     assert f"{key.get_name()} {key.get_base64()}" == " ".join(command("ssh-keygen", "-y", "-f", path).split()[:2])
 
 
+@pytest.mark.needs("ssh", "openssl")
 def test_an_ed25519_key_of_openssl_is_read(tmp_path):
     """As ssh does from OpenSSH 9.6 on (its release notes)."""
     path = tmp_path / "id"
@@ -59,6 +61,7 @@ def test_an_ed25519_key_of_openssl_is_read(tmp_path):
 
 
 @pytest.mark.parametrize("form", ["RFC4716", "PKCS8", "PEM"])
+@pytest.mark.needs("ssh", "openssl")
 def test_a_passphrase_is_noticed_in_every_form(tmp_path, form):
     with pytest.raises(Encrypted):
         parse(Secret(keygen(tmp_path / "id", "-m", form, phrase="a passphrase").read_text()))
@@ -80,6 +83,7 @@ def test_what_is_no_key_for_ssh_either_has_its_cause(text, why):
 
 
 @pytest.mark.parametrize("given", ["private", "public beside it", "public"])
+@pytest.mark.needs("ssh", "openssl")
 def test_the_agent_s_key_that_belongs_to_the_file_is_the_only_one_that_is_shown(server, agent, tmp_path, given):  # noqa: F811
     for _ in range(3):
         agent(new_pair())
@@ -94,6 +98,7 @@ def test_the_agent_s_key_that_belongs_to_the_file_is_the_only_one_that_is_shown(
     assert len(server.logins) == 1
 
 
+@pytest.mark.needs("ssh", "openssl")
 def test_an_agent_without_the_key_of_the_file_shows_no_other(server, agent, tmp_path):  # noqa: F811
     agent(new_pair())
     file = encrypted(tmp_path, server.user_key)
@@ -133,6 +138,7 @@ def signed_only(tmp_path):
 
 @pytest.mark.parametrize("held", ["file", "agent"])
 @pytest.mark.parametrize("kind", ["ed25519", "rsa", "ecdsa"])
+@pytest.mark.needs("ssh", "openssl")
 def test_a_certificate_beside_the_key_is_shown(signed_only, agent, tmp_path, kind, held):  # noqa: F811
     port, host = signed_only
     file = keygen(tmp_path / "id", kind=kind)

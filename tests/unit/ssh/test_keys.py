@@ -28,6 +28,7 @@ def test_a_new_private_key_is_known_to_the_masker() -> None:
     assert str(pair.private) == "***"
 
 
+@pytest.mark.needs("ssh")
 def test_fingerprint_is_the_one_that_ssh_keygen_prints(tmp_path) -> None:
     pair = new_pair("x")
     file = tmp_path / "key.pub"
@@ -36,6 +37,7 @@ def test_fingerprint_is_the_one_that_ssh_keygen_prints(tmp_path) -> None:
     assert fingerprint(pair.public) == printed.split()[1]
 
 
+@pytest.mark.needs("ssh")
 def test_ssh_keygen_reads_our_private_key(tmp_path) -> None:
     pair = new_pair()
     file = tmp_path / "key"
@@ -65,6 +67,7 @@ def test_a_comment_never_changes_the_fingerprint(blob, comment) -> None:
     assert fingerprint(line) == fingerprint(f"{line} {comment}") == fingerprint(bare(f"{line} {comment}"))
 
 
+@pytest.mark.needs("ssh")
 def test_known_hosts_lines_are_found_by_ssh_keygen(tmp_path) -> None:
     keys = (new_pair("c").public, new_pair().public)
     file = tmp_path / "known_hosts"

@@ -173,6 +173,7 @@ openssl x509 -req -in csr -CA {by}.crt -CAkey {by}.key -CAcreateserial -out sign
 
 
 @pytest.mark.parametrize(("by", "fine"), [("new", True), ("old", False)])
+@pytest.mark.needs("openssl")
 def test_a_kubelet_takes_only_what_the_new_authority_has_signed(by, fine, shell, tmp_path):
     for name in ("old", "new"):
         certificate, key = make_authority(f"kubernetes {name}")

@@ -163,6 +163,7 @@ def test_restarting_changes_one_annotation_of_the_manifest(manifest, tmp_path):
     assert [path.name for path in tmp_path.iterdir()] == ["manifests"]
 
 
+@pytest.mark.needs("ps")
 def test_a_pod_has_restarted_when_its_process_is_younger_than_its_manifest(tmp_path):
     """The real shell text, with a process of ours that no other has the command line of."""
     manifest = tmp_path / "pod.yaml"

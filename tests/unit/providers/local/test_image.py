@@ -203,6 +203,7 @@ def test_a_run_that_waits_for_another_says_so_and_finds_the_image(engine: Engine
     assert "commit" not in engine.verbs()
 
 
+@pytest.mark.needs("ps")
 def test_ctrl_c_on_the_terminal_does_not_end_the_subcommand_in_hand(tmp_path):
     """The terminal sends SIGINT to the whole foreground group."""
     program = tmp_path / "docker"

@@ -141,6 +141,7 @@ def keys_of(text: str, address: str, port: int = 22) -> tuple[str, ...]:
     st.sampled_from([22, 2222]),
     st.booleans(),
 )
+@pytest.mark.needs("ssh")
 def test_the_same_keys_are_found_as_by_ssh_keygen(tmp_path_factory, names, port, hashed) -> None:
     file = tmp_path_factory.mktemp("known") / "known_hosts"
     keys = [f"ssh-ed25519 {KEY.split()[1][:-4]}{number:04d}" for number in range(len(names))]
