@@ -61,7 +61,7 @@ def test_the_name_is_planned_published_and_deleted_without_the_spec(world, servi
 def test_a_record_that_somebody_changed_is_planned_and_restored(world, service):
     bring_up(world.options, yes=True)
     (address,) = service.ask("api", "A")
-    moved = NamePlan(cluster="demo", host=HOST, zone=ZONE, targets=("192.0.2.250",))
+    moved = NamePlan(cluster="demo", host=HOST, zone=ZONE, targets=("192.0.2.250",), cluster_id=world.state.load().cluster_id)
     OctoDns(service.provider, service.options).publish(moved, None)
     assert planned(world) == [f"DNS record {HOST} -> {address}"]
     bring_up(world.options, yes=True)

@@ -11,6 +11,7 @@ from sloth.model.identity import with_identity
 from sloth.model.ownership import Deletion
 from sloth.model.record import Record
 from sloth.runtime.logins import make_seed
+from tests.clouds.adapter.test_names import PLAN, desk  # noqa: F401
 from tests.clouds.adapter.world import failing
 from tests.clouds.fakes import aws, azure, gcp, hcloud
 from tests.clouds.plugins import CLOUDS
@@ -115,3 +116,17 @@ def test_a_firewall_rule_is_imported_only_from_the_clusters_own_network(elsewher
     assert failing(world.up).code == "cloud/conflict"
     down(world)
     assert world.fake.items == {}
+
+
+@pytest.mark.parametrize("desk", sorted(CLOUDS), indirect=True)
+def test_an_old_dns_name_gets_the_id_and_is_then_no_other_clusters(desk):  # noqa: F811
+    desk.publish(PLAN, None)
+    ours = replace(PLAN, cluster_id="a" * 16, predates_id=True)
+    desk.publish(ours, ours)
+    before = desk.texts()
+    assert ours.mark in before
+    if CLOUDS[desk.name].lists_names():
+        theirs = replace(ours, cluster_id="b" * 16)
+        assert failing(lambda: desk.publish(theirs, None)).code == "cloud/name-taken"
+        desk.publish(None, theirs)
+        assert desk.texts() == before

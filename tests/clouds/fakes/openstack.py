@@ -323,7 +323,7 @@ class Fake(neutron.WithNeutron):
     def _port_of(self, args: Mapping[str, Any]) -> dict[str, Any]:
         item = _one([item for item in self.all(PORT) if item.id == args["portId"]], "No Port found")
         holders = [server.id for server in self.all(SERVER) if item.id in {net["port"] for net in server["networks"]}]
-        told = {name: item[name] for name in ("name", "networkId", "allFixedIps", "allTags", "region")}
+        told = {name: item[name] for name in ("name", "networkId", "allFixedIps")} | {"allTags": item["tags"], "region": REGION}
         return {"id": item.id, **told, "deviceId": next(iter(holders), "")}
 
     def _network(self, args: Mapping[str, Any]) -> dict[str, Any]:
@@ -344,7 +344,7 @@ class Fake(neutron.WithNeutron):
     def _floating(self, args: Mapping[str, Any]) -> dict[str, Any]:
         found = self._found(FLOATING, args, "No openstack_networking_floatingip_v2 found")
         item = _by_id(self, FLOATING, found["id"])
-        return {"id": item.id, **{name: item[name] for name in ("address", "portId", "allTags", "description")}}
+        return {"id": item.id, "allTags": item["tags"], **{name: item[name] for name in ("address", "portId", "description")}}
 
     def _instance(self, args: Mapping[str, Any]) -> dict[str, Any]:
         item = _one([item for item in self.all(SERVER) if item.id == args["id"]], f"404 Instance {args['id']} could not be found")

@@ -72,7 +72,8 @@ def project(tmp_path, monkeypatch):
 
 @pytest.fixture(scope="session")
 def server(tmp_path_factory):
-    real = RealKube(tmp_path_factory.mktemp("api"))
+    without_route = ("--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none")
+    real = RealKube(tmp_path_factory.mktemp("api"), flags=without_route)
     yield real
     real.stop()
 
