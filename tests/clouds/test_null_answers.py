@@ -20,7 +20,6 @@ def test_a_new_cluster_finds_nothing_where_answers_are_null(name, monkeypatch):
     for credential in cloud.credentials:
         monkeypatch.setenv(credential.variable, "shop-project-1")
     fake = fakes.find(name)()
-    fake.faults.nulls = True
     spec = specs.spec(cloud, replace(specs.plan(cloud, "single"), cluster="unused"))
     assert not asked(cloud, lambda: cloud.survey(spec), fake)
     if cloud.lists_names():

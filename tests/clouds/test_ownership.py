@@ -19,7 +19,6 @@ def cluster(request):
     """The plan and the survey of a cluster with everything, beside another tool's of the same name."""
     cloud = CLOUDS[request.param]
     fake = fakes.find(cloud.name)()
-    fake.faults.namesake = True
     plan = specs.whole(cloud)
     plan = replace(plan, cluster_id=ID, servers=tuple(replace(server, image=fake.image) for server in plan.servers))
     strict.made(cloud.name, plan, fake)

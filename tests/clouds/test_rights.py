@@ -54,7 +54,7 @@ def test_of_every_part_and_question_it_is_known_what_it_takes(name):
 def test_rights_of_every_part_and_question_of_a_service_are_known(name):
     """Creation is not among them for what is only swept; the tests of whole lives refuse a call whose rights are unknown."""
     fake = fakes.find(name)
-    touched = [token for token in fake.rules if not token.endswith(":Volume")]
+    touched = [token for token in fake.rules if not token.endswith((":Volume", ":ManagedDisk"))]
     assert {*(f"{method} {token}" for token in touched for method in ("Read", "Delete")), *fake.functions} <= set(fake.rights)
 
 

@@ -15,7 +15,7 @@ from tests.clouds.engine import Engine
 from tests.clouds.fakes.rules import Refused
 from tests.clouds.strict import made, run, spec_of
 
-IMAGE = {"vultr": "2136", "openstack": "70b16c3f-90bc-4a7c-8bc4-3c6d0f1e8a01"}
+IMAGE = {"vultr": "2625", "openstack": openstack.IMAGES["Debian 13"]}
 NAMES = ("vultr", "openstack")
 
 
@@ -82,6 +82,7 @@ def test_a_volume_is_found_when_its_server_is_gone(name):
     fake = made(name, plan)
     server = next(item for item in fake.items.values() if item.name == "data-1")
     fake.delete(server.token, server.id)
+    fake.catch_up()
     found = run(fake, lambda: registry.provider(name).survey(spec_of(name, plan)))
     assert [one.name for one in found if one.kind == "volume"] == ["shop-data-1-data"]
     assert "data-1" not in {one.node for one in found if one.kind == "server"}
@@ -147,13 +148,13 @@ def test_a_public_address_waits_for_the_router():
 def test_the_catalogue_has_what_there_is_and_nothing_else(name):
     cloud, fake = registry.provider(name), fakes.find(name)()
     size, place = cloud.example["size"], cloud.example["location"]
-    wanted = Wanted(sizes=(size, "nonsense"), locations=(place, "mars"), images=("debian-12", IMAGE[name], "nothing-1"))
+    wanted = Wanted(sizes=(size, "nonsense"), locations=(place, "mars"), images=("debian-13", IMAGE[name], "nothing-1"))
     answer = run(fake, lambda: cloud.catalogue(ClusterSpec(name="shop"), wanted))
     assert place in answer.locations
     assert "mars" not in answer.locations
     assert set(answer.sizes) == {size}
     assert (answer.sizes[size].cpus, answer.sizes[size].memory) == (2, 4096)
-    assert answer.images == {"debian-12": IMAGE[name], IMAGE[name]: IMAGE[name]}
+    assert answer.images == {"debian-13": IMAGE[name], IMAGE[name]: IMAGE[name]}
 
 
 def test_vultr_tells_prices_and_where_a_plan_can_be_had_now():

@@ -24,7 +24,6 @@ def new_record():
 
 def begin(elsewhere, cloud, **more):
     world = elsewhere(cloud, **{"work": 1, "record": new_record(), **more})
-    world.fake.faults.lag = world.fake.faults.namesake = True
     return world
 
 

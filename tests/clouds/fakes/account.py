@@ -129,7 +129,7 @@ class Account:
     def _still_listed(self, function: str) -> Store:
         listed = {}
         for item, calls_left in self._deleted:
-            if self.faults.lag and calls_left[function] > 0:
+            if calls_left[function] > 0:
                 calls_left[function] -= 1
                 listed[item.token, item.id] = item
         return listed

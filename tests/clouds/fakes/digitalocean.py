@@ -159,7 +159,8 @@ class Fake(base.Fake):
     # guess: a list is one call behind a deletion
     lags = {"digitalocean:index/getDroplets:getDroplets": 1, "digitalocean:index/getProjects:getProjects": 1}
     guesses = 13
-    image = "171157570"
+    image = "171157571"
+    retired = ("171157570",)  # source: aleph-im/aleph-vm#1056
     catalogues = {
         "dns zone": frozenset({zones.ZONE}),
         "region": frozenset(REGIONS),

@@ -142,13 +142,13 @@ def _made(*replaces: str, **more: Any) -> Rules:
 
 
 class Fake(base.Fake):
-    """Kinds, catalogues and functions of Google Cloud. With `lagging`, the asset search has only what was deleted since."""
+    """Kinds, catalogues and functions of Google Cloud. With `lagging`, the asset search knows nothing new yet."""
 
     plugin = "gcp"
     scarce = "e2-standard-8"
     # guess: the search index is minutes behind
     lags = {"gcp:cloudasset/getSearchAllResources:getSearchAllResources": 100}
-    guesses = 40
+    guesses = 39
     image = min(IMAGES)
     rights = RIGHTS
     credential = ("credentials",)
@@ -228,7 +228,6 @@ class Fake(base.Fake):
     def __init__(self) -> None:
         super().__init__()
         self.lagging = False
-        self._gone: list[Item] = []
 
     # guess: not compared with the service yet
     def update(self, token: str, ident: str, inputs: dict[str, Any]) -> Item:
@@ -246,14 +245,6 @@ class Fake(base.Fake):
             if inputs.get("desiredStatus") == "RUNNING":
                 item.outputs["currentStatus"] = "RUNNING"
         return item
-
-    # guess: not compared with the service yet
-    def delete(self, token: str, ident: str) -> None:
-        """What is deleted stays in a search index that is behind."""
-        item = self.items.get((token, ident))
-        super().delete(token, ident)
-        if item and self.lagging:
-            self._gone.append(item)
 
     def _search(self, args: Mapping[str, Any]) -> dict[str, Any]:
         if args["scope"] != f"projects/{PROJECT}":
@@ -284,7 +275,7 @@ class Fake(base.Fake):
         return {"addresses": [{name: item[name] for name in ("name", "labels", "address", "selfLink")} for item in rows]}
 
     def _indexed(self) -> Iterator[tuple[Item, str, str]]:
-        items = [*self._gone] if self.lagging else [*self.items.values()]
+        items = [item for key, item in self.items.items() if not self.lagging or key not in self.own]
         for item in items:
             if item.token in COLLECTIONS:
                 yield item, item.token.rpartition(":")[2], item.id

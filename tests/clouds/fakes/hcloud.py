@@ -100,7 +100,6 @@ class Fake(base.Fake):
         "hcloud:index/getVolumes:getVolumes": 1,
         "hcloud:index/getLoadBalancers:getLoadBalancers": 1,
     }
-    network_ids = False
     guesses = 31
     image = "114690387"
     # source: hetznercloud/terraform-provider-hcloud, docs/resources/server.md: a valid hostname as per RFC 1123
@@ -221,10 +220,7 @@ class Fake(base.Fake):
             places = [place for place in self.all(JOINED) if str(place["serverId"]) == item.id]
             both = [*places, *(item.get("networks") or ())]
             # source: hetznercloud/terraform-provider-hcloud#1278: a list of servers has no network ids
-            nets = [
-                {"networkId": place["networkId"] * self.network_ids, "ip": place["ip"], "aliasIps": [], "macAddress": ""}
-                for place in both
-            ]
+            nets = [{"networkId": 0, "ip": place["ip"], "aliasIps": [], "macAddress": ""} for place in both]
             told = ("location", "ipv4Address", "status", "serverType", "image", "placementGroupId", "firewallIds")
             servers.append(
                 {"id": _id(item), "name": item["name"], "labels": item.get("labels", {}), "networks": nets}

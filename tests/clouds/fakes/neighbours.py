@@ -61,10 +61,9 @@ def _owners(fake: Any) -> Iterator[tuple[str, dict[str, str]]]:
     yield "billing", {}
     # Another cluster of sloth, whose names begin like ours. One of our very name would make the first `up` refuse.
     yield f"{cluster}-2", {"sloth:cluster": f"{cluster}-2", "sloth:id": "2222222222222222"}
-    if fake.faults.namesake:
-        # Another tool's cluster of our name. At AWS, Kubernetes' controllers give ours the same tags.
-        at_aws = {f"kubernetes.io/cluster/{cluster}": "owned", "elbv2.k8s.aws/cluster": cluster, "KubernetesCluster": cluster}
-        yield cluster, at_aws if fake.plugin == "aws" else {"cluster": cluster}
+    # Another tool's cluster of our name. At AWS, Kubernetes' controllers give ours the same tags.
+    at_aws = {f"kubernetes.io/cluster/{cluster}": "owned", "elbv2.k8s.aws/cluster": cluster, "KubernetesCluster": cluster}
+    yield cluster, at_aws if fake.plugin == "aws" else {"cluster": cluster}
 
 
 def _aws(who: Neighbour) -> None:

@@ -156,7 +156,8 @@ class Fake(neutron.WithNeutron):
     # guess: a list is one call behind a deletion
     lags = {"openstack:networking/getPortIds:getPortIds": 1}
     guesses = 22
-    image = IMAGES["Debian 12"]  # one that every size can run
+    retired = (IMAGES["Debian 12"],)  # source: ovh/public-cloud-roadmap#1199
+    image = IMAGES["Debian 13"]  # one that every size can run
     credential = ("password", "applicationCredentialSecret")
     balances = True  # whether the user has a role for load balancers
     way = "network:router_interface"  # owner of routers' interfaces; spread and redundant routers have others

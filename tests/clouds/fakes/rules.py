@@ -91,8 +91,6 @@ class Faults:
     full: set[str] = field(default_factory=set)  # locations, sizes or SIZE@LOCATION without capacity
     sold_out: set[str] = field(default_factory=set)  # the same, but every catalogue still offers them
     retired: set[str] = field(default_factory=set)  # ids of images that are not listed, and from which no new server boots
-    lag: bool = False  # functions still list what was deleted: `Account.lags`
-    namesake: bool = False  # another tool has a cluster of our name; set it before the first call
     lost: set[str | int] = field(default_factory=set)  # creates (by logical name, or the k-th from 1) that succeed unheard
     stubborn: dict[str, int] = field(default_factory=dict)  # logical name -> so many deletes are answered "still in use"
     expires_after: int | None = None  # calls, then the token is refused

@@ -20,8 +20,14 @@ def only(*names):
     return pytest.mark.parametrize("name", names)
 
 
+def claimed(fake, seen):
+    """The survey's resources, without strangers' that it marks as made by somebody else."""
+    return [item for item in seen.resources if not (item.external and (item.token, item.id) in fake.strangers)]
+
+
 def test_survey_sees_what_the_program_declares(name, fake):
-    assert (survey(name, fake).cluster, survey(name, fake).resources) == (None, ())
+    before = survey(name, fake)
+    assert (before.cluster, claimed(fake, before)) == (None, [])
     special = pool(name, "batch1", spot=True, public=False, taints=("gpu=yes:NoSchedule",), locations=ZONES[name], count=4)
     declare(name, fake, plan(name, pool(name), special))
     seen = survey(name, fake)
@@ -30,7 +36,7 @@ def test_survey_sees_what_the_program_declares(name, fake):
     assert {each.name: each.count for each in seen.cluster.pools}.items() >= {"work1": 2, "batch1": 4}.items()
     assert {"key": "gpu", "value": "yes", "effect": "NoSchedule"} in fake.nodes()["batch1-v35-0"]["taints"]
     service, cloud = plugins(name)
-    imported = {(each.token, each.name.removeprefix("shop-")) for each in seen.resources if fake.read(each.token, each.id)}
+    imported = {(each.token, each.name.removeprefix("shop-")) for each in claimed(fake, seen) if fake.read(each.token, each.id)}
     # After a kill, each is imported, or can be created again.
     lost = [
         item.name
@@ -77,7 +83,7 @@ def test_cluster_of_another_tool_with_the_same_name_is_foreign(name, fake):
                 marks.pop("sloth:cluster", None), marks.pop("sloth-cluster", None)
     seen = survey(name, fake)
     assert (seen.cluster, seen.leaked) == (None, ())
-    assert [item.cluster_id for item in seen.resources] == [FOREIGN_ID]
+    assert [item.cluster_id for item in claimed(fake, seen)] == [FOREIGN_ID]
 
 
 def test_versions_on_offer_come_newest_first_with_dates(name, fake):
@@ -104,7 +110,7 @@ def test_sweep_stays_in_the_clusters_vpc_and_keeps_volumes(name, fake):
     fake.delete(eks.CLUSTER, "shop")
     seen = survey(name, fake)
     assert {each.id for each in seen.leaked} == {*balancers, "sg-shop", fake.all(eks.INTERFACE)[0].id}
-    assert [each.id for each in seen.resources if each.external] == ["vol-1"]
+    assert [each.id for each in claimed(fake, seen) if each.external] == ["vol-1"]
 
 
 @only("gke")

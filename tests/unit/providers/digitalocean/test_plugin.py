@@ -154,13 +154,13 @@ def test_the_catalogue_leaves_out_what_cannot_be_had():
     fake = fakes.Fake()
     droplet(fake, network(fake))
     fake.faults.full = {"ams3", "s-1vcpu-2gb", fake.scarce}
-    wanted = Wanted(sizes=(), locations=(), images=("debian-12", "ubuntu-24-04-x64", "plan9"))
+    wanted = Wanted(sizes=(), locations=(), images=("debian-12", "debian-13", "ubuntu-24-04-x64", "plan9"))
     offer = asked(CLOUD, lambda: CLOUD.catalogue(spec(), wanted), fake)
     assert offer.locations == {"fra1", "nyc3"}
     assert set(offer.sizes) == {"s-2vcpu-4gb", "s-4vcpu-8gb"}
     assert offer.sizes["s-4vcpu-8gb"].locations == {"fra1"}
     assert offer.sizes["s-2vcpu-4gb"].prices == {"fra1": 14.0, "nyc3": 14.0}
-    assert offer.images == {"debian-12": "171157570", "ubuntu-24-04-x64": "171157572"}
+    assert offer.images == {"debian-13": "171157571", "ubuntu-24-04-x64": "171157572"}
     others = sum(token.endswith(":Droplet") for token, _ in fake.strangers)
     assert [(quota.what, quota.limit, quota.used) for quota in offer.quotas] == [("Droplets", fake.limit, others + 1)]
 
