@@ -198,7 +198,7 @@ class Fake(base.Fake):
             id=lambda fake, item: str(item.inputs["keyName"]),
             outputs=_key,
             unique="keyName",
-            replaces=frozenset({"publicKey"}),
+            replaces=frozenset({"keyName", "publicKey"}),
         ),
         SPREAD: Rules(
             id=lambda fake, item: str(item.inputs["name"]),
@@ -207,7 +207,9 @@ class Fake(base.Fake):
             replaces=frozenset({"strategy", "name"}),
         ),
         ADDRESS: Rules(
-            id=_prefixed("eipalloc"), outputs=lambda fake, item: {**_with_arn(fake, item), "publicIp": fake.address()}
+            id=_prefixed("eipalloc"),
+            outputs=lambda fake, item: {**_with_arn(fake, item), "publicIp": fake.address()},
+            replaces=frozenset({"domain"}),
         ),
         NAT: Rules(
             id=_prefixed("nat"),
@@ -225,9 +227,10 @@ class Fake(base.Fake):
                 "placementGroup": Ref(token=SPREAD),
             },
             known={"instanceType": "instance type", "ami": "InvalidAMIID"},
-            replaces=frozenset(
-                {"ami", "subnetId", "keyName", "placementGroup", "associatePublicIpAddress", "instanceMarketOptions"}
-            ),
+            replaces=frozenset({
+                "ami", "subnetId", "keyName", "placementGroup", "associatePublicIpAddress", "instanceMarketOptions",
+                "rootBlockDevice.encrypted",
+            }),
             location=_zone,
             size="instanceType",
             image="ami",
@@ -237,7 +240,8 @@ class Fake(base.Fake):
             checks=_why_no_instance,
         ),
         VOLUME: Rules(
-            id=_prefixed("vol"), outputs=_with_arn, known={"availabilityZone": "zone"}, replaces=frozenset({"availabilityZone"})
+            id=_prefixed("vol"), outputs=_with_arn, known={"availabilityZone": "zone"},
+            replaces=frozenset({"availabilityZone", "encrypted"}),
         ),
         ATTACHED: Rules(
             id=_prefixed("vai"),
@@ -251,7 +255,7 @@ class Fake(base.Fake):
             outputs=_balancer,
             refs={"subnets[]": Ref(token=SUBNET), "securityGroups[]": Ref(token=GROUP)},
             checks=_spans,
-            replaces=frozenset({"loadBalancerType", "internal"}),
+            replaces=frozenset({"name", "loadBalancerType", "internal"}),
             # source: terraform-provider-aws, customizeDiffLoadBalancerNLB
             replaces_if={"subnets": lambda old, new: not set(old or ()) <= set(new or ())},
         ),
@@ -259,7 +263,7 @@ class Fake(base.Fake):
             id=lambda fake, item: _arn(TARGETS, f"api-{fake.number():x}/{fake.number():016x}"),
             outputs=lambda fake, item: {"arn": item.id},
             refs={"vpcId": Ref(token=VPC)},
-            replaces=frozenset({"vpcId", "port", "protocol", "targetType"}),
+            replaces=frozenset({"name", "vpcId", "port", "protocol", "targetType"}),
         ),
         # Elastic Load Balancing API reference: CreateListener is idempotent.
         LISTENER: Rules(
