@@ -20,7 +20,7 @@ from tests.e2e.cluster import Bed, docker
 # What containers need beyond ordinary servers (kubelet's cgroup settings) is added to the cloud's answer; and only the address
 # that the container really has is told, since no private network of the fake exists. All else is the product's own way.
 DRIVER = """
-import dataclasses, sys
+import dataclasses, ipaddress, socket, sys
 from sloth import registry
 from sloth.pulumi.machines import CloudMachines
 local = sys.modules[type(registry.provider("local")).__module__ + ".profile"]
@@ -33,6 +33,12 @@ def patched(name):
         return [dataclasses.replace(machine, **told) for machine in real(self, *words)]
     setattr(CloudMachines, name, answer)
 
+def resolve_in_lab(host, *args, resolve=socket.getaddrinfo, **options):
+    # A balancer's name is made up, so no real name server may be asked for it.
+    assert host == "localhost" or ipaddress.ip_address(host).is_private, host
+    return resolve(host, *args, **options)
+
+socket.getaddrinfo = resolve_in_lab
 patched("apply")
 patched("survey")
 from sloth.cli.main import run
@@ -48,7 +54,7 @@ class Lab:
         self.label = f"sloth.cluster={cluster}"
         self.boots: list[str] = []
         self._lock = threading.Lock()
-        self._made: dict[tuple[str, str], str] = {}  # (token, id) of a server -> container
+        self._made: dict[str, str] = {}  # id of a server -> container
 
     def start(self) -> None:
         """The baked node image and the network."""
@@ -71,7 +77,11 @@ class Lab:
     def boot(self, item: Any, user_data: str) -> str:
         """A container for a server of a fake; answers its address."""
         cloud = item.token.partition(":")[0]
-        name = f"{self.cluster}-{cloud}-{item.name}-{item.id}"
+        return self.boot_server(f"{cloud}-{item.id}", item.name, user_data)
+
+    def boot_server(self, ident: str, node: str, user_data: str) -> str:
+        """Start a container with this user-data, and return its address."""
+        name = f"{self.cluster}-{node}-{ident}"
         container = docker(
             "create",
             "--name",
@@ -92,21 +102,25 @@ class Lab:
             "--label",
             self.label,
             "--label",
-            f"sloth.node={item.name}",
+            f"sloth.node={node}",
             self.image,
         )
-        meta = json.dumps({"instance-id": container, "local-hostname": item.name, "dsmode": "local"})
+        meta = json.dumps({"instance-id": container, "local-hostname": node, "dsmode": "local"})
         subprocess.run(["docker", "cp", "-", f"{container}:/"], input=_seed(user_data, meta), check=True, capture_output=True)
         docker("start", container)
         with self._lock:
-            self.boots.append(item.name)
-            self._made[item.token, item.id] = container
+            self.boots.append(node)
+            self._made[ident] = container
         path = "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}"
         return docker("inspect", "--format", path, container)
 
     def gone(self, item: Any) -> None:
         """The server was deleted."""
-        docker("rm", "-fv", self._made.pop((item.token, item.id)))
+        cloud = item.token.partition(":")[0]
+        self.remove_server(f"{cloud}-{item.id}")
+
+    def remove_server(self, ident: str) -> None:
+        docker("rm", "-fv", self._made.pop(ident))
 
     def stop(self) -> None:
         """Nothing is left, failed or not."""
@@ -173,6 +187,7 @@ def cloud_bed(folder: Path, name: str, clouds: tuple[str, ...]) -> Iterator[Clou
         fakes = {cloud: import_module(f"tests.clouds.fakes.{cloud}").Fake() for cloud in clouds}
         for fake in fakes.values():
             fake.on_server, fake.on_gone = lab.boot, lab.gone
+            fake.namesake = name
         ports = ",".join(stack.enter_context(fake.serve()) for fake in fakes.values())
         bed = CloudBed(folder, name, lab, fakes, ports)
         yield bed

@@ -17,8 +17,8 @@ def pytest_generate_tests(metafunc):
 
 @pytest.hookimpl(wrapper=True)
 def pytest_make_collect_report(collector):
-    """Move the end of a life behind the tests of its subclass: pytest puts inherited tests first."""
+    """Move the end of a life behind the tests of its subclass, ordered by name: pytest puts inherited tests first."""
     report = yield
     if isinstance(collector, pytest.Class):
-        report.result.sort(key=lambda item: item.name.startswith("test_finally"))
+        report.result.sort(key=lambda item: item.name if item.name.startswith("test_finally") else "")
     return report
