@@ -15,6 +15,7 @@ from sloth.operations.doctor.look import stop_engine
 from sloth.pulumi.install import install_tool
 from tests.homes import new_home
 from tests.prerequisites import can_use_docker, succeeds
+from tests.providers.install import install
 
 SLOTH = Path(sys.executable).with_name("sloth")
 _AS_ROOT = ("--map-root-user",) if os.geteuid() else ()
@@ -68,4 +69,13 @@ def offline() -> Iterator[None]:
     yield
 
 
-SERVICES = {"docker": docker, "pulumi": pulumi, "npm": npm, "offline": offline}
+@contextmanager
+def aws_provider() -> Iterator[None]:
+    """Install the real provider of AWS."""
+    if not shutil.which("micromamba"):
+        raise UnavailableError("needs micromamba")
+    install("aws")
+    yield
+
+
+SERVICES = {"aws-provider": aws_provider, "docker": docker, "pulumi": pulumi, "npm": npm, "offline": offline}

@@ -111,6 +111,7 @@ EVERY_MOMENT = {"SLOTH_ALL_MOMENTS": "1"}
 CLOUD_FAILURES = (*modules("clouds/adapter", "interrupts names other_clouds trouble"), *modules("clouds", "lost_answers"))
 PULUMI = (*paths("sloth/", "pulumi clouds"), "tests/clouds/fakes")
 CLOUDS = (*PULUMI, *paths("providers/", "aws azure digitalocean gcp hcloud linode openstack vultr"))
+AWS = (*PULUMI, "providers/aws")
 SERVICES = (*PULUMI, *paths("distributions/", "aks eks gke"), *paths("providers/", "aws azure gcp"), "sloth/managed")
 CLOUD = ("offline", "pulumi")
 API_AND_PULUMI = ("docker", *CLOUD)  # the API server comes from the mirror
@@ -188,8 +189,9 @@ SUITES = (
     on_nodes("e2e/backup", "gate", 3, modules("e2e/long", "volumes"), VOLUMES, options=only("encrypted comes_back")),
     on_nodes("e2e/quick-start", "gate", 2, modules("e2e", "quick_start"), ("docs/quick-start.md",)),
     Suite("clouds/guards", "gate", 4, CLOUD_GUARDS, CLOUDS, needs=CLOUD, workers=2, in_memory=True),
-    Suite("services/life", "gate", 2, modules("managed/services", "programs tokens life ownership"), SERVICES,
-          needs=API_AND_PULUMI),
+    Suite("services/guards", "gate", 1, modules("managed/services", "ownership"), SERVICES,
+          options=only("aks"), needs=API_AND_PULUMI),
+    Suite("services/life", "gate", 2, modules("managed/services", "programs tokens life"), SERVICES, needs=API_AND_PULUMI),
 
     on_api("kube/real", "long", 6, ("tests/kube",), KUBE, without=(*OTHER_CLIENTS, *KUBE_GUARDS),
            options=("-m", "kube"), workers=2, builds=2),
@@ -212,6 +214,10 @@ SUITES = (
           needs=CLOUD, workers=2, in_memory=True),
     Suite("clouds/runs", "long", 5, ("tests/clouds/runs",), PULUMI,
           without=(*modules("clouds/runs", "kills large"), *CLOUD_GUARDS), needs=CLOUD, workers=2, in_memory=True),
+    Suite("providers/aws", "long", 10, modules("providers", "aws eks namespace"), (*AWS, "distributions/eks"),
+          needs=(*CLOUD, "aws-provider"), workers=2, builds=1),
+    # Outside the namespace, to reach its containers. The test keeps the provider in one.
+    on_nodes("providers/cluster", "long", 4, modules("providers", "cluster"), AWS, needs=("docker", "pulumi", "aws-provider")),
     on_nodes("accept", "long", 5, modules("accept", "local cloud"), ("tools/accept",), needs=("docker", "pulumi")),
     on_nodes("installs", "long", 16, ("tests/integrations/installs",), RELEASE, builds=2),
     Suite("other-clients", "long", 1, OTHER_CLIENTS, ("sloth/kube",), needs=("docker",), builds=1),
@@ -225,7 +231,8 @@ SUITES = (
     Suite("clouds/failures", "long", 13, CLOUD_FAILURES, PULUMI, needs=CLOUD, workers=2, in_memory=True),
     Suite("clouds/kills", "long", 3, modules("clouds/runs", "kills"), PULUMI,
           options=BY_TEST, needs=CLOUD, workers=2, in_memory=True),
-    Suite("services/changes", "long", 9, modules("managed/services", "fields changes drift"), SERVICES, needs=API_AND_PULUMI),
+    Suite("services/changes", "long", 9, modules("managed/services", "fields changes drift ownership"), SERVICES,
+          needs=API_AND_PULUMI),
     Suite("services/form", "long", 2, modules("managed/services", "form"), ("sloth/web/runs",), needs=API_AND_PULUMI, builds=1),
     Suite("services/kills", "long", 5, modules("managed/services", "kills"), SERVICES, needs=API_AND_PULUMI),
     # Each test takes minutes and needs the earlier ones.
