@@ -31,6 +31,7 @@ class TestLife(Life):
         "pool": lambda bed: bed.pool("work").update(labels={"tier": "batch"}, taints=["night=yes:NoExecute"]),
     }
     lost = ("work1", "nodes-role")
+    warnings = ("managed_policy_arns is deprecated",)  # sloth never declares it; an imported role has it among its inputs
 
     def test_finally_down_leaves_the_account_as_it_was(self, bed):
         """Also delete what the cluster's controllers have left in its VPC."""
