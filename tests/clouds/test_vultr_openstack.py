@@ -12,6 +12,7 @@ from sloth.model.cloud import Volume, Wanted
 from sloth.model.spec import ClusterSpec
 from tests.clouds import fakes, strict
 from tests.clouds.engine import Engine
+from tests.clouds.fakes import openstack
 from tests.clouds.fakes.rules import Refused
 from tests.clouds.strict import made, run, spec_of
 

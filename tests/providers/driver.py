@@ -8,7 +8,6 @@ from itertools import takewhile
 
 from sloth import registry
 from sloth.cluster import managed
-from sloth.runtime import context
 from tests.clouds.runs import driver
 from tests.managed.services.driver import SDKS
 from tests.managed.services.fence import fenced
@@ -17,7 +16,6 @@ from tests.managed.services.fence import fenced
 def cut_flows() -> None:
     driver.PHASES += ("Dns",)
     driver.cut()
-    context.NEEDING = ()  # its own copy; otherwise a run builds Kubernetes for the Arm nodes
     all_phases = managed.phases
     managed.phases = lambda *args: list(takewhile(lambda phase: not isinstance(phase, managed.Reach), all_phases(*args)))
 

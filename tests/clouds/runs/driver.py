@@ -44,10 +44,11 @@ def cut() -> None:
     from sloth.cluster import rehearsal as planning
     from sloth.pulumi import machines, patience, supervise
     from sloth.runtime import artifacts as supply
+    from sloth.runtime import context
 
     whole = planning.phases
     planning.phases = lambda tools: [each for each in whole(tools) if type(each).__name__ in PHASES]  # type: ignore[attr-defined]
-    supply.NEEDING = ()
+    supply.NEEDING = context.NEEDING = ()
     patience.PAUSE = patience.BUSY_PAUSE = 0.05  # between deletions that are refused
     machines.LAST = supervise.LAST = 3.0  # for an engine that waits for a cloud that does not answer
 
