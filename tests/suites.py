@@ -164,7 +164,7 @@ SUITES = (
     Suite("scripts", "test", 1, concerns=WEB, commands=(("python", "-m", "tools.web", "check"),), needs=("npm",)),
     # Before any suite starts Docker: starting it is part of a first run. On a new machine it builds Kubernetes.
     Suite("first-run", "gate", 2, commands=(("python", "-m", "tests.first_run"),), builds=12),
-    Suite("unit", "test", 5, NO_CONTAINERS, without=NOT_UNIT, options=NO_SERVER, workers=2, in_memory=True, measured=True),
+    Suite("unit", "test", 9, NO_CONTAINERS, without=NOT_UNIT, options=NO_SERVER, workers=2, in_memory=True, measured=True),
     on_nodes("cluster", "test", 5, ("tests/e2e/two_nodes",), ()),
 
     Suite("coverage", "gate", 1, commands=(("coverage", "report", "--format=total", "--precision=1", "--fail-under=85"),)),
