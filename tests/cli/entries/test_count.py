@@ -64,6 +64,18 @@ NOT_HERE = {
         TOY,
         "unit/certificates/test_rotate.py::test_another_control_plane_that_is_not_well_stops_it_unless_they_expired",
     ),
+    "cloud/volume-deleted": (
+        "it takes the engine and a cloud",
+        "clouds/adapter/test_drift.py::test_a_deleted_volume_returns_only_with_a_new_node",
+    ),
+    "down/no-record": (
+        "it takes the engine and a cloud",
+        "clouds/runs/test_ownership.py::test_only_force_without_any_record_deletes_a_cluster_by_its_name",
+    ),
+    "down/would-take-along": (
+        "it takes the engine and AKS",
+        "managed/services/test_ownership.py::test_aks_is_not_deleted_while_its_node_group_holds_a_disk",
+    ),
     "encryption/servers-absent": (TOY, "unit/phases/test_encryption.py::test_it_is_refused_while_a_control_plane_is_away"),
     "images/no-engine": (
         "toy nodes have no containerd",
