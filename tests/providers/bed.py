@@ -9,9 +9,12 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
+from unittest.mock import patch
 
 from sloth.files.paths import cache_dir
+from sloth.model.options import Options
 from sloth.pulumi.install import install_tool
+from sloth.runtime.spec import state_of
 from tests.clouds.runs.bed import Done, Forks
 from tests.providers.adapter import Adapter
 from tests.providers.install import install
@@ -56,6 +59,15 @@ class Bed:
 
     def up(self) -> Done:
         return self.sloth("up", "--yes")
+
+    def up_before_ids(self) -> Done:
+        """Run `up` like a release from before clusters had ids."""
+        with patch.dict(self.env, TEST_BEFORE_IDS="1"):
+            return self.up()
+
+    def cluster_id(self) -> str:
+        """Return the id in the record; "" if it has none."""
+        return state_of(Options(state_dir=self.folder / "data"), self.metadata["name"]).load().cluster_id
 
     def applied(self, operation: str) -> set[str]:
         """Name the resources that the last run had the provider create, update or delete."""

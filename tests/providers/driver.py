@@ -8,9 +8,17 @@ from itertools import takewhile
 
 from sloth import registry
 from sloth.cluster import managed
+from sloth.model import identity
 from tests.clouds.runs import driver
 from tests.managed.services.driver import SDKS
 from tests.managed.services.fence import fenced
+
+
+class Server(driver.Server):
+    def _become(self, order: dict) -> None:
+        super()._become(order)
+        if "TEST_BEFORE_IDS" in order["env"]:
+            identity._DIGITS = 0  # an empty id is written neither to the record nor to tags
 
 
 def cut_flows() -> None:
@@ -36,4 +44,4 @@ if __name__ == "__main__":
     cut_flows()
     preload(sys.argv[1])
     gc.freeze()
-    driver.Server().serve()
+    Server().serve()

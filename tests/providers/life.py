@@ -50,8 +50,19 @@ class Life:
         assert bed.api.inventory() == bed.initial_inventory
 
     def test_up_creates_the_cluster(self, bed):
-        bed.up()
+        """It has no id yet, which saves the next test a cluster of its own."""
+        bed.up_before_ids()
         assert bed.api.count_nodes() == count_nodes(bed)
+
+    def test_a_cluster_from_before_ids_gets_one_without_a_replacement(self, bed):
+        before = bed.api.inventory()
+        assert not bed.cluster_id()
+        bed.up()
+        assert [difference for difference in bed.adapter.differences if difference.replaces] == []
+        assert {operation for operation, _ in bed.adapter.changes} == {"update"}
+        assert set(bed.api.inventory()) == set(before)
+        assert bed.cluster_id() not in str(before)
+        assert bed.cluster_id() in str(bed.api.inventory())
 
     def test_a_second_run_finds_no_difference(self, bed):
         bed.forget_notes()

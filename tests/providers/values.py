@@ -16,11 +16,10 @@ _output_hints = cache(_types.output_type_types)
 
 def terraform_name(field: Field, key: str) -> str | None:
     """Find the attribute for a property. Pulumi puts the names of lists in the plural."""
-    names = {name.replace("_", ""): name for name in field.fields}
     word = key.lower().replace("pulumi", "terraform")
     for spelling in (word, word.removesuffix("s"), word.removesuffix("es"), word.removesuffix("ies") + "y"):
-        if spelling in names:
-            return names[spelling]
+        if spelling in field.names:
+            return field.names[spelling]
     return None
 
 

@@ -63,7 +63,7 @@ class Process:
         require_no_route()
         self.log = log
         self._folder = TemporaryDirectory()  # pytest's folders are too long for a socket's path
-        env = {**env, **_HANDSHAKE, "TMPDIR": self._folder.name}
+        env = {**env, **_HANDSHAKE, "TMPDIR": self._folder.name, "GOGC": "400"}  # each collection walks all schemas
         with log.open("w") as errors:
             command = ["setpriv", "--pdeathsig", "KILL", program]
             self._process = subprocess.Popen(command, env=env, stdout=subprocess.PIPE, stderr=errors, text=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass
+from functools import cached_property
 
 from tests.clouds.sdk import UNKNOWN
 from tests.providers.terraform.wire import decode
@@ -23,6 +24,11 @@ class Field:
     required: bool = False
     computed: bool = False
     sensitive: bool = False
+
+    @cached_property
+    def names(self) -> dict[str, str]:
+        """The names of the fields, by their spelling without underscores."""
+        return {name.replace("_", ""): name for name in self.fields}
 
 
 def parse_schema(data: bytes) -> Field:
