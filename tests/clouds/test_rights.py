@@ -13,8 +13,29 @@ import yaml
 from tests.clouds import fakes
 
 PAGES = Path(__file__).resolve().parents[2] / "docs" / "clouds"
-CLOUDS = ("aws", "azure", "gcp")
-SERVICES = ("aks", "eks", "gke")
+CLOUDS = ("azure", "gcp")
+SERVICES = ("aks", "gke")
+# tests/providers holds the real providers to the pages. These rights are for requests that no test there causes.
+UNSENT = {
+    "aws": (
+        "ec2:StartInstances",  # in the hint for a stopped node
+        # To undo drift.
+        "ec2:DeleteRoute",
+        "ec2:ReplaceRoute",
+        "elasticloadbalancing:ModifyListener",
+        "elasticloadbalancing:ModifyTargetGroup",
+        "elasticloadbalancing:SetSecurityGroups",
+    ),
+    "eks": (
+        "ec2:DeleteRoute",
+        "ec2:ReplaceRoute",
+        # To upgrade.
+        "eks:UpdateAddon",
+        "eks:UpdateClusterVersion",
+        "eks:UpdateNodegroupVersion",
+        "eks:UpdatePodIdentityAssociation",
+    ),
+}
 
 
 def policy(name):
@@ -47,7 +68,7 @@ def test_of_every_part_and_question_it_is_known_what_it_takes(name):
     fake = fakes.find(name)
     parts = {f"{method} {token}" for token in fake.rules for method in ("Create", "Read", "Delete") if ":dns/" not in token}
     asked = {token for token in fake.functions if ":dns/" not in token}
-    assert {what for what in parts | asked if ":route53/" not in what} <= set(fake.rights)
+    assert parts | asked <= set(fake.rights)
 
 
 @pytest.mark.parametrize("name", SERVICES)
@@ -58,7 +79,13 @@ def test_rights_of_every_part_and_question_of_a_service_are_known(name):
     assert {*(f"{method} {token}" for token in touched for method in ("Read", "Delete")), *fake.functions} <= set(fake.rights)
 
 
-@pytest.mark.parametrize("name", CLOUDS)
+@pytest.mark.parametrize("name", UNSENT)
+def test_the_documented_policy_covers_what_no_test_sends(name):
+    allows = policy(name)
+    assert [right for right in UNSENT[name] if not allows(right)] == []
+
+
+@pytest.mark.parametrize("name", ["aws", "azure", "gcp"])
 def test_a_page_allows_no_more_than_a_cluster_takes(name):
     assert not any(
         map(policy(name), ("iam:PassRole", "iam.serviceAccounts.actAs", "Microsoft.Authorization/roleAssignments/write"))

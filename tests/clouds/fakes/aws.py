@@ -7,7 +7,6 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from tests.clouds.fakes import base, zones
-from tests.clouds.fakes.aws_rights import RIGHTS
 from tests.clouds.fakes.rules import Item, Ref, Refused, Rules
 
 RECORD = "aws:route53/record:Record"
@@ -133,7 +132,8 @@ class Fake(base.Fake):
     account = "111122223333"
     image = "ami-0debian12"
     credential = ("accessKey", "secretKey")
-    rights = RIGHTS
+    # Only the right that a user may lack; tests/providers judges the documented policy.
+    rights = {"aws:servicequotas/getServiceQuota:getServiceQuota": ("servicequotas:GetAWSDefaultServiceQuota",)}
     spot_limit = 64  # vCPUs
     constrained = frozenset[str]()  # zones that are full: no NAT gateways, no balancers
     catalogues = {

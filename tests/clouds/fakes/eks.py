@@ -15,7 +15,6 @@ from typing import Any
 from urllib.parse import parse_qsl, quote, urlsplit
 
 from tests.clouds.fakes import aws
-from tests.clouds.fakes.eks_rights import RIGHTS
 from tests.clouds.fakes.rules import Item, Ref, Rules
 from tests.clouds.fakes.service import MINORS, Pool, Service, kubernetes_taints, minor, only
 
@@ -108,7 +107,7 @@ class Fake(Service, aws.Fake):
     exclusive = (CLUSTER,)  # source: aws/aws-cdk#33452
     finalizer = "ingress.k8s.aws/resources"
     guesses = 21
-    rights = RIGHTS
+    rights = {}  # tests/providers judges the documented policy
     caller = "FIRST"
     names = {CLUSTER: r"[0-9A-Za-z][\w-]{0,99}", ROLE: r"[\w+=,.@-]{1,64}"}  # source: [B], and botocore's model `iam`
     texts = {
@@ -274,7 +273,7 @@ class Fake(Service, aws.Fake):
 
     # guess: not compared with the service yet; the SDK checks their properties
     functions = {
-        **only(aws.Fake.functions, *(token for token in aws.Fake.functions if token in RIGHTS)),
+        **only(aws.Fake.functions, *(token for token in aws.Fake.functions if ":route53/" not in token)),
         "aws:index/getCallerIdentity:getCallerIdentity": lambda fake, args: {
             "accountId": fake.account,
             "arn": f"arn:aws:sts::{fake.account}:assumed-role/{fake.caller.lower()}/session",

@@ -153,7 +153,7 @@ class Service(base.Fake):
                 self.plane.set_nodes(self.nodes())
 
     def _allow(self, what: str) -> None:
-        if what not in self.rights:
+        if self.rights and what not in self.rights:
             raise Refused(f"the fake does not know which rights {what} takes")
         super()._allow(what)
 
