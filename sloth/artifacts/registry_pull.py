@@ -20,6 +20,7 @@ from sloth.artifacts import oci
 from sloth.artifacts.fetch import Http, OnProgress, Refused
 from sloth.artifacts.registry_access import Endpoint, Registries, own_endpoint
 from sloth.errors import MachinesError
+from sloth.files.tar import extract
 
 _INDEXES = (oci.INDEX, "application/vnd.docker.distribution.manifest.list.v2+json")
 _MANIFESTS = (oci.MANIFEST, "application/vnd.docker.distribution.manifest.v2+json")
@@ -85,7 +86,7 @@ def unpack_archive(archive: Path, target: Path, ref: str) -> None:
     """Nothing outside of the folder, no devices. Raises MachinesError."""
     try:
         with tarfile.open(archive) as files:
-            files.extractall(target, filter="data")
+            extract(files, target)
     except (tarfile.TarError, EOFError, zlib.error) as error:
         raise _damaged(ref, archive.name, f"not an archive of files: {error}") from None
 

@@ -16,6 +16,7 @@ import tempfile
 from datetime import UTC, datetime
 from pathlib import Path
 
+from sloth.files.tar import extract
 from tools.release import changelog, debian, facts, image, libraries, papers, terraform, vscode
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -59,7 +60,7 @@ def build(tree: Path, out: Path) -> Path:
 def packages(sdist: Path, out: Path, about: facts.Facts, work: Path) -> None:
     """Files for package managers and other tools, all of them from the sdist."""
     with tarfile.open(sdist) as archive:
-        archive.extractall(work, filter="data")
+        extract(archive, work)
     source = work / about.words["folder"]
     words = about.words | {"sha256": papers.digest(sdist)}
     for template, name in PACKAGES.items():

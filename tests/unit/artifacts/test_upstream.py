@@ -286,7 +286,6 @@ def test_blobs_may_be_elsewhere_and_get_no_token_there(web, tmp_path, plain_http
         assert "Authorization" not in cdn.seen[0][2]
 
 
-@pytest.mark.skipif(not hasattr(tarfile, "data_filter"), reason="unpacking needs Python 3.11.4")
 def test_an_artifact_with_files_is_unpacked_and_nothing_outside_of_the_folder(web, tmp_path, plain_http):
     registry = Registry(web, index=False)
     for name, ok in (("deploy/shop.yaml", True), ("../outside.yaml", False)):

@@ -33,6 +33,7 @@ from sloth.artifacts.registry_pull import parse, pull
 from sloth.artifacts.registry_push import http_for
 from sloth.artifacts.store import Store, Stored
 from sloth.errors import MachinesError
+from sloth.files.tar import extract
 from sloth.micro.gateway import wheel
 from sloth.model.artifact import Need
 from sloth.operations.micro.images.wheels import Platform, install
@@ -174,7 +175,7 @@ def _configure(target: Path, packages: Path, version: str) -> None:
     root, library = target.with_name("root"), f"usr/lib/python{version}"
     with tarfile.open(packages) as tar:
         wanted = [each for each in tar if each.isfile() and each.name.startswith((f"{library}/", "usr/share/ca-certificates/"))]
-        tar.extractall(root, wanted, filter="data")
+        extract(tar, root, wanted)
     compile_modules(root / library, library, version)
     bundle = b"\n".join(path.read_bytes() for path in sorted(root.rglob("usr/share/ca-certificates/*/*.crt")))
     write_layer(target, {**files_below(root / library, library, "*.pyc"), "etc/ssl/certs/ca-certificates.crt": bundle})
