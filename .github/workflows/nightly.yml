@@ -33,7 +33,7 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: ./.github/actions/setup
-      - run: sudo env "PATH=$PATH" CI=true make test "SUITES=$SUITE"
+      - run: sudo env "PATH=$PATH" CI=true SLOTH_TEST_DOWNLOADS=1 make test "SUITES=$SUITE"
         env:
           SUITE: ${{ matrix.suite }}
 

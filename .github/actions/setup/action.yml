@@ -14,3 +14,12 @@ runs:
     # The tests run as root, in homes of their own, and clone the checkout.
     - run: sudo git config --system --add safe.directory '*'
       shell: bash
+    # In a user namespace, root has no rights over the runner's home.
+    - run: chmod o+x "$HOME"
+      shell: bash
+    - run: sudo apt-get update && sudo apt-get install --yes mmdebstrap debian-archive-keyring
+      shell: bash
+    # Nodes need 12 GiB, which is nearly all that a hosted runner has free.
+    - if: runner.environment == 'github-hosted'
+      run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
+      shell: bash
