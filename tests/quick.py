@@ -23,11 +23,19 @@ def tests_of(changed: Iterable[str]) -> list[str]:
         names = [name for name in path.parent.parts if name not in ("sloth", "operations")]
         folders = ("/".join(names[:end]) for end in range(len(names), 0, -1))
         candidates = (ROOT / base / folder for folder in folders for base in ("tests/unit", "tests"))
-        if nearest := next(filter(Path.is_dir, candidates), None):
-            found.update(list(nearest.glob("test_*.py")) or nearest.rglob("test_*.py"))
+        nearest = next(filter(Path.is_dir, candidates), None)
+        beside = _tests_in(nearest) if nearest else []
+        if any(unit.includes(str(test.relative_to(ROOT))) for test in beside):
+            found.update(beside)
+        elif nearest:  # its tests need a server
+            found.update((ROOT / "tests/unit/guards").glob("test_*.py"))
         elif path.parts[0] == "sloth":
             found.update(_tests_through_commands(path))
     return sorted(filter(unit.includes, (str(path.relative_to(ROOT)) for path in found)))
+
+
+def _tests_in(folder: Path) -> list[Path]:
+    return list(folder.glob("test_*.py")) or list(folder.rglob("test_*.py"))
 
 
 def _tests_through_commands(source: Path) -> list[Path]:

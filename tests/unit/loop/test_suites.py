@@ -70,6 +70,7 @@ def test_every_need_is_a_service():
         ("sloth/hints.py", "tests/cli/test_hints.py"),
         ("sloth/cluster/release.py", "tests/unit/app/"),
         ("tests/cli/test_init.py", "tests/cli/test_init.py"),
+        ("sloth/managed/cloud.py", "tests/unit/guards/"),
         ("tests/unit/app/world.py", "tests/unit/app/"),
     ],
 )
