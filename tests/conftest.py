@@ -37,6 +37,14 @@ def pytest_collection_finish() -> None:
     gc.freeze()
 
 
+@pytest.fixture(scope="module", autouse=True)
+def freeze_survivors() -> Iterator[None]:
+    """Hide what a module imported and cached from later collections. Each would else take seconds by the end of a run."""
+    yield
+    gc.collect()
+    gc.freeze()
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--update-golden", action="store_true", help="write what was got into the golden files; review the diff")
 

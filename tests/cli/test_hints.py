@@ -32,7 +32,10 @@ def hints():
     """Every hint that is written in the source, by itself or under a name, with `x` for what is filled in."""
     for folder in ("sloth", "providers", "distributions"):
         for path in sorted((ROOT / folder).rglob("*.py")):
-            tree = ast.parse(path.read_text())
+            source = path.read_text()
+            if "hint=" not in source:
+                continue
+            tree = ast.parse(source)
             names = {
                 keyword.value.id
                 for node in ast.walk(tree)

@@ -294,6 +294,7 @@ def test_a_changed_value_changes_the_spec(path: tuple[Any, ...], field: dict[str
     assert loaded(changed, tmp_path).spec != before.spec
 
 
+@pytest.fixture(scope="module")
 def reads() -> set[str]:
     """Every attribute that is read in code outside the spec's own making."""
     found: set[str] = set()
@@ -305,9 +306,6 @@ def reads() -> set[str]:
                 if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Load):
                     found.add(ast.unparse(node))
     return found
-
-
-READS = reads()
 
 
 def owners(path: tuple[Any, ...]) -> str:
@@ -327,9 +325,9 @@ def owners(path: tuple[Any, ...]) -> str:
 
 
 @pytest.mark.parametrize(("path", "field"), FREE, ids=lambda value: title(value) if isinstance(value, tuple) else "")
-def test_every_field_is_read_somewhere(path: tuple[Any, ...], field: dict[str, Any]):
+def test_every_field_is_read_somewhere(path: tuple[Any, ...], field: dict[str, Any], reads: set[str]):
     pattern = re.compile(owners(path))
-    assert any(pattern.match(read) for read in READS), (
+    assert any(pattern.match(read) for read in reads), (
         f"no code outside sloth.config reads {title(path)} (looked for {pattern.pattern})"
     )
 

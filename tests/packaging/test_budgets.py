@@ -13,13 +13,12 @@ FILES = sorted(
     if "__pycache__" not in path.parts
 )
 FLOWS = [ROOT / "sloth/cluster/up.py", ROOT / "sloth/cluster/down.py", *sorted((ROOT / "sloth/operations").glob("*/*flow.py"))]
-TREES = {path: ast.parse(path.read_text()) for path in FILES}
-FUNCTIONS = [
-    (path, node, (node.end_lineno or 0) - node.lineno + 1)
-    for path, tree in TREES.items()
-    for node in ast.walk(tree)
-    if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef))
-]
+
+
+@pytest.fixture(scope="module")
+def nodes():
+    """Parse the product once, in the one worker that runs this file."""
+    return [(path, node) for path in FILES for node in ast.walk(ast.parse(path.read_text()))]
 
 
 def lines(path: Path) -> int:
@@ -30,8 +29,9 @@ def test_no_file_is_over_450_lines():
     assert [(str(path.relative_to(ROOT)), lines(path)) for path in FILES if lines(path) > 450] == []
 
 
-def test_no_function_is_over_60_lines():
-    assert [(str(path.relative_to(ROOT)), node.name, size) for path, node, size in FUNCTIONS if size > 60] == []
+def test_no_function_is_over_60_lines(nodes):
+    functions = [(path, node) for path, node in nodes if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef))]
+    assert [(str(path.relative_to(ROOT)), node.name) for path, node in functions if node.end_lineno - node.lineno >= 60] == []
 
 
 @pytest.mark.parametrize("flow", FLOWS, ids=lambda path: str(path.relative_to(ROOT)))
@@ -39,7 +39,7 @@ def test_a_flow_has_at_most_120_lines(flow):
     assert lines(flow) <= 120
 
 
-def test_no_provider_is_named_in_core_code():
+def test_no_provider_is_named_in_core_code(nodes):
     """Nothing cloud-specific outside providers/: core reaches plugins through the registry."""
     allowed = {ROOT / "sloth" / "config" / "assemble.py"}
     allowed.add(ROOT / "sloth" / "model" / "volume.py")  # `local` is a field of a PersistentVolume
@@ -48,9 +48,8 @@ def test_no_provider_is_named_in_core_code():
     names = {path.name for path in (ROOT / "providers").iterdir() if (path / "__init__.py").is_file()} - {"ssh"}
     found = [
         f"{path.relative_to(ROOT)}:{node.lineno} {node.value!r}"
-        for path, tree in TREES.items()
-        if path.is_relative_to(ROOT / "sloth") and path not in allowed
-        for node in ast.walk(tree)
+        for path, node in nodes
         if isinstance(node, ast.Constant) and node.value in names
+        if path.is_relative_to(ROOT / "sloth") and path not in allowed
     ]
     assert found == []

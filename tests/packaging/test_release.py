@@ -89,6 +89,12 @@ def test_materials_and_provenance_name_what_is_in_it(made):
     assert only(made, "*.deb" if list(made.glob("*.deb")) else "PKGBUILD").name in {each["name"] for each in statement["subject"]}
 
 
+def test_every_fragment_has_a_kind_that_the_changelog_takes():
+    fragments = [path.name for path in (ROOT / "changes").iterdir() if path.name != "README.md"]
+    endings = tuple(f".{kind}.md" for kind in changelog.KINDS)
+    assert [name for name in fragments if not name.endswith(endings)] == []
+
+
 def test_fragments_become_the_changelog(tmp_path):
     for name, text in {
         "sloth/__init__.py": '__version__ = "0.1.0"\n',
