@@ -6,7 +6,6 @@ BIN := $(VENV)/bin
 DEMO := templates/specs/demo.yaml
 CODE := sloth providers distributions addons templates tests tools integrations
 GROUPS := unit coverage kube web micro assistant managed services mesh observe scan lab e2e clouds providers installs long distributions integrations vm
-SUITES ?= test
 export SLOTH_CHECKOUT := $(CURDIR)
 
 .PHONY: help install setup up down ui prerequisites test gate all accept suites quick check lint types imports scripts vendor explore $(GROUPS) bench docs picture sync descriptors kubelet lock release fmt clean
@@ -55,7 +54,7 @@ prerequisites:
 	@$(PYTHON) -m tests.prerequisites
 
 test: prerequisites setup ## linter, types, unit tests, one real cluster; or other suites: make test SUITES=long/backup
-	$(BIN)/python -m tests.run $(SUITES)
+	$(BIN)/python -m tests.run $(or $(strip $(SUITES)),test)
 
 gate: ## what CI runs: make test, and the shortest real test of each capability
 

@@ -13,6 +13,9 @@ from contextlib import contextmanager
 from pathlib import Path
 
 _PLACES = ("SLOTH_DATA_DIR", "SLOTH_CACHE_DIR", "SLOTH_STATE", "XDG_RUNTIME_DIR", "KUBECONFIG")  # somebody's own
+# With these, a test could reach a contributor's own account, key service or model.
+_CREDENTIALS = ("SLOTH_PASSPHRASE", "SLOTH_SECRETS_", "SLOTH_MODEL", "PULUMI_", "VAULT_", "CLOUDFLARE_")
+_CREDENTIALS += ("ARM_", "AWS_", "AZURE_", "DIGITALOCEAN_", "GOOGLE_", "HCLOUD_", "LINODE_", "OS_", "VULTR_")
 _XDG = {"XDG_CONFIG_HOME": "config", "XDG_DATA_HOME": "data", "XDG_STATE_HOME": "state", "XDG_CACHE_HOME": "cache"}
 
 
@@ -24,7 +27,7 @@ def new_home(base: Mapping[str, str] = os.environ) -> Iterator[dict[str, str]]:
     """
     with tempfile.TemporaryDirectory(prefix="sloth-home-", ignore_cleanup_errors=True) as folder:
         home = Path(folder)
-        env = {key: value for key, value in base.items() if key not in _PLACES}
+        env = {key: value for key, value in base.items() if key not in _PLACES and not key.startswith(_CREDENTIALS)}
         env |= {"HOME": folder, **{key: str(home / name) for key, name in _XDG.items()}, **_go_caches(base)}
         for name in _XDG.values():
             (home / name).mkdir()
