@@ -1,8 +1,12 @@
-"""Drift at AWS: security groups of instances, and the zones of the API's load balancer."""
+"""Drift at AWS: security groups of instances, added routes, and the zones, listeners and targets of the API's load balancer."""
 
 from __future__ import annotations
 
-from sloth.api import Corrections, DriftRules, LiveStack
+from collections.abc import Iterator
+from contextlib import closing
+from typing import Any
+
+from sloth.api import ANYWHERE, AddedEntry, Addition, CloudReader, Corrections, DriftRules, LiveResource, LiveStack
 
 
 def add_zones(live: LiveStack) -> Corrections:
@@ -18,4 +22,70 @@ def add_zones(live: LiveStack) -> Corrections:
     return {"api": {"subnets": sorted(present | needed)}}
 
 
-RULES = DriftRules(restored=frozenset({"vpcSecurityGroupIds", "metadataOptions"}), corrections=add_zones)
+def find_routes(table: LiveResource) -> Iterator[AddedEntry]:
+    """Find routes besides the way out, such as one to a peered VPC."""
+    if not table.token.endswith(":RouteTable"):
+        return
+    for route in table.properties.get("routes") or ():
+        destination = route.get("cidrBlock") or route.get("ipv6CidrBlock") or route.get("destinationPrefixListId")
+        if destination != ANYWHERE[0]:
+            given = {key: value for key, value in route.items() if value}  # the plugin refuses its own empty texts
+            yield AddedEntry("route", f"{destination} of {table.id}", "routes", given)
+
+
+def find_additions(live: LiveStack, reader: CloudReader) -> list[Addition]:
+    """List further listeners and targets at the service itself, because no function of the plugin does."""
+    if "api" not in live.resources:
+        return []
+    try:
+        from botocore.exceptions import BotoCoreError, ClientError
+    except ImportError:
+        raise LookupError("boto3 is missing: install sloth's extra `aws` again") from None
+    region = live.resources["api"].id.split(":")[3]  # of its ARN
+    try:
+        with closing(_client(reader, region)) as client:
+            return list(_balancer_parts(live, client))
+    except (BotoCoreError, ClientError, ValueError) as error:
+        raise LookupError(str(error)) from None
+
+
+def _balancer_parts(live: LiveStack, client: Any) -> Iterator[Addition]:
+    balancer = live.resources["api"]
+    own = {listener.id for listener in live.of_kind("Listener")}
+    for page in client.get_paginator("describe_listeners").paginate(LoadBalancerArn=balancer.id):
+        for listener in page["Listeners"]:
+            if listener["ListenerArn"] not in own:
+                yield Addition("listener", f"{listener['Port']} of {balancer.id}")
+    targets = {(part.properties["targetId"], part.properties.get("port")) for part in live.of_kind("TargetGroupAttachment")}
+    for group in live.of_kind("TargetGroup"):
+        for entry in client.describe_target_health(TargetGroupArn=group.id)["TargetHealthDescriptions"]:
+            target = entry["Target"]
+            # A node that has left is listed until its connections have ended.
+            if (target["Id"], target["Port"]) not in targets and entry["TargetHealth"]["State"] != "draining":
+                yield Addition("target", f"{target['Id']}:{target['Port']} of {group.id}")
+
+
+def _client(reader: CloudReader, region: str) -> Any:
+    from botocore.config import Config
+    from botocore.session import Session
+
+    endpoint = reader.endpoint("", "AWS_ENDPOINT_URL_ELASTIC_LOAD_BALANCING_V2", "AWS_ENDPOINT_URL")
+    session = Session(profile=reader.variable("AWS_PROFILE") or None)
+    session.set_config_variable("region", region)
+    session.get_component("credential_provider").remove("iam-role")  # never a machine's own role by accident
+    return session.create_client(
+        "elbv2",
+        endpoint_url=endpoint or None,
+        aws_access_key_id=reader.variable("AWS_ACCESS_KEY_ID") or None,
+        aws_secret_access_key=reader.variable("AWS_SECRET_ACCESS_KEY") or None,
+        aws_session_token=reader.variable("AWS_SESSION_TOKEN") or None,
+        config=Config(connect_timeout=10, read_timeout=30, retries={"mode": "standard"}),
+    )
+
+
+RULES = DriftRules(
+    restored=frozenset({"vpcSecurityGroupIds", "metadataOptions"}),
+    corrections=add_zones,
+    entries=find_routes,
+    additions=find_additions,
+)

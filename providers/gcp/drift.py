@@ -1,15 +1,18 @@
-"""Drift at Google Cloud: the disks of instances, and firewall rules that were added to the cluster's VPC."""
+"""Drift at Google Cloud: the disks of instances, and what was added to the cluster's VPC and load balancer."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from pulumi_gcp import cloudasset, organizations
 
-from sloth.api import CLUSTER_TAG, AddedRule, CloudReader, Corrections, DriftRules, LiveStack
+from sloth.api import CLUSTER_TAG, AddedRule, Addition, CloudReader, Corrections, DriftRules, LiveStack
 
 _FIREWALL = "gcp:compute/firewall:Firewall"
+_ROUTE = "gcp:compute/route:Route"
+_LISTENER = "gcp:compute/forwardingRule:ForwardingRule"
+_OF_GOOGLE = ("default-route-", "peering-route-")  # how the names of generated routes begin
 _OF_CONTROLLERS = ("k8s-", "k8s2-", "gke-")  # how the names of Kubernetes' own rules begin
 
 
@@ -29,27 +32,62 @@ def attach_disks(live: LiveStack) -> Corrections:
     return corrections
 
 
-def list_rules() -> list[str]:
-    """List the project's firewall rules, without those of sloth and Kubernetes. The index is some minutes behind."""
+def list_candidates() -> dict[str, str]:
+    """List the project's rules and routes with their descriptions, without generated ones. The index is some minutes behind."""
     scope = f"projects/{organizations.get_client_config().project}"
-    hits = cloudasset.get_search_all_resources(scope=scope, asset_types=["compute.googleapis.com/Firewall"]).results
-    paths = [_path(hit.name) for hit in hits or () if CLUSTER_TAG not in (hit.description or "")]
-    return [path for path in paths if not path.rpartition("/")[2].startswith(_OF_CONTROLLERS)]
+    types = [f"compute.googleapis.com/{kind}" for kind in ("Firewall", "ForwardingRule", "Route")]
+    return {
+        _path(hit.name): hit.description or ""
+        for hit in cloudasset.get_search_all_resources(scope=scope, asset_types=types).results or ()
+        if not hit.name.rpartition("/")[2].startswith((*_OF_CONTROLLERS, *_OF_GOOGLE))
+    }
 
 
-def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule]:
+def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule | Addition]:
     """Read the listed rules, because the index does not tell their network."""
     network = live.resources.get("network")
     if network is None:
         return []
+    node_tags = _node_tags(live)
+    added: list[AddedRule | Addition] = []
+    for path, rule in reader.read(_FIREWALL, _candidates(live, "/global/firewalls/")).items():
+        if _path(rule["network"]) != network.id or not _opens_nodes(rule, node_tags):
+            continue
+        # One with sloth's description is a copy, or from an interrupted run.
+        if CLUSTER_TAG in live.answer[path] or not node_tags.issuperset(rule.get("targetTags") or ()):
+            added.append(Addition("firewall", rule["name"]))
+        else:
+            added.append(AddedRule(token=_FIREWALL, id=path, name=rule["name"]))
+    return added
+
+
+def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
+    """Find further forwarding rules of the load balancer, and routes that apply to nodes."""
+    for service in live.of_kind("RegionBackendService"):
+        region = service.id.partition("/backendServices/")[0]
+        for rule in reader.read(_LISTENER, _candidates(live, f"{region}/forwardingRules/")).values():
+            if _path(rule.get("backendService") or "") == service.id:
+                yield Addition("listener", rule["name"])
+    for network in live.of_kind("Network"):
+        for route in reader.read(_ROUTE, _candidates(live, "/global/routes/")).values():
+            applies = not route.get("tags") or _node_tags(live).intersection(route["tags"])
+            if applies and _path(route["network"]) == network.id:
+                yield Addition("route", f"{route['name']} to {route['destRange']}")
+
+
+def _candidates(live: LiveStack, collection: str) -> list[str]:
+    """Select what is in no stack of this cluster, and not marked by a cluster of another name."""
     own = {resource.id for resource in live.resources.values()}
-    node_tags = {tag for resource in live.resources.values() for tag in resource.properties.get("tags") or ()}
-    rules = reader.read(_FIREWALL, [path for path in live.answer if path not in own])
+    mark = f"{CLUSTER_TAG}={live.plan.cluster}"
     return [
-        AddedRule(token=_FIREWALL, id=path, name=rule["name"])
-        for path, rule in rules.items()
-        if _path(rule["network"]) == network.id and _opens_nodes(rule, node_tags)
+        path
+        for path, description in live.answer.items()
+        if collection in path and path not in own and (mark in description or CLUSTER_TAG not in description)
     ]
+
+
+def _node_tags(live: LiveStack) -> set[str]:
+    return {tag for resource in live.resources.values() for tag in resource.properties.get("tags") or ()}
 
 
 def _opens_nodes(rule: Mapping[str, Any], node_tags: set[str]) -> bool:
@@ -66,5 +104,9 @@ def _path(link: str) -> str:
 
 
 RULES = DriftRules(
-    restored=frozenset({"attachedDisks"}), corrections=attach_disks, question=list_rules, added_rules=find_added_rules
+    restored=frozenset({"attachedDisks"}),
+    corrections=attach_disks,
+    question=list_candidates,
+    added_rules=find_added_rules,
+    additions=find_additions,
 )

@@ -2,6 +2,56 @@
 
 from __future__ import annotations
 
-from sloth.api import DriftRules
+from collections.abc import Iterator
+from typing import Any
 
-RULES = DriftRules(restored=frozenset({"name", "firewallIds", "networks", "serverId"}))
+import pulumi_hcloud as hcloud
+
+from sloth.api import Addition, CloudReader, DriftRules, LiveStack, LiveValues
+
+
+def list_detached() -> set[str]:
+    """List the ids of volumes that no server has."""
+    volumes = hcloud.get_volumes().volumes
+    return {str(int(volume.id)) for volume in volumes or () if not volume.server_id}
+
+
+def find_detached(live: LiveStack) -> LiveValues:
+    """Find detached volumes, for which the plugin keeps the former server (internal/volume/resource.go)."""
+    servers = [server for server in live.plan.servers if server.name in live.resources]
+    detached = [volume for server in servers for volume in live.volumes_of(server) if volume.id in live.answer]
+    return {name: {"serverId": 0} for name, resource in live.resources.items() if resource in detached}
+
+
+def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
+    """Find further services and targets, which bypass the firewall, and routes that divert private nodes' traffic."""
+    ports = {service.properties["listenPort"] for service in live.of_kind("LoadBalancerService")}
+    servers = {target.properties["serverId"] for target in live.of_kind("LoadBalancerTarget")}
+    for resource in live.of_kind("LoadBalancer"):
+        balancer = _get(reader, "load_balancer", resource.id)
+        for service in balancer["services"]:
+            if service["listen_port"] not in ports:
+                yield Addition("listener", f"{service['listen_port']} of {balancer['name']}")
+        for target in balancer["targets"]:
+            details = target[target["type"]]
+            name = details.get("id") or details.get("selector") or details.get("ip")
+            if name not in servers:
+                yield Addition("target", f"{target['type']} {name} of {balancer['name']}")
+    for way_out in live.of_kind("NetworkRoute"):
+        network = _get(reader, "network", str(int(way_out.properties["networkId"])))
+        for route in network["routes"]:
+            if route["destination"] != way_out.properties["destination"]:
+                yield Addition("route", f"{route['destination']} via {route['gateway']} of {network['name']}")
+
+
+def _get(reader: CloudReader, kind: str, ident: str) -> Any:
+    url = reader.endpoint("https://api.hetzner.cloud/v1", "HCLOUD_ENDPOINT")
+    return reader.get_json(f"{url}/{kind}s/{ident}", {"Authorization": f"Bearer {reader.variable('HCLOUD_TOKEN')}"})[kind]
+
+
+RULES = DriftRules(
+    restored=frozenset({"name", "firewallIds", "networks", "serverId"}),
+    question=list_detached,
+    hidden=find_detached,
+    additions=find_additions,
+)

@@ -120,7 +120,8 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     sizes = {item.name: _size(item) for item in hcloud.get_server_types().server_types}
     # An image's name has one id per architecture.
     arms = ["arm" if each == "arm64" else "x86" for each in wanted.architectures(sizes)]
-    images = hcloud.get_images(with_architectures=sorted(arms), with_statuses=["available"]).images
+    images = hcloud.get_images(with_architectures=sorted(arms), with_statuses=["available"], include_deprecated=True).images
+    images = sorted(images, key=lambda item: not item.is_deprecated)  # these still boot, but a successor gets the name
     return Catalogue(
         locations=frozenset(item.name for item in hcloud.get_locations().locations),
         sizes=sizes,

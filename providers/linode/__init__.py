@@ -30,6 +30,7 @@ class Linode(Cloud):
     starts = {"linode:index/instance:Instance": ("booted", True, False)}
     power_on = "linode-cli linodes boot {id}"
     faults = (
+        (r"not currently available in", "capacity", "use a list of sizes in the pool"),  # it comes as a 403
         (r"invalid token|\[401\]", "credentials", f"create a token in Cloud Manager, then: export {_VARIABLE}=…"),
         (r"\[403\]|unauthorized|oauth scope", "credentials", "create a token with the scopes in docs/clouds/linode.md"),
         (r"\[429\]|too many requests|rate limit", "rate-limit", "wait a few minutes: the limit is per account"),

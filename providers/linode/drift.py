@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
-from sloth.api import Corrections, DriftRules, LiveStack
+from collections.abc import Iterator
+from itertools import count
+from typing import Any
+
+from sloth.api import Addition, CloudReader, Corrections, DriftRules, LiveStack, NamePlan
 
 
 def attach_firewalls(live: LiveStack) -> Corrections:
@@ -18,4 +22,46 @@ def attach_firewalls(live: LiveStack) -> Corrections:
     return corrections
 
 
-RULES = DriftRules(restored=frozenset({"label", "linodeId"}), corrections=attach_firewalls)
+def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
+    """Find further ports and nodes of the load balancer."""
+    ports = {port.id for port in live.of_kind("NodeBalancerConfig")}
+    targets = {target.id for target in live.of_kind("NodeBalancerNode")}
+    for balancer in live.of_kind("NodeBalancer"):
+        path = f"nodebalancers/{balancer.id}/configs"
+        label = balancer.properties["label"]
+        for port in _list(reader, path):
+            if str(port["id"]) not in ports:
+                yield Addition("listener", f"{port['port']} of {label}")
+                continue
+            for target in _list(reader, f"{path}/{port['id']}/nodes"):
+                if str(target["id"]) not in targets:
+                    yield Addition("target", f"{target['address']} of {label}")
+
+
+def list_addresses(plan: NamePlan, reader: CloudReader) -> Iterator[str]:
+    """List the addresses at the API's name."""
+    for domain in _list(reader, "domains"):
+        if domain["domain"] == plan.zone:
+            for record in _list(reader, f"domains/{domain['id']}/records"):
+                if record["type"] in ("A", "AAAA") and plan.whole(record["name"].lower()) == plan.host:
+                    yield record["target"]
+
+
+def _list(reader: CloudReader, path: str) -> Iterator[Any]:
+    url = reader.endpoint("https://api.linode.com", "LINODE_URL")
+    headers = {"Authorization": f"Bearer {reader.variable('LINODE_TOKEN')}"}
+    for page in count(1):
+        answer = reader.get_json(f"{url}/v4/{path}?page_size=500&page={page}", headers)
+        yield from answer["data"]
+        if page >= answer["pages"]:
+            return
+
+
+RULES = DriftRules(
+    restored=frozenset({"label", "linodeId"}),
+    # With an outdated map of devices, any update detaches volumes (linode/instance/helpers.go, updateInstanceConfigs).
+    resent=frozenset({"configs", "disks", "bootConfigLabel"}),
+    corrections=attach_firewalls,
+    additions=find_additions,
+    addresses=list_addresses,
+)

@@ -44,6 +44,10 @@ class OpenStack(Cloud):
          "request a higher limit; openstack limits show --absolute lists the current ones"),
         (r"no valid host|not enough hosts|\boverlimit\b", "capacity",
          "use a list of sizes or locations in the pool"),
+        # The plugin drops the server's fault, which is most often "No valid host" (ServerV2StateRefreshFunc).
+        (r"instance .* to become ready: unexpected state 'ERROR'", "capacity",
+         "the cloud names no cause, and most often has no host left: use a list of sizes or locations in the pool"),
+        (r"invalid power_state", "failed", "wait until the server is active or shut off: openstack server list"),
         (r"still has ports|ports have an IP allocation|is not available.*in-use|immutable|while it is in", "in-use", ""),
         (r"more than one", "conflict",
          "the name is ambiguous: delete the wrong resource, or set spec.providers.openstack.externalNetwork"),

@@ -1,15 +1,17 @@
-"""Drift at an OpenStack cloud: rules that were added to the security group. Attachments are resources of their own."""
+"""Drift at an OpenStack cloud: security groups of ports, and what was added to the group, router, load balancer and name."""
 
 from __future__ import annotations
 
-import os
+from collections.abc import Iterator
 from typing import Any
 
 from pulumi_openstack import identity
 
-from sloth.api import AddedRule, CloudReader, DriftRules, LiveStack
+from sloth.api import AddedRule, Addition, CloudReader, Corrections, DriftRules, LiveStack, LiveValues, NamePlan
 
 _RULE = "openstack:networking/secGroupRule:SecGroupRule"
+_VERSIONS = {"network": "v2.0", "load-balancer": "v2.0", "dns": "v2"}  # by type of service
+_OF_CONTROLLER = "lb-sg-"  # how the names of the controller manager's groups begin
 
 
 def ask_scope() -> Any:
@@ -22,9 +24,8 @@ def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule]:
     group = live.resources.get("firewall")
     if group is None:
         return []
-    url = f"{_network_service(live.answer)}/v2.0/security-groups/{group.id}"
-    answer = reader.get_json(url, {"X-Auth-Token": live.answer.token_id}, os.environ.get("OS_CACERT") or None)
-    own = {resource.id for resource in live.resources.values() if resource.token == _RULE}
+    answer = _get(reader, live.answer, "network", f"security-groups/{group.id}")
+    own = {rule.id for rule in live.of_kind("SecGroupRule")}
     return [
         AddedRule(token=_RULE, id=rule["id"], name=_describe(rule))
         for rule in answer["security_group"]["security_group_rules"]
@@ -32,13 +33,90 @@ def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule]:
     ]
 
 
-def _network_service(scope: Any) -> str:
+def find_detached_groups(live: LiveStack) -> LiveValues:
+    """Find ports without the cluster's group. The plugin reads groups only into `allSecurityGroupIds`."""
+    hidden = {}
+    for name, resource in live.resources.items():
+        attached = resource.properties.get("allSecurityGroupIds") or []
+        if resource.token.endswith(":Port") and set(resource.properties.get("securityGroupIds") or ()) - set(attached):
+            hidden[name] = {"securityGroupIds": attached}
+    return hidden
+
+
+def secure_ports(live: LiveStack) -> Corrections:
+    """Switch port security on again. A port without it has no groups; one with groups is at a cloud without the switch."""
+    return {
+        name: {"port_security_enabled": True}
+        for name, port in live.resources.items()
+        if port.token.endswith(":Port")
+        and port.properties.get("portSecurityEnabled") is False
+        and not port.properties.get("allSecurityGroupIds")
+    }
+
+
+def keep_order(live: LiveStack) -> Corrections:
+    """Declare the listener's networks in the cloud's own order, which the plugin would take for a change."""
+    listener = live.resources.get("balancer-listener")
+    present = (listener.properties.get("allowedCidrs") or []) if listener else []
+    wanted = [cidr for rule in live.plan.firewall_rules() if rule.name == "api" for cidr in rule.v4]
+    if present == wanted or sorted(present) != sorted(wanted):
+        return {}
+    return {"balancer-listener": {"allowed_cidrs": present}}
+
+
+def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
+    """Find further groups of ports, routes, listeners and members."""
+    yield from _further_groups(live, reader)
+    for resource in live.of_kind("Router"):
+        router = _get(reader, live.answer, "network", f"routers/{resource.id}")["router"]
+        for route in router.get("routes") or ():
+            yield Addition("route", f"{route['destination']} via {route['nexthop']} of {router['name']}")
+    own = {resource.id for resource in live.resources.values()}
+    for resource in live.of_kind("LoadBalancer"):
+        tree = _get(reader, live.answer, "load-balancer", f"lbaas/loadbalancers/{resource.id}/status")["statuses"]["loadbalancer"]
+        for listener in tree.get("listeners") or ():
+            if listener["id"] not in own:
+                yield Addition("listener", f"{listener['id']} of {tree['name']}")
+                continue
+            members = [member for pool in listener.get("pools") or () for member in pool.get("members") or ()]
+            yield from (Addition("target", f"{item['address']} of {tree['name']}") for item in members if item["id"] not in own)
+
+
+def _further_groups(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
+    ports: dict[str, list[str]] = {}
+    for port in live.of_kind("Port"):
+        own = set(port.properties.get("securityGroupIds") or ())
+        attached = set(port.properties.get("allSecurityGroupIds") or ())
+        if own and own <= attached:  # else `up` sets the port's groups
+            for ident in attached - own:
+                ports.setdefault(ident, []).append(port.properties["name"])
+    for ident, names in sorted(ports.items()):
+        group = _get(reader, live.answer, "network", f"security-groups/{ident}")["security_group"]
+        if not group["name"].startswith(_OF_CONTROLLER):
+            yield Addition("firewall", f"{group['name']} on {', '.join(sorted(names))}")
+
+
+def list_addresses(plan: NamePlan, reader: CloudReader) -> Iterator[str]:
+    """List the addresses at the API's name."""
+    scope = reader.ask(ask_scope)
+    for zone in _get(reader, scope, "dns", f"zones?name={plan.zone}.")["zones"]:
+        for records in _get(reader, scope, "dns", f"zones/{zone['id']}/recordsets?name={plan.host}.")["recordsets"]:
+            if records["type"] in ("A", "AAAA") and records.get("action") != "DELETE":
+                yield from records["records"]
+
+
+def _get(reader: CloudReader, scope: Any, service: str, path: str) -> Any:
+    url = f"{_endpoint(scope, service)}/{_VERSIONS[service]}/{path}"
+    return reader.get_json(url, {"X-Auth-Token": scope.token_id}, reader.variable("OS_CACERT") or None)
+
+
+def _endpoint(scope: Any, kind: str) -> str:
     for service in scope.service_catalogs or ():
         for endpoint in service.endpoints or ():
             is_near = not scope.region or endpoint.region == scope.region
-            if service.type == "network" and endpoint.interface == "public" and is_near:
-                return str(endpoint.url).rstrip("/").removesuffix("/v2.0")
-    raise LookupError("the catalogue has no public endpoint of the network service")
+            if service.type == kind and endpoint.interface == "public" and is_near:
+                return str(endpoint.url).rstrip("/").removesuffix("/v2.0").removesuffix("/v2")
+    raise LookupError(f"the catalogue has no public endpoint of the {kind} service")
 
 
 def _describe(rule: dict[str, Any]) -> str:
@@ -46,4 +124,12 @@ def _describe(rule: dict[str, Any]) -> str:
     return f"{rule.get('protocol') or 'any'} {rule.get('port_range_min') or 'all'} from {source}"
 
 
-RULES = DriftRules(restored=frozenset({"name"}), question=ask_scope, added_rules=find_added_rules)
+RULES = DriftRules(
+    restored=frozenset({"name"}),
+    question=ask_scope,
+    corrections=lambda live: {**secure_ports(live), **keep_order(live)},
+    hidden=find_detached_groups,
+    added_rules=find_added_rules,
+    additions=find_additions,
+    addresses=list_addresses,
+)

@@ -42,6 +42,7 @@ class Vultr(Cloud):
         (r"maximum (monthly fee|number of)|reached (the|your) .*limit", "quota", "request a higher limit from Vultr's support"),
         (r"not (currently )?available in|unavailable in|out of stock|no capacity", "capacity",
          "use a list of sizes in the pool"),
+        (r"attached VPCs 2\.0", "failed", "the plugin needs an API that Vultr has withdrawn: sloth providers show vultr"),
         (r"too many results", "conflict", "two resources have the cluster's name: delete the wrong one in Vultr's console"),
         # "Server is currently locked": for a while after it runs (terraform-provider-vultr, issue 482)
         (r"currently locked", "in-use", "wait a minute, then run the command again"),

@@ -2,33 +2,54 @@
 
 from __future__ import annotations
 
-from sloth.api import AddedRule, CloudReader, DriftRules, LiveStack
+from collections.abc import Iterator
+from typing import Any
+from urllib.parse import urlencode
+
+from sloth.api import AddedRule, CloudReader, DriftRules, LiveStack, NamePlan
 
 _RULE = "vultr:index/firewallRule:FirewallRule"
-_MAX_MISSES = 10  # each costs a run of the engine
 
 
 def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule]:
-    """Try rule numbers until the group's count is explained, because no function lists rules."""
+    """List the group's rules at the API itself if it has too many, because no function of the plugin does."""
     group = live.resources.get("firewall")
-    if group is None:
+    own = {rule.id for rule in live.of_kind("FirewallRule")}
+    if group is None or int(group.properties.get("ruleCount") or 0) <= len(own):
         return []
-    own = {int(resource.id) for resource in live.resources.values() if resource.token == _RULE}
-    surplus = int(group.properties.get("ruleCount") or 0) - len(own)
-    if surplus <= 0:
-        return []
-    last = max(own, default=0)
-    reach = surplus + _MAX_MISSES
-    later = range(last + 1, last + 1 + reach)
-    earlier = [number for number in range(last, max(0, last - len(own) - reach), -1) if number not in own]
-    added = []
-    for number in (*later, *earlier):
-        for ident, rule in reader.read(_RULE, [f"{group.id},{number}"]).items():
-            name = f"{rule['protocol']} {rule.get('port') or 'all'} from {rule['subnet']}/{int(rule['subnetSize'])}"
-            added.append(AddedRule(token=_RULE, id=ident, name=name))
-        if len(added) == surplus:
-            return added
-    raise LookupError(f"the group has {surplus} more than the spec; vultr-cli firewall rule list {group.id}")
+    return [
+        AddedRule(token=_RULE, id=f"{group.id},{rule['id']}", name=_describe(rule))
+        for rule in _list(reader, f"firewalls/{group.id}/rules", "firewall_rules")
+        if str(rule["id"]) not in own
+    ]
 
 
-RULES = DriftRules(restored=frozenset({"label", "firewallGroupId", "attachedToInstance"}), added_rules=find_added_rules)
+def list_addresses(plan: NamePlan, reader: CloudReader) -> Iterator[str]:
+    """List the addresses at the API's name."""
+    for record in _list(reader, f"domains/{plan.zone}/records", "records"):
+        if record["type"] in ("A", "AAAA") and plan.whole(record["name"].lower()) == plan.host:
+            yield record["data"]
+
+
+def _describe(rule: dict[str, Any]) -> str:
+    return f"{rule['protocol']} {rule.get('port') or 'all'} from {rule['subnet']}/{rule['subnet_size']}"
+
+
+def _list(reader: CloudReader, path: str, key: str) -> Iterator[Any]:
+    url = reader.endpoint("https://api.vultr.com", "VULTR_API_URL")
+    headers = {"Authorization": f"Bearer {reader.variable('VULTR_API_KEY')}"}
+    query = {"per_page": "500"}
+    while True:
+        answer = reader.get_json(f"{url}/v2/{path}?{urlencode(query)}", headers)
+        yield from answer[key]
+        query["cursor"] = answer["meta"]["links"]["next"]
+        if not query["cursor"]:
+            return
+
+
+RULES = DriftRules(
+    restored=frozenset({"label", "firewallGroupId", "attachedToInstance"}),
+    misread=frozenset({"vultr:index/loadBalancer:LoadBalancer"}),  # resourceVultrLoadBalancerRead, 2.27.1
+    added_rules=find_added_rules,
+    addresses=list_addresses,
+)

@@ -2,6 +2,26 @@
 
 from __future__ import annotations
 
-from sloth.model.cloud_drift import AddedRule, CloudReader, Corrections, DriftRules, LiveResource, LiveStack
+from sloth.model.cloud_drift import (
+    AddedEntry,
+    AddedRule,
+    Addition,
+    CloudReader,
+    Corrections,
+    DriftRules,
+    LiveResource,
+    LiveStack,
+    LiveValues,
+)
 
-__all__ = ["AddedRule", "CloudReader", "Corrections", "DriftRules", "LiveResource", "LiveStack"]
+__all__ = [
+    "AddedEntry",
+    "AddedRule",
+    "Addition",
+    "CloudReader",
+    "Corrections",
+    "DriftRules",
+    "LiveResource",
+    "LiveStack",
+    "LiveValues",
+]

@@ -50,7 +50,9 @@ class _KeepSpec:
         return cluster
 
 
-def run_up(context: RunContext, to_replace: Collection[str], *, yes: bool) -> tuple[dict[str, Any], list[dict[str, str]]]:
+def run_up(
+    context: RunContext, to_replace: Collection[str], *, yes: bool, as_planned: bool = False
+) -> tuple[dict[str, Any], list[dict[str, str]]]:
     """Run the flow; return the result's data and a row for each node. Raises SlothError."""
 
     def agree(losses: Sequence[str]) -> None:
@@ -60,7 +62,7 @@ def run_up(context: RunContext, to_replace: Collection[str], *, yes: bool) -> tu
     existed = context.record.kubeconfig is not None
     if not existed:
         require_addon_paths(context.loaded)  # before a cluster is paid for
-    cluster = context.run(phases(context, to_replace, agree), context.cluster())
+    cluster = context.run(phases(context, to_replace, agree), replace(context.cluster(), as_planned=as_planned))
     context.remember_document()
     seen, provider = cluster.seen.cluster, plugins_of(cluster.spec)[1].name
     addons = [each for each in cluster.addon_plans.values() if each.changes]

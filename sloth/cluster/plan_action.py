@@ -10,7 +10,7 @@ from sloth.cluster.plan_file import check_target, save
 from sloth.cluster.rehearsal import rehearse, saved
 from sloth.cluster.summary import plan_lines
 from sloth.cluster.summary_file import write_summary
-from sloth.engine.plan_data import changes
+from sloth.engine.plan_data import changes, leaves_drift
 from sloth.model.options import Options, Outcome
 from sloth.runtime.spec import load
 
@@ -37,7 +37,7 @@ def show_plan(
             plan = saved(loaded, revision=found.revision, version=found.version, data=found.data, world=found.world)
             data["saved"] = {"file": str(out), "digest": save(out, plan)}
         page.lines = [*plan_lines(data), *(line for text in found.warnings for line in ("", f"**Warning:** {text}"))]
-    code = CHANGES if exit_code and changes(data) else 0
+    code = CHANGES if exit_code and (changes(data) or leaves_drift(data)) else 0
     return Outcome("Plan", data=data, warnings=found.warnings, show=lambda chosen: _show(data, chosen), exit=code)
 
 

@@ -27,6 +27,7 @@ _INSTALLING = ("Addons", "Start addons", "Cluster services")  # phases that inst
 _MARKS = {
     "create": ("+", "green"), "import": ("+", "green"), "start": ("~", "yellow"), "update": ("~", "yellow"),
     "change": ("~", "yellow"), "run": ("»", "yellow"), "replace": ("±", "bold red"), "delete": ("-", "bold red"),
+    "keep": ("!", "yellow"),
 }  # fmt: skip
 _BOOKKEEPING = re.compile(r"(begin|stamp) \S+|settled")  # steps that only write stamps
 _KUBERNETES = ("Remove nodes", "Control plane", "Workers", "Cluster services", "Kubeconfig", "Nodes")  # phases
@@ -83,6 +84,7 @@ def sections(data: dict[str, Any], *, full: bool = False) -> dict[str, list[Row]
     mine = {title: [group for group in groups if _section(group[0]) == title] for title in ("Mesh", "Hosts", "Kubernetes")}
     found = {
         "Cloud" if "managed" in data else "Machines": list(_machines(data["machines"])),
+        "Drift that stays": [_drift(change) for change in data.get("drift", ())],
         "Volumes": [*map(_volume, data.get("volumes", ())), *map(_kept_volume, data.get("kept_volumes", ()))],
         "Mesh": [*_peers(data), *_steps(mine["Mesh"], full)],
         "Hosts": list(_steps(mine["Hosts"], full)),
@@ -163,6 +165,10 @@ def _machines(changes: Iterable[dict[str, Any]]) -> Iterator[Row]:
     for (action, what, provider, detail, cause, name), nodes in folded.items():
         why = f"because of {cause}" if cause else ""
         yield Row(action, what, name or summarize_names(nodes), "; ".join(word for word in (why, provider, detail) if word))
+
+
+def _drift(change: dict[str, Any]) -> Row:
+    return Row("keep", f"{change['kind']} {change['name']}", change["provider"], ", ".join(change["cause"]))
 
 
 def _kept_volume(volume: dict[str, Any]) -> Row:

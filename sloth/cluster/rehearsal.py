@@ -67,10 +67,7 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = ()) -> R
             cluster, order = context.cluster(), managed.phases(context, (), losses.extend)
         else:
             cluster, order = flow(context.cluster(), context.tools, targets)
-        leaving: dict[str, list[str]] = {}
-        for lease in cluster.plan.remove:
-            leaving.setdefault(lease.provider, []).append(lease.name)
-        context.rehearsal.leaving = leaving
+        context.rehearsal.leaving = cluster.plan.leaving
         after = context.run(order, replace(cluster, lose_volumes=True))
         if targets:
             refuse_spread([(x.phase, x.node, x.title) for x in context.rehearsal.changes], cluster, targets)

@@ -41,7 +41,7 @@ def phases(tools: Tools) -> list[Phase]:
         RequireNoRestore(),
         ReadLinks(tools.read_link),
         Leases(tools.make_key, tools.make_seed),
-        Preflight(),
+        Preflight(renews_images=True),
         Machines(tools.make_key, strict=True),
         Connect(tools.login_for),
         Inspect(tools.distribution),

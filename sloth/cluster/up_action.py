@@ -21,11 +21,12 @@ from sloth.config.load import Loaded
 from sloth.model.addon_plan import result_lines
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options, Outcome
+from sloth.model.phase import Phase
 from sloth.model.record import Record
 from sloth.model.volume import Volume
 from sloth.model.words import pluralize
 from sloth.phases.plan import with_counts
-from sloth.phases.preflight import Preflight
+from sloth.phases.preflight import CheckSuccessors, Preflight
 from sloth.runtime.addon_paths import require_addon_paths
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext, run_context
@@ -126,7 +127,7 @@ def _run(
         before = context.record
         agreed = set(prepare(context)) if prepare else set()
         if context.is_managed:
-            return *run_up(context, to_replace, yes=yes), context.record, []
+            return *run_up(context, to_replace, yes=yes, as_planned=checked is not None), context.record, []
         lost = _take_out(context, to_replace, yes=yes, lose_volumes=lose_volumes, keep=keep_volumes) if to_replace else []
         cluster, phases = flow(context.cluster(), context.tools, targets)
         if not lose_volumes:
@@ -176,7 +177,8 @@ def _take_out(context: RunContext, names: Sequence[str], *, yes: bool, lose_volu
     if not names:
         return []
     cluster = plan_removal(context.cluster(), names)
-    context.run([Preflight(), *check_quorum_without(context.tools, names)], context.cluster(as_recorded=True))
+    checks: list[Phase] = [Preflight(), CheckSuccessors(names), *check_quorum_without(context.tools, names)]
+    context.run(checks, context.cluster(as_recorded=True))
     going = dict.fromkeys([*names, *(lease.name for lease in context.cluster().plan.remove)])
     loss = plan_copies(context, names, going, keep=keep, lose=lose_volumes)
     if not yes:

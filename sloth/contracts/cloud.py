@@ -215,7 +215,7 @@ class Cloud(CloudSpec):
 
     def options_schema(self) -> Mapping[str, Any]:
         """The common fields and the cloud's own."""
-        provider = {**provider_fields(self.example, self.default_image), **self.own_fields()}
+        provider = {**provider_fields(self.example, (self.default_image, *self.fallback_images)), **self.own_fields()}
         return {
             "provider": {"type": "object", "additionalProperties": False, "properties": provider},
             "pool": {"type": "object", "additionalProperties": False, "properties": pool_fields(self.example)},

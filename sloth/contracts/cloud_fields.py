@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 _WORD = {"type": "string", "minLength": 1, "maxLength": 200, "pattern": "^[A-Za-z0-9][A-Za-z0-9_.:/@-]*$"}
@@ -31,17 +31,18 @@ def _common(example: Mapping[str, str]) -> dict[str, Any]:
         "image": {
             **_WORD,
             "title": "Image",
-            "description": "Operating system image; its id is pinned. The default gives way to another if it is not on offer.",
+            "description": "Operating system image; its id is pinned.",
             "examples": ["debian-13"],
             "x-rule": "the name of an image at the cloud",
         },
     }
 
 
-def provider_fields(example: Mapping[str, str], image: str) -> dict[str, Any]:
+def provider_fields(example: Mapping[str, str], images: Sequence[str]) -> dict[str, Any]:
     """Fields of `spec.providers.NAME`: defaults of its pools, and the private network."""
     fields = _common(example)
-    fields["image"] = {**fields["image"], "default": image}
+    # Not as the schema's `default`: that is filled in, and would count as named by the spec, without fallbacks.
+    fields["image"]["description"] += f" Default: the first on offer of {', '.join(f'`{name}`' for name in images)}."
     network = {
         "type": "string",
         "title": "Private network",

@@ -9,6 +9,7 @@ from typing import Any
 
 from sloth.engine.rehearse import Planned, Rehearsal
 from sloth.model.addon_plan import AddonPlan
+from sloth.model.cloud_drift import NOT_COMPARED
 from sloth.model.cluster import Cluster
 from sloth.model.plan import SERVER, Action, MachineChange
 
@@ -23,6 +24,7 @@ def plan_data(cluster: Cluster, rehearsal: Rehearsal, *, mesh: str, targets: Col
     born = {x.node for x in machines if x.kind == SERVER and x.action in ("create", "replace", "import")}
     new = [lease.name for lease in plan.leases if lease.name in plan.add or lease.name in born]
     gone = [lease.name for lease in plan.remove]
+    drift = [_row(change) for change in rehearsal.machines if change.action == "keep" and change.cause]
     return {
         "cluster": cluster.spec.name,
         "kubernetes": cluster.version,
@@ -34,12 +36,17 @@ def plan_data(cluster: Cluster, rehearsal: Rehearsal, *, mesh: str, targets: Col
             {"node": x.name, "role": x.role, "provider": x.provider, "mesh": x.mesh_address, "pods": x.pod_cidr}
             for x in plan.leases
         ],
-        "machines": [{**asdict(change), "cause": list(change.cause)} for change in machines],
+        "machines": [_row(change) for change in machines],
+        **({"drift": drift} if drift else {}),
         "mesh": {"new": new, "gone": gone, "peers": _peers(cluster, steps, mesh, new)},
         "objects": _objects(cluster, born),
         "steps": [{"phase": x.phase, "node": x.node, "title": x.title, "predicted": x.predicted} for x in steps],
         "summary": _summary(cluster, machines, steps),
     }
+
+
+def _row(change: MachineChange) -> dict[str, Any]:
+    return {**asdict(change), "cause": list(change.cause)}
 
 
 def with_addons(data: dict[str, Any], plans: Sequence[AddonPlan]) -> dict[str, Any]:
@@ -90,3 +97,8 @@ def _summary(cluster: Cluster, machines: Sequence[MachineChange], steps: Iterabl
 def changes(data: dict[str, Any]) -> bool:
     """Whether the plan changes anything."""
     return any(data[key] for key in ("add", "remove", "machines", "steps"))
+
+
+def leaves_drift(data: dict[str, Any]) -> bool:
+    """Whether a cloud is known to differ from the spec in a way that `up` does not undo."""
+    return any(NOT_COMPARED not in row["cause"] for row in data.get("drift", ()))

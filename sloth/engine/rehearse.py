@@ -189,6 +189,9 @@ class _ComparesNames(Protocol):
     def differs(self, wanted: NamePlan) -> bool:
         """Whether the provider's zone differs from the published name."""
 
+    def added_records(self, published: NamePlan) -> Sequence[MachineChange]:
+        """Return the records of others at the name, which stay."""
+
 
 class RehearsalMachines(Machines):
     """Reads machines, and only describes creations and deletions."""
@@ -289,6 +292,8 @@ class RehearsalMachines(Machines):
         differs = wanted != before
         if wanted and wanted.targets and not differs and isinstance(self._real, _ComparesNames):
             differs = self._real.differs(wanted)
+            if not differs:  # else an edited record of the cluster would pass for an added one
+                self._rehearsal.machines += self._real.added_records(wanted)
         for title in _dns_changes(wanted, before, differs=differs):
             self._plan("", title)
         return differs
@@ -364,7 +369,7 @@ class RehearsalService:
     def apply(self, plan: ManagedPlan, going: Collection[str]) -> Sequence[str]:
         """Each preview starts from the real state, so the last one has the changes of all."""
         self._rehearsal.machines[:] = self.preview(plan, going)
-        return [change.name for change in self._rehearsal.machines]
+        return [change.name for change in self._rehearsal.machines if change.action != "keep"]
 
     def leftovers(self, keep: Collection[str] = ()) -> Sequence[str]:
         return self._real.leftovers(keep)

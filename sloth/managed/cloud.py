@@ -10,6 +10,7 @@ from typing import Any
 from sloth.clouds.choose import catalogue_request
 from sloth.clouds.faults import location_faults, nowhere_fault, quota_faults, size_faults
 from sloth.clouds.places import PoolRequest, is_offered
+from sloth.clouds.refusals import Choice, NoCapacity, refused_choices
 from sloth.errors import ConfigError, CredentialsError, MachinesError, StateError
 from sloth.managed.changes import change_pools
 from sloth.managed.layout import Layout, exact, layout_of, minor_of, newer, node_pool, plan_of, plugins_of, region_of, with_seen
@@ -21,6 +22,7 @@ from sloth.model.ownership import describe
 from sloth.model.phase import AtService, Order, PhaseRun, Say, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
+from sloth.phases.fallback import advise_new_plan, forget_refusals, give_up, save_refused
 
 
 @dataclass(frozen=True)
@@ -144,7 +146,8 @@ def _offered(cluster: Cluster, layout: Layout, new: Sequence[str]) -> Generator[
             where="spec.kubernetes.version",
             hint=f'set spec.kubernetes.version to "{newer(*versions, "")}"',
         )
-    sized = [_sized(spec, pool, catalogue) for pool in layout.pools if pool.name in new]
+    refused = refused_choices(cluster.record, cloud.name)
+    sized = [_sized(spec, pool, catalogue, refused) for pool in layout.pools if pool.name in new]
     nodes = {f"{pool.pool}-{number}": pool.size for pool in sized for number in range(pool.count)}
     if faults := quota_faults(cloud.name, catalogue, nodes, {pool.name: pool for pool in spec.pools}):
         raise faults[0]
@@ -153,17 +156,18 @@ def _offered(cluster: Cluster, layout: Layout, new: Sequence[str]) -> Generator[
     return layout
 
 
-def _sized(spec: ClusterSpec, pool: NodePool, catalogue: Catalogue) -> NodePool:
-    """With the first size that all its locations have. Raises ConfigError."""
+def _sized(spec: ClusterSpec, pool: NodePool, catalogue: Catalogue, refused: Collection[Choice]) -> NodePool:
+    """With the first size that all its locations have; a refused one only if no other is left. Raises ConfigError."""
     _, cloud = plugins_of(spec)
     request = PoolRequest.of(cloud, spec, spec.pool(pool.pool))
     sizes = [size for size in request.sizes if catalogue.sizes is None or size in catalogue.sizes]
     if faults := [*location_faults(request, catalogue), *([] if sizes else size_faults(request, catalogue))]:
         raise faults[0]
     lacking = {size: [place for place in pool.locations if not is_offered(catalogue, size, place)] for size in sizes}
-    size = next((size for size in sizes if not lacking[size]), "")
-    if not size:
+    offered = [size for size in sizes if not lacking[size]]
+    if not offered:
         raise nowhere_fault(request, catalogue, sizes, lacking[sizes[0]])
+    size = next((size for size in offered if _choice(replace(pool, size=size)) not in refused), offered[0])
     return replace(node_pool(cloud, spec, request.pool, name=pool.name, version=pool.version, size=size), count=pool.count)
 
 
@@ -174,7 +178,38 @@ class Build:
     title: str = "Cluster and pools"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        return (yield from apply_layout(cluster, layout_of(cluster.record)))
+        """Apply the layout, with the next size of a new pool for which the cloud has no capacity."""
+        while True:  # each round uses up a size
+            try:
+                cluster = yield from apply_layout(cluster, layout_of(cluster.record))
+                return (yield from forget_refusals(cluster, [plugins_of(cluster.spec)[1].name]))
+            except NoCapacity as refusal:
+                cluster = yield from _next_sizes(cluster, refusal)
+
+
+def _next_sizes(cluster: Cluster, refusal: NoCapacity) -> PhaseRun:
+    """Save other sizes for the refused pools. Raises `refusal` unless another attempt can and may follow."""
+    layout = layout_of(cluster.record)
+    before = {pool.name: pool for pool in layout.pools if pool.name in refusal.refused}
+    refused = refused_choices(cluster.record, refusal.provider) | set(map(_choice, before.values()))
+    cluster = yield from save_refused(cluster, refusal.provider, refused)
+    cluster = replace(cluster, seen=(yield AtService(lambda service: service.survey())))
+    layout = yield from _offered(cluster, layout, list(before))
+    after = [pool for pool in layout.pools if pool.name in before]
+    if stuck := [pool.name for pool in after if _choice(pool) in refused]:
+        yield from give_up(cluster, refusal, stuck)
+        raise refusal
+    if cluster.as_planned:
+        advise_new_plan(refusal)
+        raise refusal
+    for pool in after:
+        text = f"pool {pool.name}: no capacity for {before[pool.name].size}; trying {pool.size}, whose price may differ"
+        yield Say(text=text, warning=True)
+    return replace(cluster, record=(yield UpdateRecord(change=layout.into)))
+
+
+def _choice(pool: NodePool) -> Choice:
+    return Choice(pool.pool, pool.size, " and ".join(pool.locations))
 
 
 def apply_layout(cluster: Cluster, layout: Layout, going: Collection[str] = ()) -> PhaseRun:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
 
 from sloth.model.cloud import CloudPlan, Found, ServerPlan
+from sloth.model.names import NamePlan
 
 NOT_COMPARED = "not compared"  # the cause of a `keep` in a plan, for a part that could not be read
+ADDED = "added at the cloud"  # the cause for a resource that no stack contains
 Corrections = Mapping[str, Mapping[str, Any]]  # logical name -> keyword of the SDK -> value
+LiveValues = Mapping[str, Mapping[str, Any]]  # logical name -> property by the engine's name -> value
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -30,6 +33,10 @@ class LiveStack:
     found: Sequence[Found] = ()  # the survey, which covers all stacks
     answer: Any = None  # to `DriftRules.question`
 
+    def of_kind(self, kind: str) -> list[LiveResource]:
+        """Return the resources whose token ends with this word: `Listener`."""
+        return [resource for resource in self.resources.values() if resource.token.endswith(f":{kind}")]
+
     def volumes_of(self, server: ServerPlan) -> list[LiveResource]:
         """Return the existing data volumes of a server."""
         names = [f"{server.name}-{volume.name}" for volume in server.volumes]
@@ -45,11 +52,36 @@ class AddedRule:
     name: str  # for people
 
 
+@dataclass(frozen=True)
+class Addition:
+    """A resource that somebody has attached to the cluster's own. It may serve others, so it is reported and stays."""
+
+    kind: str  # one word: `listener`, `target`, `route`, `firewall`
+    name: str  # by which people find it at the cloud
+
+
+@dataclass(frozen=True)
+class AddedEntry(Addition):
+    """An Addition inside a list of the cluster's own resource, which an update would drop."""
+
+    key: str  # the list's keyword in the SDK
+    value: Any
+
+
 class CloudReader(Protocol):
-    """Reads what no stack contains."""
+    """Reads what no stack contains. Failures are LookupErrors."""
 
     def read(self, token: str, ids: Sequence[str]) -> Mapping[str, Mapping[str, Any]]:
         """Return the properties of those of the resources that exist, by id."""
+
+    def ask(self, question: Callable[[], Any]) -> Any:
+        """Call provider functions, in a further run of the engine."""
+
+    def variable(self, name: str) -> str:
+        """Return a variable of the plugin's environment, such as its token; "" if it is not set."""
+
+    def endpoint(self, default: str, *variables: str) -> str:
+        """Return the URL of the API that the plugin uses: that in the first of these variables, or the default."""
 
     def get_json(self, url: str, headers: Mapping[str, str], ca_file: str | None = None) -> Any:
         """Ask the cloud's API for what the engine's plugin cannot list."""
@@ -63,6 +95,17 @@ class DriftRules:
     restored: frozenset[str] = frozenset()
     # Values for properties that the program ignores or omits because they depend on what exists; only where one is wrong.
     corrections: Callable[[LiveStack], Corrections] | None = None
-    # For clouds at which each rule is a resource of its own. Raises LookupError if it cannot tell.
-    added_rules: Callable[[LiveStack, CloudReader], Sequence[AddedRule]] | None = None
-    question: Callable[[], Any] | None = None  # calls provider functions for `added_rules`, in the same run of the engine
+    # Computed properties of servers that the plugin sends back with every update, so the state must have the cloud's values.
+    resent: frozenset[str] = frozenset()
+    # Tokens of resources that the plugin reports as deleted when it fails to read them.
+    misread: frozenset[str] = frozenset()
+    entries: Callable[[LiveResource], Iterable[AddedEntry]] | None = None  # also for managed clusters
+    # The following functions raise LookupError if they cannot tell.
+    # The cloud's values of properties for which the plugin repeats the state; only where one is wrong.
+    hidden: Callable[[LiveStack], LiveValues] | None = None
+    # For clouds at which each rule is a resource of its own. A rule that may serve others too is an Addition.
+    added_rules: Callable[[LiveStack, CloudReader], Sequence[AddedRule | Addition]] | None = None
+    additions: Callable[[LiveStack, CloudReader], Iterable[Addition]] | None = None
+    # All addresses at the API's name, for clouds whose `dns.py` cannot list all records.
+    addresses: Callable[[NamePlan, CloudReader], Iterable[str]] | None = None
+    question: Callable[[], Any] | None = None  # calls provider functions in the comparison's own run of the engine

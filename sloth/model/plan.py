@@ -45,6 +45,14 @@ class Plan:
         """Whether nodes are added or removed."""
         return bool(self.add or self.remove)
 
+    @property
+    def leaving(self) -> dict[str, list[str]]:
+        """Names of the nodes to remove, by provider."""
+        names: dict[str, list[str]] = {}
+        for lease in self.remove:
+            names.setdefault(lease.provider, []).append(lease.name)
+        return names
+
 
 @dataclass(frozen=True, kw_only=True)
 class MachineChange:

@@ -30,7 +30,7 @@ def forget_refusals(cluster: Cluster, providers: Iterable[str]) -> PhaseRun:
     """Let later nodes begin with their first choice: capacity comes back."""
     for provider in providers:
         if refused_choices(cluster.record, provider):
-            cluster = yield from _save_refused(cluster, provider, ())
+            cluster = yield from save_refused(cluster, provider, ())
     return cluster
 
 
@@ -38,21 +38,18 @@ def _place_again(cluster: Cluster, refusal: NoCapacity, failure: Exception) -> P
     provider = refusal.provider
     before = cluster.record.placements(provider)
     refused = refused_choices(cluster.record, provider) | {Choice.of(before[name]) for name in refusal.refused}
-    cluster = yield from _save_refused(cluster, provider, refused)
+    cluster = yield from save_refused(cluster, provider, refused)
     names = tuple(name for name in refusal.waiting if Choice.of(before[name]) in refused)
     chosen = yield from choose_placements(cluster, {provider: names})
     after = chosen[provider]
     stuck = [name for name in names if Choice.of(after[name]) in refused]
     if stuck:
-        yield from forget_refusals(cluster, [provider])
-        tried = ", ".join(dict.fromkeys(f"{choice.size} in {choice.location}" for choice in sorted(refused)))
-        refusal.detail += f"\nrefused: {tried}\nnothing is left to try for {', '.join(stuck)}"
+        yield from give_up(cluster, refusal, stuck)
         if any(before[name].get("volumes") for name in stuck):
             refusal.detail += "\na node whose volumes are from an earlier run stays in their location"
         raise failure
     if cluster.as_planned:
-        refusal.detail += "\na saved plan allows no other machines; a new plan has the next size or location"
-        refusal.hint = "sloth plan"
+        advise_new_plan(refusal)
         return cluster
     changes: dict[str, list[str]] = {}
     for name in names:
@@ -63,7 +60,22 @@ def _place_again(cluster: Cluster, refusal: NoCapacity, failure: Exception) -> P
     return (yield from ensure_artifacts(replace(cluster, record=record), names))
 
 
-def _save_refused(cluster: Cluster, provider: str, choices: Collection[Choice]) -> PhaseRun:
+def give_up(cluster: Cluster, refusal: NoCapacity, stuck: Iterable[str]) -> PhaseRun:
+    """Add all that was refused to the error, and let the next run begin with the first choice."""
+    refused = sorted(refused_choices(cluster.record, refusal.provider))
+    tried = ", ".join(dict.fromkeys(f"{choice.size} in {choice.location}" for choice in refused))
+    refusal.detail += f"\nrefused: {tried}\nnothing is left to try for {', '.join(stuck)}"
+    return (yield from forget_refusals(cluster, [refusal.provider]))
+
+
+def advise_new_plan(refusal: NoCapacity) -> None:
+    """Add to the error why the next choice is not tried."""
+    refusal.detail += "\na saved plan allows no other machines; a new plan has the next size or location"
+    refusal.hint = "sloth plan"
+
+
+def save_refused(cluster: Cluster, provider: str, choices: Collection[Choice]) -> PhaseRun:
+    """Save what that provider has refused."""
     record = yield UpdateRecord(change=partial(with_refused, provider=provider, choices=choices))
     return replace(cluster, record=record)
 

@@ -5,18 +5,21 @@ The choice is recorded first, so that the next run after an interruption creates
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 from sloth.errors import ConfigError, ManyErrors, SlothError, flat, raise_all
 from sloth.model.cluster import Cluster
+from sloth.model.node import Lease
 from sloth.model.phase import ChoosePlacements as Choose
 from sloth.model.phase import Order, PhaseRun, Say, SurveyMachines, UpdateRecord
 from sloth.model.record import Record
 from sloth.phases.architectures import ensure_artifacts
 
 Placements = Mapping[str, Mapping[str, Any]]  # node -> placement
+_IMAGE_FAULTS = ("cloud/pinned-image", "cloud/unknown-image")
 
 
 @dataclass(frozen=True)
@@ -24,9 +27,12 @@ class Preflight:
     """Existing machines keep their placement. Providers without a choice (local, ssh) are skipped."""
 
     title: str = "Preflight"
+    renews_images: bool = False  # of nodes whose servers have vanished; for flows that create them again
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Save the placements of new nodes. Raises the problems of all providers together."""
+        if self.renews_images:
+            cluster = yield from _renew_images(cluster)
         new = yield from _new(cluster)
         if not new:
             return cluster
@@ -39,11 +45,63 @@ class Preflight:
         return (yield from ensure_artifacts(cluster, [name for placements in chosen.values() for name in placements]))
 
 
-def choose_placements(cluster: Cluster, new: Mapping[str, tuple[str, ...]]) -> Generator[Order, Any, dict[str, Placements]]:
-    """Ask providers where these nodes go. Raises the problems of all of them together."""
+@dataclass(frozen=True)
+class CheckSuccessors:
+    """Check that the clouds offer new machines for these nodes, before they leave. Saves nothing."""
+
+    names: Sequence[str]
+    title: str = "Check the new machines"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        """Raises the problems of all providers together, except quotas: the old machines still count there."""
+        probes: dict[str, set[str]] = {}
+        for lease in cluster.plan.leases:
+            if lease.name in self.names and _is_at_cloud(cluster, lease):
+                # No node has this ordinal, so no volume ties it to a location.
+                probes.setdefault(lease.provider, set()).add(f"{lease.pool}-0")
+        if probes:
+            new = {provider: tuple(sorted(names)) for provider, names in probes.items()}
+            yield from choose_placements(cluster, new, counts=lambda code: code != "cloud/quota")
+        return cluster
+
+
+def _renew_images(cluster: Cluster) -> PhaseRun:
+    """Give nodes whose servers have vanished the image of a new node, because their own may be retired."""
+    known = [lease for lease in cluster.plan.leases if cluster.record.node(lease.name).host_keys and _is_at_cloud(cluster, lease)]
+    for provider in dict.fromkeys(lease.provider for lease in known):
+        existing = {machine.name for machine in (yield SurveyMachines(provider=provider))}
+        names = tuple(lease.name for lease in known if lease.provider == provider and lease.name not in existing)
+        if not names:
+            continue
+        chosen = yield from choose_placements(cluster, {provider: names}, counts=lambda code: code in _IMAGE_FAULTS)
+        old = cluster.record.placements(provider)
+        renewed = {
+            name: {**old[name], "image": new["image"], "image_name": new["image_name"]}
+            for name, new in chosen.get(provider, {}).items()
+            if new["image"] != old[name]["image"] and _image_fits(new, old[name])
+        }
+        if renewed:
+            record = yield UpdateRecord(change=partial(with_placements, chosen={provider: renewed}))
+            cluster = replace(cluster, record=record)
+    return cluster
+
+
+def _is_at_cloud(cluster: Cluster, lease: Lease) -> bool:
+    return {"size", "location", "image"} <= cluster.record.placements(lease.provider).get(lease.name, {}).keys()
+
+
+def _image_fits(new: Mapping[str, Any], old: Mapping[str, Any]) -> bool:
+    is_elsewhere = new["location"] != old["location"] and new["location"] in new["image_name"].split("@")
+    return not is_elsewhere and new.get("architecture") == old.get("architecture")
+
+
+def choose_placements(
+    cluster: Cluster, new: Mapping[str, tuple[str, ...]], *, counts: Callable[[str], bool] = lambda code: True
+) -> Generator[Order, Any, dict[str, Placements]]:
+    """Ask providers where these nodes go. Raises their problems together; of the spec's, only those whose code `counts`."""
     known = {provider: _staying(cluster, provider, names) for provider, names in new.items()}
     answers: dict[str, Placements | Exception] = yield Choose(names=new, known=known)
-    _raise([answer for answer in answers.values() if isinstance(answer, Exception)])
+    _raise([answer for answer in answers.values() if isinstance(answer, Exception)], counts)
     return {provider: answer for provider, answer in answers.items() if not isinstance(answer, Exception)}
 
 
@@ -76,11 +134,12 @@ def with_placements(record: Record, chosen: Mapping[str, Placements]) -> Record:
     return record
 
 
-def _raise(errors: Sequence[Exception]) -> None:
+def _raise(errors: Sequence[Exception], counts: Callable[[str], bool]) -> None:
     """Combine the problems of all providers: those of the spec become one error, as in the spec's check."""
     if not all(isinstance(error, (SlothError, ManyErrors)) for error in errors):
         raise_all("preflight", errors)
     problems = [problem for error in flat(errors) for problem in _parts(error)]
+    problems = [problem for problem in problems if not isinstance(problem, ConfigError) or counts(problem.code)]
     of_spec = tuple(problem for problem in problems if isinstance(problem, ConfigError))
     if len(problems) > 1 and len(of_spec) == len(problems):
         raise ConfigError(

@@ -27,7 +27,7 @@ def clear_refused(task: Task, report: Report, error: MachinesError, survey: Call
     created = {change.name: change for change in report.changes.values() if change.action == "create"}
     existing = {found.node for found in task.found if found.kind == "server"}
     new = [server for server in task.plan.servers if server.name not in existing]
-    refused = [server.name for server in new if server.name in created and _lacks_capacity(task, report, server.name)]
+    refused = [server.name for server in new if server.name in created and lacks_capacity(task.stack.engine, report, server.name)]
     if not refused:
         return error
     with _SURVEY:
@@ -41,7 +41,7 @@ def clear_refused(task: Task, report: Report, error: MachinesError, survey: Call
     begun = {*created, *in_state, *servers}
     waiting = [server for server in new if server.name in refused or server.name not in begun]
     volumes = [f"{server.name}-{volume.name}" for server in waiting for volume in server.volumes]
-    _delete(task, {created[name].urn for name in (*refused, *volumes) if name in created})
+    delete_created(task.stack, {created[name].urn for name in (*refused, *volumes) if name in created})
     return NoCapacity(error, provider=task.cloud.name, refused=refused, waiting=[server.name for server in waiting])
 
 
@@ -58,8 +58,9 @@ def with_volumes(engine: Engine, placements: Mapping[str, Placement]) -> dict[st
     }
 
 
-def _lacks_capacity(task: Task, report: Report, name: str) -> bool:
-    fault = classify(report.failed.get(name, ""), task.cloud.faults)
+def lacks_capacity(engine: Engine, report: Report, name: str) -> bool:
+    """Whether the cloud has refused that resource for lack of capacity."""
+    fault = classify(report.failed.get(name, ""), engine.faults)
     return fault is not None and fault.kind == "capacity"
 
 
@@ -67,9 +68,9 @@ def _names_in(stack: EngineStack) -> set[str]:
     return {name_of(resource["urn"]) for resource in stack.state().get("resources") or ()}
 
 
-def _delete(task: Task, urns: Collection[str]) -> None:
+def delete_created(stack: EngineStack, urns: Collection[str]) -> None:
     """Delete those of these resources that exist. Raises MachinesError if anything else would go with them."""
-    resources = task.stack.state().get("resources") or ()
+    resources = stack.state().get("resources") or ()
     going = {resource["urn"] for resource in resources if resource["urn"] in urns}
     if not going:
         return
@@ -78,10 +79,10 @@ def _delete(task: Task, urns: Collection[str]) -> None:
         if resource["urn"] not in going and going.intersection(resource.get("dependencies") or ()):
             raise MachinesError(
                 "cloud/capacity",
-                f"{task.cloud.name}: no capacity available",
+                f"{stack.engine.cloud}: no capacity available",
                 detail=f"no other size was tried, because {name_of(resource['urn'])} depends on {names}",
-                where=task.cloud.name,
+                where=stack.engine.cloud,
                 hint="sloth plan",
             )
-    task.stack.engine.emit(Event(kind="note", title=f"{task.cloud.name}: deleting what was just created in vain: {names}"))
-    task.stack.destroy(sorted(going))
+    stack.engine.emit(Event(kind="note", title=f"{stack.engine.cloud}: deleting what was just created in vain: {names}"))
+    stack.destroy(sorted(going))

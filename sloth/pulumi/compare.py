@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from sloth.model.cloud_drift import NOT_COMPARED, AddedRule, DriftRules, LiveResource, LiveStack
+from sloth.errors import MachinesError
+from sloth.model.cloud_drift import DriftRules, LiveStack, LiveValues
 from sloth.model.event import Event
+from sloth.pulumi.additions import Added, find_added, find_entries, live_resources
 from sloth.pulumi.drift import Policy, StateUpdate, find_tolerated, plan_state_update
 from sloth.pulumi.events import Change, Report
 from sloth.pulumi.program import Adjustments, Answers
@@ -25,20 +27,15 @@ class Comparison:
     update: StateUpdate
     unrestored: list[Change] = field(default_factory=list)  # drift that stays
     lost_volumes: list[Change] = field(default_factory=list)  # deleted data volumes of servers that still exist
-    added_rules: Sequence[AddedRule] = ()
-    unread: str = ""  # why added rules could not be looked for
+    added: Added = field(default_factory=Added)
 
     def as_plan(self) -> Report:
         """Return all findings as changes; those that `up` does not undo have the action `keep`."""
         changes = dict(self.report.changes)
         for volume in self.lost_volumes:
             changes[volume.urn] = replace(volume, action="keep", causes=("deleted",))
-        for rule in self.added_rules:
-            changes[rule.id] = Change(token=rule.token, name=rule.name, action="delete", causes=("added at the cloud",))
-        for change in self.unrestored:
-            changes[f"keep {change.urn}"] = change
-        if self.unread:
-            changes[NOT_COMPARED] = Change(token="Firewall", name="rules", action="keep", causes=(NOT_COMPARED,))  # noqa: S106
+        for index, change in enumerate([*self.unrestored, *self.added.changes()]):
+            changes[str(index)] = change
         return replace(self.report, changes=changes)
 
 
@@ -63,9 +60,10 @@ def compare(task: Task) -> Comparison:
     """Read every resource and preview the program: one run of the engine, or two if it needs adjustments. Raises SlothError."""
     rules = task.cloud.drift_rules()
     policy = _policy(task, rules)
-    question = _Question(rules.question if task.shared is None else None)
+    question = _Question(rules.question)
     report, answers = _preview(task, Adjustments(question=question))
-    live = LiveStack(plan=task.plan, resources=_live_resources(report), found=task.found, answer=question.answer)
+    _refuse_misread(task, rules, report)
+    live = LiveStack(plan=task.plan, resources=live_resources(report), found=task.found, answer=question.answer)
     tolerated = find_tolerated(report, policy)
     unrestored = [
         replace(change, action="keep", causes=tuple(sorted(tolerated.reported[change.name])))
@@ -73,10 +71,11 @@ def compare(task: Task) -> Comparison:
         if change.name in tolerated.reported
     ]
     corrections = rules.corrections(live) if rules.corrections else {}
-    adjustments = Adjustments(ignored=tolerated.ignored, tags=tolerated.tags, corrections=corrections)
+    entries = find_entries(rules, live.resources)
+    adjustments = Adjustments(ignored=tolerated.ignored, tags=tolerated.tags, entries=entries, corrections=corrections)
     report.changes = {urn: change for urn, change in report.changes.items() if not tolerated.covers(change)}
     # What remains may only follow from a change that is ignored now.
-    if corrections or (report.changes and (tolerated.ignored or tolerated.tags)):
+    if corrections or entries or (report.changes and (tolerated.ignored or tolerated.tags)):
         report, answers = _preview(task, adjustments)
     comparison = Comparison(
         report=report,
@@ -85,13 +84,14 @@ def compare(task: Task) -> Comparison:
         update=plan_state_update(report, policy, tolerated),
         unrestored=unrestored,
         lost_volumes=[change for change in _deleted_volumes(task, report) if task.node_of(change.name) in live.resources],
-        unread=question.failure,
     )
-    if rules.added_rules and task.shared is None and not question.failure:
-        try:
-            comparison.added_rules = rules.added_rules(live, EngineReader(task.cloud, task.stack.engine))
-        except LookupError as error:
-            comparison.unread = str(error)
+    if question.failure:
+        comparison.added.unread = question.failure
+        return comparison
+    comparison.added = find_added(rules, live, EngineReader(task.cloud, task.stack.engine), has_network=task.shared is None)
+    if rules.hidden:
+        with comparison.added.searching():
+            _add_hidden(task, comparison, rules.hidden(live))
     return comparison
 
 
@@ -106,9 +106,7 @@ def warn(task: Task, comparison: Comparison) -> None:
             texts.append(f"volume {volume.name} was deleted at the cloud, with its data")
         else:
             texts.append(f"volume {volume.name} was deleted with its server; the new one is empty")
-    if comparison.unread:
-        texts.append(f"cannot tell which firewall rules were added at the cloud: {comparison.unread}")
-    for text in texts:
+    for text in (*texts, *comparison.added.warnings()):
         task.stack.engine.emit(Event(kind="warning", title=f"{task.cloud.name}: {text}"))
 
 
@@ -128,10 +126,37 @@ def _preview(task: Task, adjustments: Adjustments) -> tuple[Report, Answers]:
     return report, answers
 
 
+def _refuse_misread(task: Task, rules: DriftRules, report: Report) -> None:
+    """Refuse to create a second one of what the survey still lists. Raises MachinesError."""
+    listed = {(found.token, found.id) for found in task.found if found.token in rules.misread}
+    for reading in report.readings.values():
+        if reading.live is None and (reading.token, reading.id) in listed:
+            raise MachinesError(
+                "cloud/failed",
+                f"{task.cloud.name}: {reading.name} is listed, but could not be read",
+                detail=f"its id is {reading.id}; no second one was created",
+                where=task.cloud.name,
+                hint="wait a minute, then run the command again",
+            )
+
+
+def _add_hidden(task: Task, comparison: Comparison, hidden: LiveValues) -> None:
+    """Plan the updates that the engine will see once the state has the cloud's values."""
+    report = comparison.report
+    for urn, reading in report.readings.items():
+        values = hidden.get(reading.name)
+        if values and task.node_of(reading.name) not in task.leaving | task.gone:
+            reading.stale = True
+            update = Change(token=reading.token, name=reading.name, action="update", causes=tuple(values), urn=urn)
+            report.changes.setdefault(urn, update)
+            comparison.update.patch.setdefault(urn, {}).update(values)
+
+
 def _policy(task: Task, rules: DriftRules) -> Policy:
     servers = {server.name for server in task.plan.servers}
     sealed = {key for keys in task.cloud.sealed.values() for key in keys}
-    return Policy(protected=servers | _volume_names(task), restored=rules.restored - sealed, fluid=task.cloud.fluid)
+    protected = servers | _volume_names(task)
+    return Policy(protected=protected, restored=rules.restored - sealed, fluid=task.cloud.fluid, resent=rules.resent)
 
 
 def _volume_names(task: Task) -> set[str]:
@@ -142,11 +167,3 @@ def _deleted_volumes(task: Task, report: Report) -> list[Change]:
     names = _volume_names(task)
     recreated = [change for urn, change in report.changes.items() if change.action == "create" and urn in report.readings]
     return [change for change in recreated if change.name in names]
-
-
-def _live_resources(report: Report) -> dict[str, LiveResource]:
-    return {
-        reading.name: LiveResource(token=reading.token, id=reading.id, properties=reading.live)
-        for reading in report.readings.values()
-        if reading.live
-    }

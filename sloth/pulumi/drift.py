@@ -24,6 +24,7 @@ class Policy:
     protected: Collection[str]  # logical names of servers and data volumes
     restored: Collection[str]  # those of their properties that are restored
     fluid: Collection[str]  # tokens of resources that may be replaced
+    resent: Collection[str] = ()  # as in DriftRules
 
 
 @dataclass
@@ -71,7 +72,7 @@ def find_tolerated(report: Report, policy: Policy) -> Tolerated:
         ignored = _unsafe(change, drifted, declared, policy)
         if ignored & declared:
             tolerated.reported[change.name] = ignored & declared
-        if foreign := _foreign_tags(reading):
+        if foreign := foreign_tags(reading):
             remaining = changed_properties(change) - ignored
             if remaining <= (drifted & _ALL_TAGS) and not _lacks_tags(reading):
                 ignored |= remaining
@@ -113,7 +114,16 @@ def plan_state_update(report: Report, policy: Policy, tolerated: Tolerated) -> S
             update.refresh.append(urn)
         elif values := _live_values(change, reading.live, policy):
             update.patch[urn] = values
+    for urn, reading in report.readings.items():
+        if values := _resent_values(reading, policy):
+            update.patch.setdefault(urn, {}).update(values)
     return update
+
+
+def _resent_values(reading: Reading, policy: Policy) -> dict[str, Any]:
+    if not (reading.live and reading.stale and reading.name in policy.protected):
+        return {}
+    return {key: value for key, value in reading.live.items() if key in policy.resent and not contains_secret(value)}
 
 
 def _live_values(change: Change, live: Mapping[str, Any], policy: Policy) -> dict[str, Any]:
@@ -132,12 +142,12 @@ def without_tags(tags: Any, others: Collection[str]) -> Any:
     return [tag for tag in tags or () if tag not in others]
 
 
-def _foreign_tags(reading: Reading) -> dict[str, Any]:
+def foreign_tags(reading: Reading) -> dict[str, Any]:
     """Return the tags that the program neither declares nor declared before, by property."""
     foreign = {}
     for key in TAGS:
         live = (reading.live or {}).get(key)
-        own = [*(reading.stored.get(key) or ()), *(reading.declared.get(key) or ())]
+        own = ["__defaults", *(reading.stored.get(key) or ()), *(reading.declared.get(key) or ())]
         added = without_tags(live, own)
         if added and not contains_secret(live):
             foreign[key] = added

@@ -15,6 +15,7 @@ from sloth.contracts.provider import Machines
 from sloth.engine.stop import Stop
 from sloth.errors import CredentialsError, MachinesError, StateError
 from sloth.model.cloud import CloudPlan, Found
+from sloth.model.cloud_drift import ADDED
 from sloth.model.event import Event
 from sloth.model.identity import id_of
 from sloth.model.names import NamePlan
@@ -25,6 +26,7 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, ClusterSpec
 from sloth.pulumi import layout, notes, settle
+from sloth.pulumi.additions import find_added_records
 from sloth.pulumi.capacity import clear_refused
 from sloth.pulumi.events import Change, Report
 from sloth.pulumi.inventory import Inventory
@@ -33,6 +35,7 @@ from sloth.pulumi.patience import patiently
 from sloth.pulumi.placing import place_nodes
 from sloth.pulumi.program import Answers
 from sloth.pulumi.questions import ask
+from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.settle import Task
 from sloth.pulumi.stack import Engine, EngineStack
 from sloth.pulumi.supervise import LAST, supervise
@@ -163,12 +166,22 @@ class CloudMachines(Machines):
         title = f"DNS record at {self.cloud.name}"
         changed = supervise({"dns": job}, self.engine.command, self.stop, title=title, pulse=self.engine.pulse)["dns"]
         self.has_changed |= changed
+        if wanted is not None:
+            self.added_records(wanted)
         return changed
 
     def differs(self, wanted: NamePlan) -> bool:
         """Whether `publish` would change the name."""
         jobs = {"dns": partial(Names(cloud=self.cloud, engine=self.engine).differs, wanted)}
         return supervise(jobs, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)["dns"]
+
+    def added_records(self, published: NamePlan) -> Sequence[MachineChange]:
+        """Warn of other addresses at the name that `publish` leaves, and return them."""
+        find = partial(find_added_records, self.cloud.drift_rules(), published, EngineReader(self.cloud, self.engine))
+        added = supervise({"dns": find}, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)["dns"]
+        for text in added.warnings():
+            self.engine.emit(Event(kind="warning", title=f"{self.cloud.name}: {text}"))
+        return [self._in_plan(change, (), {}) for change in added.changes()]
 
     def end(self) -> None:
         """Stop all engines at the end of a run."""
@@ -386,7 +399,7 @@ class CloudMachines(Machines):
         return sorted(names | (set(notes.stacks(self.engine.work)) - apart))
 
     def _in_plan(self, change: Change, nodes: Iterable[str], placements: Mapping[str, Mapping[str, object]]) -> MachineChange:
-        node = settle.node_of(change.name, set(nodes))
+        node = "" if ADDED in change.causes else settle.node_of(change.name, set(nodes))
         place = placements.get(node, {}) if change.name == node else {}
         action: Action = change.action  # type: ignore[assignment]  # CHANGES has the same words
         return MachineChange(

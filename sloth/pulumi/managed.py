@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TypeVar
 
+from sloth.clouds.refusals import NoCapacity
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.managed import Managed
 from sloth.engine.stop import Stop
@@ -23,12 +24,16 @@ from sloth.model.plan import MachineChange
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.pulumi import notes
+from sloth.pulumi.additions import Added, find_entries, live_resources
+from sloth.pulumi.capacity import delete_created, lacks_capacity
+from sloth.pulumi.drift import foreign_tags
 from sloth.pulumi.events import Change, Report, name_of
 from sloth.pulumi.inventory import Inventory, import_ids
 from sloth.pulumi.machines import kind_of
 from sloth.pulumi.patience import patiently
-from sloth.pulumi.program import Ids, declaring
+from sloth.pulumi.program import Adjustments, Ids, declaring
 from sloth.pulumi.questions import ask
+from sloth.pulumi.restore import disown_imported_tags, keeping_tags
 from sloth.pulumi.settle import find_tagless, in_words
 from sloth.pulumi.stack import Engine, EngineStack, Program
 from sloth.pulumi.supervise import LAST, supervise
@@ -51,6 +56,7 @@ class EngineService:
     record: Callable[[], Record | None]  # as it is saved now
     edited: Sequence[str] = ()  # fields of the spec that differ from those of the last run
     _listed: Seen = _NOTHING  # the last survey, whoever owns it
+    _others: Adjustments = field(default_factory=Adjustments)  # what others have added, by the last preview
 
     def survey(self) -> Seen:
         """Return the cluster's own part of the survey. Asks again only after a change."""
@@ -83,7 +89,8 @@ class EngineService:
         """Refuses what `apply` would refuse."""
         report = self._supervised("plan", lambda: self._guarded(plan, going))
         strays = self._strays(plan, report)
-        return [self._in_plan(each, taken=(each.token, each.name) in strays) for each in report.changes.values()]
+        changes = [*report.changes.values(), *Added.of_entries(self._others.entries).changes()]
+        return [self._in_plan(each, taken=(each.token, each.name) in strays) for each in changes]
 
     def apply(self, plan: ManagedPlan, going: Collection[str]) -> Sequence[str]:
         """After an interruption, the next call imports what the state has missed."""
@@ -128,13 +135,15 @@ class EngineService:
         return supervise({title: job}, engine.command, self.stop, title=title, pulse=engine.pulse)[title]
 
     def _program(self, plan: ManagedPlan, adopt: Ids | None = None) -> Program:
-        return declaring(lambda: self.service.declare(self.cloud, plan), adopt)
+        return declaring(lambda: self.service.declare(self.cloud, plan), adopt, self._others)
 
     def _apply(self, plan: ManagedPlan, going: Collection[str]) -> list[str]:
         stack, folder = self._stack, self.engine().work
         # The note says only that the last run ended well: after an import, the state learns dependencies from an `up`.
         settled = notes.read(folder, stack.name) is not None
         report = self._guarded(plan, going)
+        for text in Added.of_entries(self._others.entries).warnings():
+            self.engine().emit(Event(kind="warning", title=f"{self.service.title}: {text}"))
         if settled and not report.changes:
             return []
         notes.drop(folder, stack.name)
@@ -145,18 +154,58 @@ class EngineService:
         if self.survey().resources and not settled:
             parts = find_tagless(stack, tagless, report, lambda ids: self._program(plan, ids))
             report = self._take_over(plan, going, parts) if parts else report
+        before = self.survey()
         self._inventory.reset()
-        done = stack.up(self._program(plan), total=len(report.changes))
+        try:
+            with keeping_tags(stack, self._others.tags):
+                done = stack.up(self._program(plan), total=len(report.changes))
+        except MachinesError as error:
+            if error.code == "cloud/capacity":
+                raise self._clear_refused(stack.failure, before, error) from None
+            raise
         if done.pending:
             stack.forget_pending()
         notes.write(folder, stack.name, notes.Note(digest=""))
         return [*(name for _, name in taken), *(change.name for change in done.changes.values())]
 
+    def _clear_refused(self, report: Report, before: Seen, error: MachinesError) -> MachinesError:
+        """Delete the remains of pools that this run has failed to create, and return NoCapacity; else return `error`."""
+        existing = {pool.name for pool in before.cluster.pools} if before.cluster else set()
+        refused: dict[str, Change] = {}
+        for change in report.changes.values():
+            if change.action != "create" or not lacks_capacity(self.engine(), report, change.name):
+                continue
+            if change.token == self.service.pool_type and change.name not in existing:
+                refused[change.name] = change
+            elif change.token == self.service.cluster_type and self.service.inner_pool and before.cluster is None:
+                refused[self.service.inner_pool] = change
+        if not refused:
+            return error
+        if self.service.inner_pool in refused:
+            self._deletable()  # refuses if the cluster would take anything along
+        delete_created(self._stack, [change.urn for change in refused.values()])
+        self._inventory.reset()
+        # A cloud may keep one in a failed state that the plugin has not reported.
+        own = self.survey().resources
+        self._delete_found([item for item in own for change in refused.values() if self._is(item, change.token, change.name)])
+        return NoCapacity(error, provider=self.cloud.name, refused=list(refused), waiting=list(refused))
+
     def _take_over(self, plan: ManagedPlan, going: Collection[str], ids: Ids) -> Report:
         names = ", ".join(sorted(name for _, name in ids))
         self._note(f"importing resources that an interrupted run created: {names}")
         self._stack.take_over(self.cloud, ids, self.service.sealed)
-        return self._guarded(plan, going)
+        report = self._guarded(plan, going)
+        return self._guarded(plan, going) if disown_imported_tags(self._stack, report, ids) else report
+
+    def _compare(self, plan: ManagedPlan) -> Report:
+        """Preview, and again with what others have added. Google's plugin leaves their labels by itself."""
+        self._others = Adjustments()
+        report = self._stack.preview(self._program(plan))
+        # `labels` are those of a pool's nodes here.
+        tags = {item.name: {"tags": added} for item in report.readings.values() if (added := foreign_tags(item).get("tags"))}
+        entries = find_entries(self.cloud.drift_rules(), live_resources(report))
+        self._others = Adjustments(tags=tags, entries=entries)
+        return self._stack.preview(self._program(plan)) if tags or entries else report
 
     def _strays(self, plan: ManagedPlan, report: Report) -> dict[tuple[str, str], str]:
         """Resources to create that exist already."""
@@ -172,7 +221,7 @@ class EngineService:
 
     def _guarded(self, plan: ManagedPlan, going: Collection[str]) -> Report:
         """A preview. Raises MachinesError if it replaces anything, or deletes the cluster or a pool that is not `going`."""
-        report, cluster = self._stack.preview(self._program(plan)), self.survey().cluster
+        report, cluster = self._compare(plan), self.survey().cluster
         staying = {pool.name for pool in cluster.pools if pool.name not in going} if cluster else set()
         fluid = (self.cloud.fluid | self.service.fluid) - {self.service.cluster_type, self.service.pool_type}
 
@@ -217,7 +266,7 @@ class EngineService:
             kind=self._kind(change.token),
             name=change.name,
             provider=self.cloud.name,
-            cause=change.causes if change.action in ("update", "replace") else (),
+            cause=change.causes if change.action in ("update", "replace", "keep") else (),
         )
 
     def _kind(self, token: str) -> str:

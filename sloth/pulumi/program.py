@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 import copy
 import threading
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import CloudPlan
-from sloth.model.cloud_drift import Corrections
+from sloth.model.cloud_drift import AddedEntry, Corrections
 from sloth.pulumi.stack import Program, camel
 
 BATCH = 50  # servers declared at once: each keeps most of a megabyte busy until it is known
@@ -43,6 +43,7 @@ class Adjustments:
 
     ignored: Mapping[str, Collection[str]] = field(default_factory=dict)  # properties that stay as they are
     tags: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # property -> tags of others to keep
+    entries: Mapping[str, Sequence[AddedEntry]] = field(default_factory=dict)
     corrections: Corrections = field(default_factory=dict)
     question: Callable[[], None] | None = None  # asked in the same run
 
@@ -87,13 +88,15 @@ def program(
     return run
 
 
-def declaring(declare: Callable[[], None], adopt: Ids | None = None) -> Program:
+def declaring(declare: Callable[[], None], adopt: Ids | None = None, adjustments: Adjustments | None = None) -> Program:
     """The program of a function that declares resources."""
 
     async def run() -> None:
         _no_call_stacks()
         if adopt:
             taking_over(adopt)
+        if adjustments:
+            _adjust(adjustments)
         declare()
         await _settled()
 
@@ -176,7 +179,9 @@ def _leave_alone(still: Callable[[str], bool]) -> None:
     def transform(args: pulumi.ResourceTransformationArgs) -> pulumi.ResourceTransformationResult | None:
         if not still(args.name):
             return None
-        opts = pulumi.ResourceOptions.merge(args.opts, pulumi.ResourceOptions(ignore_changes=["*"]))
+        # Some plugins know no wildcard (pulumi-terraform-bridge, issue 3177).
+        names = [name for name, value in args.props.items() if value is not None]
+        opts = pulumi.ResourceOptions.merge(args.opts, pulumi.ResourceOptions(ignore_changes=["*", *names]))
         return pulumi.ResourceTransformationResult(props=args.props, opts=opts)
 
     register_stack_transformation(transform)
@@ -195,6 +200,8 @@ def _adjust(adjustments: Adjustments) -> None:
                 props[key] = {**foreign, **(props.get(key) or {})}
             else:
                 props[key] = [*(props.get(key) or ()), *foreign]
+        for entry in adjustments.entries.get(args.name, ()):
+            props[entry.key] = [*(props.get(entry.key) or ()), entry.value]
         corrected = {camel(key) for key in corrections}
         ignored = [*(args.opts.ignore_changes or ()), *sorted(adjustments.ignored.get(args.name, ()))]
         opts = copy.copy(args.opts)  # resources may share their options

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import ssl
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from http.client import HTTPException
 from typing import Any
@@ -15,6 +16,7 @@ from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError, CredentialsError, MachinesError
 from sloth.net.requests import Rules, read_url
 from sloth.pulumi.plugins import version
+from sloth.pulumi.questions import ask
 from sloth.pulumi.stack import SCRATCH, Engine, EngineStack
 
 _ABSENT = re.compile(r"does not exist|not found", re.IGNORECASE)
@@ -42,6 +44,26 @@ class EngineReader:
         # One missing resource fails the whole run.
         middle = len(ids) // 2
         return self.read(token, ids[:middle]) | self.read(token, ids[middle:])
+
+    def ask(self, question: Callable[[], Any]) -> Any:
+        """Call provider functions, in a further run of the engine."""
+        try:
+            return ask(self.engine, question)
+        except (ConfigError, CredentialsError, MachinesError) as error:
+            raise LookupError(f"{error.summary}: {error.detail}") from None
+
+    def variable(self, name: str) -> str:
+        """Return a variable of the plugin's environment; "" if it is not set."""
+        return self.engine.variables().get(name, os.environ.get(name, "")).strip()
+
+    def endpoint(self, default: str, *variables: str) -> str:
+        """Return the URL of the API that the plugin uses."""
+        for name in variables:
+            if url := self.variable(name):
+                return url.rstrip("/")
+        if self.variable("PULUMI_DEBUG_PROVIDERS"):  # somebody else has started the plugin, with settings of their own
+            raise LookupError(f"the API of an attached plugin is unknown: set {variables[0]}")
+        return default
 
     def get_json(self, url: str, headers: Mapping[str, str], ca_file: str | None = None) -> Any:
         """Send a GET request, and parse the answer."""

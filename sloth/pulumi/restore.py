@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from typing import Any
 
 from sloth.errors import MachinesError, SlothError
 from sloth.model.cloud_drift import AddedRule
 from sloth.model.event import Event
 from sloth.pulumi.compare import Comparison
-from sloth.pulumi.drift import DERIVED_TAGS, drifted_properties, without_tags
-from sloth.pulumi.events import name_of
+from sloth.pulumi.drift import DERIVED_TAGS, drifted_properties, foreign_tags, without_tags
+from sloth.pulumi.events import Report, name_of
 from sloth.pulumi.stack import EngineStack
 from sloth.pulumi.task import Task
 
@@ -68,21 +69,29 @@ def _announce(task: Task, comparison: Comparison) -> None:
 
 
 @contextmanager
-def keeping_tags(task: Task, tags: Mapping[str, Mapping[str, Any]]) -> Iterator[None]:
+def keeping_tags(stack: EngineStack, tags: Mapping[str, Mapping[str, Any]]) -> Iterator[None]:
     """Take the tags of others out of the stored inputs after an update: the next run would delete them as former labels."""
     try:
         yield
     except SlothError:
         with suppress(SlothError):
-            _disown_tags(task, tags)
+            _disown_tags(stack, tags)
         raise
-    _disown_tags(task, tags)
+    _disown_tags(stack, tags)
 
 
-def _disown_tags(task: Task, tags: Mapping[str, Mapping[str, Any]]) -> None:
+def disown_imported_tags(stack: EngineStack, report: Report, imported: Collection[tuple[str, str]]) -> bool:
+    """Take undeclared tags out of what an import has stored as inputs; return whether there were any."""
+    readings = [reading for reading in report.readings.values() if (reading.token, reading.name) in imported]
+    tags = {reading.name: foreign for reading in readings if (foreign := foreign_tags(replace(reading, stored={})))}
+    _disown_tags(stack, tags)
+    return bool(tags)
+
+
+def _disown_tags(stack: EngineStack, tags: Mapping[str, Mapping[str, Any]]) -> None:
     if not tags:
         return
-    with task.stack.editing() as resources:
+    with stack.editing() as resources:
         for resource in resources:
             for key, foreign in tags.get(name_of(resource["urn"]), {}).items():
                 inputs = resource.get("inputs", {})

@@ -53,7 +53,7 @@ def settle(task: Task) -> tuple[bool, Answers]:
 
 
 def _is_settled(task: Task, note: Note, comparison: Comparison) -> bool:
-    return note.digest == task.digest() and not (task.off or comparison.report.changes or comparison.added_rules)
+    return note.digest == task.digest() and not (task.off or comparison.report.changes or comparison.added.rules)
 
 
 def _create(task: Task) -> tuple[bool, Answers]:
@@ -79,13 +79,13 @@ def _change(task: Task, comparison: Comparison, *, known: bool) -> tuple[bool, A
         comparison = _take_over(task, parts)
         report = _prepare(task, comparison)
     warn(task, comparison)
-    restore.delete_added_rules(task, comparison.added_rules)
+    restore.delete_added_rules(task, comparison.added.rules)
     # Also where nothing is to be changed: if a run was cut off while it took things over, the state may not know yet what they
     # depend on.
     answers = Answers()
-    with restore.keeping_tags(task, comparison.adjustments.tags):
+    with restore.keeping_tags(task.stack, comparison.adjustments.tags):
         done = _up(task, task.program(answers, comparison.adjustments), report)
-    return bool(strays or parts or done.changes or comparison.added_rules), answers
+    return bool(strays or parts or done.changes or comparison.added.rules), answers
 
 
 def _prepare(task: Task, comparison: Comparison) -> Report:
@@ -105,7 +105,8 @@ def _take_over(task: Task, ids: Ids) -> Comparison:
     """Import the resources, and compare again."""
     _report_ids(task, ids)
     task.stack.take_over(task.cloud, ids)
-    return compare(task)
+    comparison = compare(task)
+    return compare(task) if restore.disown_imported_tags(task.stack, comparison.report, ids) else comparison
 
 
 def _sweep(task: Task) -> None:

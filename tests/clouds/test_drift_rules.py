@@ -7,12 +7,13 @@ from types import SimpleNamespace as Some
 
 import pytest
 
-from sloth.api import LiveResource, LiveStack, Volume
+from sloth.api import Addition, LiveResource, LiveStack, Volume
 from tests.clouds import fakes, specs
 from tests.clouds.graph import asked, graph
 from tests.clouds.plugins import CLOUDS
 
 NETWORK = "projects/p/global/networks/shop-network"
+OWN, OPEN = "projects/p/global/firewalls/own", "projects/p/global/firewalls/open"
 DISK = "projects/p/zones/z/disks/data"
 
 
@@ -63,25 +64,51 @@ def test_disks_of_a_csi_driver_are_no_drift_and_stay_attached(cloud, key, claim,
 ])  # fmt: skip
 def test_only_google_rules_that_open_our_nodes_are_deleted(differences, is_added):
     rule = {"name": "open", "network": f"https://compute.example/{NETWORK}", "allows": [{"protocol": "tcp"}]}
-    resources = {"network": resource(NETWORK), "node": resource("1", tags=["http-server"]), "ssh": resource("own")}
-    stack = live("gcp", resources, answer=["own", "open", "deleted"])
-    added = CLOUDS["gcp"].drift_rules().added_rules(stack, reader({"own": rule, "open": rule | differences}))
-    assert [rule.id for rule in added] == (["open"] if is_added else [])
+    resources = {"network": resource(NETWORK), "node": resource("1", tags=["http-server"]), "ssh": resource(OWN)}
+    stack = live("gcp", resources, answer=dict.fromkeys((OWN, OPEN, f"{OPEN}-deleted"), ""))
+    added = CLOUDS["gcp"].drift_rules().added_rules(stack, reader({OWN: rule, OPEN: rule | differences}))
+    assert [rule.id for rule in added] == ([OPEN] if is_added else [])
 
 
-def test_google_rules_of_kubernetes_and_of_sloth_are_no_candidates():
+def test_google_rules_of_kubernetes_are_no_candidates():
     fake = fakes.find("gcp")()
-    for name, description in (("k8s-fw-a1", ""), ("shop-ssh", "sloth:cluster=shop"), ("open", "")):
+    for name, description in (("k8s-fw-a1", ""), ("open", "")):
         fake.put("gcp:compute/firewall:Firewall", f"projects/p/global/firewalls/{name}", name=name, description=description)
     listed = asked(CLOUDS["gcp"], CLOUDS["gcp"].drift_rules().question, fake)
     assert [path for path in listed if path.startswith("projects/p/")] == ["projects/p/global/firewalls/open"]
 
 
-def test_a_vultr_rule_is_found_by_its_number_or_is_unknown():
-    resources = {"firewall": resource("g", ruleCount=2), "ssh": resource("5", "vultr:index/firewallRule:FirewallRule")}
-    rule = {"protocol": "tcp", "port": "22", "subnet": "192.0.2.0", "subnetSize": 24}
-    find = CLOUDS["vultr"].drift_rules().added_rules
-    for ident in ("g,2", "g,9"):
-        assert [added.id for added in find(live("vultr", resources), reader({"g,5": rule, ident: rule}))] == [ident]
-    with pytest.raises(LookupError, match="1 more"):
-        find(live("vultr", resources), reader({"g,5": rule, "g,900": rule}))
+@pytest.mark.parametrize(("description", "targets"), [("sloth:cluster={}", []), ("", ["http-server", "database"])])
+def test_a_google_rule_that_is_a_copy_or_serves_others_is_only_reported(description, targets):
+    rule = {"name": "open", "network": NETWORK, "allows": [{"protocol": "tcp"}], "targetTags": targets}
+    stack = live("gcp", {"network": resource(NETWORK), "node": resource("1", tags=["http-server"])})
+    stack = replace(stack, answer={OPEN: description.format(stack.plan.cluster)})
+    assert CLOUDS["gcp"].drift_rules().added_rules(stack, reader({OPEN: rule})) == [Addition("firewall", "open")]
+
+
+@pytest.mark.parametrize(("differences", "count"), [({}, 1), ({"tags": ["database"]}, 0), ({"network": f"{NETWORK}-2"}, 0)])
+def test_a_google_route_counts_if_it_applies_to_nodes(differences, count):
+    path = "projects/p/global/routes/detour"
+    route = {"name": "detour", "network": NETWORK, "destRange": "192.0.2.0/24", **differences}
+    stack = live("gcp", {"network": resource(NETWORK, "gcp:compute/network:Network")}, answer={path: ""})
+    assert len(list(CLOUDS["gcp"].drift_rules().additions(stack, reader({path: route})))) == count
+
+
+def test_azure_tells_route_tables_and_rules_with_their_parents():
+    subnets = [{"id": name, "name": name, "routeTableId": "detour"} for name in ("ours", "theirs")]
+    fronts = [{"loadBalancerRules": ["/RULES/api"], "inboundNatRules": ["/nat/ssh"]}]
+    resources = {
+        "network": resource("net", ":VirtualNetwork", subnets=subnets),
+        "subnet": resource("ours"),
+        "balancer": resource("lb", ":LoadBalancer", frontendIpConfigurations=fronts),
+        "balancer-api": resource("/rules/api"),
+    }
+    found = CLOUDS["azure"].drift_rules().additions(live("azure", resources), None)
+    assert list(found) == [Addition("route", "table detour on ours"), Addition("listener", "/nat/ssh")]
+
+
+@pytest.mark.parametrize(("first", "is_same"), [("198.51.100.0/24", True), ("0.0.0.0/0", False)])
+def test_only_the_order_of_an_openstack_listeners_networks_is_no_drift(first, is_same):
+    stack = live("openstack", {"balancer-listener": resource("1", allowedCidrs=[first, "192.0.2.0/24"])})
+    stack = replace(stack, plan=replace(stack.plan, access_api=("192.0.2.0/24", "198.51.100.0/24")))
+    assert bool(CLOUDS["openstack"].drift_rules().corrections(stack)) == is_same

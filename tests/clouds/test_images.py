@@ -1,11 +1,14 @@
 """Default images and the pins of sloth.lock, through each cloud's real SDK."""
 
+import json
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from types import SimpleNamespace
 
 import pytest
 
 from sloth.clouds.choose import catalogue_request, choose
-from sloth.model.spec import ClusterSpec, PoolSpec
+from sloth.config.load import load
 from tests.clouds import fakes
 from tests.clouds.fakes.rules import Refused
 from tests.clouds.graph import asked
@@ -20,8 +23,14 @@ def place(name, *, retired=(), pinned=None, **options):
     fake = fakes.find(name)()
     fake.faults.retired = set(retired)
     options |= {key: cloud.example[key] for key in ("size", "location")}
-    pool = PoolSpec(name="work", role="worker", provider=name, count=1)
-    spec = ClusterSpec(name="shop", pools=(pool,), providers={name: options})
+    pool = {"name": "work", "role": "control-plane", "provider": name, "count": 1}
+    given = {"pools": [pool], "providers": {name: options}, "access": {"ssh": ["auto"], "api": ["auto"]}}
+    with TemporaryDirectory() as folder:  # loading fills in defaults
+        file = Path(folder, "sloth.yaml")
+        file.write_text(
+            json.dumps({"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": "shop"}, "spec": given})
+        )
+        spec = load([file]).spec
     offer = asked(cloud, lambda: cloud.catalogue(spec, catalogue_request(cloud, spec, pinned)), fake)
     placements, problems = choose(cloud, spec, offer, ["work-1"], {}, pinned=pinned)
     (result,) = [*placements.values(), *problems]

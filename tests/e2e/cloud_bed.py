@@ -15,6 +15,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
+from tests.clouds.fakes.rest import endpoints
 from tests.e2e.cluster import Bed, docker
 
 # What containers need beyond ordinary servers (kubelet's cgroup settings) is added to the cloud's answer; and only the address
@@ -150,6 +151,7 @@ class CloudBed(Bed):
         self.lab, self.fakes = lab, fakes
         self.env |= {
             "PULUMI_DEBUG_PROVIDERS": ports,
+            **endpoints(fakes.values()),
             "HCLOUD_TOKEN": "valid",
             "AWS_ACCESS_KEY_ID": "valid",
             "DIGITALOCEAN_TOKEN": "valid",

@@ -37,7 +37,12 @@ def shrink(tools: Tools) -> list[Phase]:
 
 def grow(tools: Tools, new: Collection[str], members: Collection[str]) -> list[Phase]:
     """Create and join nodes whose leases are in the record."""
-    own: list[Phase] = [Preflight(), Machines(tools.make_key), Connect(tools.login_for), Inspect(tools.distribution)]
+    own: list[Phase] = [
+        Preflight(renews_images=True),
+        Machines(tools.make_key),
+        Connect(tools.login_for),
+        Inspect(tools.distribution),
+    ]
     return [
         *inspect_phases(tools),
         *(Only(phase, new) for phase in own),

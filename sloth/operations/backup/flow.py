@@ -56,7 +56,7 @@ def restore(tools: Tools, request: Restoring, backup: DecryptedBackup | None, vo
     """The phases of `backup restore`: those of `up`, with a restore where `up` would create an empty cluster."""
     return [
         Leases(tools.make_key, tools.make_seed),
-        Preflight(),
+        Preflight(renews_images=True),
         Machines(tools.make_key),
         Connect(tools.login_for),
         Inspect(tools.distribution),

@@ -51,10 +51,7 @@ def find_drift(context: RunContext) -> list[Drifted]:
     """Compare by a rehearsal, in the order of the layers."""
     assert context.rehearsal is not None  # noqa: S101  this is a rehearsal
     cluster = context.cluster()
-    leaving: dict[str, list[str]] = {}
-    for lease in cluster.plan.remove:
-        leaving.setdefault(lease.provider, []).append(lease.name)
-    context.rehearsal.leaving = leaving
+    leaving = context.rehearsal.leaving = cluster.plan.leaving
     found: list[Drifted] = []
     context.run(phases(context.tools, found.append), cluster)
     rehearsal = context.rehearsal

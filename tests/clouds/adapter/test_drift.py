@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -25,6 +26,23 @@ DAMAGE = {
     "linode": ("firewall", {"work-1-data": "linodeId"}, ("control-1-target",)),
     "openstack": ("", {"work-1-port": "securityGroupIds"}, ("firewall-ssh", "control-1-member", "work-1-data-")),
     "vultr": ("", {"work-1": "firewallGroupId", "work-1-data": "attachedToInstance"}, ("firewall-ssh", "balancer")),
+}
+# By cloud and kind: the resource of which somebody makes a second one, and how that differs.
+ADDITIONS = {
+    "aws": {"listener": ("api-listener", {"port": 22}), "target": ("control-1-target", {"port": 22})},
+    "azure": {"target": ("control-1-balanced", {"name": "by-hand", "ipAddress": "10.110.0.99"})},
+    "digitalocean": {"firewall": ("firewall", {"name": "by-hand"})},
+    "gcp": {"listener": ("balancer", {"name": "by-hand", "labels": {}}), "firewall": ("ssh", {"name": "shop-ssh9"})},
+    "hcloud": {
+        "listener": ("api-service", {"listenPort": 22}),
+        "target": ("control-1-target", {"type": "ip", "ip": "192.0.2.9", "serverId": 0}),
+        "route": ("way-out", {"destination": "192.0.2.0/24"}),
+    },
+    "linode": {"listener": ("balancer-api", {"port": 22}), "target": ("control-1-target", {"address": "10.110.0.99:22"})},
+    "openstack": {
+        "listener": ("balancer-listener", {"name": "by-hand", "tags": [], "protocolPort": 22}),
+        "target": ("control-1-member", {"name": "by-hand", "tags": [], "address": "10.110.0.99"}),
+    },
 }
 
 
@@ -77,6 +95,18 @@ def test_damage_is_planned_and_undone(elsewhere, cloud):
     assert {name: after[name].inputs for name in updated} == {name: before[name].inputs for name in updated}
     assert plan(world) == set()
     assert leaks(world) == []
+    assert_additions_are_reported_and_stay(world)
+
+
+def assert_additions_are_reported_and_stay(world):
+    items = resources(world)
+    additions = ADDITIONS.get(world.cloud, {})
+    for like, changes in additions.values():
+        item = items[like]
+        world.fake.disown([world.fake.put(item.token, f"{item.id}9", **{**item.inputs, **changes})])
+    world.up()
+    warnings = [event.title for event in world.events if event.kind == "warning"]
+    assert sorted(text.split()[1] for text in warnings) == sorted(additions), warnings
 
 
 def test_an_up_with_nothing_to_do_is_a_survey_and_one_preview(world, monkeypatch):
@@ -209,3 +239,70 @@ def test_the_balancer_of_aws_follows_control_planes_into_new_zones_and_stays(els
     after = resources(world)
     assert after["api"].id == first.id
     assert sorted(after["api"]["subnets"]) == sorted([*first["subnets"], after["public-eu-central-1c"].id])
+
+
+@pytest.mark.parametrize("desk", [name for name in ABLE if name in ("azure", "linode", "openstack", "vultr")], indirect=True)
+def test_another_address_at_the_name_is_reported(desk):  # noqa: F811
+    desk.publish(replace(PLAN, targets=(*PLAN.targets, "2001:db8::66")), None)
+    found = desk.machines().added_records(PLAN)
+    assert [(change.action, change.name) for change in found] == [("keep", f"{PLAN.host} -> 2001:db8::66")]
+
+
+def test_tags_of_others_survive_an_import(world):
+    world.begin()
+    world.work = 3
+    world.fake.faults.lost = {"work-3"}
+    failing(world.up)
+    server = world.fake.all("Server")[-1]
+    edit(server, labels={**server["labels"], "controller": "yes"})
+    world.up()
+    assert resources(world)["work-3"]["labels"]["controller"] == "yes"
+    assert plan(world) == set()
+
+
+def test_openstack_ports_are_secured_again_and_further_groups_and_routes_reported(elsewhere):
+    world = elsewhere("openstack", work=1)
+    world.up()
+    items = resources(world)
+    group = items["firewall"]
+    for name in ("open", "lb-sg-1"):
+        world.fake.put(group.token, name, name=name)
+    edit(items["control-1-port"], securityGroupIds=[group.id, "open", "lb-sg-1"])
+    edit(items["work-1-port"], securityGroupIds=[], portSecurityEnabled=False)
+    items["router"].outputs["routes"] = [{"destination": "192.0.2.0/24", "nexthop": "10.110.0.9"}]
+    world.up()
+    port = resources(world)["work-1-port"]
+    assert (port["securityGroupIds"], port["portSecurityEnabled"]) == ([group.id], True)
+    assert plan(world) == {("keep", "open on shop-control-1-port"), ("keep", "192.0.2.0/24 via 10.110.0.9 of shop-router")}
+
+
+def test_linodes_update_starts_from_the_present_devices(elsewhere):
+    world = elsewhere("linode", work=0)
+    world.up()
+    configs = [{"label": "boot", "devices": {"sdc": {"volumeId": 7}}}]
+    resources(world)["control-1"].outputs["configs"] = configs
+    stored = []
+    update = world.fake.update
+
+    def watched(*args):
+        stored.append(
+            [item["outputs"].get("configs") for item in world.deployment()["resources"] if item["urn"].endswith("control-1")]
+        )
+        return update(*args)
+
+    world.fake.update = watched
+    world.labels = {"team": "web"}
+    world.up()
+    assert stored[0] == [configs]
+
+
+def test_a_route_to_a_peered_vpc_stays_while_the_way_out_is_restored(elsewhere):
+    world = elsewhere("aws", work=0)
+    world.up()
+    table = resources(world)["public"]
+    (way_out,) = table["routes"]
+    peered = {"cidrBlock": "192.0.2.0/24", "vpcPeeringConnectionId": "pcx-1"}
+    edit(table, routes=[peered])
+    world.up()
+    assert resources(world)["public"]["routes"] == [way_out, peered]
+    assert plan(world) == {("keep", f"192.0.2.0/24 of {table.id}")}

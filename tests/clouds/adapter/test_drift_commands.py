@@ -62,5 +62,6 @@ def test_a_saved_plan_restores_only_the_drift_that_it_has_shown(fake):
     shown = sloth("plan --out drift.plan")
     assert [word for word in ("update firewall", "DNS record", "serverType") if word not in shown] == []
     assert "changed: resources at hcloud" in sloth("up drift.plan")
+    assert "Drift that stays" in sloth("plan --exit-code", 3)
     fake.edit(fake.all("Server")[0], serverType="cx23")
     assert "no drift" in sloth("status --drift")

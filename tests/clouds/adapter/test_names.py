@@ -37,6 +37,9 @@ class Desk:
 
     def publish(self, wanted, before):
         """As one run does."""
+        return self.machines().publish(wanted, before)
+
+    def machines(self):
         cloud = CLOUDS[self.name]
         engine = Engine(
             cloud=self.name,
@@ -46,9 +49,10 @@ class Desk:
             work=self.folder / "work",
             backend=f"file://{self.folder / 'state'}",
             passphrase=Secret("a passphrase", known=False),
+            environment={"LINODE_TOKEN": "valid", "VULTR_API_KEY": "valid"},
             faults=cloud.faults,
         )
-        machines = CloudMachines(
+        return CloudMachines(
             cloud=cloud,
             spec=ClusterSpec(name="shop"),
             engine=engine,
@@ -57,7 +61,6 @@ class Desk:
             access=AccessSpec,
             user_data=lambda request: Secret("", known=False),
         )
-        return machines.publish(wanted, before)
 
     def forget(self):
         """Go on at another machine, which shares the engine's state."""

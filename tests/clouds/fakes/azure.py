@@ -354,6 +354,19 @@ class Fake(base.Fake):
             raise self.refuse("not-found", what=f"PlatformImage {args['offer']}")
         return {"version": version}
 
+    # source: terraform-provider-azurerm, dns_aaaa_record_data_source.go
+    def _addresses(self, kind: str, args: Mapping[str, Any]) -> dict[str, Any]:
+        for item in self.all(kind):
+            if item["name"] == args["name"]:
+                return {"records": item["records"]}
+        raise self.refuse("not-found", what=f"Record Type {args['name']}")
+
+    # source: pulumi_azure, lb/get_backend_address_pool.py
+    def _pool_members(self, args: Mapping[str, Any]) -> dict[str, Any]:
+        pool = f"{args['loadbalancerId']}/backendAddressPools/{args['name']}"
+        members = [item for item in self.all(MEMBER) if item["backendAddressPoolId"] == pool]
+        return {"backendAddresses": [{"name": item["name"], "ipAddress": item["ipAddress"]} for item in members]}
+
     def _zone(self, args: Mapping[str, Any]) -> dict[str, Any]:
         if args.get("name") != zones.ZONE:
             raise self.refuse("not-found", what=f"DNS Zone {args.get('name')}")
@@ -362,6 +375,9 @@ class Fake(base.Fake):
     # guess: not compared with the service yet
     functions = {
         "azure:dns/getZone:getZone": _zone,
+        "azure:dns/getARecord:getARecord": lambda fake, args: fake._addresses("ARecord", args),
+        "azure:dns/getAAAARecord:getAAAARecord": lambda fake, args: fake._addresses("AaaaRecord", args),
+        "azure:lb/getBackendAddressPool:getBackendAddressPool": _pool_members,
         "azure:core/getResources:getResources": _listed,
         "azure:core/getResourceGroup:getResourceGroup": _group,
         "azure:core/getLocation:getLocation": _region,

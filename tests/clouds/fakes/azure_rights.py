@@ -61,6 +61,7 @@ RIGHTS = {
     for token, (kind, also) in _KINDS.items()
     for method, verb in {"Create": "write", "Read": "read", "Update": "write", "Delete": "delete"}.items()
 } | {
+    "azure:lb/getBackendAddressPool:getBackendAddressPool": ("Microsoft.Network/loadBalancers/backendAddressPools/read",),
     "azure:core/getResources:getResources": ("Microsoft.Resources/subscriptions/resources/read",),
     "azure:core/getResourceGroup:getResourceGroup": ("Microsoft.Resources/subscriptions/resourceGroups/read",),
     "azure:core/getLocation:getLocation": ("Microsoft.Resources/subscriptions/locations/read",),

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from tests.clouds import sdk
+from tests.clouds.fakes import rest
 from tests.clouds.fakes.account import Account
 from tests.clouds.fakes.rules import Item, Ref, Refused, Rules
 from tests.clouds.fakes.wire import at, merged, nulled, with_value
@@ -68,6 +69,7 @@ class Fake(Account):
 
     def __init__(self) -> None:
         super().__init__()
+        self.url = ""  # of the cloud's own API, while it is served
         self.calls: list[Call] = []
         self.faults.sold_out = {self.scarce} - {""}
         self.faults.retired = {*self.retired}
@@ -170,6 +172,11 @@ class Fake(Account):
         for path, value in self.rules[token].imported.items():
             values = with_value(values, path, next(at(state, path), None) if state else value)
         return values
+
+    def refreshed(self, item: Item, values: Mapping[str, Any], state: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return the properties that the plugin's Read gives."""
+        misreads = self.rules[item.token].misreads
+        return {**self.imported(item.token, values, state), **(misreads(item, state) if misreads and state else {})}
 
     def update(self, token: str, ident: str, inputs: dict[str, Any]) -> Item:
         """Change a resource in place. Raises Refused."""
@@ -353,6 +360,6 @@ class Fake(Account):
         """Serve on a free port of 127.0.0.1 until the block ends; gives this fake's part of PULUMI_DEBUG_PROVIDERS."""
         from tests.clouds.fakes.servicer import serve
 
-        with serve(self) as port:
+        with serve(self) as port, rest.serve(self):
             yield f"{self.plugin}:{port}"
         self.assert_strangers_unchanged()

@@ -249,8 +249,9 @@ class Fake(base.Fake):
     def _search(self, args: Mapping[str, Any]) -> dict[str, Any]:
         if args["scope"] != f"projects/{PROJECT}":
             raise Refused(f"googleapi: Error 403: Permission denied on {args['scope']}, forbidden")
-        if args["assetTypes"] == ["compute.googleapis.com/Firewall"] and not args.get("query"):
-            return {"results": [_hit(item, "Firewall", item.id) for item in self.all("Firewall")]}
+        if not args.get("query"):
+            kinds = [kind.rpartition("/")[2] for kind in args["assetTypes"]]
+            return {"results": [_hit(item, kind, item.id) for kind in kinds for item in self.all(kind)]}
         key, value = self._label(args)
         hits = [
             _hit(item, kind, ident)

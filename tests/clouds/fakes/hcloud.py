@@ -172,6 +172,8 @@ class Fake(base.Fake):
             id=lambda fake, item: f"{item.inputs['networkId']}-{item.inputs['destination']}",
         ),
         VOLUME: Rules(
+            # As in terraform-provider-hcloud, getVolumeAttributes.
+            misreads=lambda item, state: {"serverId": item["serverId"] or state.get("serverId")},
             unique="name",
             refs={"serverId": Ref(token=SERVER, holds=False)},
             known={"location": "location"},

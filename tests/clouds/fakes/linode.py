@@ -197,7 +197,7 @@ class Fake(base.Fake):
         "credentials": "[401] Invalid Token",
         # source: linode/docs, guide to errors of new accounts: Account Limit Reached
         "quota": "[400] Account Limit reached. Please open a support ticket.",
-        "capacity": "[400] [type] {size} is not available in {location}",
+        "capacity": "[403] The Linode plan you chose is not currently available in the selected region.",
         "rate-limit": "[429] Too many requests, Retry-After: {seconds}",
         "broken": "[503] Service Unavailable",
         "in-use": "[400] {what} still in use by {by}",

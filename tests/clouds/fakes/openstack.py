@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from ipaddress import ip_network
 from typing import Any
 
-from tests.clouds.fakes import base, neutron, zones
+from tests.clouds.fakes import base, rest, zones
 from tests.clouds.fakes.rules import Item, Ref, Refused, Rules
 
 RECORD = "openstack:dns/recordSet:RecordSet"
@@ -66,6 +66,11 @@ def _by_id(fake: Fake, token: str, ident: str) -> Item:
 def _port(fake: Fake, item: Item) -> dict[str, Any]:
     cidrs = [_by_id(fake, SUBNET, place["subnetId"])["cidr"] for place in item.inputs.get("fixedIps", ())]
     return {**_tagged(fake, item), "allFixedIps": [fake.address(cidr) for cidr in cidrs], "macAddress": "fa:16:3e:00:00:01"}
+
+
+def _port_groups(item: Item, state: Mapping[str, Any]) -> dict[str, Any]:
+    # As in terraform-provider-openstack, resource_openstack_networking_port_v2.go.
+    return {"securityGroupIds": state.get("securityGroupIds"), "allSecurityGroupIds": item["securityGroupIds"]}
 
 
 def _server(fake: Fake, item: Item) -> dict[str, Any]:
@@ -148,7 +153,7 @@ def _listener_fits(fake: Fake, item: Item) -> str:
     return f"400 Allowed CIDR {wrong[0]} is not of the address version of the VIP" if wrong else _tags_fit(fake, item)
 
 
-class Fake(neutron.WithNeutron):
+class Fake(base.Fake):
     """Kinds, catalogues and functions of OpenStack."""
 
     plugin = "openstack"
@@ -179,8 +184,8 @@ class Fake(neutron.WithNeutron):
         "credentials": "Authentication failed: 401 The request you have made requires authentication.",
         # source: openstack/nova, nova/exception.py, TooManyInstances
         "quota": "403 Quota exceeded for instances: Requested 1, but already used 10 of 10 instances",
-        # source: openstack/nova, nova/exception.py, NoValidHost
-        "capacity": "500 No valid host was found. There are not enough hosts available for {size} in {location}",
+        # source: terraform-provider-openstack, ServerV2StateRefreshFunc, which drops Nova's "No valid host"
+        "capacity": "Error waiting for instance (1) to become ready: unexpected state 'ERROR', wanted target 'ACTIVE'",
         "rate-limit": "429 Too Many Requests, Retry-After: {seconds}",
         "in-use": "409 Unable to complete operation on {what}: it is in use by {by}",
         "not-found": "404 {what} could not be found",
@@ -221,6 +226,7 @@ class Fake(neutron.WithNeutron):
                 "networkId": Ref(token=NETWORK), "fixedIps[].subnetId": Ref(token=SUBNET), "securityGroupIds[]": Ref(token=GROUP),
             },
             replaces=frozenset({"networkId"}), outputs=_port, checks=_tags_fit,
+            misreads=_port_groups, computed=frozenset({"allSecurityGroupIds", "portSecurityEnabled"}),
         ),
         SERVER: _rules(
             server=True, location="availabilityZone", size="flavorName", user_data="userData", address="accessIpV4",
@@ -432,7 +438,7 @@ class Fake(neutron.WithNeutron):
         "openstack:loadbalancer/getLoadbalancerV2:getLoadbalancerV2": _balancer,
         "openstack:images/getImage:getImage": _image,
         "openstack:images/getImageIds:getImageIds": lambda fake, args: {"ids": sorted({*IMAGES.values()} - fake.faults.retired)},
-        "openstack:identity/getAuthScope:getAuthScope": lambda fake, args: fake.scope(args, PROJECT, REGION),
+        "openstack:identity/getAuthScope:getAuthScope": lambda fake, args: rest.scope(fake, args, PROJECT, REGION),
     }
 
 

@@ -61,6 +61,7 @@ class Rules:
     defaults: Callable[[Mapping[str, Any]], Mapping[str, Any]] | None = (
         None  # inputs -> what the cloud adds, and a plan then shows
     )
+    misreads: Callable[[Item, Mapping[str, Any]], Mapping[str, Any]] | None = None  # (item, state) -> what a refresh gives
     computed: frozenset[str] = frozenset()  # no longer to declare one of these is no change
     protected: str = ""  # the plugin refuses a deletion while this property is true in the engine's state
     secrets: tuple[str, ...] = ()  # outputs that the plugin marks as secret

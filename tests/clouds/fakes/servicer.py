@@ -86,7 +86,7 @@ class Servicer(ResourceProviderServicer):
         if item is None:
             return pb.ReadResponse()
         state = plain(request.properties)  # none in an import
-        outputs, inputs = (self._fake.imported(item.token, values, state) for values in (item.outputs, item.inputs))
+        outputs, inputs = (self._fake.refreshed(item, values, state) for values in (item.outputs, item.inputs))
         return pb.ReadResponse(id=item.id, properties=self._told(item, outputs), inputs=self._told(item, inputs))
 
     def Update(self, request: Any, context: Any) -> Any:

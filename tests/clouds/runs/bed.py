@@ -18,6 +18,7 @@ from typing import Any
 
 from sloth.model.options import Options
 from sloth.model.record import Record
+from tests.clouds.fakes.rest import endpoints
 from tests.clouds.runs.gate import Gate
 
 DRIVER = [sys.executable, "-m", "tests.clouds.runs.driver"]
@@ -163,6 +164,7 @@ class Bed:
         self.env = {
             **kept,
             **CREDENTIALS,
+            **endpoints(self.fakes.values()),
             "SLOTH_DATA_DIR": str(folder / "data"),
             "PULUMI_DEBUG_PROVIDERS": self.ports,
             "NO_COLOR": "1",

@@ -6,9 +6,10 @@ from sloth.clouds.choose import Attempts, choose, pool_of
 from sloth.clouds.refusals import Choice, NoCapacity, refused_choices
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
-from sloth.errors import MachinesError
+from sloth.errors import ConfigError, MachinesError
 from sloth.model.phase import ChoosePlacements, MakeMachines, Say, SurveyMachines
 from sloth.phases.machines import Machines
+from sloth.phases.preflight import CheckSuccessors, Preflight
 from sloth.runtime.logins import make_key
 from sloth.testing import FakeMachines
 from tests.unit.app.world import World
@@ -102,3 +103,37 @@ def test_the_price_is_announced_and_the_architecture_saved_before_the_next_attem
     assert "20.00 instead of 4.50 EUR" in player.of(Say)[0].text
     assert player.record.placements("local") == chosen["local"]
     assert player.record.node("cp-1").architecture == ""
+
+
+def test_a_node_stays_if_its_successor_has_no_image(world, monkeypatch):
+    def refuse(new, known):
+        raise ConfigError("cloud/pinned-image", "retired", hint="sloth up")
+
+    bring_up(world.options, yes=True)
+    before = list(world.machines.survey())
+    monkeypatch.setattr(world.machines, "preflight", refuse)
+    with pytest.raises(ConfigError, match="retired"):
+        bring_up(world.options, yes=True, to_replace=["work-1"])
+    assert list(world.machines.survey()) == before
+
+
+OLD = {"size": "small", "location": "north", "image": "12", "image_name": "debian-12"}
+
+
+def placed():
+    record = cluster("cp-1").record.with_placements("local", {"cp-1": OLD}).with_node("cp-1", host_keys=("key",))
+    return cluster("cp-1", record=record)
+
+
+def test_a_full_quota_does_not_stop_a_replacement():
+    player = Player({ChoosePlacements: {"local": ConfigError("cloud/quota", "full", hint="sloth up")}})
+    assert player.play(CheckSuccessors(["cp-1"]), placed()).record.placements("local") == {"cp-1": OLD}
+    assert [order.names for order in player.of(ChoosePlacements)] == [{"local": ("cp-0",)}]
+
+
+@pytest.mark.parametrize(("more", "image"), [({}, "13"), ({"architecture": "arm64"}, "12"), ({"image_name": "own@south"}, "12")])
+def test_a_vanished_server_gets_the_present_image_in_its_old_place(more, image):
+    new = {"size": "big", "location": "south", "image": "13", "image_name": "debian-13", **more}
+    player = Player({SurveyMachines: (), ChoosePlacements: {"local": {"cp-1": new}}})
+    record = player.play(Preflight(renews_images=True), placed()).record
+    assert record.placements("local")["cp-1"] == OLD | {"image": image, "image_name": f"debian-{image}"}

@@ -8,10 +8,12 @@ from sloth.clouds.images import Images
 from sloth.clouds.refusals import Choice, with_refused
 from sloth.errors import ConfigError, MachinesError
 from sloth.model.cloud import Found
+from sloth.model.managed import Seen, SeenCluster, SeenPool
 from sloth.model.record import Record
 from sloth.pulumi import layout, machines
 from sloth.pulumi.capacity import clear_refused
 from sloth.pulumi.events import Change, Report
+from sloth.pulumi.managed import EngineService
 from sloth.pulumi.placing import place_nodes
 from sloth.pulumi.stack import EngineStack
 from tests.unit.clouds.toy import TOY, catalogue, pool, spec
@@ -26,7 +28,9 @@ def clear(created, state, *, failed=None, existing=(), dependencies=()):
     """Return the error and what is deleted, after `w-1` was refused."""
     deleted = []
     resources = [*({"urn": name} for name in state), {"urn": "other", "dependencies": dependencies}]
-    stack = SimpleNamespace(state=lambda: {"resources": resources}, destroy=deleted.extend, engine=SimpleNamespace(emit=repr))
+    stack = SimpleNamespace(
+        state=lambda: {"resources": resources}, destroy=deleted.extend, engine=SimpleNamespace(cloud="toy", faults=(), emit=repr)
+    )
     plan = SimpleNamespace(servers=[layout.server(name, PLACEMENT, None) for name in ("w-1", "w-2")])
     found = [Found(kind="server", id=name, name=name, node=name) for name in existing]
     changes = {name: Change(token="toy", name=name, action="create", urn=name) for name in created}
@@ -77,3 +81,14 @@ def test_no_node_is_placed_at_a_cloud_with_an_obstacle(tmp_path, monkeypatch):
     with pytest.raises(ConfigError) as caught:
         run.place("work-1")
     assert caught.value.code == "cloud/unusable"
+
+
+@pytest.mark.parametrize(
+    ("token", "name", "action"), [("Pool", "work1", "create"), ("Pool", "work2", "update"), ("Cluster", "c", "create")]
+)
+def test_a_managed_pool_or_cluster_that_existed_is_never_cleared(token, name, action):
+    kinds = SimpleNamespace(pool_type="Pool", cluster_type="Cluster", inner_pool="system")
+    service = SimpleNamespace(service=kinds, engine=lambda: SimpleNamespace(faults=()))
+    report = Report(changes={name: Change(token=token, name=name, action=action)}, failed={name: "no capacity"})
+    before = Seen(cluster=SeenCluster(version="1.35", pools=(SeenPool(name="work1"),)))
+    assert EngineService._clear_refused(service, report, before, FULL) is FULL

@@ -9,11 +9,12 @@ import pytest
 
 from sloth.errors import MachinesError
 from sloth.model.cloud import Volume
-from sloth.model.cloud_drift import DriftRules
+from sloth.model.cloud_drift import Addition, DriftRules
 from sloth.model.plan import MachineChange
 from sloth.operations.health.drift_action import machine_drift
 from sloth.pulumi.drift import Policy, StateUpdate, find_tolerated, plan_state_update
 from sloth.pulumi.events import SECRET_KEY, Change, Reading, Report
+from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.settle import Task, preview_changes, settle
 from tests.unit.pulumi.engine import CLOUD, Declared, Stack, World, plan
 
@@ -112,3 +113,38 @@ def test_rules_that_cannot_be_listed_are_unknown(tmp_path, monkeypatch):
     same = MachineChange(node="", action=change.action, kind="firewall", name=change.name, provider="toy")
     rows = machine_drift([same, replace(same, cause=("size",)), replace(same, cause=change.causes)])
     assert [row.unread for row in rows] == [False, True]
+
+
+def test_an_addition_is_kept_also_if_the_search_then_fails(tmp_path, monkeypatch):
+    def find(live, reader):
+        yield Addition("listener", "22")
+        raise LookupError("403")
+
+    monkeypatch.setattr(type(CLOUD), "drift_rules", lambda self: DriftRules(additions=find))
+    changes = preview_changes(task_with(tmp_path, Report()))[0].changes.values()
+    assert [(change.action, *change.causes) for change in changes] == [("keep", "added at the cloud"), ("keep", "not compared")]
+
+
+def test_what_the_plugin_sends_back_is_learned_without_a_difference():
+    report = differing("server", "update", {"configs": ["sdc"], "disks": {SECRET_KEY: ""}})
+    report.changes = {}
+    policy = replace(POLICY, resent={"configs", "disks"})
+    assert plan_state_update(report, policy, find_tolerated(report, policy)).patch == {"server": {"configs": ["sdc"]}}
+
+
+def test_a_listed_resource_that_was_misread_is_not_created_again(tmp_path, monkeypatch):
+    monkeypatch.setattr(type(CLOUD), "drift_rules", lambda self: DriftRules(misread=frozenset({"Balancer"})))
+    report = Report(readings={"api": Reading(token="Balancer", name="api", id="2", live=None, stale=True)})
+    task = replace(task_with(tmp_path, report), found=[Some(token="Balancer", id="2")])
+    with pytest.raises(MachinesError, match="could not be read"):
+        settle(task)
+    assert task.stack.calls == []
+
+
+def test_the_api_of_an_attached_plugin_is_not_guessed():
+    variables = {"PULUMI_DEBUG_PROVIDERS": ""}
+    reader = EngineReader(CLOUD, Some(variables=lambda: variables))
+    assert reader.endpoint("https://toy.example", "TOY_URL") == "https://toy.example"
+    variables["PULUMI_DEBUG_PROVIDERS"] = "toy:1"
+    with pytest.raises(LookupError, match="TOY_URL"):
+        reader.endpoint("https://toy.example", "TOY_URL")

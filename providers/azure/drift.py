@@ -1,0 +1,45 @@
+"""Drift at Azure: what was added to the load balancer, the subnets and the API's name."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+
+from pulumi_azure import dns, lb
+
+from sloth.api import Addition, CloudReader, DriftRules, LiveStack, NamePlan, one
+
+
+def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
+    """Find route tables on the nodes' subnets, and further rules and members of the load balancer."""
+    own = {resource.id.lower() for resource in live.resources.values()}
+    for network in live.of_kind("VirtualNetwork"):
+        for subnet in network.properties.get("subnets") or ():
+            if subnet.get("routeTableId") and subnet["id"].lower() in own:
+                yield Addition("route", f"table {subnet['routeTableId']} on {subnet['name']}")
+    for balancer in live.of_kind("LoadBalancer"):
+        for front in balancer.properties.get("frontendIpConfigurations") or ():
+            rules = [*(front.get("loadBalancerRules") or ()), *(front.get("inboundNatRules") or ())]
+            yield from (Addition("listener", rule) for rule in rules if rule.lower() not in own)
+    members = {member.properties["name"] for member in live.of_kind("BackendAddressPoolAddress")}
+    for pool in live.of_kind("BackendAddressPool"):
+        name = pool.properties["name"]
+        found = reader.ask(partial(lb.get_backend_address_pool, name=name, loadbalancer_id=pool.properties["loadbalancerId"]))
+        for member in found.backend_addresses or ():
+            if member.name not in members:
+                yield Addition("target", f"{member.ip_address or member.name} of {name}")
+
+
+def list_addresses(plan: NamePlan, reader: CloudReader) -> list[str]:
+    """Ask for the record sets of both IP versions."""
+    found = reader.ask(partial(_record_sets, plan))
+    return [address for records in found if records for address in records.records or [records.target_resource_id] if address]
+
+
+def _record_sets(plan: NamePlan) -> list[object]:
+    zone = dns.get_zone(name=plan.zone)
+    where = {"name": plan.label(plan.host), "zone_name": zone.name, "resource_group_name": zone.resource_group_name}
+    return [one("not found", function, **where) for function in (dns.get_a_record, dns.get_aaaa_record)]
+
+
+RULES = DriftRules(additions=find_additions, addresses=list_addresses)
