@@ -9,7 +9,7 @@ from typing import Any
 import pulumi
 import pulumi_digitalocean as do
 
-from sloth.api import ANYWHERE, CLUSTER_TAG, CloudPlan, ServerPlan, Shared, Volume, number, one, user_data
+from sloth.api import ANYWHERE, CLUSTER_TAG, ID_TAG, CloudPlan, ServerPlan, Shared, Volume, number, one, user_data
 
 _PORTS = "1-65535"
 # What the engine's plugin says where nothing has that name or id (terraform-provider-digitalocean, its data sources).
@@ -32,8 +32,10 @@ def network(plan: CloudPlan) -> Shared:
     there = None if plan.options.get("network") else one(NOTHING, do.get_vpc, name=plan.named("network"))
     cidr = there.ip_range if there else plan.network
     vpc = do.Vpc(**plan.called("network"), region=region, ip_range=cidr, description=text)
+    # A tag outlives the Droplets that have it. Declared, that of the id is deleted after them.
+    id_tags = [do.Tag("id-tag", name=tag(ID_TAG, plan.cluster_id))] if plan.cluster_id else []
     # The firewall follows the tag, so a Droplet is behind it from its first second, whichever stack makes it.
-    mark = do.Tag("tag", name=tag(CLUSTER_TAG, plan.cluster))
+    mark = do.Tag("tag", name=tag(CLUSTER_TAG, plan.cluster), opts=pulumi.ResourceOptions(depends_on=id_tags))
     out = [_outbound("tcp", _PORTS), _outbound("udp", _PORTS), _outbound("icmp")]
     # Load balancers of Services come from the VPC, and check kube-proxy's health.
     services = [_inbound_rule("tcp", ports, source_addresses=[cidr]) for ports in ("10256", "30000-32767") if plan.ccm]

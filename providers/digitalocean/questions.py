@@ -137,8 +137,8 @@ def _balancers(spec: ClusterSpec, vpc: Any, droplets: set[int]) -> Iterator[Foun
         targets = {int(ident) for ident in item.droplet_ids or ()}
         if item.name == f"{spec.name}-balancer":
             yield _found("load balancer", item)
-        elif not vpc.default:
-            yield _found("load balancer", item, parent=vpc.id)
+        elif not vpc.default:  # its Service may have disowned it
+            yield _found("load balancer", item, parent=vpc.id, external=True)
         elif targets & droplets:
             yield _found("load balancer", item, external=True)
 

@@ -10,6 +10,7 @@ import pulumi_hcloud as hcloud
 
 from sloth.api import (
     CLUSTER_TAG,
+    FOREIGN_ID,
     ID_TAG,
     NODE_TAG,
     Catalogue,
@@ -74,6 +75,8 @@ def _found(cluster: str, kind: Any, token: str, item: Any, machine: Machine | No
 def _balancer(cluster: str, item: Any, networks: set[int]) -> Found:
     """Describe a load balancer. One that the controller manager has put into the cluster's network is the cluster's."""
     found = _found(cluster, "load balancer", "loadBalancer:LoadBalancer", item)
+    if found.external and item.delete_protection:  # the controller manager leaves it too
+        return replace(found, cluster_id=FOREIGN_ID)
     if not found.external or item.network_id not in networks:
         return found
     of_service = "hcloud-ccm/service-uid" in (item.labels or {})

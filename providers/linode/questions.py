@@ -44,7 +44,8 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
         *_all("load balancer", (item for item in balancers if mark in item.tags), names),
         *_all("volume", (item for item in volumes if mark in item.tags), names),
         # Those of Linode's cloud controller and storage driver carry no tag of ours, but they hang on our network and servers.
-        *(_found("load balancer", item, cluster_id=None, parent=inside[item.id]) for item in of_services),
+        # A Service may ask to preserve its NodeBalancer, so the network is no proof.
+        *(_found("load balancer", item, cluster_id=None, parent=inside[item.id], external=True) for item in of_services),
         *(_found("volume", item, external=True) for item in volumes if mark not in item.tags and item.linode_id in ids),
         *_all("network", vpcs),
         *(_found("subnet", subnet, id=f"{vpc.id},{subnet.id}", parent=str(vpc.id)) for vpc, subnet in subnets),

@@ -16,6 +16,7 @@ class OpenStack(Cloud):
     abilities = Abilities(balancer=True, dns=True, volumes=True, private=True, several_locations=True)
     example = {"size": "m1.medium", "location": "nova"}  # a location is an availability zone
     sealed = {"openstack:compute/instance:Instance": ("userData",)}
+    wipes = {"openstack:compute/instance:Instance": frozenset({"imageId", "imageName", "personalities"})}
     default_image = "debian-13"
     fallback_images = ("debian-12", "ubuntu-24.04")
     finds_image_ids = True

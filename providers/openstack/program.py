@@ -11,7 +11,7 @@ from pulumi_openstack import blockstorage, compute, loadbalancer, networking
 
 from sloth.api import CloudPlan, ServerPlan, Shared, fitting, one, user_data
 
-# Each of these counts only when a server is made, and would replace it when it changes.
+# Each of these counts only when a server is made, and would replace it when it changes; another image would erase it.
 ONCE = ["image_id", "block_devices", "user_data", "key_pair", "availability_zone", "scheduler_hints", "networks"]
 _TAG = 60  # characters that the compute service allows in a tag
 

@@ -9,6 +9,7 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
 from pulumi_openstack import blockstorage, compute, identity, images, loadbalancer, networking
@@ -34,6 +35,8 @@ NONE = r"no results|could not find any|no [\w ]+ found|not found|\b404\b"
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 ADDRESS = "networking/floatingIp:FloatingIp"
 UNSETTLED = "Invalid power_state"  # what `getInstanceV2` says of a server that is being made
+# Stands for several matches, of which the plugin tells nothing.
+SEVERAL = SimpleNamespace(id="", listeners=(), pools=(), metadata=None)
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
@@ -43,22 +46,45 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     ports = [(port.name.removeprefix(f"{spec.name}-").removesuffix("-port"), port) for port in listed if port]
     wanted = (f"{pool.name}-{ordinal}" for pool in cloud.pools(spec) for ordinal in range(1, pool.most + 1))
     nodes = sorted({*dict(ports), *wanted})
-    # By description, since a node's name may be too long for a tag. One address may be the load balancer's.
-    asked = {node: one(NONE, networking.get_floating_ip, description=f"{spec.name}-{node}-address", tags=tag) for node in nodes}
-    addresses = {node: item for node, item in asked.items() if item}
+    addresses = {
+        node: _addresses(f"{spec.name}-{node}-address", tag, [port for of, port in ports if of == node]) for node in nodes
+    }
+    public = {port.id: item.address for node, port in ports for item in addresses[node] if _serves(item, port)}
     return [
-        *_servers(cloud, spec, ports, {node: item.address for node, item in addresses.items()}),
-        *(_found("address", each, each.description, ADDRESS, node) for node, each in addresses.items()),
+        *_servers(cloud, spec, ports, public),
+        *(_found("address", item, f"{spec.name}-{node}-address", ADDRESS, node) for node in nodes for item in addresses[node]),
         *_volumes(cloud, spec, nodes),
         *_shared(spec, tag),
     ]
+
+
+def _match(function: Callable[..., Any], absent: str = NONE, **criteria: Any) -> Any:
+    """Return the only match, None or SEVERAL."""
+    matches = one("more than one|multiple results", lambda: [one(absent, function, **criteria)])
+    return matches[0] if matches else SEVERAL
+
+
+def _addresses(description: str, tag: list[str], ports: list[Any]) -> list[Any]:
+    """Find a node's address by description, since its name may be too long for a tag. Ports tell namesakes apart."""
+    ask = partial(_match, networking.get_floating_ip, description=description, tags=tag)
+    item = ask()
+    if item is not SEVERAL:
+        return [item] if item else []
+    return [attached for port in ports if (attached := ask(port_id=port.id))] or [SEVERAL]
+
+
+def _serves(address: Any, port: Any) -> bool:
+    """Tell whether the address is the port's, or was detached from a port of the same cluster."""
+    if address is SEVERAL:
+        return False
+    return bool(address.port_id == port.id if address.port_id else id_among(address.all_tags) == id_among(port.all_tags))
 
 
 def _servers(cloud: Cloud, spec: ClusterSpec, ports: list[tuple[str, Any]], public: dict[str, str]) -> Iterator[Found]:
     """List each node's port, and the server that has it."""
     states = {port.id: _state(port.device_id) if port.device_id else ("", "") for _, port in ports}
     there = [(node, port) for node, port in ports if states[port.id][0]]
-    machines = reached({port.id: _machine(cloud, node, port, public.get(node, ""), states[port.id]) for node, port in there})
+    machines = reached({port.id: _machine(cloud, node, port, public.get(port.id, ""), states[port.id]) for node, port in there})
     token = "openstack:compute/instance:Instance"  # noqa: S105 - the engine's name of a type
     for node, port in sorted(ports, key=lambda pair: pair[0]):
         found = _found("interface", port, port.name, "networking/port:Port", node)
@@ -87,7 +113,7 @@ def _state(id_: str) -> tuple[str, str]:
 
 def _volumes(cloud: Cloud, spec: ClusterSpec, nodes: list[str]) -> Iterator[Found]:
     for _, node, disk in cloud.disks(spec, nodes):
-        if item := one(NONE, blockstorage.get_volume_v3, name=f"{spec.name}-{disk}"):
+        if item := _match(blockstorage.get_volume_v3, name=f"{spec.name}-{disk}"):
             found = _found("volume", item, f"{spec.name}-{disk}", "blockstorage/volume:Volume", node)
             tags = item.metadata or {}
             yield replace(found, cluster_id=tags.get(ID_TAG, ""), external=tags.get(CLUSTER_TAG) != spec.name)
@@ -95,22 +121,22 @@ def _volumes(cloud: Cloud, spec: ClusterSpec, nodes: list[str]) -> Iterator[Foun
 
 def _shared(spec: ClusterSpec, tag: list[str]) -> Iterator[Found]:
     api, key, control = (f"{spec.name}-{part}" for part in ("balancer", "ssh-key", "placement"))
-    if item := one(NONE, networking.get_floating_ip, description=f"{api}-address", tags=tag):
-        yield _found("address", item, item.description, ADDRESS)
+    if item := _match(networking.get_floating_ip, description=f"{api}-address", tags=tag):
+        yield _found("address", item, f"{api}-address", ADDRESS)
     # Without a role for load balancers one may not even look at them, and need not.
     absent = NONE if spec.kubernetes.load_balancer == "provider" else rf"{NONE}|\b403\b"
-    if item := one(absent, loadbalancer.get_loadbalancer_v2, name=api, tags=tag):
+    if item := _match(loadbalancer.get_loadbalancer_v2, absent, name=api, tags=tag):
         yield _found("load balancer", item, api, "loadbalancer/loadBalancer:LoadBalancer")
         # It cannot be deleted while it has these; what belongs to a pool goes with it.
         for part, token, items in (("listener", "listener:Listener", item.listeners), ("pool", "pool:Pool", item.pools)):
             for each in items:
-                yield _found("load balancer", each, f"{api}-{part}", f"loadbalancer/{token}", costs=False)
+                yield _found("load balancer", each, f"{api}-{part}", f"loadbalancer/{token}", costs=False, parent=item.id)
         for each in item.pools:
             yield from _members(api, one(NONE, loadbalancer.get_pool_v2, pool_id=each.id))
-    if router := one(NONE, networking.get_router, tags=tag):
-        yield _found("router", router, router.name, "networking/router:Router")
+    if router := _match(networking.get_router, tags=tag):
+        yield _found("router", router, getattr(router, "name", f"{spec.name}-router"), "networking/router:Router")
         # Its interface is of the same project, its port to the outside of none; owners' names differ with the kind of router.
-        for id_ in networking.get_port_ids(device_id=router.id, tenant_id=router.tenant_id).ids:
+        for id_ in networking.get_port_ids(device_id=router.id, tenant_id=router.tenant_id).ids if router.id else ():
             kind = "openstack:networking/routerInterface:RouterInterface"
             yield Found(kind="gateway", id=id_, name=f"{router.name}-interface", token=kind, costs=False, parent=router.id)
     free: list[tuple[Any, str, Callable[..., Any], dict[str, Any]]] = [
@@ -121,8 +147,8 @@ def _shared(spec: ClusterSpec, tag: list[str]) -> Iterator[Found]:
         ("placement group", "compute/serverGroup:ServerGroup", compute.get_servergroup_v2, {"name": control}),
     ]
     for kind, token, function, criteria in free:
-        if item := one(NONE, function, **criteria):
-            yield _found(kind, item, item.name, token)
+        if item := _match(function, **criteria):
+            yield _found(kind, item, getattr(item, "name", criteria.get("name", f"{spec.name}-{kind}")), token)
 
 
 def _members(api: str, pool: Any) -> Iterator[Found]:
@@ -131,13 +157,14 @@ def _members(api: str, pool: Any) -> Iterator[Found]:
     parts += [("monitor", pool.healthmonitor_id, f"{api}-monitor")] if pool and pool.healthmonitor_id else []
     for part, id_, name in parts:
         token = f"openstack:loadbalancer/{part}:{part.title()}"
-        yield Found(kind="load balancer", id=id_, name=name, token=token, costs=False)
+        yield Found(kind="load balancer", id=id_, name=name, token=token, costs=False, parent=pool.id)
 
 
-def _found(kind: Any, item: Any, name: str, token: str, node: str = "", *, costs: bool | None = None) -> Found:
-    tags = getattr(item, "all_tags", None)  # only the network service's functions return them
+def _found(kind: Any, item: Any, name: str, token: str, node: str = "", **more: Any) -> Found:
+    tags = getattr(item, "all_tags", None) or getattr(item, "tags", None)  # of the network service, or of a load balancer
     cluster_id = id_among(tags) if tags else None
-    return Found(kind=kind, id=item.id, name=name, node=node, token=f"openstack:{token}", costs=costs, cluster_id=cluster_id)
+    found = Found(kind=kind, id=item.id, name=name, node=node, token=f"openstack:{token}", cluster_id=cluster_id, **more)
+    return replace(found, ambiguous=item is SEVERAL)
 
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:

@@ -30,7 +30,7 @@ class Vultr(Cloud):
         "`sloth plan` finds out, at no cost"
     )
     default_network = "10.170.0.0/16"
-    example = {"size": "vc2-2c-4gb", "location": "fra", "image": "2136"}
+    example = {"size": "vc2-2c-4gb", "location": "fra", "image": "2625"}
     sealed = {"vultr:index/instance:Instance": ("userData", "kvm")}  # `kvm` is the URL of its console
     # Volumes are attached in a second step, and to be detached before they are deleted (vultr/vultr-csi, driver/controller.go).
     halves = clinging = frozenset({"vultr:index/blockStorage:BlockStorage"})

@@ -45,22 +45,27 @@ def _server(cloud: Cloud, spec: ClusterSpec, item: Any) -> Found:
 
 def _volumes(cloud: Cloud, spec: ClusterSpec, existing: set[str]) -> Iterator[Found]:
     for _, node, disk in cloud.disks(spec, existing):
-        label = f"{spec.name}-{disk}"
-        if item := _one(vultr.get_block_storage, label=label):
-            yield _found("volume", item.id, label, "blockStorage:BlockStorage", node=node)
+        yield from _named(
+            "volume", "blockStorage:BlockStorage", vultr.get_block_storage, "label", f"{spec.name}-{disk}", node=node
+        )
 
 
 def _shared(spec: ClusterSpec) -> Iterator[Found]:
     api, firewall, key, network = (f"{spec.name}-{part}" for part in ("balancer", "firewall", "ssh-key", "network"))
-    if item := _one(vultr.get_load_balancer, label=api):
-        unwanted = spec.kubernetes.load_balancer != "provider"
-        yield _found("load balancer", item.id, api, "loadBalancer:LoadBalancer", external=unwanted)
-    if item := _one(vultr.get_firewall_group, description=firewall):
-        yield _found("firewall", item.id, firewall, "firewallGroup:FirewallGroup")
-    if item := _one(vultr.get_ssh_key, name=key):
-        yield _found("ssh key", item.id, key, "sSHKey:SSHKey")
-    if item := _one(vultr.get_vpc, description=network):
-        yield _found("network", item.id, network, "vpc:Vpc")
+    unwanted = spec.kubernetes.load_balancer != "provider"
+    yield from _named("load balancer", "loadBalancer:LoadBalancer", vultr.get_load_balancer, "label", api, external=unwanted)
+    yield from _named("firewall", "firewallGroup:FirewallGroup", vultr.get_firewall_group, "description", firewall)
+    yield from _named("ssh key", "sSHKey:SSHKey", vultr.get_ssh_key, "name", key)
+    yield from _named("network", "vpc:Vpc", vultr.get_vpc, "description", network)
+
+
+def _named(kind: Any, token: str, function: Any, field: str, name: str, **more: Any) -> Iterator[Found]:
+    """Find what has the name in that field. Names need not be unique."""
+    matches = one("too many results", lambda: [_one(function, **{field: name})])
+    if matches is None:
+        yield _found(kind, "", name, token, ambiguous=True, **more)
+    elif matches[0]:
+        yield _found(kind, matches[0].id, name, token, **more)
 
 
 def _found(kind: Any, id_: str, name: str, token: str, **more: Any) -> Found:

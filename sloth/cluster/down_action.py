@@ -9,6 +9,7 @@ from typing import Any
 
 from sloth import registry
 from sloth.backup.catalogue import describe_remaining
+from sloth.backup.record import unfinished_restore
 from sloth.cluster.down import find_resources_phases, phases
 from sloth.cluster.down_report import Accounts
 from sloth.cluster.release import CloudResources
@@ -35,6 +36,7 @@ from sloth.runtime.kubeconfig_remove import forget, remembered_files, remove_clu
 from sloth.runtime.spec import data_root, known_spec
 
 _NO_RECORD = "there is no record of it here; operators share it with --state"
+_BY_NAME = "There is no record of this cluster here, so it may be somebody else's. Its DNS name, if it has one, stays."
 _PACKAGES = "These packages, which sloth installed, will be removed from the hosts unless they are in use:"
 
 
@@ -153,6 +155,8 @@ def _clouds(context: RunContext) -> list[Cloud]:
 def _made(context: RunContext, clouds: list[Cloud], more_drivers: Sequence[str] = ()) -> CloudResources:
     """What Kubernetes made at clouds; without an answer of its API, the machines are deleted all the same."""
     found = [CloudResources()]
+    if clouds and unfinished_restore(context.record) and not context.record.kubeconfig:
+        return CloudResources(trouble="a restore is not finished")
     if clouds and context.record.kubeconfig:
         drivers = (*(cloud.kubernetes["driver"] for cloud in clouds if cloud.kubernetes), *more_drivers)
         try:
@@ -195,7 +199,7 @@ def _find_machines(
     if accounts.by_name and going and clouds:
         made = replace(made, trouble=_NO_RECORD)
     accounts.announce(made)
-    return context.resources() if made.disks else going, made
+    return context.resources() if made.disks or made.retained or made.trouble else going, made
 
 
 def _find_managed(
@@ -230,7 +234,8 @@ def _keeps_disks(spec: ClusterSpec) -> bool:
 
 def _describe_staying(accounts: Accounts) -> str:
     lines = [*accounts.made.staying, *accounts.staying()]
-    return "\n  ".join(["These stay:", *lines]) if lines else ""
+    staying = "\n  ".join(["These stay:", *lines]) if lines else ""
+    return f"{staying}\n{_BY_NAME}".strip() if accounts.by_name and accounts.clouds else staying
 
 
 def _remaining(spec: ClusterSpec, accounts: Accounts) -> list[str]:

@@ -9,7 +9,7 @@ from sloth.cluster.release import CloudResources
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.ownership import KnowsOwners
 from sloth.model.cloud import FOREIGN_ID, Found
-from sloth.model.ownership import Deletion, Owners, describe, has_handle
+from sloth.model.ownership import Deletion, Owners, describe, has_handle, is_retained
 
 
 @dataclass
@@ -24,7 +24,7 @@ class Accounts:
 
     def announce(self, made: CloudResources) -> None:
         """Allow the deletion of what Kubernetes made and does not retain."""
-        self._deletion = replace(self._deletion, released=made.released)
+        self._deletion = replace(self._deletion, released=made.released, policies_unknown=bool(made.trouble))
         self.update(made)
         self._announced = [item for _, account in self.clouds for item in account.owners().deletable]
 
@@ -37,13 +37,13 @@ class Accounts:
             account.expect(self._deletion)
 
     def namesakes(self) -> list[str]:
-        """Describe the resources of clusters of this name that sloth may have created with another record."""
+        """Describe the resources of clusters of this name that sloth may have created with another record, but for disks."""
         found = [(cloud, item) for cloud, account in self.clouds for item in account.owners().namesakes]
-        return [describe(item, cloud.name) for cloud, item in found if item.cluster_id != FOREIGN_ID]
+        return [describe(item, cloud.name) for cloud, item in found if item.cluster_id != FOREIGN_ID and item.kind != "volume"]
 
     def staying(self) -> list[str]:
-        """Describe what the clouds have now and sloth leaves, except for retained disks."""
-        return [line for cloud, account in self.clouds for line in _staying(cloud, account.owners())]
+        """Describe what the clouds have now and sloth leaves, except for the retained disks in `made`."""
+        return [line for cloud, account in self.clouds for line in _staying(cloud, account.owners(), self.made)]
 
     def undeleted(self) -> CloudResources:
         """Return what Kubernetes made and neither its controllers nor sloth have deleted. Call it after the deletion."""
@@ -56,7 +56,10 @@ class Accounts:
         return replace(self.made, disks=disks, services=services)
 
 
-def _staying(cloud: Cloud, owners: Owners) -> Iterator[str]:
+def _staying(cloud: Cloud, owners: Owners, made: CloudResources) -> Iterator[str]:
+    for item in owners.retained:
+        if not is_retained(item, [disk.handle for disk in made.disks]):
+            yield f"{describe(item, cloud.name)}: its reclaim policy keeps it"
     for item in owners.namesakes:
         yield f"{describe(item, cloud.name)}: it has the cluster's name, but is not in its record; ask its owner"
     for item in owners.unproven:

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 # kubernetes/cloud-provider, service/helpers/helper.go; aws-load-balancer-controller, pkg/service/model_builder.go
 _BALANCED = ("service.kubernetes.io/load-balancer-cleanup", "service.k8s.aws/resources")
+_KEEPS_BALANCER = ("-loadbalancer-disown", "-loadbalancer-preserve")  # annotations at DigitalOcean and Linode
 _GATEWAYS = "gateways.gateway.networking.k8s.io"
 _ROUTERS = {"ingresses.networking.k8s.io": "ingress", _GATEWAYS: "gateway"}
 # Volumes of classes such as GKE's `standard` and EKS's `gp2` have no `csi`, although a driver serves them
@@ -30,6 +31,7 @@ _ROUTERS = {"ingresses.networking.k8s.io": "ingress", _GATEWAYS: "gateway"}
 _IN_TREE = {
     "awsElasticBlockStore": ("ebs.csi.aws.com", "volumeID"),
     "azureDisk": ("disk.csi.azure.com", "diskURI"),
+    "cinder": ("cinder.csi.openstack.org", "volumeID"),
     "gcePersistentDisk": ("pd.csi.storage.gke.io", "pdName"),
 }
 _PATIENCE = 180.0  # seconds for the controllers
@@ -60,6 +62,7 @@ class CloudResources:
     services: tuple[Named, ...] = ()
     routers: tuple[tuple[str, str, str], ...] = ()  # Ingresses and Gateways: kind, namespace, name
     disks: tuple[Disk, ...] = ()
+    retained_by_others: tuple[str, ...] = ()  # handles of other drivers' volumes, which may be disks of a pool
     ids: tuple[str, ...] = ()  # of all of it, as the clouds list it
     balancers: Mapping[Named, str] = field(default_factory=dict)  # Service -> usual name of its load balancer
     trouble: str = ""  # why it is not known
@@ -67,12 +70,12 @@ class CloudResources:
     def knows(self, text: str) -> bool:
         """Whether a cloud's description of a resource is of one of these."""
         words = set(re.split(r"[\s(),/]+", text.lower()))
-        return any(ident.rpartition("/")[2].lower() in words for ident in self.ids)
+        return any(_last_part(ident) in words for ident in self.ids)
 
     @property
     def retained(self) -> tuple[str, ...]:
         """Handles of the disks that must stay."""
-        return tuple(disk.handle for disk in self.disks if disk.stays)
+        return (*(disk.handle for disk in self.disks if disk.stays), *self.retained_by_others)
 
     @property
     def released(self) -> tuple[str, ...]:
@@ -134,19 +137,29 @@ def find(drivers: tuple[str, ...], client: Client, _say: object = None) -> Cloud
     balanced = [each["metadata"] for each in client.each("services", "*") if _is_balanced(each)]
     # A controller that makes something outside the cluster holds the object with a finalizer, whatever its name.
     held = [(kind, each) for kind in _ROUTERS for each in _listed(client, kind) if each.get("finalizers")]
-    volumes = list(_disks(drivers, client))
-    retained = {disk.handle for disk in volumes if disk.stays}  # several volumes may name one disk
-    disks = tuple(replace(disk, stays=disk.handle in retained) for disk in volumes)
+    volumes = list(_disks(client))
+    retained = {disk.handle for disk in volumes if disk.stays}
+    names = {_last_part(handle) for handle in retained}  # several volumes may name one disk, in several ways
+    disks = tuple(replace(disk, stays=_last_part(disk.handle) in names) for disk in volumes if disk.driver in drivers)
     return CloudResources(
         services=tuple((each["namespace"], each["name"]) for each in balanced),
         routers=tuple((kind, each["namespace"], each["name"]) for kind, each in held),
         disks=disks,
+        retained_by_others=tuple(sorted(retained - {disk.handle for disk in disks})),
         balancers={(meta["namespace"], meta["name"]): _balancer(meta["uid"]) for meta in balanced},
         ids=(*(_balancer(each["uid"]) for each in balanced), *(disk.handle for disk in disks)),
     )
 
 
+def _last_part(handle: str) -> str:
+    return handle.rpartition("/")[2].lower()
+
+
 def _is_balanced(service: Mapping[str, Any]) -> bool:
+    """Whether it has a load balancer that goes with it."""
+    annotations = service["metadata"].get("annotations", {})
+    if any(key.endswith(_KEEPS_BALANCER) and value.lower() in ("1", "t", "true") for key, value in annotations.items()):
+        return False
     finalizers = service["metadata"].get("finalizers", ())
     return bool(finalizers) and (service["spec"].get("type") == "LoadBalancer" or not set(_BALANCED).isdisjoint(finalizers))
 
@@ -163,11 +176,11 @@ def _balancer(uid: str) -> str:
     return f"a{uid}".replace("-", "")[:32]
 
 
-def _disks(drivers: tuple[str, ...], client: Client) -> Iterator[Disk]:
+def _disks(client: Client) -> Iterator[Disk]:
     for item in client.each("persistentvolumes"):
         spec = item["spec"]
         driver, handle = _source(spec)
-        if driver in drivers:
+        if handle:
             claim = spec.get("claimRef", {})
             yield Disk(
                 name=item["metadata"]["name"],

@@ -71,6 +71,7 @@ class Cloud(CloudSpec):
     sealed: ClassVar[Mapping[str, Sequence[str]]] = {}
     # Tokens of parts that carry nothing: one that cannot be changed in place may be recreated, old one first.
     fluid: ClassVar[frozenset[str]] = frozenset()
+    wipes: ClassVar[Mapping[str, frozenset[str]]] = {}  # token -> properties whose update in place erases the disk
     # Tokens of parts whose making has two steps (a volume, and its attachment): one that stopped half way is recreated.
     halves: ClassVar[frozenset[str]] = frozenset()
     clinging: ClassVar[frozenset[str]] = frozenset()  # tokens of parts that can be deleted only after what has or fills them

@@ -191,6 +191,7 @@ class Found:
     parent: str = ""  # id of the network, group or other resource that it is in; without a tag, it has the same owner
     external: bool = False  # sloth did not create it, and neither its name nor its parent shows whose it is
     reusable: bool = False  # it only holds other resources, and may outlive a cluster: the next of that name takes it over
+    ambiguous: bool = False  # several have this name, and the cloud does not tell their ids
 
     @property
     def billable(self) -> bool:

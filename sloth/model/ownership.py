@@ -6,7 +6,8 @@ gives the reasons.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+import re
+from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
@@ -22,6 +23,7 @@ class Deletion:
 
     retained: tuple[str, ...] = ()  # handles of volumes that their reclaim policy keeps
     released: tuple[str, ...] = ()  # handles of the other volumes, and names of the load balancers of Services
+    policies_unknown: bool = False  # the API did not answer, so a PersistentVolume may retain any disk
     by_name: bool = False  # the record is lost, and the user has asked to delete the cluster of this name
 
 
@@ -34,7 +36,9 @@ class Evidence:
     predates_id: bool = False
     nodes: frozenset[str] = frozenset()  # in the record
     created: frozenset[Key] = frozenset()  # in the engine's state, or shown to be ours earlier in this run
-    foreign: frozenset[Key] = frozenset()  # shown to be a namesake's earlier in this run
+    foreign: frozenset[tuple[str, str]] = frozenset()  # kinds and names that a namesake had earlier in this run
+    doubted: frozenset[Key] = frozenset()  # unproven earlier in this run
+    settled: frozenset[str] = frozenset()  # nodes of which the state has missed no part; "" for the parts that they share
     had_servers: bool = False  # the engine's state has some
     deletion: Deletion = field(default_factory=Deletion)
 
@@ -92,8 +96,10 @@ def has_handle(item: Found, handles: Iterable[str]) -> bool:
     if item.kind != "volume":
         return False
     # Linode's driver writes `ID-LABEL`, and in-tree volumes of AWS `aws://ZONE/ID`.
-    forms = {item.id.lower(), f"{item.id}-{item.name}".lower()}
-    return any(handle.lower() in forms or handle.endswith(f"/{item.id}") for handle in handles)
+    label = "(-.*)?" if item.id.isdigit() else ""
+    return any(
+        re.fullmatch(f"(.*/)?{re.escape(item.id)}|{re.escape(item.id)}{label}", handle, re.IGNORECASE) for handle in handles
+    )
 
 
 def is_own_part(declared: Mapping[str, object], live: Mapping[str, object]) -> bool:
@@ -105,6 +111,17 @@ def is_own_part(declared: Mapping[str, object], live: Mapping[str, object]) -> b
     if "description" in declared and live.get("description") != declared["description"]:
         return False
     return "network" not in declared or str(live.get("network")).endswith(str(declared["network"]))
+
+
+def has_founded(found: Sequence[Found], cluster_id: str, *, created: Set[Key], imported: Set[Key]) -> bool:
+    """Whether the engine's state shows that its record began the cluster in a survey.
+
+    Before ids, the first `up` of a second record imported the resources of the first, and then failed.
+    """
+    if not found or any(item.cluster_id == cluster_id for item in found):
+        return True
+    kinds = {item.kind for item in found if key_of(item) in created and key_of(item) not in imported}
+    return "network" in kinds if imported else bool(created)
 
 
 def sort_owners(found: Sequence[Found], evidence: Evidence) -> Owners:
@@ -130,6 +147,7 @@ class _Judge:
 
     def __init__(self, found: Sequence[Found], evidence: Evidence) -> None:
         self._found = found
+        self._servers = [item for item in found if item.kind == "server"]
         self._evidence = evidence
         self._deletion = evidence.deletion
         tagged = [item for item in found if item.cluster_id and not item.reusable and not _is_external(item)]
@@ -149,9 +167,32 @@ class _Judge:
         self._contested |= any((item.token, item.name) in self._proven_names for item in untagged)
 
     def decide(self, item: Found) -> Verdict:
-        """Apply the first rule that fits."""
-        if _is_retained(item, self._deletion):
+        """Say whose a resource is, unless a reclaim policy keeps it or may do so."""
+        if is_retained(item, self._deletion.retained):
             return "retained"
+        verdict = self._decide_owner(item)
+        if verdict == "ours" and self._deletion.policies_unknown and self._is_data_disk(item):
+            return "unproven"
+        return verdict
+
+    def _is_data_disk(self, item: Found) -> bool:
+        """Whether it is a volume, and no system disk: those are in a server, or have its name."""
+        has_servers_name = bool(item.node) and item.name.endswith(item.node) and f"{item.node}-" not in item.name
+        return item.kind == "volume" and not has_servers_name and all(item.parent != server.id for server in self._servers)
+
+    def _may_be_copy(self, item: Found) -> bool:
+        """Whether a server or disk that the state lacks may have our id only because somebody copied it with its tags."""
+        if item.kind not in ("server", "volume"):
+            return False
+        if item.node not in item.name or key_of(item) in self._evidence.doubted:
+            return True
+        if self._is_data_disk(item):
+            return item.node in self._evidence.settled
+        servers = [server for server in self._servers if server.node == item.node and self._has_our_id(server)]
+        return len(servers) > 1 and any(map(self._was_created, servers))
+
+    def _decide_owner(self, item: Found) -> Verdict:
+        """Apply the first rule that fits."""
         if item.reusable:
             return self._decide_reusable(item)
         if item.cluster_id and not self._has_our_id(item):
@@ -160,7 +201,9 @@ class _Judge:
             return "ours"
         if _is_external(item):
             return "ours" if has_handle(item, self._deletion.released) else "unproven"
-        return "ours" if self._has_our_id(item) else self._decide_untagged(item)
+        if self._has_our_id(item):
+            return "unproven" if self._may_be_copy(item) else "ours"
+        return self._decide_untagged(item)
 
     def _decide_reusable(self, item: Found) -> Verdict:
         if self._has_our_id(item):
@@ -174,21 +217,23 @@ class _Judge:
             candidates = (other for other in self._found if other is not item and other.kind != "volume")
             parent = next((other for other in candidates if other.id == item.parent), None)
             return self.decide(parent) if parent else "unproven"
-        return "ours" if self._name_counts(item) else "namesake"
+        if not self._name_counts(item):
+            return "namesake"
+        return "unproven" if item.cluster_id is None and item.node in self._evidence.settled else "ours"
 
     def _name_counts(self, item: Found) -> bool:
-        """Whether a resource without an id is one that this cluster created and the engine's state has missed."""
+        """Whether a resource without an id may be one that this cluster created and the engine's state has missed."""
         evidence = self._evidence
-        if self._contested or key_of(item) in evidence.foreign or (item.token, item.name) in self._proven_names:
+        if self._contested or (item.kind, item.name) in evidence.foreign or (item.token, item.name) in self._proven_names:
             return False
         if self._deletion.by_name:
             return True
         in_another_account = evidence.had_servers and not self._proven_names
         if not evidence.reserved or in_another_account:
             return False
-        if item.cluster_id is None:
-            return not item.node or item.node in evidence.nodes
-        return evidence.predates_id and (not self._id_seen or item.node in evidence.nodes)
+        if item.node and item.node not in evidence.nodes:
+            return False
+        return item.cluster_id is None or (evidence.predates_id and (bool(item.node) or not self._id_seen))
 
     def _has_our_id(self, item: Found) -> bool:
         return bool(item.cluster_id) and item.cluster_id == self._id
@@ -202,10 +247,10 @@ def _is_external(item: Found) -> bool:
     return item.external or (item.kind == "volume" and not item.node)
 
 
-def _is_retained(item: Found, deletion: Deletion) -> bool:
-    """Whether a reclaim policy may keep it. To keep a disk, its name at the end of a handle is enough."""
-    names = {handle.rpartition("/")[2] for handle in deletion.retained}
-    return item.kind == "volume" and (item.name in names or has_handle(item, deletion.retained))
+def is_retained(item: Found, handles: Sequence[str]) -> bool:
+    """Whether one of these handles may mean it. To keep a disk, its name at the end of a handle is enough."""
+    names = {handle.rpartition("/")[2] for handle in handles}
+    return item.kind == "volume" and (item.name in names or has_handle(item, handles))
 
 
 def _with_own_jump_host(ours: Sequence[Found]) -> tuple[Found, ...]:

@@ -93,5 +93,11 @@ def translate(cloud: str, verb: str, texts: Sequence[str], output: str, own: Seq
     return make(code, f"{cloud}: {verb} failed{why}", detail=evidence, where=cloud, hint=hint)
 
 
+def says_absent(output: str, ident: str) -> bool:
+    """Whether an import failed because this very resource does not exist. Some plugins fail before the engine can say so."""
+    name = re.escape(ident)
+    return bool(re.search(rf"resource '{name}' does not exist|/{name}: 404\b|\({name}\): .*instance not found", output))
+
+
 def _last(output: str) -> list[str]:
     return [line for line in output.splitlines() if line.strip()][-_LINES:]

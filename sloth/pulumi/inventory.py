@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError, CredentialsError, MachinesError
-from sloth.model.cloud import Found
+from sloth.model.cloud import FOREIGN_ID, Found
 from sloth.model.identity import id_of, predates_id
-from sloth.model.ownership import Deletion, Evidence, Key, Owners, key_of, sort_owners
+from sloth.model.ownership import Deletion, Evidence, Key, Owners, has_founded, key_of, sort_owners
 from sloth.model.record import Record
+from sloth.pulumi import notes
 from sloth.pulumi.events import name_of
+from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.unlisted import unlisted_volumes
 
 
 @dataclass(kw_only=True)
@@ -31,8 +34,11 @@ class Inventory:
     _state: list[dict[str, Any]] | None = None
     _checked: set[Key] = field(default_factory=set)
     _proven: set[Key] = field(default_factory=set)  # a deletion empties the state that proved them
-    _foreign: set[Key] = field(default_factory=set)  # and removes what told them from ours
-    _attached: dict[Key, Found] = field(default_factory=dict)  # some surveys find these only through our servers
+    _foreign: set[tuple[str, str]] = field(default_factory=set)  # and removes what told them from ours
+    _doubted: set[Key] = field(default_factory=set)
+    _attached: dict[Key, Found] = field(default_factory=dict)  # some surveys find these only through our servers or tags
+    _settled: frozenset[str] | None = None  # as a deletion found it at first
+    _founded: bool | None = None
 
     def reset(self) -> None:
         """Ask again next time, because something has changed."""
@@ -44,13 +50,14 @@ class Inventory:
         """Sort the survey. The state is read only if ids leave a doubt."""
         evidence = self._evidence()
         owners = sort_owners(self._list(), evidence)
-        untagged = owners.ours and not any(item.cluster_id for item in owners.ours)
-        if self._state is None and (owners.namesakes or untagged):
-            self._resources()
-            return self.owners()
-        servers = [item for item in owners.ours if item.kind == "server"]
+        untagged = any(not (item.cluster_id or item.parent) for item in owners.ours)
+        copies = [item for item in owners.unproven if item.node and item.cluster_id == evidence.cluster_id]
+        servers = [item for item in (*owners.ours, *copies) if item.kind == "server"]
         per_node = Counter(item.node for item in servers)
         suspects = [item for item in servers if item.node not in evidence.nodes or per_node[item.node] > 1]
+        if self._state is None and (owners.namesakes or untagged or copies or suspects):
+            self._resources()
+            return self.owners()
         if owners.name_is_taken:
             suspects += owners.namesakes
         return self.owners() if self._drop_deleted(suspects) else owners
@@ -61,16 +68,21 @@ class Inventory:
         listed = {key_of(item) for item in self._list()}
         detached = [item for key, item in self._attached.items() if key not in listed and key not in self._checked]
         self._listed = [*self._list(), *detached]
+        self._listed = [*self._listed, *self._unlisted()]
         self._drop_deleted(item for item in self._listed if key_of(item) not in created)
-        self._attached = {key_of(item): item for item in self._listed if item.external and item.token}
+        if self._settled is None:
+            self._settled = self._settled_by_notes() | self._settled_by_record()
         owners = self.owners()
+        kept = [item for item in (*owners.unproven, *owners.retained) if item.kind == "volume"]
+        self._attached = {key_of(item): item for item in self._listed if item.token and (item.external or item in kept)}
         self._proven |= {key_of(item) for item in owners.ours if key_of(item) in created}
-        self._foreign |= {key_of(item) for item in owners.namesakes}
+        self._foreign |= {(item.kind, item.name) for item in owners.namesakes}
+        self._doubted |= {key_of(item) for item in owners.unproven}
         return owners
 
     def created(self) -> frozenset[Key]:
         """Return the resources in the engine's state."""
-        return frozenset((resource["type"], resource["id"].lower()) for resource in self._resources())
+        return frozenset(map(_key_in_state, self._resources()))
 
     def known_servers(self) -> list[str]:
         """Return the names of the servers in the engine's state."""
@@ -78,8 +90,28 @@ class Inventory:
 
     def _list(self) -> Sequence[Found]:
         if self._listed is None:
-            self._listed = self.survey()
+            self._listed = [resolved for item in self.survey() for resolved in self._resolve(item)]
         return self._listed
+
+    def _unlisted(self) -> Iterator[Found]:
+        """Yield the volumes that a deletion of the stacks would take along unseen."""
+        listed = {key_of(item) for item in self._list()}
+        missing = [resource for resource in self._resources() if _key_in_state(resource) not in listed]
+        return unlisted_volumes(missing, self._record(), self.cloud.name, EngineReader(self.cloud, self.stacks()[0].engine))
+
+    def _resolve(self, item: Found) -> Iterator[Found]:
+        """Split an ambiguous name into the resource that the state has, and an entry for the others."""
+        if not item.ambiguous:
+            yield item
+            return
+        cluster = self._record().cluster
+        for resource in self._resources():
+            if (resource["type"], f"{cluster}-{name_of(resource['urn'])}") == (item.token, item.name):
+                yield replace(item, id=resource["id"], ambiguous=False)
+        yield replace(item, id="one of several", token="", cluster_id=FOREIGN_ID)
+
+    def _record(self) -> Record:
+        return self.record() or Record(cluster="")
 
     def _resources(self) -> list[dict[str, Any]]:
         if self._state is None:
@@ -87,19 +119,56 @@ class Inventory:
         return self._state
 
     def _evidence(self) -> Evidence:
-        record = self.record() or Record(cluster="")
+        record = self._record()
         nodes = frozenset(record.placements(self.cloud.name))
         evidence = Evidence(
             cluster_id=id_of(record),
-            reserved=bool(nodes or record.managed),
+            reserved=bool(record.managed) or (bool(nodes) and self._has_founded(record)),
             predates_id=predates_id(record),
             nodes=nodes,
             foreign=frozenset(self._foreign),
+            doubted=frozenset(self._doubted),
             deletion=self.deletion,
         )
         if self._state is None:
             return evidence
-        return replace(evidence, created=self.created() | self._proven, had_servers=bool(self.known_servers()))
+        settled = self._settled_by_notes() if self._settled is None else self._settled
+        return replace(
+            evidence,
+            created=self.created() | self._proven,
+            had_servers=bool(self.known_servers()),
+            settled=settled if self.cloud.reads_id else frozenset(),  # else a resource without an id may still have tags
+        )
+
+    def _has_founded(self, record: Record) -> bool:
+        """Whether the names were free for this record. Before ids nobody checked that, so it takes a login or the state."""
+        if not (id_of(record) and predates_id(record)) or self._entered(record):
+            return True
+        if self._founded is None:
+            # The engine notes dependencies of properties only for what a program has declared.
+            imported = {_key_in_state(resource) for resource in self._resources() if "propertyDependencies" not in resource}
+            found = [item for item in self._list() if not item.external]
+            self._founded = has_founded(found, id_of(record), created=self.created(), imported=imported)
+        return self._founded
+
+    def _entered(self, record: Record) -> list[str]:
+        """Return the nodes at this cloud that sloth has logged in to."""
+        return [node for node in record.placements(self.cloud.name) if record.node(node).host_keys]
+
+    def _settled_by_notes(self) -> frozenset[str]:
+        """Return the nodes of stacks whose last operation ended well, and "" if the first stack is among them."""
+        settled: set[str] = set()
+        for stack in self.stacks() if self.known_servers() else ():
+            if note := notes.read(stack.engine.work, stack.name):
+                settled.update(note.servers, [""] if stack.name == self.cloud.name else [])
+        return frozenset(settled)
+
+    def _settled_by_record(self) -> frozenset[str]:
+        """Return the nodes that were complete once, and "" with them. Unlike notes, this is shared and outlasts a failure."""
+        record = self._record()
+        state_is_lost = not self.known_servers() and any(item.kind == "server" for item in self._list())
+        complete = [node for node in self._entered(record) if not record.node(node).leaving]
+        return frozenset(["", *complete] if complete and not state_is_lost else ())
 
     def _drop_deleted(self, suspects: Iterable[Found]) -> bool:
         """Take those that no longer exist out of the survey; return whether there were any."""
@@ -115,6 +184,10 @@ class Inventory:
                     gone.add((token, ids.pop((token, name)).lower()))
         self._listed = [item for item in self._list() if key_of(item) not in gone]
         return bool(gone)
+
+
+def _key_in_state(resource: dict[str, Any]) -> Key:
+    return resource["type"], resource["id"].lower()
 
 
 def import_ids(items: Iterable[Found]) -> dict[tuple[str, str], str]:

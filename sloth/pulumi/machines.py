@@ -232,12 +232,14 @@ class CloudMachines(Machines):
         # What cannot have a tag would pass for the new node's own from now on.
         taken = [item for item in owners.namesakes if owners.name_is_taken or (item.cluster_id is None and item.node in new)]
         if taken:
+            only_disks = all(item.kind == "volume" for item in taken)  # as `down` may leave them
+            advice = "delete these volumes if nobody needs them" if only_disks else "set --state to the place of their record"
             raise StateError(
                 "cloud/exists",
                 f"{self.cloud.name}: the name {self.spec.name} is taken by resources that are not in the record here",
                 detail="\n".join(["nothing was changed there", *(describe(item, self.cloud.name) for item in taken)]),
                 where="metadata.name",
-                hint="set --state to the place of their record, or choose another metadata.name",
+                hint=f"{advice}, or choose another metadata.name",
             )
 
     def _off(self, names: Collection[str]) -> frozenset[str]:

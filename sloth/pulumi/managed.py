@@ -28,7 +28,7 @@ from sloth.pulumi.additions import Added, find_entries, live_resources
 from sloth.pulumi.capacity import delete_created, lacks_capacity
 from sloth.pulumi.drift import foreign_tags
 from sloth.pulumi.events import Change, Report, name_of
-from sloth.pulumi.inventory import Inventory, import_ids
+from sloth.pulumi.inventory import Inventory
 from sloth.pulumi.machines import kind_of
 from sloth.pulumi.patience import patiently
 from sloth.pulumi.program import Adjustments, Ids, declaring
@@ -37,7 +37,7 @@ from sloth.pulumi.restore import disown_imported_tags, keeping_tags
 from sloth.pulumi.settle import find_tagless, in_words
 from sloth.pulumi.stack import Engine, EngineStack, Program
 from sloth.pulumi.supervise import LAST, supervise
-from sloth.pulumi.teardown import in_deletion_order
+from sloth.pulumi.teardown import delete_by_import
 
 T = TypeVar("T")
 _NOTHING = Seen()
@@ -336,15 +336,15 @@ class EngineService:
         self._note(f"deleting what the engine's state does not have: {', '.join(one.name for one in things)}")
         self._inventory.reset()
         stack = EngineStack(self.engine(), f"{self.service.name}-strays")
-        for batch in in_deletion_order(things):
-            stack.remove(force=True)  # what an earlier try has imported
-            stack.take_over(self.cloud, import_ids(batch), self.service.sealed)
+
+        def destroy() -> None:
             stack.amend(self.service.deletable)
             if patient:
                 patiently(stack.destroy, self.engine(), self.stop)
             else:
                 stack.destroy()
-        stack.remove()
+
+        delete_by_import(stack, self.cloud, things, destroy, self.service.sealed)
 
     def _note(self, text: str) -> None:
         self.engine().emit(Event(kind="note", title=f"{self.service.title}: {text}"))

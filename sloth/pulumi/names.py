@@ -8,7 +8,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 
 from sloth.contracts.cloud import Cloud
 from sloth.errors import MachinesError
@@ -20,6 +20,7 @@ from sloth.pulumi.notes import Note
 from sloth.pulumi.program import Ids, strays, taking_over
 from sloth.pulumi.questions import ask
 from sloth.pulumi.stack import Engine, EngineStack
+from sloth.pulumi.vanished import destroy_remaining
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -48,8 +49,8 @@ class Names:
             return False
         notes.drop(self.engine.work, self.stack.name)
         if before is not None and before.alias != wanted.alias:  # an address and another name cannot be at one name
-            self.stack.destroy()
-        changed = self._change(wanted)
+            destroy_remaining(self.stack)
+        changed = self._change(wanted, before)
         notes.write(self.engine.work, self.stack.name, Note(digest=_digest(wanted, self.cloud)))
         return changed
 
@@ -73,15 +74,15 @@ class Names:
         """Delete the name, including records that have the marker but are not in the state. Raises SlothError."""
         notes.drop(self.engine.work, self.stack.name)
         listed = self._listed(known)
-        if any(record.type == "TXT" for record in listed) and not _marked(known, listed):
+        if _has_other_owner(known, listed):
             self.engine.emit(Event(kind="warning", title=f"{self.cloud.name}: {known.host} has another owner now, and was kept"))
             self.stack.remove(force=True)
             return
-        self.stack.destroy()
+        destroy_remaining(self.stack)
         self.stack.remove()
         self._delete(self.stack, [each for each in _marked(known, self._listed(known)) if each.id])
 
-    def _change(self, wanted: NamePlan) -> bool:
+    def _change(self, wanted: NamePlan, before: NamePlan | None) -> bool:
         ids: Mapping[tuple[str, str], str] = {}
         deleted = False
         if self.cloud.lists_names():
@@ -91,6 +92,9 @@ class Names:
             # Where a record is named after its value, an edited one is listed under another name.
             values = [value for reading in report.readings.values() for value in (reading.live or {}).values()]
             known |= {record.part for record in listed if record.values and record.values[0] in values} - new
+            earlier = before.targets if before and before.host == wanted.host else ()
+            if _has_other_owner(replace(wanted, targets=(*wanted.targets, *earlier)), listed):
+                known = set()  # whatever the state says
             ids = self._claim(wanted, listed, known, new)
             deleted = any(record.part not in known | new for record in listed)
         if ids:
@@ -106,13 +110,11 @@ class Names:
         """
         marked = _marked(wanted, listed)
         strange = [record for record in listed if record.part not in known]
-        if not marked and any(record.type == "TXT" for record in listed):
-            strange = listed  # another owner has taken the name, whatever the state says
         mine = [record for record in strange if record in marked and record.id]
         if others := [each for each in strange if each not in mine]:
             raise MachinesError(
                 "cloud/name-taken",
-                f"{self.cloud.name}: {wanted.host} already has records of another owner; nothing was changed",
+                f"{self.cloud.name}: {wanted.host} already has records of another owner, which were not changed",
                 detail="\n".join(f"{each.name} {each.type} {', '.join(each.values)}" for each in others),
                 where="spec.kubernetes.api.hostname",
                 hint="delete these records, or choose another hostname",
@@ -160,6 +162,14 @@ def _marked(plan: NamePlan, listed: list[Listed]) -> list[Listed]:
     """The records if the marker is the cluster's, else none."""
     marks = {value for each in listed if each.type == "TXT" for value in each.values}
     return listed if plan.owns(marks) else []
+
+
+def _has_other_owner(plan: NamePlan, listed: list[Listed]) -> bool:
+    """Whether the marker is not the cluster's, or is missing at a name that points elsewhere."""
+    if any(record.type == "TXT" for record in listed):
+        return not _marked(plan, listed)
+    targets = {target.lower() for target in plan.targets}
+    return any(not record.values or not targets.issuperset(map(str.lower, record.values)) for record in listed)
 
 
 def _digest(plan: NamePlan, cloud: Cloud) -> str:

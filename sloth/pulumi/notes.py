@@ -1,6 +1,6 @@
 """Local notes about stacks: the last operation ended well, with this program.
 
-This is only a shortcut: with a matching note, a stack that agrees with its cloud needs no `up`.
+With a matching note, a stack that agrees with its cloud needs no `up`. With any note, its state has missed nothing.
 """
 
 from __future__ import annotations

@@ -11,6 +11,7 @@ from sloth.model.event import Event
 from sloth.model.ownership import is_own_part
 from sloth.pulumi import notes, restore
 from sloth.pulumi.compare import Comparison, compare, warn
+from sloth.pulumi.drift import changed_properties
 from sloth.pulumi.events import UNKNOWN, Change, Report
 from sloth.pulumi.notes import Note
 from sloth.pulumi.program import Answers, Ids
@@ -191,14 +192,14 @@ def _word(value: object) -> Word:
 
 
 def guard(task: Task, report: Report) -> None:
-    """Refuse replacements, and deletions of parts of remaining nodes. Raises MachinesError."""
+    """Refuse replacements, updates that erase a disk, and deletions of parts of remaining nodes. Raises MachinesError."""
     staying = {server.name for server in task.plan.servers} - task.gone
     owned = [(node_of(change.name, staying | task.gone), change) for change in report.changes.values()]
     bad = [
         (node, change)
         for node, change in owned
         if change.token not in task.cloud.fluid
-        and (change.action == "replace" or (change.action == "delete" and node in staying))
+        and (change.action == "replace" or _wipes(task, change) or (change.action == "delete" and node in staying))
     ]
     if bad:
         nodes = sorted({node for node, _ in bad})  # "" for what nodes share
@@ -209,6 +210,10 @@ def guard(task: Task, report: Report) -> None:
             where=nodes[-1],
             hint=_way_out(nodes),
         )
+
+
+def _wipes(task: Task, change: Change) -> bool:
+    return change.action == "update" and not changed_properties(change).isdisjoint(task.cloud.wipes.get(change.token, ()))
 
 
 def _way_out(nodes: Sequence[str]) -> str:

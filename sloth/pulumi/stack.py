@@ -22,7 +22,7 @@ from sloth.model.secret import Secret
 from sloth.pulumi.cleanup import Hush, ignore_log_errors
 from sloth.pulumi.command import Command
 from sloth.pulumi.events import SECRET_KEY, Emit, Progress, Report, name_of
-from sloth.pulumi.faults import translate
+from sloth.pulumi.faults import says_absent, translate
 from sloth.pulumi.holders import Holders
 from sloth.pulumi.plugins import version
 from sloth.pulumi.spans import ResourceSpans
@@ -193,7 +193,7 @@ class EngineStack:
                 return self._import(cloud, found, sealed, *options)
             except (MachinesError, CredentialsError, ConfigError) as error:
                 output = str(error.__context__)  # the detail has only its end
-                if gone := {key for key, ident in found.items() if f"resource '{ident}' does not exist" in output}:
+                if gone := {key for key, ident in found.items() if says_absent(output, ident)}:
                     return gone
                 raise
         return set()

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
 from sloth.contracts.cloud import Cloud
 from sloth.engine.stop import Stop
 from sloth.errors import MachinesError
-from sloth.model.cloud import Found
+from sloth.model.cloud import EMPTY, Found
 from sloth.model.event import Event
 from sloth.model.ownership import Owners, describe, key_of
 from sloth.pulumi import notes
@@ -17,18 +17,34 @@ from sloth.pulumi.inventory import Inventory, import_ids
 from sloth.pulumi.patience import patiently
 from sloth.pulumi.stack import Engine, EngineStack
 from sloth.pulumi.supervise import supervise
+from sloth.pulumi.vanished import destroy_remaining
 
 _FIRST = ("server", "load balancer")
 # Other kinds have rank 1.
 _RANKS = {"server": 0, "load balancer": 0, "address": 2, "gateway": 2, "firewall": 3, "subnet": 3, "router": 4, "network": 5}
-_CONTAINER = 6
+_LAST = 6
 
 
-def in_deletion_order(items: Sequence[Found]) -> list[list[Found]]:
+def delete_by_import(
+    stack: EngineStack,
+    cloud: Cloud,
+    items: Sequence[Found],
+    destroy: Callable[[], object],
+    sealed: Mapping[str, Sequence[str]] = EMPTY,
+) -> None:
+    """Import resources into a stack of their own and `destroy` it, kind by kind. Raises SlothError."""
+    stack.remove(force=True)  # what an interrupted run has imported needs new proof
+    for batch in _in_deletion_order(cloud, items):
+        stack.take_over(cloud, import_ids(batch), sealed)
+        destroy()
+    stack.remove()
+
+
+def _in_deletion_order(cloud: Cloud, items: Sequence[Found]) -> list[list[Found]]:
     """Group resources by kind, users first. Outside the state, nothing records what depends on what."""
     batches: dict[int, list[Found]] = {}
     for item in items:
-        rank = _CONTAINER if item.reusable else _RANKS.get(item.kind, 1)
+        rank = _LAST if item.reusable or item.token in cloud.clinging else _RANKS.get(item.kind, 1)
         batches.setdefault(rank, []).append(item)
     return [batches[rank] for rank in sorted(batches)]
 
@@ -78,14 +94,8 @@ class Teardown:
             return
         self._note(f"deleting {len(wholes)} more resources of the cluster", "\n".join(item.name for item in wholes))
         stack = self.stack(f"{self.cloud.name}-strays")
-        stack.remove(force=True)  # what an interrupted run has imported needs new proof
         self.inventory.reset()
-        clinging = [item for item in wholes if item.token in self.cloud.clinging]
-        batches = in_deletion_order([item for item in wholes if item not in clinging])
-        for batch in filter(None, [*batches, clinging]):
-            stack.take_over(self.cloud, import_ids(batch))
-            self._destroy([stack])
-        stack.remove()
+        delete_by_import(stack, self.cloud, wholes, partial(self._destroy, [stack]))
 
     def _empty_stacks(self, stacks: Sequence[EngineStack], owners: Owners) -> list[Found]:
         """Delete what the stacks have; return what had to be put off."""
@@ -105,7 +115,7 @@ class Teardown:
     def _destroy(self, stacks: Sequence[EngineStack]) -> None:
         for stack in stacks:
             notes.drop(self.engine.work, stack.name)
-        jobs = {stack.name: partial(patiently, stack.destroy, self.engine, self.stop) for stack in stacks}
+        jobs = {stack.name: partial(patiently, partial(destroy_remaining, stack), self.engine, self.stop) for stack in stacks}
         supervise(jobs, self.engine.command, self.stop, title="delete", pulse=self.engine.pulse)
 
     def _name_obstacles(self, error: MachinesError) -> None:

@@ -126,6 +126,7 @@ def test_pool_of_the_scarce_size_is_refused(name):
 @every_cloud
 def test_retired_image_is_not_offered_and_boots_no_new_server(name):
     fake = fakes.find(name)()
+    assert fake.faults.retired
     size = CLOUDS[name].example["size"]
     image = catalogue(name, fake, size).images[CLOUDS[name].default_image]
     server = server_of(strict.made(name, single(name, image=image), fake))

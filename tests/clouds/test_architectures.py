@@ -44,7 +44,7 @@ def test_each_pool_gets_the_image_of_its_architecture_also_with_an_earlier_lock(
     ]
 
 
-@pytest.mark.parametrize("image", ["ubuntu-24.04", "114690387"])
+@pytest.mark.parametrize("image", ["ubuntu-24.04", "310554929"])
 def test_an_image_that_is_only_for_amd64_is_refused(image):
     _, problems = placed(registry.provider("hcloud"), image=image)
     assert [(each.code, each.where) for each in problems] == [("cloud/architecture", "spec.pools[p1].size")]

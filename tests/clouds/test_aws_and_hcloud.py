@@ -203,9 +203,9 @@ def test_a_zone_that_nobody_asked_for_does_not_end_a_run_at_aws():
 
 
 def test_an_unknown_image_of_aws_is_left_out_of_the_catalogue():
-    request = Wanted(sizes=("m7i.large",), locations=("eu-central-1a",), images=("debian-12", "beos-5", "ami-0mine"))
+    request = Wanted(sizes=("m7i.large",), locations=("eu-central-1a",), images=("debian-13", "beos-5", "ami-0mine"))
     offer = asked(AWS, lambda: AWS.catalogue(ClusterSpec(name="shop"), request))
-    assert offer.images == {"debian-12": fakes.find("aws").image}
+    assert offer.images == {"debian-13": fakes.find("aws").image}
     assert (offer.sizes["m7i.large"].cpus, offer.sizes["m7i.large"].memory) == (2, 8192)
 
 
@@ -228,7 +228,7 @@ def test_balancers_of_hetzners_controller_are_found_by_the_servers_that_they_ser
     fake = hcloud.Fake()
     labels = {"sloth.dev/cluster": "shop", "sloth.dev/node": "work-1"}
     server = fake.create(
-        hcloud.SERVER, "work-1", {"name": "w", "serverType": "cx33", "location": "fsn1", "image": "114690387", "labels": labels}
+        hcloud.SERVER, "work-1", {"name": "w", "serverType": "cx33", "location": "fsn1", "image": "310554929", "labels": labels}
     )
     for name in ("theirs", "strange"):
         fake.create(hcloud.BALANCER, name, {"name": name, "loadBalancerType": "lb11"})
@@ -266,7 +266,7 @@ def test_a_refused_question_for_quotas_is_no_refusal_of_the_plan():
     """Limits are worth knowing, but a policy may leave them out."""
     fake = aws.Fake()
     fake.granted = lambda right: right != "servicequotas:GetAWSDefaultServiceQuota"
-    request = Wanted(sizes=("m7i.large",), locations=("eu-central-1a",), images=("debian-12",))
+    request = Wanted(sizes=("m7i.large",), locations=("eu-central-1a",), images=("debian-13",))
     offer = asked(AWS, lambda: AWS.catalogue(ClusterSpec(name="shop"), request), fake)
     assert offer.images and offer.sizes
     assert offer.quotas == ()

@@ -19,7 +19,7 @@ from tests.clouds.plugins import CLOUDS
 
 FAKED = [name for name in CLOUDS if fakes.find(name)]
 NETWORK = {"name": "shop-network", "ipRange": "10.110.0.0/16"}
-SERVER = {"name": "shop-a", "serverType": "cx33", "location": "fsn1", "image": "114690387"}
+SERVER = {"name": "shop-a", "serverType": "cx33", "location": "fsn1", "image": "310554929"}
 
 
 class Client:
@@ -258,7 +258,7 @@ def test_what_is_made_half_is_told_with_the_refusal():
     with fake.serve() as provider:
         client = Client(provider.split(":")[1])
         place = {"region": "fra", "label": "a"}
-        server, _ = client.create(vultr.INSTANCE, "a", {**place, "plan": "vc2-2c-4gb", "osId": 2136})
+        server, _ = client.create(vultr.INSTANCE, "a", {**place, "plan": "vc2-2c-4gb", "osId": 2625})
         fake.locked = 1
         with pytest.raises(grpc.RpcError) as caught:
             client.create(vultr.DISK, "b", {**place, "sizeGb": 40, "blockType": "high_perf", "attachedToInstance": server})

@@ -95,8 +95,8 @@ def test_two_things_of_one_name_are_no_silence(name):
     fake = made(name, plan)
     firewall = next(item for item in fake.items.values() if item.name == "firewall")
     fake.create(firewall.token, "firewall", dict(firewall.inputs))
-    with pytest.raises(Exception, match=r"too many results|more than one result"):
-        run(fake, lambda: registry.provider(name).survey(spec_of(name, plan)))
+    found = run(fake, lambda: registry.provider(name).survey(spec_of(name, plan)))
+    assert [one.name for one in found if one.ambiguous] == ["shop-firewall"]
 
 
 @pytest.mark.parametrize("name", NAMES)

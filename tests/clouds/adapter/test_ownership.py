@@ -10,12 +10,15 @@ import pytest
 from sloth.model.identity import with_identity
 from sloth.model.ownership import Deletion
 from sloth.model.record import Record
+from sloth.pulumi.stack import EngineStack
 from sloth.runtime.logins import make_seed
 from tests.clouds.adapter.test_names import PLAN, desk  # noqa: F401
 from tests.clouds.adapter.world import failing
-from tests.clouds.fakes import aws, azure, gcp, hcloud
+from tests.clouds.fakes import aws, azure, gcp, hcloud, openstack
 from tests.clouds.plugins import CLOUDS
 from tests.clouds.specs import KEY
+
+VOLUMES = {"volumes": [{"name": "data", "size": "100Gi"}]}
 
 
 def new_record():
@@ -38,20 +41,75 @@ def down(world, **deletion):
 
 @pytest.mark.parametrize("cloud", sorted(CLOUDS))
 def test_an_old_cluster_gets_its_id_in_place_and_a_colleague_cannot_touch_it(elsewhere, cloud):
-    volumes = {"volumes": [{"name": "data", "size": "100Gi"}]}
-    world = begin(elsewhere, cloud, record=Record(cluster="shop", ssh_public_key=KEY), options=volumes, balancer=True)
+    world = begin(elsewhere, cloud, record=Record(cluster="shop", ssh_public_key=KEY), options=VOLUMES, balancer=True)
     world.fake.keeps_outputs = True  # else new tags make addresses and ARNs unknown, which looks like a replacement
     world.up()
     world.calls()
+    world.fake.faults.retired |= {place["image"] for place in world.record.placements(cloud).values()}
     world.record = with_identity(replace(world.record, engine_key=make_seed()), make_seed)
     world.up()
-    assert {method for method, _ in world.calls()} == {"Update"}
+    assert {method for method, name in world.calls() if name != "id-tag"} == {"Update"}
+    assert cloud != "digitalocean" or f"sloth:id:{world.record.cluster_id}" in {item.id for item in world.fake.all("Tag")}
     colleague = replace(world, folder=world.folder.with_name("colleague"), record=new_record())
     assert failing(colleague.up).code == "cloud/exists"
     assert {item.cluster_id for item in down(colleague).namesakes} - {None} == {world.record.cluster_id}
     assert world.calls() == []
     assert down(world).namesakes == ()
     assert world.fake.items == {}
+
+
+def test_an_old_record_that_only_imported_the_cluster_cannot_touch_it(elsewhere):
+    world = begin(elsewhere, "hcloud", record=Record(cluster="shop", ssh_public_key=KEY))
+    world.up()
+    world.calls()
+    colleague = replace(world, folder=world.folder.with_name("colleague"), record=replace(world.record, engine_key=make_seed()))
+    ids = {(item.token, item.name): item.id for item in world.fake.items.values()}
+    EngineStack(colleague.machines().engine, "hcloud").take_over(CLOUDS["hcloud"], ids)
+    assert failing(colleague.up).code == "cloud/exists"
+    assert down(colleague).namesakes
+    assert world.calls() == []
+    world.record = replace(world.record, engine_key=make_seed())
+    down(world)
+    assert world.fake.items == {}
+
+
+@pytest.mark.parametrize("cloud", sorted(CLOUDS))
+def test_without_the_api_and_with_a_server_deleted_by_hand_only_the_pools_volume_stays(elsewhere, cloud):
+    world = begin(elsewhere, cloud, options=VOLUMES)
+    world.up()
+    server = next(item for item in world.fake.items.values() if item.name == "control-1")
+    world.fake.delete(server.token, server.id)
+    left = down(world, policies_unknown=True)
+    assert "shop-work-1-data" in [item.name for item in left.unproven]
+    assert [item.name for item in world.fake.items.values() if item.token != azure.RESOURCES] == ["work-1-data"]
+
+
+@pytest.mark.parametrize("cloud", ["openstack", "vultr"])
+def test_twins_of_its_parts_neither_stop_the_cluster_nor_go_with_it(elsewhere, cloud):
+    world = begin(elsewhere, cloud, options=VOLUMES, balancer=True)
+    machines = world.up()
+    fake = world.fake
+    parts = ("network", "subnet", "router", "firewall", "placement", "balancer", "work-1-data", "work-1-address")
+    for item in [item for item in fake.items.values() if item.name in parts]:
+        inputs = {key: item[key] for key in ("name", "label", "description") if item[key]}
+        fake.disown([fake.put(item.token, f"twin-{item.name}", tags=["sloth:cluster:shop"], **inputs)])
+    world.calls()
+    assert world.up() == machines
+    assert world.calls() == []
+    assert {"twin-network", "twin-balancer", "twin-work-1-data"} <= {item.id for item in down(world).others}
+    assert fake.items == {}
+
+
+def test_another_image_rebuilds_no_server_at_openstack(elsewhere):
+    world = begin(elsewhere, "openstack")
+    world.up()
+    image = openstack.IMAGES["ubuntu-24.04"]
+    places = {node: {**place, "image": image} for node, place in world.record.placements("openstack").items()}
+    world.record = world.record.with_placements("openstack", places)
+    world.labels = {"team": "shop"}
+    world.up()
+    assert ("Update", "work-1") in world.calls()
+    assert world.fake.wiped == []
 
 
 def test_a_cluster_whose_record_is_lost_is_deleted_on_request(elsewhere):
@@ -61,6 +119,23 @@ def test_a_cluster_whose_record_is_lost_is_deleted_on_request(elsewhere):
     world.record = Record(cluster="shop")
     down(world, by_name=True)
     assert [item.name for item in world.fake.items.values() if item.get("labels")] == []
+
+
+def test_copies_a_protected_balancer_and_a_volume_that_was_taken_over_stay(elsewhere):
+    world = begin(elsewhere, "hcloud", options=VOLUMES)
+    machines = world.up()
+    fake = world.fake
+    parts = {item.name: item for item in fake.items.values()}
+    server = {"serverType": "cx23", "location": "fsn1", "image": fake.image, "labels": parts["work-1"]["labels"]}
+    fake.disown([fake.create(hcloud.SERVER, "copy", {"name": "shop-work-1-copy", **server})])
+    fake.disown([fake.put(hcloud.VOLUME, "71", name="shop-work-1-audit", labels=parts["work-1-data"]["labels"])])
+    of_service = {"labels": {"hcloud-ccm/service-uid": "1"}, "networkId": int(parts["network"].id)}
+    fake.disown([fake.put(hcloud.BALANCER, "72", name="a1", deleteProtection=True, **of_service)])
+    assert {machine.id for machine in world.machines().survey()} == {machine.id for machine in machines}
+    fake.edit(parts["work-1-data"], labels=None, serverId=None)
+    left = down(world, released=("a1",))
+    assert {item.name for item in left.unproven} == {"shop-work-1-copy", "shop-work-1-audit", "shop-work-1-data", "a1"}
+    assert [item.name for item in fake.items.values()] == ["work-1-data"]
 
 
 def test_of_attached_disks_only_the_released_one_goes(elsewhere):
@@ -129,3 +204,15 @@ def test_an_old_dns_name_gets_the_id_and_is_then_no_other_clusters(desk):  # noq
         assert failing(lambda: desk.publish(theirs, None)).code == "cloud/name-taken"
         desk.publish(None, theirs)
         assert desk.texts() == before
+
+
+@pytest.mark.parametrize("desk", ["hcloud"], indirect=True)
+def test_a_dns_name_that_has_lost_its_marker_and_points_elsewhere_is_kept(desk):  # noqa: F811
+    desk.publish(PLAN, None)
+    records = {item["type"]: item for item in desk.fake.items.values()}
+    desk.fake.forget([records["TXT"]])
+    desk.fake.edit(records["A"], records=[{"value": "192.0.2.50"}])
+    desk.fake.disown([records["A"]])
+    assert failing(lambda: desk.publish(PLAN, PLAN)).code == "cloud/name-taken"
+    desk.publish(None, PLAN)
+    assert desk.fake.items == {}

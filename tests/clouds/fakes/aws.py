@@ -130,7 +130,8 @@ class Fake(base.Fake):
     lags = {"aws:resourcegroupstaggingapi/getResources:getResources": 100}
     guesses = 37
     account = "111122223333"
-    image = "ami-0debian12"
+    image = "ami-0debian13"
+    retired = ("ami-0debian12", "ami-0debian12arm")  # as DigitalOcean and OVH have done
     credential = ("accessKey", "secretKey")
     # Only the right that a user may lack; tests/providers judges the documented policy.
     rights = {"aws:servicequotas/getServiceQuota:getServiceQuota": ("servicequotas:GetAWSDefaultServiceQuota",)}

@@ -192,7 +192,8 @@ class Fake(base.Fake):
     # guess: a list is one call behind a deletion
     lags = {"azure:core/getResources:getResources": 1}
     guesses = 33
-    image = "Debian:debian-12:12-gen2:0.20260101.2000"
+    image = "Debian:debian-13:13-gen2:0.20260101.2001"
+    retired = ("Debian:debian-12:12-gen2:0.20260101.2000",)  # as DigitalOcean and OVH have done
     rights = RIGHTS
     credential = ("clientSecret",)
     # source: learn.microsoft.com/azure/azure-resource-manager/management/resource-name-rules, and of machines, whose name is

@@ -42,6 +42,8 @@ class Fake(Account):
     plugin: ClassVar[str]  # the engine's name, prefix of tokens
     scarce: ClassVar[str] = ""  # a size that the catalogue offers, and that is always sold out
     retired: ClassVar[tuple[str, ...]] = ()  # ids of images that the cloud has withdrawn
+    must_exist: ClassVar[tuple[str, ...]] = ()  # tokens whose deletion fails if the resource is gone
+    wipes: ClassVar[Mapping[str, str]] = {}  # token -> property whose update erases the disk
     catalogues: ClassVar[Mapping[str, frozenset[str]]] = {}
     functions: ClassVar[Mapping[str, Callable[[Any, dict[str, Any]], Mapping[str, Any]]]] = {}
     names: ClassVar[Mapping[str, str]] = {}  # token -> what its names are like, a regular expression; "" = those of all others
@@ -71,6 +73,7 @@ class Fake(Account):
         super().__init__()
         self.url = ""  # of the cloud's own API, while it is served
         self.calls: list[Call] = []
+        self.wiped: list[str] = []  # logical names
         self.faults.sold_out = {self.scarce} - {""}
         self.faults.retired = {*self.retired}
         self.limit = self.allowed
@@ -189,6 +192,8 @@ class Fake(Account):
             fixed = [path for path in fixed if path in self.replaces(token, self.imported(token, item.inputs), inputs)[1]]
             if fixed:
                 raise Refused(f"{token}: {', '.join(fixed)} cannot be changed in place")
+            if (key := self.wipes.get(token)) and inputs.get(key) not in (None, item[key]):
+                self.wiped.append(item.name)
             changed = Item(token, ident, item.name, inputs)
             self._refuse_bad(changed)
             rules = self.rules[token]
@@ -198,12 +203,14 @@ class Fake(Account):
             return changed
 
     def delete(self, token: str, ident: str) -> None:
-        """Delete a resource; one that is gone already is no error. Raises Refused."""
+        """Delete a resource; for most kinds, one that is gone already is no error. Raises Refused."""
         self._note_trespass("Delete", token, ident)
         self._admit("Delete")
         self._allow(f"Delete {token}")
         with self._whole_account():
             item = self.items.get((token, ident))
+            if item is None and token in self.must_exist:
+                raise self.refuse("not-found", what=f"{token.rpartition(':')[2]} {ident}")
             if item is None:
                 return
             what = f"{token.rpartition(':')[2]} {item.name}"
@@ -363,3 +370,4 @@ class Fake(Account):
         with serve(self) as port, rest.serve(self):
             yield f"{self.plugin}:{port}"
         self.assert_strangers_unchanged()
+        assert not self.wiped, f"disks were erased: {self.wiped}"

@@ -88,13 +88,6 @@ def _rules_fit(fake: Fake, item: Item) -> str:
     return _bad_tags(item)
 
 
-def _new_tag(fake: Fake, item: Item) -> str:
-    """Tags come into being with the first thing that carries them: whoever declares one must do so before."""
-    # guess: that it is refused, and not taken as it is
-    used = [other.name for kind in (DROPLET, VOLUME) for other in fake.all(kind) if item.inputs["name"] in other.get("tags", ())]
-    return f"422 the tag {item.inputs['name']} is there already, made by {used[0]}" if used else ""
-
-
 def _droplet_fits(fake: Fake, item: Item) -> str:
     # source: digitalocean/openapi, droplets/models/droplet_create.yml and droplet_single_create.yml
     given = item.inputs
@@ -158,8 +151,9 @@ class Fake(base.Fake):
     scarce = "s-8vcpu-16gb"
     # guess: a list is one call behind a deletion
     lags = {"digitalocean:index/getDroplets:getDroplets": 1, "digitalocean:index/getProjects:getProjects": 1}
-    guesses = 13
+    guesses = 12
     image = "171157571"
+    must_exist = (VOLUME,)  # source: their Delete functions in terraform-provider-digitalocean
     retired = ("171157570",)  # source: aleph-im/aleph-vm#1056
     catalogues = {
         "dns zone": frozenset({zones.ZONE}),
@@ -193,7 +187,8 @@ class Fake(base.Fake):
             checks=_network_fits,
             outputs=_network,
         ),
-        TAG: Rules(id=lambda fake, item: str(item.inputs["name"]), unique="name", replaces=frozenset({"name"}), checks=_new_tag),
+        # source: terraform-provider-digitalocean, tag/tags.go: SetTags creates each tag, whether it exists or not
+        TAG: Rules(id=lambda fake, item: str(item.inputs["name"]), replaces=frozenset({"name"}), again=True),
         # guess: names are unique
         FIREWALL: Rules(
             id=_uuid,

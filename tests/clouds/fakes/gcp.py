@@ -149,7 +149,8 @@ class Fake(base.Fake):
     # guess: the search index is minutes behind
     lags = {"gcp:cloudasset/getSearchAllResources:getSearchAllResources": 100}
     guesses = 39
-    image = min(IMAGES)
+    image = "projects/ubuntu-os-cloud/global/images/ubuntu-2404-noble-amd64-v20260101"
+    retired = (min(IMAGES),)  # the oldest
     rights = RIGHTS
     credential = ("credentials",)
     # source: hashicorp/terraform-provider-google, google/services/compute/resource_compute_address.go: as in RFC 1035

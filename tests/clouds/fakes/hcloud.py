@@ -101,7 +101,9 @@ class Fake(base.Fake):
         "hcloud:index/getLoadBalancers:getLoadBalancers": 1,
     }
     guesses = 31
-    image = "114690387"
+    image = "310554929"
+    retired = ("114690387", "114690389")  # as DigitalOcean and OVH have done
+    must_exist = (SERVER, FIREWALL)  # source: their Delete functions in terraform-provider-hcloud
     # source: hetznercloud/terraform-provider-hcloud, docs/resources/server.md: a valid hostname as per RFC 1123
     names = {SERVER: r"[A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?", VOLUME: r".{1,64}"}
     # source: docs.hetzner.cloud, labels
@@ -231,7 +233,7 @@ class Fake(base.Fake):
         return {"servers": servers}
 
     def _balancers(self, args: Mapping[str, Any]) -> dict[str, Any]:
-        found = self._labelled(BALANCER, args, "ipv4", "loadBalancerType")
+        found = self._labelled(BALANCER, args, "ipv4", "loadBalancerType", "deleteProtection", "networkId")
         for balancer in found:
             mine = [target for target in self.all(TARGET) if target["loadBalancerId"] == balancer["id"]]
             balancer["targets"] = [{"type": "server", "serverId": target["serverId"]} for target in mine]

@@ -184,7 +184,9 @@ class Fake(base.Fake):
         "linode:index/getNodebalancers:getNodebalancers": 1,
     }
     guesses = 17
-    image = "linode/debian12"
+    image = "linode/debian13"
+    retired = ("linode/debian12",)  # as DigitalOcean and OVH have done
+    must_exist = (INSTANCE,)  # source: their Delete functions in terraform-provider-linode
     catalogues = {
         "dns zone": frozenset({"7001"}),
         "region": frozenset(REGIONS),

@@ -163,6 +163,8 @@ class Fake(base.Fake):
     guesses = 22
     retired = (IMAGES["Debian 12"],)  # source: ovh/public-cloud-roadmap#1199
     image = IMAGES["Debian 13"]  # one that every size can run
+    # source: terraform-provider-openstack, resource_openstack_compute_instance_v2.go: the update rebuilds the server
+    wipes = {SERVER: "imageId"}
     credential = ("password", "applicationCredentialSecret")
     balances = True  # whether the user has a role for load balancers
     way = "network:router_interface"  # owner of routers' interfaces; spread and redundant routers have others
@@ -369,7 +371,7 @@ class Fake(base.Fake):
         found = self._found(BALANCER, args)
         listeners = [{"id": item.id} for item in self.all(LISTENER) if item["loadbalancerId"] == found["id"]]
         pools = [{"id": item.id} for item in self.all(POOL) if {"id": item["listenerId"]} in listeners]
-        return {**found, "listeners": listeners, "pools": pools}
+        return {**found, "tags": _by_id(self, BALANCER, found["id"])["tags"], "listeners": listeners, "pools": pools}
 
     def _pool(self, args: Mapping[str, Any]) -> dict[str, Any]:
         pool = _one([item for item in self.all(POOL) if item.id == args["poolId"]], "404 no pool found")

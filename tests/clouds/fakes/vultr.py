@@ -120,7 +120,9 @@ class Fake(base.Fake):
     # guess: a list is one call behind a deletion
     lags = {"vultr:index/getInstances:getInstances": 1}
     guesses = 12
-    image = "2136"  # one that every size can run
+    image = "2625"  # one that every size can run
+    retired = ("2136",)  # as DigitalOcean and OVH have done
+    must_exist = (INSTANCE, DISK)  # source: their Delete functions in terraform-provider-vultr
     credential = ("apiKey",)
     catalogues = {
         "dns zone": frozenset({zones.ZONE}),

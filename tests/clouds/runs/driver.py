@@ -68,10 +68,19 @@ def load() -> None:
     registry.distribution("kubeadm")
 
 
+def _without_ids() -> None:
+    """Create the cluster as releases before ids did: with an empty id, which is neither saved nor a tag."""
+    from sloth.model import identity
+
+    identity._DIGITS = 0
+
+
 def run(words: list[str]) -> None:
     """One run in this process; raises SystemExit."""
     from sloth.cli.main import run as sloth
 
+    if os.environ.get("TEST_BEFORE_IDS"):
+        _without_ids()
     sys.argv = ["sloth", *words]
     sloth()
 

@@ -29,6 +29,7 @@ def test_only_force_without_any_record_deletes_a_cluster_by_its_name(shop):
     assert tidied["deleted"] == []
     assert any("control-1" in line for line in tidied["left"])
     assert colleague("down", "--yes")["errors"][0]["code"] == "down/no-record"
+    assert "may be somebody else's" in str(colleague("down", "--force")["errors"])
     assert set(items) == before
     assert any("control-1" in line for line in colleague("down", "--yes", "--force")["data"]["deleted"])
     assert shop.servers() == {}

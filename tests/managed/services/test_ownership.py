@@ -37,3 +37,15 @@ def test_aks_is_not_deleted_while_its_node_group_holds_a_disk(shop):
     shop.fake.edit(disk, resourceGroupName="shop-group")
     assert len(shop.data("down", "--yes")["left"]) == 2
     assert {token for token, _ in shop.fake.items} == {azure.RESOURCES, azure.DISK}
+
+
+def test_a_cluster_from_before_ids_gets_its_id_in_place(shop):
+    shop.run("up", TEST_BEFORE_IDS="1")
+    assert shop.record().cluster_id == ""
+    shop.fake.calls.clear()
+    shop.run("up")
+    assert shop.calls("Create", "Delete") == []
+    (cluster,) = shop.fake.all(shop.fake.cluster_type)
+    assert shop.record().cluster_id in (cluster["tags"] or cluster["resourceLabels"]).values()
+    shop.run("down", "--yes")
+    shop.assert_gone()

@@ -10,7 +10,7 @@ from sloth.model.cloud import FOREIGN_ID, Found
 from sloth.model.identity import id_of, predates_id, with_identity
 from sloth.model.names import NamePlan
 from sloth.model.node import Machine
-from sloth.model.ownership import Deletion, Evidence, has_handle, is_own_part, key_of, sort_owners
+from sloth.model.ownership import Deletion, Evidence, has_founded, has_handle, is_own_part, key_of, sort_owners
 from sloth.model.record import Record
 from sloth.runtime.logins import make_seed
 
@@ -30,10 +30,12 @@ def deleting(**fields):
 
 NEW = Evidence(cluster_id="a", reserved=True, nodes=frozenset({"work-1"}))
 OLD = replace(NEW, predates_id=True)
+SETTLED = replace(NEW, settled=frozenset({""}))
+NO_API = deleting(policies_unknown=True)
 REFUSED = Evidence(cluster_id="a")
 FORCED = Evidence(deletion=Deletion(by_name=True))
-MINE = thing("server", "mine", node="work-1", cluster_id="a")
-THEIRS = thing("server", "theirs", node="work-1", cluster_id="b")
+MINE = thing("server", "mine", name="shop-work-1", node="work-1", cluster_id="a")
+THEIRS = thing("server", "theirs", name="work-1", node="work-1", cluster_id="b")
 UNTAGGED = thing("server", "old", node="work-1", cluster_id="")
 KEY = thing("ssh key", "key")
 NETWORK = thing("network", "net", cluster_id="a")
@@ -41,10 +43,18 @@ BALANCER = thing("load balancer", "lb", parent="net")
 DISK = thing("volume", "vol-1", external=True)
 GROUP = thing("group", "group", cluster_id="b", reusable=True)
 OF_POOL = thing("volume", "data", node="work-1")
+TAGGED_DISK = replace(OF_POOL, name="shop-work-1-data", cluster_id="a")
 
 # The resource, what else the survey has, the evidence, the verdict.
 CASES = {
     "our id": (MINE, [THEIRS], REFUSED, "ours"),
+    "a copy with another name": (replace(MINE, name="my-copy"), [], NEW, "unproven"),
+    "renamed, in the state": (replace(MINE, name="db"), [], having(NEW, MINE), "ours"),
+    "a copy with the same name": (replace(MINE, id="copy"), [MINE], having(NEW, MINE), "unproven"),
+    "a copy earlier in the run": (MINE, [], replace(NEW, doubted=frozenset({key_of(MINE)})), "unproven"),
+    "a disk whose answer was lost": (TAGGED_DISK, [], NEW, "ours"),
+    "a copy of a disk": (TAGGED_DISK, [], replace(NEW, settled=NEW.nodes), "unproven"),
+    "retained under another label": (replace(OF_POOL, id="7"), [], deleting(retained=("7-short",)), "retained"),
     "another id": (THEIRS, [MINE], NEW, "namesakes"),
     "another id, although the state has it": (THEIRS, [MINE], having(NEW, THEIRS), "namesakes"),
     "no id on either side": (UNTAGGED, [], Evidence(predates_id=True), "namesakes"),
@@ -55,12 +65,19 @@ CASES = {
     "from before ids, half tagged": (UNTAGGED, [NETWORK], OLD, "ours"),
     "of no node, after the tagging": (replace(UNTAGGED, node="other-1"), [NETWORK], OLD, "namesakes"),
     "from before ids, in another account": (UNTAGGED, [], having(OLD, MINE), "namesakes"),
-    "beside a twin of ours": (KEY, [MINE, replace(UNTAGGED, name="mine")], OLD, "namesakes"),
-    "a namesake earlier in the run": (UNTAGGED, [], replace(OLD, foreign=frozenset({key_of(UNTAGGED)})), "namesakes"),
+    "beside a twin of ours": (KEY, [MINE, replace(UNTAGGED, name=MINE.name)], OLD, "namesakes"),
+    "a namesake earlier in the run": (UNTAGGED, [], replace(OLD, foreign=frozenset({("server", "old")})), "namesakes"),
     "cannot have a tag": (KEY, [], NEW, "ours"),
     "cannot have a tag, and was there first": (KEY, [], REFUSED, "namesakes"),
     "cannot have a tag, beside a namesake": (KEY, [MINE, THEIRS], NEW, "namesakes"),
     "cannot have a tag, and is a twin": (replace(KEY, id="second"), [KEY], having(NEW, KEY), "namesakes"),
+    "cannot have a tag, and the state has missed nothing": (KEY, [], SETTLED, "unproven"),
+    "cannot have a tag, and is in the state": (KEY, [], having(SETTLED, KEY), "ours"),
+    "named after an unfinished node": (OF_POOL, [], SETTLED, "ours"),
+    "of no node, before the tagging": (replace(UNTAGGED, node="other-1"), [], OLD, "namesakes"),
+    "a pool's disk, without the API": (replace(OF_POOL, cluster_id="a"), [MINE], having(NO_API, OF_POOL), "unproven"),
+    "a system disk, without the API": (replace(OF_POOL, parent="mine"), [MINE], NO_API, "ours"),
+    "a system disk by its name, without the API": (replace(OF_POOL, name=MINE.name), [MINE], NO_API, "ours"),
     "named after a node": (OF_POOL, [], NEW, "ours"),
     "named after a node that never was": (replace(OF_POOL, node="work-2"), [], NEW, "namesakes"),
     "a successor's with the same ids": (KEY, [THEIRS], having(NEW, KEY, THEIRS), "namesakes"),
@@ -121,7 +138,7 @@ def test_no_login_passes_through_a_namesakes_machine():
 
 
 @pytest.mark.parametrize(
-    ("handle", "fits"), [("VOL-1", True), ("aws://zone/vol-1", True), ("vol-1-pvc", True), ("vol-12", False), ("pvc", False)]
+    ("handle", "fits"), [("VOL-1", True), ("aws://zone/vol-1", True), ("vol-1-pvc", False), ("vol-12", False), ("pvc", False)]
 )
 def test_handles(handle, fits):
     assert has_handle(replace(DISK, name="pvc"), [handle]) == fits
@@ -156,3 +173,13 @@ def test_a_dns_mark_without_an_id_counts_only_for_a_cluster_from_before_ids(old)
     assert plan.owns({plan.mark})
     assert plan.owns({"sloth:cluster=shop"}) == old
     assert not any(map(plan.owns, ([], [theirs], [theirs, plan.mark])))
+
+
+@pytest.mark.parametrize(
+    ("created", "imported", "founded"),
+    [([], [], False), ([], [NETWORK], False), ([UNTAGGED], [NETWORK], False), ([NETWORK], [UNTAGGED], True), ([KEY], [], True)],
+)
+def test_of_two_old_records_the_one_that_imported_the_network_has_founded_nothing(created, imported, founded):
+    state = {"created": {*map(key_of, created + imported)}, "imported": {*map(key_of, imported)}}
+    assert has_founded([replace(NETWORK, cluster_id=""), UNTAGGED, KEY], "a", **state) == founded
+    assert has_founded([MINE], "a", **state)

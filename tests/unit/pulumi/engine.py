@@ -61,6 +61,7 @@ class Stack:
     def __init__(self, folder, world, name="toy"):
         self.name, self.world = name, world
         self.said = []
+        self.failure = Report()
         self.engine = Some(
             work=folder, project="sloth-shop", command=Some(version="3.0.0"), emit=self.said.append, sweep=self.sweep
         )
@@ -220,7 +221,7 @@ class Destroyable(Stack):
         self._stacks.order.append((word, self.name))
         return super()._call(word, work)
 
-    def take_over(self, cloud, ids):
+    def take_over(self, cloud, ids, sealed=None):
         if self.name != "toy-strays":
             return super().take_over(cloud, ids)
         return self._call("adopt", lambda: self.state.update(ids.values()))

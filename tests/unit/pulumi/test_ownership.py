@@ -9,16 +9,22 @@ import pytest
 from sloth import registry
 from sloth.cluster import down_action
 from sloth.cluster.down_report import Accounts
-from sloth.cluster.release import CloudResources, Disk
+from sloth.cluster.release import CloudResources, Disk, find
 from sloth.errors import MachinesError, StateError
 from sloth.model.cloud import ID_TAG, Found
 from sloth.model.managed import Seen, SeenCluster
 from sloth.model.record import Record
 from sloth.pulumi import managed
+from sloth.pulumi.faults import says_absent
 from tests.unit.pulumi import test_machines
+from tests.unit.pulumi.engine import SERVER, Some
 from tests.unit.pulumi.test_machines import NODES, VOLUME
 
 run = test_machines.run
+
+
+def api(**objects):
+    return Some(each=lambda kind, *_: objects.get(kind, []), resource=str, look_up=lambda _: [None])
 
 
 def add_disks(run, *names, **fields):
@@ -102,3 +108,68 @@ def test_a_managed_cluster_is_neither_adopted_nor_deleted_with_a_disk_in_it(run,
         at_service.destroy(())
     assert caught.value.code == "down/would-take-along"
     assert run.stacks.order == []
+
+
+@pytest.mark.parametrize("answers", [True, False])
+def test_a_pools_volume_stays_if_any_driver_retains_it_or_nobody_can_tell(run, answers):
+    volume = {"metadata": {"name": "db"}, "spec": {"csi": {"driver": "unknown", "volumeHandle": "data"}}}
+    client = api(persistentvolumes=[volume])
+    run.up(*NODES)
+    add_disks(run, "data", node="work-1")
+    machines = run.machines()
+    accounts = Accounts([(run.cloud, machines)])
+    accounts.announce(find((), client) if answers else CloudResources(trouble="no answer"))
+    machines.destroy()
+    assert [line.split()[1] for line in accounts.staying()] == list(run.world.ids) == ["data"]
+
+
+@pytest.mark.parametrize("proof", ["note", "login", "none"])
+def test_a_name_counts_only_for_a_node_whose_creation_may_have_been_interrupted(run, proof):
+    run.cloud.reads_id = True
+    run.up(*NODES)
+    add_disks(run, "demo-work-1-data", node="work-1")
+    if proof != "note":
+        (run.engine.work / "toy.note").unlink()
+    if proof == "login":
+        run.record = run.record.with_node("work-1", host_keys=("ssh-ed25519 AAAA",))
+    run.machines().destroy()
+    assert list(run.world.ids) == ([] if proof == "none" else ["demo-work-1-data"])
+
+
+def test_an_update_that_erases_a_server_is_refused(run):
+    run.up(*NODES)
+    run.cloud.wipes = {SERVER: frozenset({"size"})}
+    run.stacks.known["toy"].odd["work-1"] = "update"
+    with pytest.raises(MachinesError) as caught:
+        run.up(*NODES)
+    assert caught.value.code == "cloud/would-replace"
+
+
+@pytest.mark.parametrize(
+    ("output", "absent"),
+    [
+        ("resource '17' does not exist", True),
+        ("Error importing droplet: GET https://api.example/v2/droplets/17: 404", True),
+        ('error getting instance (17): {"error":"instance not found"}', True),
+        ("GET https://api.example/v2/droplets/117: 404", False),
+        ("GET https://api.example/v2/instances/17/vpc2: 404", False),
+    ],
+)
+def test_only_an_error_about_the_resource_itself_means_that_it_is_gone(output, absent):
+    assert says_absent(output, "17") == absent
+
+
+def test_a_disk_that_is_retained_under_another_spelling_is_not_released():
+    def volume(handle, policy):
+        spec = {"csi": {"driver": "toy", "volumeHandle": handle}, "claimRef": {"name": policy}}
+        return {"metadata": {"name": policy}, "spec": {**spec, "persistentVolumeReclaimPolicy": policy}}
+
+    volumes = [volume("aws://zone/vol-1", "Retain"), volume("vol-1", "Delete"), volume("vol-2", "Delete")]
+    assert find(("toy",), api(persistentvolumes=volumes)).released == ("vol-2",)
+
+
+@pytest.mark.parametrize(("value", "released"), [("true", ()), ("false", ("a1",))])
+def test_a_disowned_load_balancer_is_not_released(value, released):
+    annotations = {"service.kubernetes.io/do-loadbalancer-disown": value}
+    metadata = {"namespace": "shop", "name": "web", "uid": "1", "finalizers": ["cleanup"], "annotations": annotations}
+    assert find((), api(services=[{"metadata": metadata, "spec": {"type": "LoadBalancer"}}])).released == released

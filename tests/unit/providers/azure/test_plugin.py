@@ -144,8 +144,8 @@ def test_user_data_is_given_where_the_metadata_service_does_not_show_it():
 
 
 def test_images_are_of_the_marketplace_or_own_ones():
-    wanted = {"publisher": "Debian", "offer": "debian-12", "sku": "12-gen2", "version": "0.1"}
-    assert machine(image="Debian:debian-12:12-gen2:0.1")["sourceImageReference"] == wanted
+    wanted = {"publisher": "Debian", "offer": "debian-13", "sku": "13-gen2", "version": "0.1"}
+    assert machine(image="Debian:debian-13:13-gen2:0.1")["sourceImageReference"] == wanted
     assert machine(image="/subscriptions/s/images/i")["sourceImageId"] == "/subscriptions/s/images/i"
 
 
@@ -217,16 +217,16 @@ def test_refusals_are_no_empty_survey():
 
 
 def catalogue(**wanted):
-    request = Wanted(**{"sizes": ("Standard_D2s_v5",), "locations": ("westeurope",), "images": ("debian-12",), **wanted})
+    request = Wanted(**{"sizes": ("Standard_D2s_v5",), "locations": ("westeurope",), "images": ("debian-13",), **wanted})
     return asked(CLOUD, lambda: CLOUD.catalogue(spec(), request), fakes.Fake())
 
 
 def test_the_catalogue_knows_zones_and_pins_images():
-    offer = catalogue(images=("debian-12", "Debian:debian-12:no-such", "nonsense"))
+    offer = catalogue(images=("debian-13", "Debian:debian-13:no-such", "nonsense"))
     assert offer.locations == {"westeurope", "westeurope-1", "westeurope-2", "westeurope-3"}
-    assert offer.images["debian-12"] == "Debian:debian-12:12-gen2:0.20260101.2000"
-    assert not {"Debian:debian-12:no-such", "nonsense"} & set(offer.images)
-    pinned = offer.images["debian-12"]
+    assert offer.images["debian-13"] == "Debian:debian-13:13-gen2:0.20260101.2001"
+    assert not {"Debian:debian-13:no-such", "nonsense"} & set(offer.images)
+    pinned = offer.images["debian-13"]
     assert catalogue(images=(pinned,)).images[pinned] == pinned
 
 

@@ -35,7 +35,7 @@ def survey(fake, made=None):
 
 
 def linode(fake, name="work-1", *, tags=(TAG, "sloth:node:work-1"), **more):
-    given = {"label": f"shop-{name}", "region": "eu-central", "type": "g6-standard-2", "image": "linode/debian12"}
+    given = {"label": f"shop-{name}", "region": "eu-central", "type": "g6-standard-2", "image": "linode/debian13"}
     return fake.create(fakes.INSTANCE, name, {**given, "authorizedKeys": ["ssh-ed25519 AAAA"], "tags": [*tags], **more})
 
 
@@ -113,7 +113,7 @@ def test_only_control_planes_are_kept_apart():
 
 def test_a_region_without_placement_groups_will_do():
     plan = specs.plan(CLOUD, "ha")
-    plan = replace(plan, servers=tuple(replace(each, location="no-group", image="linode/debian12") for each in plan.servers))
+    plan = replace(plan, servers=tuple(replace(each, location="no-group", image="linode/debian13") for each in plan.servers))
     fake = strict.made("linode", plan)
     assert len(fake.all("Instance")) == len(plan.servers)
     assert fake.all("PlacementGroup") == []
@@ -171,13 +171,13 @@ def test_a_subnet_is_known_by_the_id_that_it_is_imported_by():
 
 
 def test_the_catalogue_knows_regions_that_can_do_all_and_their_prices():
-    wanted = Wanted(sizes=(), locations=(), images=("debian-12", "ubuntu-24.04", "linode/debian13", "plan9"))
+    wanted = Wanted(sizes=(), locations=(), images=("debian-13", "ubuntu-24.04", "linode/debian13", "plan9"))
     offer = asked(CLOUD, lambda: CLOUD.catalogue(spec(), wanted))
     assert offer.locations == {"eu-central", "us-east", "nl-ams", "no-group"}
     assert offer.sizes["g6-standard-2"].prices == {"eu-central": 12.0, "us-east": 12.0, "nl-ams": 14.0, "no-group": 12.0}
     assert offer.sizes["g7-premium-4"].locations == {"us-east", "nl-ams"}
     assert offer.images == {
-        "debian-12": "linode/debian12", "ubuntu-24.04": "linode/ubuntu24.04", "linode/debian13": "linode/debian13",
+        "debian-13": "linode/debian13", "ubuntu-24.04": "linode/ubuntu24.04", "linode/debian13": "linode/debian13",
     }  # fmt: skip
 
 

@@ -1,0 +1,35 @@
+"""Finds the pools' volumes that the engine's state has and a survey does not: a list lags, or somebody took them over."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
+from typing import Any
+
+from sloth.model.cloud import FOREIGN_ID, Found
+from sloth.model.cloud_drift import CloudReader
+from sloth.model.identity import id_of
+from sloth.model.record import Record
+from sloth.pulumi import layout
+from sloth.pulumi.events import name_of
+
+
+def unlisted_volumes(resources: Iterable[Mapping[str, Any]], record: Record, cloud: str, reader: CloudReader) -> Iterator[Found]:
+    """Read the volumes among these resources of the state. One that has lost its name or tags is no longer the cluster's."""
+    servers = (layout.server(node, place, None) for node, place in record.placements(cloud).items())
+    nodes = {f"{server.name}-{volume.name}": server.name for server in servers for volume in server.volumes}
+    for resource in resources:
+        part = name_of(resource["urn"])
+        if part not in nodes:
+            continue
+        item = Found(kind="volume", id=resource["id"], name=f"{record.cluster}-{part}", node=nodes[part], token=resource["type"])
+        try:
+            live = reader.read(item.token, [item.id]).get(item.id)
+        except LookupError:
+            live = {}  # it may exist, and shows none of its marks
+        if live is None:
+            continue
+        marks = [mark for mark in (item.name, id_of(record), "sloth") if mark in json.dumps(resource.get("inputs"))]
+        is_intact = all(mark in json.dumps(live) for mark in marks)
+        yield item if is_intact else replace(item, cluster_id=FOREIGN_ID, external=True)

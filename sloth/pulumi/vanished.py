@@ -1,0 +1,37 @@
+"""Deletes a stack of which some resources are gone already: by hand, or by a run that was killed."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from sloth.errors import ConfigError, MachinesError
+from sloth.pulumi.events import name_of
+from sloth.pulumi.faults import classify
+from sloth.pulumi.stack import EngineStack
+
+
+def destroy_remaining(stack: EngineStack) -> None:
+    """Delete all that the stack has. Many plugins fail at what is gone, so forget that and repeat. Raises SlothError."""
+    forgotten: set[tuple[str, str]] = set()
+    while True:
+        try:
+            stack.destroy()
+            return
+        except (ConfigError, MachinesError) as error:
+            # Without a failed resource, the engine itself has ended.
+            doubtful = error.code in ("cloud/not-found", "cloud/failed") and stack.failure.failed
+            gone = _find_gone(stack) - forgotten if doubtful else set()
+            if not gone:
+                raise
+        stack.spare(gone)
+        forgotten |= gone
+
+
+def _find_gone(stack: EngineStack) -> set[tuple[str, str]]:
+    """Return token and id of what the failed deletion did not find, or a read does not. Some plugins crash at either."""
+    faults = {name: classify(text, stack.engine.faults) for name, text in stack.failure.failed.items()}
+    names = {name for name, fault in faults.items() if fault and fault.kind == "not-found"}
+    with suppress(ConfigError, MachinesError):
+        readings = stack.preview(lambda: None, refresh=True).readings.values()
+        names |= {reading.name for reading in readings if reading.live is None}
+    return {(resource["type"], resource["id"]) for resource in stack.resources() if name_of(resource["urn"]) in names}
