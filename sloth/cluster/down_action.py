@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -24,6 +25,7 @@ from sloth.managed.cloud import FindCluster
 from sloth.managed.layout import layout_of, plugins_of
 from sloth.model.event import Event
 from sloth.model.options import Options, Outcome
+from sloth.model.phase import Phase
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.phases.clean import FindPackages
@@ -95,9 +97,7 @@ def _take_down(
         elif loss.text:
             context.adapters.emit(Event(kind="warning", title=loss.text.rstrip()))
         kubeconfig = context.record.kubeconfig
-        context.run(
-            phases(context.tools, existing=existing, made=made, report=accounts.update), context.cluster(as_recorded=True)
-        )
+        _delete(context, phases(context.tools, existing=existing, made=made, report=accounts.update))
         rest = [*_remaining(spec, accounts), *context.dns_records()]
         kubeconfigs = _take_out(options, spec.name, kubeconfig)
         context.forget(backups=forget_backups)
@@ -109,6 +109,16 @@ def _take_down(
     data |= {"volumes": [volume.as_dict() for volume in loss.volumes]} if loss.volumes else {}
     data |= {"kubeconfigs": kubeconfigs} if kubeconfigs else {}
     return data, f"\n{backups}" if backups else ""
+
+
+def _delete(context: RunContext, flow: list[Phase]) -> None:
+    """Run the deletion. Hints of the engine are written for `up`, which would build the cluster again."""
+    try:
+        context.run(flow, context.cluster(as_recorded=True))
+    except (SlothError, ManyErrors) as failure:
+        for error in flat([failure]):
+            error.hint = re.sub(r"sloth up(?=`|$)", "sloth down", error.hint)
+        raise
 
 
 def _guard_crossplane(context: RunContext, *, answers: bool) -> None:

@@ -65,6 +65,7 @@ def _staying(cloud: Cloud, owners: Owners, made: CloudResources) -> Iterator[str
     for item in owners.unproven:
         if item.billable or not item.stays:
             removal = cloud.clear.format(ids=item.id) or "delete it in the cloud's console"
-            yield f"{describe(item, cloud.name)}: no proof that it may go; if nobody needs it: {removal}"
+            doubt = ", and its reclaim policy may be Retain" if made.trouble and item.kind == "volume" else ""
+            yield f"{describe(item, cloud.name)}: no proof that it may go{doubt}; if nobody needs it: {removal}"
     for item in owners.occupied:
         yield f"{describe(item, cloud.name)}: it holds resources that stay"

@@ -20,7 +20,7 @@ from sloth.model.event import Event
 from sloth.model.identity import id_of
 from sloth.model.names import NamePlan
 from sloth.model.node import Machine
-from sloth.model.ownership import Deletion, Owners, describe
+from sloth.model.ownership import Deletion, Owners, describe, key_of
 from sloth.model.plan import SERVER, Action, MachineChange, MachineRequest
 from sloth.model.record import Record
 from sloth.model.secret import Secret
@@ -270,7 +270,8 @@ class CloudMachines(Machines):
         Raises CredentialsError.
         """
         known = self._inventory.known_servers()
-        if known:
+        listed = {key_of(item) for item in self._inventory.owners().namesakes if item.kind == "server"}
+        if known and listed.isdisjoint(self._inventory.created()):
             raise CredentialsError(
                 "cloud/nothing-there",
                 f"{self.cloud.name}: these credentials show none of the cluster's {len(known)} machines",

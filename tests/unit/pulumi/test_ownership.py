@@ -173,3 +173,12 @@ def test_a_disowned_load_balancer_is_not_released(value, released):
     annotations = {"service.kubernetes.io/do-loadbalancer-disown": value}
     metadata = {"namespace": "shop", "name": "web", "uid": "1", "finalizers": ["cleanup"], "annotations": annotations}
     assert find((), api(services=[{"metadata": metadata, "spec": {"type": "LoadBalancer"}}])).released == released
+
+
+def test_a_failed_down_does_not_advise_up():
+    def fail(*_):
+        raise MachinesError("cloud/failed", "deletion failed", hint="sloth up")
+
+    with pytest.raises(MachinesError) as caught:
+        down_action._delete(Some(run=fail, cluster=dict), [])
+    assert caught.value.hint == "sloth down"
