@@ -108,6 +108,14 @@ class Ends(Protocol):
 
 
 @runtime_checkable
+class ChecksSurvey(Protocol):
+    """Optional for Machines whose survey can miss a machine, such as one whose tags were removed."""
+
+    def refuse_unlisted(self) -> None:
+        """Check that the machines which the survey lacks are gone. Raises MachinesError."""
+
+
+@runtime_checkable
 class Prepares(Protocol):
     """Optional for Machines: chooses the placement of new nodes and checks availability before anything is created."""
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Protocol, runtime_checkable
 
 from sloth.contracts.managed import Service
-from sloth.contracts.provider import Balanced, Balancer, DnsProvider, Exposes, Machines, Prepares, Previews
+from sloth.contracts.provider import Balanced, Balancer, ChecksSurvey, DnsProvider, Exposes, Machines, Prepares, Previews
 from sloth.contracts.state import State
 from sloth.contracts.transport import Session, Transport
 from sloth.engine.adapters import Adapters
@@ -262,6 +262,11 @@ class RehearsalMachines(Machines):
 
     def survey(self) -> Sequence[Machine]:
         return tuple(self._survey().values())
+
+    def refuse_unlisted(self) -> None:
+        """Refuse what a real run would refuse."""
+        if isinstance(self._real, ChecksSurvey):
+            self._real.refuse_unlisted()
 
     def destroy(self) -> None:
         """Record the deletion of everything."""

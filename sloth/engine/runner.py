@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any
 
 from sloth import tracing
-from sloth.contracts.provider import Balancer, Exposes, Forwards, Prepares, Publishes
+from sloth.contracts.provider import Balancer, ChecksSurvey, Exposes, Forwards, Prepares, Publishes
 from sloth.engine.adapters import Adapters
 from sloth.engine.api_requests import ApiRequests
 from sloth.engine.drive import Sessions, drive
@@ -242,7 +242,10 @@ class _Run:
         return tuple(machines.leftovers())
 
     def _survey(self, order: SurveyMachines) -> tuple[Any, ...]:
-        return tuple(self._adapters.machines(order.provider).survey())
+        machines = self._adapters.machines(order.provider)
+        if order.complete and isinstance(machines, ChecksSurvey):
+            machines.refuse_unlisted()
+        return tuple(machines.survey())
 
     def _together(self, order: Together) -> tuple[Any, ...]:
         for each in order.orders:

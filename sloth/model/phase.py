@@ -124,6 +124,7 @@ class SurveyMachines:
     """List every machine with the cluster's tag. Result: tuple[Machine, ...]."""
 
     provider: str
+    complete: bool = False  # fail if a node's machine exists without being listed
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -33,7 +33,7 @@ class Machines:
         by_provider: dict[str, list[Lease]] = defaultdict(list)
         for lease in cluster.plan.leases:
             by_provider[lease.provider].append(lease)
-        surveys = yield Together(orders=tuple(SurveyMachines(provider=provider) for provider in by_provider))
+        surveys = yield Together(orders=tuple(SurveyMachines(provider=provider, complete=True) for provider in by_provider))
         before = {machine.name: machine for survey in surveys for machine in survey}
         yield from report_outdated(cluster, before, strict=self.strict)
         cluster = yield from self._give_boot_keys(cluster, [x.name for x in cluster.plan.leases if x.name not in before])

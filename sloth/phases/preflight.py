@@ -69,7 +69,7 @@ def _renew_images(cluster: Cluster) -> PhaseRun:
     """Give nodes whose servers have vanished the image of a new node, because their own may be retired."""
     known = [lease for lease in cluster.plan.leases if cluster.record.node(lease.name).host_keys and _is_at_cloud(cluster, lease)]
     for provider in dict.fromkeys(lease.provider for lease in known):
-        existing = {machine.name for machine in (yield SurveyMachines(provider=provider))}
+        existing = {machine.name for machine in (yield SurveyMachines(provider=provider, complete=True))}
         names = tuple(lease.name for lease in known if lease.provider == provider and lease.name not in existing)
         if not names:
             continue

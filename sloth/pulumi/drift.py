@@ -14,6 +14,7 @@ from sloth.pulumi.events import Change, Reading, Report, contains_secret
 
 TAGS = ("tags", "labels")
 DERIVED_TAGS = frozenset({"tagsAll", "allTags", "effectiveLabels", "pulumiLabels"})  # plugins compute these from TAGS
+_PROTECTIONS = ("deleteProtection", "deletionProtection", "enableDeletionProtection")
 _ALL_TAGS = DERIVED_TAGS | frozenset(TAGS)
 
 
@@ -67,11 +68,11 @@ def find_tolerated(report: Report, policy: Policy) -> Tolerated:
         if reading is None or change.action not in ("update", "replace"):
             continue
         drifted = drifted_properties(change, reading)
-        # The spec has no opinion on the others, such as a server's backups. Plugins list the defaults that they have filled in.
-        declared = set(reading.declared) - set(reading.declared.get("__defaults") or ())
+        declared = _declared(reading)  # the spec has no opinion on the others, such as a server's backups
         ignored = _unsafe(change, drifted, declared, policy)
         if ignored & declared:
             tolerated.reported[change.name] = ignored & declared
+        ignored |= added_protections(reading)
         if foreign := foreign_tags(reading):
             remaining = changed_properties(change) - ignored
             if remaining <= (drifted & _ALL_TAGS) and not _lacks_tags(reading):
@@ -81,6 +82,16 @@ def find_tolerated(report: Report, policy: Policy) -> Tolerated:
         if ignored:
             tolerated.ignored[change.name] = ignored
     return tolerated
+
+
+def added_protections(reading: Reading) -> set[str]:
+    """Return the protections against deletion that somebody has switched on, and on which the program has no opinion."""
+    return {key for key in _PROTECTIONS if (reading.live or {}).get(key) is True} - _declared(reading)
+
+
+def _declared(reading: Reading) -> set[str]:
+    """Return the properties that the program sets. Plugins list the defaults that they have filled in."""
+    return set(reading.declared) - set(reading.declared.get("__defaults") or ())
 
 
 def _unsafe(change: Change, drifted: set[str], declared: set[str], policy: Policy) -> set[str]:

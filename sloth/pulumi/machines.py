@@ -30,6 +30,7 @@ from sloth.pulumi.additions import find_added_records
 from sloth.pulumi.capacity import clear_refused
 from sloth.pulumi.events import Change, Report
 from sloth.pulumi.inventory import Inventory
+from sloth.pulumi.missing import require_deleted
 from sloth.pulumi.names import Names, stack_name
 from sloth.pulumi.patience import patiently
 from sloth.pulumi.placing import place_nodes
@@ -65,6 +66,14 @@ class CloudMachines(Machines):
     def survey(self) -> Sequence[Machine]:
         """Every server of the cluster, as listed by the cloud."""
         return [found.machine for found in self._find_resources() if found.machine is not None]
+
+    def refuse_unlisted(self) -> None:
+        """Check that the servers of known nodes which the survey lacks are gone. Raises MachinesError."""
+        record = self.record() or Record(cluster=self.spec.name)
+        listed = {machine.name for machine in self.survey()}
+        if missing := [name for name in self._recorded() if name not in listed and record.node(name).host_keys]:
+            state = [resource for name in self._stacks() for resource in EngineStack(self.engine, name).resources()]
+            require_deleted(missing, state, EngineReader(self.cloud, self.engine))
 
     def preflight(self, new: Sequence[str], known: Mapping[str, Mapping[str, object]]) -> Mapping[str, Mapping[str, object]]:
         """Choose size, location and image of each new node. Raises ConfigError."""

@@ -26,7 +26,7 @@ from sloth.model.spec import ClusterSpec
 from sloth.pulumi import notes
 from sloth.pulumi.additions import Added, find_entries, live_resources
 from sloth.pulumi.capacity import delete_created, lacks_capacity
-from sloth.pulumi.drift import foreign_tags
+from sloth.pulumi.drift import added_protections, foreign_tags
 from sloth.pulumi.events import Change, Report, name_of
 from sloth.pulumi.inventory import Inventory
 from sloth.pulumi.machines import kind_of
@@ -204,8 +204,9 @@ class EngineService:
         # `labels` are those of a pool's nodes here.
         tags = {item.name: {"tags": added} for item in report.readings.values() if (added := foreign_tags(item).get("tags"))}
         entries = find_entries(self.cloud.drift_rules(), live_resources(report))
-        self._others = Adjustments(tags=tags, entries=entries)
-        return self._stack.preview(self._program(plan)) if tags or entries else report
+        ignored = {item.name: keys for item in report.readings.values() if (keys := added_protections(item))}
+        self._others = Adjustments(ignored=ignored, tags=tags, entries=entries)
+        return self._stack.preview(self._program(plan)) if ignored or tags or entries else report
 
     def _strays(self, plan: ManagedPlan, report: Report) -> dict[tuple[str, str], str]:
         """Resources to create that exist already."""

@@ -44,7 +44,9 @@ class FindAll:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         leases = cluster.record.leases
-        surveys = yield Together(orders=tuple(SurveyMachines(provider=x) for x in dict.fromkeys(x.provider for x in leases)))
+        surveys = yield Together(
+            orders=tuple(SurveyMachines(provider=x, complete=True) for x in dict.fromkeys(x.provider for x in leases))
+        )
         machines = {lease.name: Machine(name=lease.name, id="", address="", running=False) for lease in leases}
         machines |= {machine.name: machine for survey in surveys for machine in survey}
         return replace(cluster, nodes=tuple(node_of(lease, machines[lease.name], cluster.spec) for lease in leases))

@@ -4,11 +4,15 @@ from dataclasses import replace
 
 import pytest
 
+from sloth.errors import MachinesError
+from sloth.model.options import Options
 from sloth.model.phase import ChoosePlacements, MakeMachines, SurveyMachines
 from sloth.model.plan import Plan
 from sloth.phases.machines import Machines
 from sloth.phases.preflight import Preflight
 from sloth.runtime.logins import make_key
+from sloth.runtime.spec import state_of
+from tests.clouds.adapter.test_drift_commands import fake, sloth  # noqa: F401  a fixture
 from tests.clouds.plugins import CLOUDS
 from tests.unit.phases.orders import Player, cluster, lease
 
@@ -87,3 +91,20 @@ def test_nodes_keep_a_retired_image_and_new_ones_get_the_next(elsewhere):
     world.up()
     assert world.calls() == [("Create", "work-1")]
     assert named(world, "work-1")[0]["image"] != old["image"]
+
+
+def test_a_server_without_tags_keeps_its_keys_and_a_deleted_one_returns_with_a_new_image(fake):  # noqa: F811
+    sloth("up --yes")
+    state = state_of(Options(), "shop")
+    state.lock("test")
+    state.save(state.load().with_node("control-1", host_keys=("ssh-ed25519 known",)))
+    state.unlock()
+    (server,) = fake.all("Server")
+    fake.edit(server, labels={})
+    assert "cloud/not-listed" in sloth("up --yes -o json", MachinesError.exit)
+    assert state.load().node("control-1").host_keys == ("ssh-ed25519 known",)
+
+    fake.forget([server, *fake.all("ServerNetwork")])
+    fake.faults.retired.add(server["image"])
+    sloth("up --yes")
+    assert fake.all("Server")[0]["image"] != server["image"]

@@ -25,8 +25,7 @@ def test_an_opened_api_is_drift_and_is_closed(sloth, name):  # noqa: F811
     assert run("status --drift")["data"]["drift"] == []
 
 
-def test_a_refused_pool_is_deleted_and_gets_the_next_size(sloth, name, monkeypatch):  # noqa: F811
-    shop, run = sloth
+def test_a_refused_pool_is_deleted_and_gets_the_next_size(shop, name, monkeypatch):
     scarce, other = SIZES[name]
     create = shop.fake.create
 
@@ -41,7 +40,7 @@ def test_a_refused_pool_is_deleted_and_gets_the_next_size(sloth, name, monkeypat
     for pool in shop.document["spec"]["pools"]:
         pool["size"] = [scarce, other]
     shop.save()
-    assert not run("up").get("errors")
+    shop.run("up")
     (pool,) = shop.fake.all(plugins(name)[0].pool_type)
     assert other in json.dumps(pool.inputs)
-    assert run("plan")["data"]["machines"] == []
+    assert shop.data("plan")["machines"] == []

@@ -14,6 +14,7 @@ from sloth.model.plan import MachineChange
 from sloth.operations.health.drift_action import machine_drift
 from sloth.pulumi.drift import Policy, StateUpdate, find_tolerated, plan_state_update
 from sloth.pulumi.events import SECRET_KEY, Change, Reading, Report
+from sloth.pulumi.missing import require_deleted
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.settle import Task, preview_changes, settle
 from tests.unit.pulumi.engine import CLOUD, Declared, Stack, World, plan
@@ -44,6 +45,7 @@ def differing(name, action, live=None, declared=None):
     ("network", "update", {"tags": {"own": "2", "controller": "1"}}, "restored"),
     ("network", "update", {"disabled": True}, "restored"),
     ("network", "replace", {"size": "large"}, "reported"),
+    ("network", "update", {"deleteProtection": True}, "no drift"),
     ("route", "replace", {"size": "large"}, "restored"),
 ])  # fmt: skip
 def test_drift_is_restored_only_where_that_is_harmless(name, action, live, outcome):
@@ -148,3 +150,14 @@ def test_the_api_of_an_attached_plugin_is_not_guessed():
     variables["PULUMI_DEBUG_PROVIDERS"] = "toy:1"
     with pytest.raises(LookupError, match="TOY_URL"):
         reader.endpoint("https://toy.example", "TOY_URL")
+
+
+def test_an_unlisted_server_counts_as_deleted_only_if_the_cloud_says_so():
+    def fail(token, ids):
+        raise LookupError("503")
+
+    state = [{"urn": "urn::work-1", "type": "Server", "id": "7"}]
+    require_deleted(["work-1"], state, Some(read=lambda token, ids: {}))
+    for read in (fail, lambda token, ids: {"7": {"name": "shop-work-1"}}):
+        with pytest.raises(MachinesError, match="not listed"):
+            require_deleted(["work-1"], state, Some(read=read))
