@@ -4,23 +4,23 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, Protocol, cast
 
 from pulumi_azure import containerservice, core
 
 from sloth.api import CLUSTER_TAG, FOREIGN_ID, ID_TAG, Cloud, ClusterSpec, Found, Secret, Seen, SeenCluster, SeenPool, one
 
 from . import PLUGIN, SYSTEM
+from .node_group import is_made_by_aks
 
 _ABSENT = "NotFound|not found"
 _GROUP = "azure:core/resourceGroup:ResourceGroup"
-_RIGHT = "Microsoft.Resources/subscriptions/resources/read"
-# What AKS keeps in the node resource group, by the last part of the type. None of it holds data.
-_OF_AKS = frozenset({
-    "virtualmachinescalesets", "virtualnetworks", "networksecuritygroups", "routetables", "loadbalancers",
-    "userassignedidentities",
-})  # fmt: skip
-_ADDRESS_TAGS = frozenset({"aks-managed-type", "k8s-azure-cluster-name"})  # for the way out, and for a Service
+
+
+class _Azure(Protocol):
+    """What the provider `azure` has beyond other clouds."""
+
+    def unseen_in(self, group: str, parent: str) -> list[Found]: ...
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
@@ -33,7 +33,9 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
     found = [Found(kind="group", id=group.id, name=name, token=_GROUP, cluster_id=owner, reusable=owner != FOREIGN_ID)]
     if owner == FOREIGN_ID:
         return Seen(resources=tuple(found))
+    azure = cast("_Azure", cloud)
     found += _others_in_group(name, group.id, spec.name)
+    found += azure.unseen_in(name, group.id)
     cluster = one(_ABSENT, containerservice.get_kubernetes_cluster, name=spec.name, resource_group_name=name)
     if cluster is None:
         return Seen(resources=tuple(found))
@@ -45,7 +47,8 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
         if pool.name != SYSTEM:
             ident = f"{cluster.id}/agentPools/{pool.name}"
             found.append(Found(kind="resource", id=ident, name=pool.name, token=PLUGIN.pool_type, parent=cluster.id))
-    found += _others_in_node_group(f"{spec.name}-nodes", cluster.id)
+    found += _others_in_node_group(cluster.node_resource_group, cluster.id, spec.name)
+    found += azure.unseen_in(cluster.node_resource_group, cluster.id)
     return Seen(cluster=_cluster(cluster), resources=tuple(found))
 
 
@@ -56,12 +59,17 @@ def _owner(item: Any, cluster: str) -> str:
 
 def _contents(group: str) -> list[Any] | None:
     """List a resource group; None if the role does not allow it, which only `down` must mind."""
-    answer = one("AuthorizationFailed", core.get_resources, resource_group_name=group)
-    return None if answer is None else list(answer.resources)
+
+    def ask() -> list[Any]:
+        answer = one(_ABSENT, core.get_resources, resource_group_name=group)  # a failed cluster may have no node group
+        return list(answer.resources or ()) if answer else []
+
+    contents: list[Any] | None = one("AuthorizationFailed", ask)
+    return contents
 
 
 def _others_in_group(group: str, parent: str, cluster: str) -> Iterator[Found]:
-    """List all but the cluster. If that is refused, the engine's plugin still deletes no group that holds anything."""
+    """List all but the cluster. If that is refused, the engine's plugin cannot delete the group either."""
     for item in _contents(group) or ():
         if (_type(item), item.name) == ("managedclusters", cluster):
             continue
@@ -71,14 +79,13 @@ def _others_in_group(group: str, parent: str, cluster: str) -> Iterator[Found]:
             yield _external(item, parent)
 
 
-def _others_in_node_group(group: str, parent: str) -> Iterator[Found]:
+def _others_in_node_group(group: str, parent: str, cluster: str) -> Iterator[Found]:
     """List what AKS did not make for itself. It deletes this group with the cluster, whatever is in it."""
     contents = _contents(group)
     if contents is None:
-        yield Found(kind="group", id=group, name=f"with unknown contents: the role lacks {_RIGHT}", parent=parent, external=True)
+        yield Found(kind="group", id=group, name="that the role may not list", parent=parent, external=True)
     for item in contents or ():
-        its_address = _type(item) == "publicipaddresses" and not _ADDRESS_TAGS.isdisjoint(item.tags or {})
-        if _type(item) not in _OF_AKS and not its_address:
+        if not is_made_by_aks(cluster, item.type, item.name, item.tags or {}):
             yield _external(item, parent)
 
 
@@ -87,7 +94,7 @@ def _type(item: Any) -> str:
 
 
 def _external(item: Any, parent: str) -> Found:
-    """Describe it without a type token: the role of AKS may neither read nor delete it."""
+    """Describe it without a type token: the role of AKS may not delete it."""
     kind: Any = "volume" if _type(item) == "disks" else "resource"
     return Found(kind=kind, id=item.id, name=item.name, parent=parent, external=True)
 

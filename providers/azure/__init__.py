@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.api import Abilities, Cloud, Credential, Limits, Sdk
+from sloth.api import Abilities, Cloud, Credential, Found, Limits, Sdk
 
 
 def zone_of(location: str) -> str:
@@ -49,7 +49,7 @@ class Azure(Cloud):
     faults = (
         (r"MissingSubscriptionRegistration", "credentials", "az provider register -n Microsoft.Compute, and Microsoft.Network"),
         (r"AADSTS\d+|AuthorizationFailed|InvalidAuthenticationToken|building account|SubscriptionNotFound", "credentials", ""),
-        (r"SkuNotAvailable|AllocationFailed|OverconstrainedAllocation|NotAvailableForSubscription", "capacity", ""),
+        (r"SkuNotAvailable|AllocationFailed|Overconstrained\w*Allocation|NotAvailableForSubscription", "capacity", ""),
         (r"CannotBeDeleted|NicReservedForAnotherVm|still contains Resources", "in-use", ""),
         (r"AnotherOperation|ConflictError|RetryableError", "in-use", "wait a minute, then run the command again"),
         (r"LocationNotAvailableForResourceType", "not-found", ""),
@@ -58,6 +58,11 @@ class Azure(Cloud):
     def region(self, location: str) -> str:
         """A network is in one region: `westeurope-2` -> `westeurope`."""
         return location.partition("-")[0]
+
+    def unseen_in(self, group: str, parent: str) -> list[Found]:
+        """Return a placeholder for what the role cannot see in a resource group. A question; AKS asks it too."""
+        found: list[Found] = self._part("groups").unseen_in(group, parent)
+        return found
 
 
 PLUGIN = Azure()

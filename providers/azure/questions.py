@@ -28,6 +28,7 @@ from sloth.api import (
 )
 
 from . import zone_of
+from .groups import unseen_in
 from .program import ZONE_TAG
 
 _KINDS: dict[str, tuple[Any, str]] = {  # type of resource -> kind, type token
@@ -44,6 +45,7 @@ _KINDS: dict[str, tuple[Any, str]] = {  # type of resource -> kind, type token
 _GROUP, _SUBNET = "azure:core/resourceGroup:ResourceGroup", "azure:network/subnet:Subnet"
 _OTHER = ("resource", "")
 _ABSENT = "NotFound|not found"
+_NO_REGION = f"{_ABSENT}|no location was found"  # terraform-provider-azurerm, location_data_source.go
 _NO_IMAGE = f"{_ABSENT}|could not find image|no images available"  # terraform-provider-azurerm, platform_image_data_source.go
 
 
@@ -62,7 +64,7 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     own = Found(kind="group", id=group.id, name=name, token=_GROUP, cluster_id=group.tags.get(ID_TAG, ""), reusable=True)
     found = [_found(item, spec.name, group.id, machines.get(item.id)) for item in items]
     found = [item for item in found if item.kind != "server" or item.machine]  # the list still has deleted ones
-    return [own, *_subnets(name, items), *_with_system_disks(spec.name, found)]
+    return [own, *_subnets(name, items), *_with_system_disks(spec.name, found), *unseen_in(name, group.id)]
 
 
 def _with_system_disks(cluster: str, found: Sequence[Found]) -> Iterator[Found]:
@@ -94,7 +96,7 @@ def _subnets(group: str, items: Sequence[Any]) -> list[Found]:
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     """Regions with their zones, and images. These functions return no prices or quotas, and sizes are not verified."""
     regions = sorted({cloud.region(place) for place in wanted.locations})
-    locations = answers({region: partial(core.get_location, location=region) for region in regions}, _ABSENT)
+    locations = answers({region: partial(core.get_location, location=region) for region in regions}, _NO_REGION)
     known = {region: [row.logical_zone for row in item.zone_mappings or ()] for region, item in locations.items()}
     places = {*known, *(f"{region}-{zone}" for region, zones in known.items() for zone in zones)}
     sizes = {name: _size(name) for name in wanted.sizes}
@@ -131,8 +133,9 @@ def _found(item: Any, cluster: str, group: str, machine: Machine | None) -> Foun
     if item.type.lower().endswith("/managedclusters") and tags.get(CLUSTER_TAG) == cluster:  # a namesake at AKS has the group
         return replace(found, cluster_id=FOREIGN_ID)
     # Azure's controller manager names its load balancers after the cluster, and tags the addresses that it creates.
+    # Users keep one by removing the Service's tag (cloud-provider-azure, serviceOwnsPublicIP).
     its_balancer = kind == "load balancer" and item.name in (cluster, f"{cluster}-internal")
-    its_address = kind == "address" and tags.get("k8s-azure-cluster-name") == cluster
+    its_address = kind == "address" and tags.get("k8s-azure-cluster-name") == cluster and tags.get("k8s-azure-service")
     return replace(found, external=not (its_balancer or its_address))
 
 

@@ -13,10 +13,21 @@ import yaml
 from tests.clouds import fakes
 
 PAGES = Path(__file__).resolve().parents[2] / "docs" / "clouds"
-CLOUDS = ("azure", "gcp")
-SERVICES = ("aks", "gke")
+CLOUDS = ("gcp",)
+SERVICES = ("gke",)
 # tests/providers holds the real providers to the pages. These rights are for requests that no test there causes.
 UNSENT = {
+    "aks": (
+        "Microsoft.ContainerService/locations/operations/read",  # to wait for a change
+        "Microsoft.ContainerService/managedClusters/agentPools/delete",
+    ),
+    "azure": (
+        "Microsoft.Compute/virtualMachines/start/action",  # in the hint for a stopped node
+        # To wait for a change.
+        "Microsoft.Compute/locations/diskOperations/read",
+        "Microsoft.Compute/locations/operations/read",
+        "Microsoft.Network/locations/operations/read",
+    ),
     "aws": (
         "ec2:StartInstances",  # in the hint for a stopped node
         # To undo drift.

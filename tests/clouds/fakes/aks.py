@@ -12,7 +12,7 @@ from typing import Any
 
 from tests.clouds.fakes import azure
 from tests.clouds.fakes.rules import Item, Ref, Rules
-from tests.clouds.fakes.service import MINORS, Pool, Service, minor, only, rights_of
+from tests.clouds.fakes.service import MINORS, Pool, Service, minor, only
 
 CLUSTER = "azure:containerservice/kubernetesCluster:KubernetesCluster"
 POOL = "azure:containerservice/kubernetesClusterNodePool:KubernetesClusterNodePool"
@@ -20,6 +20,7 @@ GET_CLUSTER = "azure:containerservice/getKubernetesCluster:getKubernetesCluster"
 GET_VERSIONS = "azure:containerservice/getKubernetesServiceVersions:getKubernetesServiceVersions"
 GET_RESOURCES = "azure:core/getResources:getResources"
 ASKED = (
+    azure.GET_DASHBOARD,
     "azure:core/getResourceGroup:getResourceGroup",
     "azure:core/getLocation:getLocation",
     "azure:compute/getPlatformImage:getPlatformImage",
@@ -28,30 +29,24 @@ SPOT = "kubernetes.azure.com/scalesetpriority"
 _SETTINGS = ("upgradeSettings.drainTimeoutInMinutes", "upgradeSettings.undrainableNodeBehavior")
 _GROUPS = f"{azure.SUBSCRIPTION}/resourceGroups"
 _M = "Microsoft.ContainerService/managedClusters"
-_WAIT = ("Microsoft.ContainerService/locations/operations/read", "Microsoft.ContainerService/locations/operationresults/read")
-_READ = (f"{_M}/read", f"{_M}/listClusterUserCredential/action")
-_POOLS = (f"{_M}/read", f"{_M}/agentPools/read")
-_WRITE_POOL = (*_POOLS, f"{_M}/agentPools/write", f"{_M}/availableAgentPoolVersions/read", *_WAIT)
-# From the calls in [P]. The actions for waiting and for maintenance windows are guesses.
-RIGHTS = {
-    **rights_of(azure.RIGHTS, azure.RESOURCES, GET_RESOURCES, *ASKED),
-    f"Create {CLUSTER}": (f"{_M}/write", *_READ, *_WAIT),
-    f"Read {CLUSTER}": (*_READ, f"{_M}/maintenanceConfigurations/read"),
-    f"Update {CLUSTER}": (f"{_M}/write", f"{_M}/agentPools/delete", *_READ, *_WRITE_POOL),
-    f"Delete {CLUSTER}": (f"{_M}/delete", *_WAIT),
-    f"Create {POOL}": _WRITE_POOL,
-    f"Read {POOL}": _POOLS,
-    f"Update {POOL}": _WRITE_POOL,
-    f"Delete {POOL}": (f"{_M}/agentPools/delete", *_WAIT),
-    GET_CLUSTER: _READ,
-    # source: [P] kubernetes_service_versions_data_source.go calls ListOrchestrators
-    GET_VERSIONS: ("Microsoft.ContainerService/locations/orchestrators/read",),
-    # source: hashicorp/terraform-provider-azurerm, resource_group_resource.go lists a group's resources before it deletes it
-    f"Delete {azure.RESOURCES}": (
-        *azure.RIGHTS[f"Delete {azure.RESOURCES}"],
-        "Microsoft.Resources/subscriptions/resourceGroups/resources/read",
-    ),
-}
+
+
+def parts_of_cluster(name: str, tags: Mapping[str, str]) -> list[tuple[str, str, Mapping[str, str]]]:
+    """Return type, name and tags of what AKS keeps in the node resource group."""
+    # source: [D] use-tags.md; the names are those in public exports of such groups
+    outbound = {**tags, "aks-managed-type": "aks-slb-managed-outbound-ip"}
+    return [
+        ("Microsoft.ManagedIdentity/userAssignedIdentities", f"{name}-agentpool", tags),
+        ("Microsoft.Network/loadBalancers", "kubernetes", tags),
+        ("Microsoft.Network/networkSecurityGroups", "aks-agentpool-12345678-nsg", tags),
+        ("Microsoft.Network/publicIPAddresses", "0a1b2c3d-1111-2222-3333-444455556666", outbound),
+        ("Microsoft.Network/virtualNetworks", "aks-vnet-12345678", tags),
+    ]
+
+
+def scale_set_of(pool: str, tags: Mapping[str, str]) -> tuple[str, str, Mapping[str, str]]:
+    # source: as for parts_of_cluster
+    return "Microsoft.Compute/virtualMachineScaleSets", f"aks-{pool}-87654321-vmss", {**tags, "aks-managed-poolName": pool}
 
 
 def _unset(old: Any, new: Any) -> bool:
@@ -136,8 +131,7 @@ class Fake(Service, azure.Fake):
     cluster_type, pool_type = CLUSTER, POOL
     exclusive = (CLUSTER, POOL)  # source: Azure/terraform-azurerm-aks#604, Azure/AKS#1913
     finalizer = "service.kubernetes.io/load-balancer-cleanup"
-    guesses = 4
-    rights = RIGHTS
+    guesses = 3
     names = {**azure.Fake.names, CLUSTER: r"[a-zA-Z0-9]([-\w]{0,61}[a-zA-Z0-9])?", POOL: r"[a-z][a-z0-9]{0,11}"}  # source: [P]
     texts = {
         **azure.Fake.texts,
@@ -162,6 +156,9 @@ class Fake(Service, azure.Fake):
             replaces_if={
                 "oidcIssuerEnabled": lambda old, new: bool(old) and not new,
                 "networkProfile.networkDataPlane": lambda old, new: old == "cilium",
+                "networkProfile.networkPolicy": lambda old, new: old == "cilium",
+                "networkProfile.networkPlugin": lambda old, new: new != "azure",
+                "networkProfile.networkPluginMode": lambda old, new: new != "overlay",
                 **{f"defaultNodePool.{path}": _unset for path in _SETTINGS},
             },
             defaults=lambda inputs: {"defaultNodePool": _pool_defaults(inputs.get("defaultNodePool", {}))},
@@ -189,18 +186,16 @@ class Fake(Service, azure.Fake):
             self.forget(disk for disk in self.all(azure.DISK) if disk["resourceGroupName"] == cluster["nodeResourceGroup"])
 
     def _contents(self, args: Mapping[str, Any]) -> dict[str, Any]:
+        # source: hashicorp/terraform-provider-azurerm, resources_data_source.go
         group = args["resourceGroupName"]
         types = {CLUSTER: _M, azure.DISK: "Microsoft.Compute/disks"}
         items = [item for token in types for item in self.all(token) if item["resourceGroupName"] == group]
         rows = [{"id": item.id, "name": item["name"], "type": types[item.token]} for item in items]
         if self.cluster and group == self.cluster["nodeResourceGroup"]:
-            # guess: what AKS keeps there
-            own = {
-                "Microsoft.Compute/virtualMachineScaleSets": {},
-                "Microsoft.Network/loadBalancers": {},
-                "Microsoft.Network/publicIPAddresses": {"aks-managed-type": "aks-slb-managed-outbound-ip"},
-            }
-            rows += [{"id": f"{_GROUPS}/{group}/{kind}", "name": "aks", "type": kind, "tags": tags} for kind, tags in own.items()]
+            own = parts_of_cluster(self.cluster["name"], self.cluster["tags"])
+            own += [scale_set_of(pool["name"], pool.get("tags", {})) for pool in self._profiles()]
+            for kind, name, tags in own:
+                rows.append({"id": f"{_GROUPS}/{group}/providers/{kind}/{name}", "name": name, "type": kind, "tags": tags})
         return {"resources": rows}
 
     def _profiles(self) -> list[Mapping[str, Any]]:
@@ -243,6 +238,7 @@ class Fake(Service, azure.Fake):
         versions = {pool["name"]: pool["orchestratorVersion"] for pool in self._profiles()}
         return {
             **{name: cluster[name] for name in ("id", "kubernetesVersion", "kubeConfigs", "kubeConfigRaw", "location", "tags")},
+            "nodeResourceGroup": cluster["nodeResourceGroup"],
             "currentKubernetesVersion": _patch(cluster["kubernetesVersion"]),
             "apiServerAuthorizedIpRanges": cluster.get("apiServerAccessProfile", {}).get("authorizedIpRanges", []),
             "agentPoolProfiles": [

@@ -9,8 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from tests.clouds.fakes import base, zones
-from tests.clouds.fakes.azure_rights import RIGHTS
-from tests.clouds.fakes.rules import Item, Ref, Rules
+from tests.clouds.fakes.rules import Item, Ref, Refused, Rules
 
 RECORDS = {
     f"azure:dns/{kind[0].lower()}{kind[1:]}:{kind}": zones.record_set(
@@ -32,6 +31,7 @@ DISK, ATTACHED = f"{_C}managedDisk:ManagedDisk", f"{_C}dataDiskAttachment:DataDi
 BALANCER, POOL = "azure:lb/loadBalancer:LoadBalancer", "azure:lb/backendAddressPool:BackendAddressPool"
 MEMBER = "azure:lb/backendAddressPoolAddress:BackendAddressPoolAddress"
 PROBE, RULE = "azure:lb/probe:Probe", "azure:lb/rule:Rule"
+GET_DASHBOARD = "azure:portal/azurerm_portal_dashboard:azurerm_portal_dashboard"
 
 # What the plugin locks while it changes these. All of them write the balancer or a part of it, and Azure breaks off a write that
 # another one overtakes (CanceledAndSupersededDueToAnotherOperation).
@@ -191,10 +191,9 @@ class Fake(base.Fake):
     scarce = "Standard_D8s_v5"
     # guess: a list is one call behind a deletion
     lags = {"azure:core/getResources:getResources": 1}
-    guesses = 33
     image = "Debian:debian-13:13-gen2:0.20260101.2001"
     retired = ("Debian:debian-12:12-gen2:0.20260101.2000",)  # as DigitalOcean and OVH have done
-    rights = RIGHTS
+    guesses = 32
     credential = ("clientSecret",)
     # source: learn.microsoft.com/azure/azure-resource-manager/management/resource-name-rules, and of machines, whose name is
     # that of a host, hashicorp/terraform-provider-azurerm, internal/services/compute/validate/linux_computer_name.go
@@ -260,7 +259,7 @@ class Fake(base.Fake):
         SPREAD: _made("platformFaultDomainCount", "platformUpdateDomainCount", "managed"),
         MACHINE: _made(
             "adminUsername", "adminSshKeys", "customData", "sourceImageReference", "sourceImageId", "zone", "availabilitySetId",
-            "priority", "evictionPolicy", "computerName",
+            "priority", "evictionPolicy", "computerName", "osDisk.name", "osDisk.storageAccountType",
             refs={"networkInterfaceIds[]": Ref(token=INTERFACE), "availabilitySetId": Ref(token=SPREAD)},
             known={"location": "region", "size": "size", "osDisk.storageAccountType": "disk_type"},
             server=True, location="location", size="size", image=_image_of, user_data="customData", checks=_machine,
@@ -287,6 +286,7 @@ class Fake(base.Fake):
     def __init__(self) -> None:
         super().__init__()
         self.strange: list[str] = []  # types of what others have made in the cluster's group
+        self.reads_all = True  # the role has */read
 
     def delete(self, token: str, ident: str) -> None:
         """A group goes when nothing is in it."""
@@ -309,7 +309,7 @@ class Fake(base.Fake):
                     _row(item, item.id.replace("virtualMachines", "disks").replace(item["name"], disk), TYPES[DISK], disk, {})
                 )
         for group in (item for item in self.own.values() if item.token == RESOURCES):
-            for kind in self.strange:
+            for kind in self.strange if self.reads_all else ():
                 name = f"{kind.rpartition('/')[2]}-1"
                 item = Item("", "", name, {**group.inputs, "resourceGroupName": group["name"]})
                 rows.append(_row(item, f"{group.id}/providers/{kind}/{name}", kind, name, {}))
@@ -344,7 +344,7 @@ class Fake(base.Fake):
 
     def _region(self, args: Mapping[str, Any]) -> dict[str, Any]:
         if args["location"] not in REGIONS:
-            raise self.refuse("not-found", what=f"location {args['location']}")
+            raise Refused(f'no location was found for "{args["location"]}"')  # source: the provider's location_data_source.go
         zones = [{"logicalZone": zone, "physicalZone": f"{args['location']}-az{zone}"} for zone in REGIONS[args["location"]]]
         return {"displayName": args["location"], "zoneMappings": zones}
 
@@ -368,6 +368,12 @@ class Fake(base.Fake):
         members = [item for item in self.all(MEMBER) if item["backendAddressPoolId"] == pool]
         return {"backendAddresses": [{"name": item["name"], "ipAddress": item["ipAddress"]} for item in members]}
 
+    def _dashboard(self, args: Mapping[str, Any]) -> dict[str, Any]:
+        # source: hashicorp/terraform-provider-azurerm, portal_dashboard_data_source.go
+        if not self.reads_all:
+            raise self.refuse("denied", right="Microsoft.Portal/dashboards/read")
+        raise self.refuse("not-found", what=f"Dashboard {args['name']}")
+
     def _zone(self, args: Mapping[str, Any]) -> dict[str, Any]:
         if args.get("name") != zones.ZONE:
             raise self.refuse("not-found", what=f"DNS Zone {args.get('name')}")
@@ -375,6 +381,7 @@ class Fake(base.Fake):
 
     # guess: not compared with the service yet
     functions = {
+        GET_DASHBOARD: _dashboard,
         "azure:dns/getZone:getZone": _zone,
         "azure:dns/getARecord:getARecord": lambda fake, args: fake._addresses("ARecord", args),
         "azure:dns/getAAAARecord:getAAAARecord": lambda fake, args: fake._addresses("AaaaRecord", args),

@@ -1,0 +1,36 @@
+"""Tells what AKS made for itself in the node resource group from what others have put there."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from sloth.api import CLUSTER_TAG
+
+_ADDONS = "aciconnectorlinux|azurekeyvaultsecretsprovider|azurepolicy|ingressapplicationgateway|omsagent|webapprouting"
+
+
+def is_made_by_aks(cluster: str, kind: str, name: str, tags: Mapping[str, str]) -> bool:
+    """Whether a resource of this type is a part of the cluster. No such part holds data.
+
+    AKS copies the cluster's tags to its parts (azure-aks-docs, use-tags.md). They alone prove nothing: the group has them too,
+    and a policy may hand them down to all that is in it.
+    """
+    kind = kind.lower()
+    tags = {key.lower(): value for key, value in tags.items()}
+    if kind == "microsoft.compute/virtualmachinescalesets":
+        pool = tags.get("aks-managed-poolname")
+        return bool(pool) and (name.startswith(f"aks-{pool}-") or name == f"aks{pool}")  # Linux, Windows
+    if kind == "microsoft.network/publicipaddresses":
+        # Users keep the address of a Service by removing this tag (cloud-provider-azure, serviceOwnsPublicIP).
+        of_service = bool(tags.get("k8s-azure-service")) and tags.get("k8s-azure-cluster-name") == "kubernetes"
+        return of_service or "aks-managed-type" in tags
+    if kind == "microsoft.network/loadbalancers":
+        return name in ("kubernetes", "kubernetes-internal")  # the cluster's controller takes these, whatever their tags
+    pattern = {
+        "microsoft.network/virtualnetworks": r"aks-vnet-\d{8}",
+        "microsoft.network/networksecuritygroups": r"aks-agentpool-\d{8}-nsg",
+        "microsoft.network/routetables": r"aks-agentpool-\d{8}-routetable",
+        "microsoft.managedidentity/userassignedidentities": rf"{re.escape(cluster)}-agentpool|({_ADDONS})-{re.escape(cluster)}",
+    }.get(kind)
+    return bool(pattern and re.fullmatch(pattern, name)) and tags.get(CLUSTER_TAG) == cluster
