@@ -9,7 +9,7 @@ from abc import abstractmethod
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from urllib.parse import parse_qsl, unquote, urlsplit
+from urllib.parse import parse_qs, unquote, urlsplit
 
 from tests.providers.stand_in import StandIn
 
@@ -38,10 +38,11 @@ class Rest(StandIn):
     def respond(self, method: str, target: str, data: bytes) -> tuple[int, bytes]:
         url = urlsplit(target)
         path = unquote(url.path).strip("/")
+        query = {key: ",".join(values) for key, values in parse_qs(url.query).items()}
         body = json.loads(data) if data.startswith(b"{") else {}
         with self.lock:
             try:
-                status, answer = self.answer(method, path, dict(parse_qsl(url.query)), body)
+                status, answer = self.answer(method, path, query, body)
             except Exception:
                 self.crashes.append(f"{method} {target}\n{traceback.format_exc()}")
                 return 400, b"{}"  # providers retry a 500 for minutes
