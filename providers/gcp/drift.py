@@ -105,6 +105,8 @@ def _path(link: str) -> str:
 
 RULES = DriftRules(
     restored=frozenset({"attachedDisks"}),
+    # A change from 0.0.0.0/0 to a single source keeps both (hashicorp/terraform-provider-google#16213).
+    updated_partly=frozenset({_FIREWALL}),
     corrections=attach_disks,
     question=list_candidates,
     added_rules=find_added_rules,

@@ -93,6 +93,7 @@ class DriftRules:
 
     # Properties of servers and data volumes that can be restored without a restart, by the engine's names. Tags always are.
     restored: frozenset[str] = frozenset()
+    updated_partly: frozenset[str] = frozenset()  # types of resources that may need a second update to reach their inputs
     # Values for properties that the program ignores or omits because they depend on what exists; only where one is wrong.
     corrections: Callable[[LiveStack], Corrections] | None = None
     # Computed properties of servers that the plugin sends back with every update, so the state must have the cloud's values.

@@ -72,12 +72,13 @@ def _change(task: Task, comparison: Comparison, *, known: bool) -> tuple[bool, A
     strays = {key: ident for key, ident in strays_of(task, report).items() if (key[0], ident) not in deleted}
     if strays:
         comparison = _take_over(task, strays)
-        report = _prepare(task, comparison)
+        report = comparison.report  # not guarded yet: an import looks replaced while a part that it refers to is missing
     parts = {}
     if not known:  # cut off, or another machine's
         parts = find_tagless(task.stack, task.cloud.tagless, report, partial(task.program, Answers(), comparison.adjustments))
     if parts:
         comparison = _take_over(task, parts)
+    if strays or parts:
         report = _prepare(task, comparison)
     warn(task, comparison)
     restore.delete_added_rules(task, comparison.added.rules)
@@ -86,7 +87,19 @@ def _change(task: Task, comparison: Comparison, *, known: bool) -> tuple[bool, A
     answers = Answers()
     with restore.keeping_tags(task.stack, comparison.adjustments.tags):
         done = _up(task, task.program(answers, comparison.adjustments), report)
+        _finish_updates(task, comparison, done)
     return bool(strays or parts or done.changes or comparison.added.rules), answers
+
+
+def _finish_updates(task: Task, comparison: Comparison, done: Report) -> None:
+    """Apply what the engine's plugin has left out of an update."""
+    partly = task.cloud.drift_rules().updated_partly
+    if not any(change.action == "update" and change.token in partly for change in done.changes.values()):
+        return
+    rest = task.stack.preview(task.program(Answers(), comparison.adjustments))
+    if rest.changes:
+        guard(task, rest)
+        _up(task, task.program(Answers(), comparison.adjustments), rest)
 
 
 def _prepare(task: Task, comparison: Comparison) -> Report:
