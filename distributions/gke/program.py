@@ -46,6 +46,8 @@ def declare(cloud: Cloud, plan: ManagedPlan) -> None:
             "cidr_blocks": [{"cidr_block": cidr} for cidr in api_sources(plan)],
             "gcp_public_cidrs_access_enabled": False,  # else every customer's machine at Google
         },
+        # Authorized networks do not apply to this endpoint. Undeclared, one that was opened by hand would stay open.
+        control_plane_endpoints_config={"dns_endpoint_config": {"allow_external_traffic": False}},
         workload_identity_config={"workload_pool": f"{project}.svc.id.goog"},
         opts=pulumi.ResourceOptions(depends_on=rights, ignore_changes=_PINNED),
     )

@@ -35,10 +35,10 @@ class Gcp(Cloud):
     starts = {"gcp:compute/instance:Instance": ("desired_status", "RUNNING", "TERMINATED")}
     power_on = "gcloud compute instances start {id:/5} --zone {id:/3} --project {id:/1}"
     faults = (
-        # Kubernetes' own controllers leave firewall rules in the cluster's network, and no function lists them.
+        # Kubernetes' own controllers leave firewall rules in the cluster's network. A user's own rules have other names.
         (r"'projects/([\w.:-]+)/global/networks/([a-z0-9-]+)' is already being used by '[^']*/firewalls/", "in-use",
          r"gcloud compute firewall-rules delete --project \1 $(gcloud compute firewall-rules list --project \1 "
-         r"--filter 'network~/\2$' --format 'value(name)')"),
+         r"--filter 'network~/\2$ AND name~^k8s' --format 'value(name)')"),
         (r"resourceNotReady", "in-use", "wait a minute, then run the command again"),
         (r"invalid_grant|could not find default credentials|error parsing credentials", "credentials", ""),
         (r"SERVICE_DISABLED|accessNotConfigured|API has not been used", "credentials", "enable the API named in the message"),

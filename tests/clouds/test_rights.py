@@ -13,8 +13,8 @@ import yaml
 from tests.clouds import fakes
 
 PAGES = Path(__file__).resolve().parents[2] / "docs" / "clouds"
-CLOUDS = ("gcp",)
-SERVICES = ("gke",)
+CLOUDS = ()
+SERVICES = ()
 # tests/providers holds the real providers to the pages. These rights are for requests that no test there causes.
 UNSENT = {
     "aks": (
@@ -45,6 +45,13 @@ UNSENT = {
         "eks:UpdateClusterVersion",
         "eks:UpdateNodegroupVersion",
         "eks:UpdatePodIdentityAssociation",
+    ),
+    "gcp": (
+        "compute.images.get",  # for an image that is given by its path
+        "compute.instances.setTags",  # with gcp-ccm
+        # To find and undo drift.
+        "compute.regionHealthChecks.update",
+        "compute.routes.get",
     ),
 }
 

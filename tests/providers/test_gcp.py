@@ -9,15 +9,17 @@ from tests.providers.gcp.strangers import DOMAIN, ZONE, add_open_rule
 from tests.providers.life import HERE, Life
 
 NETWORK = f"{ROOT}/global/networks/shop-network"
+FIREWALLS = f"{ROOT}/global/firewalls"
+SUBNET = f"{ROOT}/regions/{REGION}/subnetworks/shop-subnet"
 WORKER = f"{ZONE}/instances/shop-work-1"
 
 
 def change_settings(bed):
-    Life.changes["access"](bed)
-    bed.spec["access"]["ports"] = [80]
+    for change in Life.changes.values():
+        change(bed)
+    bed.spec["access"]["ports"] = [80, {"port": 443, "from": HERE}]
     bed.spec["network"]["dns"]["ttl"] = 60
     bed.spec["providers"]["gcp"].update(diskSize=50, diskType="pd-ssd", network="10.130.0.0/15")
-    bed.pool("work")["volumes"][0]["size"] = "30Gi"
 
 
 class TestLife(Life):
@@ -42,8 +44,11 @@ class TestLife(Life):
             },
         ],
     }
-    changes = {"labels": Life.changes["labels"], "settings": change_settings}
-    lost = ("control-1", "work-1", "work-1-data")
+    changes = {"settings": change_settings}
+    lost = ("control-1", "work-1", "work-1-data", "nat", "ssh")
+    other_values = {"RegionBackendService.loadBalancingScheme": "INTERNAL"}
+    # They are a part of the resource's id, which never changes in a fake.
+    disagreements = dict.fromkeys(("RecordSet.type", "RegionBackendService.region", "ResourcePolicy.name"), "updates")
 
     @classmethod
     def documented_rights(cls):
@@ -52,15 +57,29 @@ class TestLife(Life):
         # The pinned provider reads the zone before it creates an instance; 7.45, which is older than the SDK, no longer does.
         return lambda right: allows(right) or right in (dns_role, "compute.zones.get")
 
+    def test_a_change_replaces_nothing(self, bed, change):
+        """Also look at the values before a further run can correct them."""
+        super().test_a_change_replaces_nothing(bed, change)
+        tree = bed.api.tree
+        assert tree[f"{FIREWALLS}/shop-tcp-443"]["sourceRanges"] == HERE
+        assert tree[f"{FIREWALLS}/shop-api"]["sourceRanges"] == bed.spec["access"]["api"]
+        assert f"{FIREWALLS}/shop-tcp-80" in tree
+        assert f"{FIREWALLS}/shop-udp-3478" not in tree
+        assert tree[f"{ROOT}/managedZones/public/rrsets/api.{DOMAIN}. A"]["ttl"] == 60
+        assert tree[SUBNET]["ipCidrRange"] == "10.130.0.0/15"
+        assert tree[WORKER]["labels"]["example-com-owner"] == "ops"
+        assert "team" not in tree[WORKER]["labels"]
+
     def test_up_undoes_what_was_changed_by_hand(self, bed):
         compute = bed.api.compute
         before = bed.api.inventory()
         add_open_rule(compute, "debugging", NETWORK)
-        compute.update(f"{ROOT}/global/firewalls/shop-ssh", {"sourceRanges": ["0.0.0.0/0"], "sourceTags": ["anybody"]})
-        compute.update(f"{ROOT}/global/firewalls/shop-api", {"disabled": True})
-        compute.update(f"{ROOT}/regions/{REGION}/subnetworks/shop-subnet", {"privateIpGoogleAccess": False})
+        compute.update(f"{FIREWALLS}/shop-ssh", {"sourceRanges": ["0.0.0.0/0"], "sourceTags": ["anybody"]})
+        compute.update(f"{FIREWALLS}/shop-api", {"disabled": True})
+        compute.update(SUBNET, {"privateIpGoogleAccess": False})
         compute.update(f"{ROOT}/regions/{REGION}/routers/shop-router", {"nats": []})
         compute.update(WORKER, {"disks": compute.get(WORKER)["disks"][:1]})
+        compute.update(f"{ZONE}/instances/shop-control-1", {"status": "TERMINATED"})
         compute.members[f"{ZONE}/instanceGroups/shop-balancer-{REGION}-b"].clear()
         bed.up()
         assert bed.api.inventory() == before

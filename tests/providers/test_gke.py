@@ -1,19 +1,31 @@
 """GKE, judged by the real provider."""
 
+from dataclasses import replace
+
 from tests.providers.gcp.api import Google
 from tests.providers.gcp.compute import REGION, ROOT
 from tests.providers.gcp.strangers import add_ingress
 from tests.providers.life import HERE, Life
 
 CLUSTER = f"{ROOT}/locations/{REGION}/clusters/shop"
+POOL = f"{CLUSTER}/nodePools/work1"
 NETWORK = f"{ROOT}/global/networks/shop-network"
 SUBNET = f"{ROOT}/regions/{REGION}/subnetworks/shop-subnet"
 
 
 def change_settings(bed):
-    Life.changes["access"](bed)
+    for change in Life.changes.values():
+        change(bed)
+    bed.spec["providers"]["gcp"]["network"] = "10.130.0.0/15"
     bed.spec["kubernetes"]["channel"] = "stable"
-    bed.pool("work").update(labels={"tier": "batch"}, taints=["night=yes:NoExecute"])
+    bed.pool("work").update(labels={"tier": "batch"}, taints=[])
+
+
+def authorized_networks(bed):
+    config = bed.api.tree[CLUSTER]["controlPlaneEndpointsConfig"]["ipEndpointsConfig"]["authorizedNetworksConfig"]
+    assert config["enabled"]
+    assert not config["gcpPublicCidrsAccessEnabled"]
+    return [block["cidrBlock"] for block in config["cidrBlocks"]]
 
 
 class TestLife(Life):
@@ -38,19 +50,54 @@ class TestLife(Life):
         ],
     }
     growth = 2  # one in each zone
-    changes = {"labels": Life.changes["labels"], "settings": change_settings}
+    changes = {"settings": change_settings}
     lost = ("cluster", "work1", "nodes", "nodes-role")
     unknown_inputs = {"google_container_node_pool.node_config.taintConfig"}  # newer than the pinned provider
 
-    def test_up_closes_an_api_that_was_opened_by_hand(self, bed):
-        before = bed.api.inventory()
+    def test_the_fake_replaces_what_the_provider_replaces(self, bed):
+        """Read first, as every run does: a new cluster has no `nodeConfig` until it has a pool."""
+        adapter = bed.adapter
+        for urn, resource in adapter.resources.items():
+            adapter.resources[urn] = replace(resource, state=adapter.provider.read(adapter.kind(resource.token), resource.state))
+        super().test_the_fake_replaces_what_the_provider_replaces(bed)
+
+    def test_a_change_replaces_nothing(self, bed, change):
+        """Also look at the values before a further run can correct them."""
+        super().test_a_change_replaces_nothing(bed, change)
+        cluster = bed.api.tree[CLUSTER]
+        assert authorized_networks(bed) == bed.spec["access"]["api"]
+        assert cluster["releaseChannel"] == {"channel": "STABLE"}
+        assert cluster["resourceLabels"]["example-com-owner"] == "ops"
+        assert "team" not in cluster["resourceLabels"]
+        assert bed.api.tree[POOL]["config"]["labels"]["tier"] == "batch"
+        assert not bed.api.tree[POOL]["config"]["taints"]
+        assert bed.api.tree[SUBNET]["ipCidrRange"] == "10.130.0.0/15"
+
+    def test_autoscaling_is_switched_on_and_off_in_place(self, bed):
+        pool = bed.pool("work")
+        count = pool.pop("count")
+        pool["autoscale"] = {"min": count, "max": 6}
+        bed.api.container.resize(bed.api.tree[POOL], 3)
+        bed.up()
+        assert bed.api.tree[POOL]["autoscaling"]["totalMaxNodeCount"] == 6
+        assert bed.api.count_nodes() == 8
+
+        del pool["autoscale"]
+        pool["count"] = count
+        bed.up()
+        assert not bed.api.tree[POOL]["autoscaling"].get("enabled")
+        assert bed.api.count_nodes() == 4
+
+    def test_up_undoes_what_was_changed_by_hand(self, bed):
         endpoints = bed.api.tree[CLUSTER]["controlPlaneEndpointsConfig"]
         endpoints["ipEndpointsConfig"]["authorizedNetworksConfig"] = {}
         endpoints["dnsEndpointConfig"]["allowExternalTraffic"] = True  # authorized networks do not apply to it
         bed.api.compute.update(SUBNET, {"privateIpGoogleAccess": False})
         bed.api.compute.update(f"{ROOT}/regions/{REGION}/routers/shop-router", {"nats": []})
         bed.up()
-        assert bed.api.inventory() == before
+        assert authorized_networks(bed) == bed.spec["access"]["api"]
+        assert not bed.api.tree[CLUSTER]["controlPlaneEndpointsConfig"]["dnsEndpointConfig"]["allowExternalTraffic"]
+        assert sorted(bed.adapter.changes) == [("create", "nat"), ("update", "cluster"), ("update", "subnet")]
 
     def test_finally_down_leaves_the_account_as_it_was(self, bed):
         """Also delete what the cluster's controllers have left in its VPC."""

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping
+from ipaddress import ip_network
 from typing import Any
 
 from tests.clouds.fakes import base, zones
-from tests.clouds.fakes.gcp_rights import RIGHTS
 from tests.clouds.fakes.rules import Item, Ref, Refused, Rules
 
 RECORD = "gcp:dns/recordSet:RecordSet"
@@ -146,12 +146,12 @@ class Fake(base.Fake):
 
     plugin = "gcp"
     scarce = "e2-standard-8"
+    keeps_outputs = True
     # guess: the search index is minutes behind
     lags = {"gcp:cloudasset/getSearchAllResources:getSearchAllResources": 100}
     guesses = 39
     image = "projects/ubuntu-os-cloud/global/images/ubuntu-2404-noble-amd64-v20260101"
     retired = (min(IMAGES),)  # the oldest
-    rights = RIGHTS
     credential = ("credentials",)
     # source: hashicorp/terraform-provider-google, google/services/compute/resource_compute_address.go: as in RFC 1035
     names = {RECORD: r".*", "": r"[a-z]([-a-z0-9]{0,61}[a-z0-9])?"}
@@ -181,9 +181,12 @@ class Fake(base.Fake):
     rules = {
         RECORD: zones.record_set("managedZone", "name", "type", ident="{managedZone}/{name}/{type}"),
         NETWORK: _made("autoCreateSubnetworks", "description"),
-        SUBNET: _made("region", "ipCidrRange", "network", "description", refs={"network": Ref(token=NETWORK)}),
-        FIREWALL: _made("network", refs={"network": Ref(token=NETWORK)}, checks=_families),
-        POLICY: _made("region", "groupPlacementPolicy", "description"),
+        SUBNET: _made(
+            "region", "network", "description", refs={"network": Ref(token=NETWORK)},
+            replaces_if={"ipCidrRange": lambda old, new: not ip_network(old).subnet_of(ip_network(new))},
+        ),
+        FIREWALL: _made(refs={"network": Ref(token=NETWORK)}, checks=_families),
+        POLICY: _made("region"),
         ROUTER: _made("region", "network", refs={"network": Ref(token=NETWORK)}),
         NAT: _made(
             "region", "router", refs={"router": Ref(token=ROUTER, by="name", holds=False)}, outputs=None, checks=None,
@@ -196,7 +199,8 @@ class Fake(base.Fake):
         ),
         DISK: _made("zone", "type", known={"type": "disk_type"}, outputs=_linked(lambda fake, item: {"users": []})),
         INSTANCE: _made(
-            "zone", "bootDisk",
+            "zone", "bootDisk.initializeParams.image", "bootDisk.initializeParams.type", "networkInterfaces[].networkIp",
+            "scheduling.preemptible", "scheduling.provisioningModel",
             server=True, location="zone", size="machineType", user_data="metadata.user-data",
             image="bootDisk.initializeParams.image",
             known={

@@ -24,7 +24,7 @@ from tests.clouds.fakes import gcp
 from tests.clouds.fakes.control_plane import ControlPlane, json_server, serving
 from tests.clouds.fakes.gcp import PROJECT
 from tests.clouds.fakes.rules import Item, Ref, Refused, Rules
-from tests.clouds.fakes.service import MINORS, Pool, Service, kubernetes_taints, minor, only, rights_of
+from tests.clouds.fakes.service import MINORS, Pool, Service, kubernetes_taints, minor, only
 
 CLUSTER, POOL = "gcp:container/cluster:Cluster", "gcp:container/nodePool:NodePool"
 ACCOUNT, MEMBER = "gcp:serviceaccount/account:Account", "gcp:projects/iAMMember:IAMMember"
@@ -32,37 +32,6 @@ ENDPOINTS = "gcp:compute/networkEndpointGroup:NetworkEndpointGroup"
 GROUND = (gcp.NETWORK, gcp.SUBNET, gcp.ROUTER, gcp.NAT)
 _ASKED = ("Network", "Subnetwork", "Router", "Regions", "Zones", "MachineTypes", "Image")
 ASKED = (*(f"gcp:compute/get{name}:get{name}" for name in _ASKED), "gcp:organizations/getClientConfig:getClientConfig")
-LIST_RULES = "compute.firewalls.list"  # sloth's own request
-_GET = ("container.clusters.get", "compute.instanceGroupManagers.list", "compute.instanceGroupManagers.get")
-_CHANGE = ("container.clusters.update", "container.operations.get", *_GET)
-_POLICY = ("resourcemanager.projects.getIamPolicy", "resourcemanager.projects.setIamPolicy")
-# From the calls in [P]; which permission each takes is a guess.
-RIGHTS = {
-    **rights_of(gcp.RIGHTS, *GROUND, *ASKED),
-    **{f"{method} {gcp.FIREWALL}": gcp.RIGHTS[f"{method} {gcp.FIREWALL}"] for method in ("Read", "Delete")},
-    f"Read {ENDPOINTS}": ("compute.networkEndpointGroups.get",),
-    f"Delete {ENDPOINTS}": ("compute.networkEndpointGroups.delete", "compute.zoneOperations.get"),
-    f"Create {ACCOUNT}": ("iam.serviceAccounts.create", "iam.serviceAccounts.get"),
-    f"Read {ACCOUNT}": ("iam.serviceAccounts.get",),
-    f"Delete {ACCOUNT}": ("iam.serviceAccounts.delete",),
-    f"Create {MEMBER}": _POLICY,
-    f"Read {MEMBER}": _POLICY[:1],
-    f"Delete {MEMBER}": _POLICY,
-    f"Create {CLUSTER}": ("container.clusters.create", "iam.serviceAccounts.actAs", *_CHANGE),
-    f"Read {CLUSTER}": _GET,
-    f"Update {CLUSTER}": _CHANGE,
-    f"Delete {CLUSTER}": ("container.clusters.delete", "container.operations.get"),
-    f"Create {POOL}": ("iam.serviceAccounts.actAs", *_CHANGE),
-    f"Read {POOL}": _GET,
-    f"Update {POOL}": _CHANGE,
-    f"Delete {POOL}": _CHANGE,
-    "gcp:container/getCluster:getCluster": _GET,
-    "gcp:container/getEngineVersions:getEngineVersions": ("container.clusters.list",),
-    "gcp:serviceaccount/getAccount:getAccount": ("iam.serviceAccounts.get",),
-    "gcp:projects/getIamPolicy:getIamPolicy": _POLICY[:1],
-    "gcp:compute/getNetworkEndpointGroups:getNetworkEndpointGroups": ("compute.networkEndpointGroups.list",),
-    "GET firewalls": (LIST_RULES,),
-}
 
 
 @cache
@@ -148,7 +117,6 @@ class Fake(Service, gcp.Fake):
     # guess: a list is one call behind a deletion
     lags = {"gcp:compute/getNetworkEndpointGroups:getNetworkEndpointGroups": 1}
     guesses = 8
-    rights = RIGHTS
     interrupted = False
     names = {**gcp.Fake.names, **dict.fromkeys((CLUSTER, POOL), r"[a-z]([-a-z0-9]{0,38}[a-z0-9])?")}  # source: [P]
     texts = {
@@ -290,8 +258,8 @@ class Fake(Service, gcp.Fake):
         # guess: not compared with the service yet
         if request.path == "/token":
             return self._issue(dict(parse_qsl(body.decode()))["assertion"])
-        if request.headers["Authorization"].removeprefix("Bearer ") not in self.issued or not self.granted(LIST_RULES):
-            return 403, {"error": {"message": f"Required '{LIST_RULES}' permission"}}
+        if request.headers["Authorization"].removeprefix("Bearer ") not in self.issued:
+            return 401, {"error": {"message": "Request had invalid authentication credentials."}}
         with self._whole_account():
             rules = [{"name": each["name"], "network": f"{gcp._LINK}{each['network']}"} for each in self.all(gcp.FIREWALL)]
         at = int(dict(parse_qsl(urlsplit(request.path).query)).get("pageToken", 0))

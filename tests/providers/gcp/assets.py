@@ -9,6 +9,7 @@ _COLLECTIONS = {
     "compute.googleapis.com/Firewall": "firewalls",
     "compute.googleapis.com/ForwardingRule": "forwardingRules",
     "compute.googleapis.com/Instance": "instances",
+    "compute.googleapis.com/Route": "routes",
 }
 
 

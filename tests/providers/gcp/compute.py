@@ -110,7 +110,7 @@ class Compute:
         if collection_of(path) == "addresses":
             item["address"] = f"10.130.0.{number}" if "subnetwork" in item else f"203.0.113.{number}"
         if collection_of(path) == "firewalls":
-            item.setdefault("direction", "INGRESS")
+            item = {"direction": "INGRESS", "disabled": False, **item}
         if collection_of(path) == "instances":
             self._boot(path, item)
         self.tree[path] = item
@@ -169,8 +169,6 @@ class Compute:
                 self.update(path, {"labels": body.get("labels")})
             case "setMetadata":
                 self.update(path, {"metadata": body})
-            case "resize":
-                self.update(path, {"sizeGb": str(body["sizeGb"])})
             case "setPrivateIpGoogleAccess" | "expandIpCidrRange":
                 self.update(path, body)
             case "start":

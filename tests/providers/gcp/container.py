@@ -51,7 +51,7 @@ class Container:
 
     def _describe(self, path):
         """Describe a pool, or a cluster, whose `nodeConfig` is that of its first pool (GKE API, Cluster.nodeConfig)."""
-        if pools := self.tree.children(f"{path}/nodePools"):
+        if pools := sorted(self.tree.children(f"{path}/nodePools"), key=lambda pool: pool["name"]):
             return {**self.tree[path], "nodePools": pools, "nodeConfig": pools[0]["config"]}
         return self.tree[path]
 
@@ -76,9 +76,9 @@ class Container:
         pool["config"].update(imageType="COS_CONTAINERD", metadata={"disable-legacy-endpoints": "true"})
         pool.setdefault("version", self.tree[cluster]["currentMasterVersion"])
         self._add(f"{cluster}/nodePools/{pool['name']}", pool)
-        self._resize(pool, pool.get("initialNodeCount", 0))
+        self.resize(pool, pool.get("initialNodeCount", 0))
 
-    def _resize(self, pool, count):
+    def resize(self, pool, count):
         """Set the size of a pool, which the provider reads from its instance groups."""
         pool["initialNodeCount"] = count  # the provider's page on node pools warns that a resize may change it
         for link in pool["instanceGroupUrls"]:
@@ -93,7 +93,7 @@ class Container:
 
     def _update_pool(self, pool, action, body):
         if action == "setSize":
-            self._resize(pool, body.get("nodeCount", 0))
+            self.resize(pool, body.get("nodeCount", 0))
         elif "nodeVersion" in body:
             pool["version"] = _patch_of(body["nodeVersion"])
         elif fields := body.keys() & {"labels", "taints"}:

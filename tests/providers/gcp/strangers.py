@@ -43,4 +43,6 @@ def _add_cluster(compute, name, labels, description):
     compute.create(f"{ROOT}/regions/{REGION}/addresses/{name}-node", {"labels": labels})
     compute.create(f"{ZONE}/disks/{name}-data", {"labels": labels, "sizeGb": "50"})
     boot = {"boot": True, "initializeParams": {"diskSizeGb": 10, "diskType": f"{ZONE}/diskTypes/pd-balanced"}}
-    compute.create(f"{ZONE}/instances/{name}-node", {"labels": labels, "disks": [boot], "networkInterfaces": [{"subnetwork": subnet}]})
+    compute.create(
+        f"{ZONE}/instances/{name}-node", {"labels": labels, "disks": [boot], "networkInterfaces": [{"subnetwork": subnet}]}
+    )

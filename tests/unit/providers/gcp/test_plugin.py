@@ -230,4 +230,4 @@ def test_what_kubernetes_left_in_the_network_is_told_with_the_command_that_delet
     )
     fault = classify(text, CLOUD.faults)
     assert fault.kind == "in-use"
-    assert "--project my-project-1 --filter 'network~/shop-network$'" in fault.hint
+    assert "--project my-project-1 --filter 'network~/shop-network$ AND name~^k8s'" in fault.hint
