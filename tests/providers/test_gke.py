@@ -51,7 +51,6 @@ class TestLife(Life):
     }
     growth = 2  # one in each zone
     changes = {"settings": change_settings}
-    lost = ("cluster", "work1", "nodes", "nodes-role")
     unknown_inputs = {"google_container_node_pool.node_config.taintConfig"}  # newer than the pinned provider
 
     def test_the_fake_replaces_what_the_provider_replaces(self, bed):
@@ -73,6 +72,15 @@ class TestLife(Life):
         assert not bed.api.tree[POOL]["config"]["taints"]
         assert bed.api.tree[SUBNET]["ipCidrRange"] == "10.130.0.0/15"
 
+    def test_resources_that_the_state_lost_are_imported(self, bed):
+        """A run that is killed while GKE creates the cluster also leaves the default pool."""
+        before = set(bed.api.inventory())
+        bed.api.container.create_pool(CLUSTER, {"name": "default-pool", "locations": [f"{REGION}-b"], "config": {}})
+        bed.lose_state("cluster", "nodes", "nodes-role")
+        bed.up()
+        assert {operation for operation, _ in bed.adapter.changes} == {"update"}
+        assert set(bed.api.inventory()) == before
+
     def test_autoscaling_is_switched_on_and_off_in_place(self, bed):
         pool = bed.pool("work")
         count = pool.pop("count")
@@ -89,6 +97,8 @@ class TestLife(Life):
         assert bed.api.count_nodes() == 4
 
     def test_up_undoes_what_was_changed_by_hand(self, bed):
+        """A patch that GKE has installed stays."""
+        bed.api.tree[CLUSTER]["currentMasterVersion"] = bed.api.tree[POOL]["version"] = "1.35.5-gke.1"
         endpoints = bed.api.tree[CLUSTER]["controlPlaneEndpointsConfig"]
         endpoints["ipEndpointsConfig"]["authorizedNetworksConfig"] = {}
         endpoints["dnsEndpointConfig"]["allowExternalTraffic"] = True  # authorized networks do not apply to it

@@ -34,6 +34,9 @@ class Google(Rest):
             "GOOGLE_CREDENTIALS": json.dumps(_CREDENTIALS),
             "GOOGLE_PROJECT": PROJECT,
             "GCE_METADATA_HOST": self.url.removeprefix("http://"),  # Google's client asks it even with credentials
+            # Together they switch off the provider's cache of pools. Pulumi starts a plugin for each operation; this one stays.
+            "VCR_MODE": "off",
+            "VCR_PATH": str(folder),
         }
         self.tree = Tree()
         self.compute = Compute(self.tree)

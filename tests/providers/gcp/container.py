@@ -27,7 +27,7 @@ class Container:
             case "POST", "clusters":
                 self.create_cluster(f"{path}/{body['cluster']['name']}", body["cluster"])
             case "POST", "nodePools":
-                self._create_pool(parent_of(path), body["nodePool"])
+                self.create_pool(parent_of(path), body["nodePool"])
             case _ if path not in self.tree:
                 raise not_found(path)
             case "GET", _:
@@ -47,7 +47,7 @@ class Container:
         cluster.setdefault("networkConfig", {}).update(network=cluster["network"], subnetwork=cluster["subnetwork"])
         self._add(path, cluster)
         self._add_ranges(cluster)
-        self._create_pool(path, {"name": "default-pool", "locations": cluster["locations"], "config": cluster.pop("nodeConfig")})
+        self.create_pool(path, {"name": "default-pool", "locations": cluster["locations"], "config": cluster.pop("nodeConfig")})
 
     def _describe(self, path):
         """Describe a pool, or a cluster, whose `nodeConfig` is that of its first pool (GKE API, Cluster.nodeConfig)."""
@@ -69,7 +69,7 @@ class Container:
             raise ApiError(409, "alreadyExists", f"Already exists: {path}")
         self.tree[path] = item
 
-    def _create_pool(self, cluster, pool):
+    def create_pool(self, cluster, pool):
         name = f"gke-{name_of(cluster)}-{pool['name']}"
         links = [f"{LINK}{ROOT}/zones/{zone}/instanceGroupManagers/{name}" for zone in pool["locations"]]
         pool.update(status="RUNNING", instanceGroupUrls=links)
@@ -94,8 +94,6 @@ class Container:
     def _update_pool(self, pool, action, body):
         if action == "setSize":
             self.resize(pool, body.get("nodeCount", 0))
-        elif "nodeVersion" in body:
-            pool["version"] = _patch_of(body["nodeVersion"])
         elif fields := body.keys() & {"labels", "taints"}:
             pool["config"].update({field: body[field].get(field) for field in fields})
         else:
@@ -109,8 +107,6 @@ class Container:
         update = body["update"]
         if pool := update.get("desiredNodePoolId"):
             self.tree[f"{path}/nodePools/{pool}"]["autoscaling"] = update["desiredNodePoolAutoscaling"]
-        elif version := update.get("desiredMasterVersion"):
-            cluster["currentMasterVersion"] = _patch_of(version)
         else:
             for key, value in update.items():
                 field = key.removeprefix("desired")

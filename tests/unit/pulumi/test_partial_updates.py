@@ -17,7 +17,7 @@ def report(action, token=FIREWALL):
 
 
 def task_with(rest):
-    task = Mock(gone=frozenset(), plan=Mock(servers=()), cloud=Mock(fluid=frozenset()))
+    task = Mock(gone=frozenset(), plan=Mock(servers=()), cloud=Mock(fluid=frozenset(), wipes={}))
     task.cloud.drift_rules.return_value = DriftRules(updated_partly=frozenset({FIREWALL}))
     task.stack.preview.return_value = task.stack.up.return_value = rest
     return task
