@@ -29,6 +29,16 @@ def quick(monkeypatch):
     monkeypatch.setattr(checks, "_MAX_ATTEMPTS", 2)
 
 
+@pytest.fixture(autouse=True)
+def installed(monkeypatch):
+    """Stand in for the downloads, on a machine that has no plugin."""
+    names = []
+    monkeypatch.setattr("sloth.pulumi.tool.find", lambda _cache: None)
+    monkeypatch.setattr("sloth.pulumi.plugins.there", lambda *_: False)
+    monkeypatch.setattr("sloth.pulumi.install.install_plugin", lambda sdk, **_: names.append(sdk.plugin))
+    return names
+
+
 def stand_in(faults):
     """Return the program. `faults`: first words of a command -> shell code that runs before its usual answer."""
     cases = "".join(f'"{words}"*) {code} ;;\n' for words, code in faults.items())
@@ -218,3 +228,8 @@ def test_report_and_progress_have_no_secret(fault, tmp_path, capsys):
     for text in (read_report(), capsys.readouterr().err):
         assert "evidence" in text
         assert [secret for secret in secrets if secret in text] == []
+
+
+def test_a_new_machine_gets_the_plugin_before_the_plan(installed):
+    assert main(["--provider", "hcloud", "--yes"], stand_in({"plan": "fail no"})) == 2
+    assert installed == ["hcloud"]

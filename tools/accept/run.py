@@ -19,6 +19,7 @@ from sloth.errors import SlothError
 from sloth.files.paths import data_dir
 from sloth.files.yaml_text import yaml_text
 from sloth.model.secret_fields import learn_secrets
+from sloth.operations.autoscaler.recorded import install_engine
 from tools.accept.checks import Checks
 from tools.accept.commands import Failed, Sloth, Stopped, say
 from tools.accept.report import Report
@@ -77,10 +78,12 @@ def _prepare(sloth: Sloth, arguments: argparse.Namespace) -> Report:
     sloth.folder.mkdir(mode=0o700, parents=True)
     spec_file = sloth.folder / "sloth.yaml"
     spec_file.write_text(yaml_text(document), "utf-8")
-    spec = load([spec_file]).spec
+    loaded = load([spec_file])
     provider = registry.provider(arguments.provider)
     if isinstance(provider, Cloud):
-        provider.environment(spec)  # refuses missing credentials, and masks the others from now on
+        provider.environment(loaded.spec)  # refuses missing credentials, and masks the others from now on
+        say("Installing Pulumi and the cloud's plugin, if they are missing")
+        install_engine(loaded)
     with sloth.catch_signals():
         sloth.run("plan")
     facts = {
