@@ -88,8 +88,8 @@ def _architectures(loaded: Loaded, asked: Sequence[str]) -> list[str]:
 def serve_mirror(options: Options, *, bind: str, port: int, directory: Path | None) -> Outcome:
     """Serve until Ctrl-C. Raises SlothError."""
     server = serve(directory or mirror_dir(), bind, port)
-    options.user.notify(f"serving {directory or mirror_dir()} at {server.url}; press Ctrl-C to stop")
     try:
+        options.user.notify(f"serving {directory or mirror_dir()} at {server.url}; press Ctrl-C to stop")
         server.wait()
     except KeyboardInterrupt:
         server.close()
