@@ -14,7 +14,6 @@ from tests.suites import ROOT, SUITES
 
 def tests_of(changed: Iterable[str]) -> list[str]:
     """A changed test file itself; for a fixture, the tests beside it; for source, those in the folder named like its own."""
-    [unit] = (suite for suite in SUITES if suite.name == "unit")
     found: set[Path] = set()
     for path in map(Path, changed):
         if path.parts[0] == "tests":
@@ -25,13 +24,17 @@ def tests_of(changed: Iterable[str]) -> list[str]:
         candidates = (ROOT / base / folder for folder in folders for base in ("tests/unit", "tests"))
         nearest = next(filter(Path.is_dir, candidates), None)
         beside = _tests_in(nearest) if nearest else []
-        if any(unit.includes(str(test.relative_to(ROOT))) for test in beside):
+        if any(map(_is_unit_test, beside)):
             found.update(beside)
         elif nearest:  # its tests need a server
             found.update((ROOT / "tests/unit/guards").glob("test_*.py"))
         elif path.parts[0] == "sloth":
             found.update(_tests_through_commands(path))
-    return sorted(filter(unit.includes, (str(path.relative_to(ROOT)) for path in found)))
+    return sorted(str(path.relative_to(ROOT)) for path in found if _is_unit_test(path))
+
+
+def _is_unit_test(file: Path) -> bool:
+    return any(suite.includes(str(file.relative_to(ROOT))) for suite in SUITES if suite.group == "unit")
 
 
 def _tests_in(folder: Path) -> list[Path]:

@@ -56,12 +56,14 @@ def _fetch(need):
     except MachinesError as error:
         if error.code not in ("artifacts/unreachable", "artifacts/not-upstream"):
             raise
+        if os.environ.get("SLOTH_TEST_DOWNLOADS") != "1":
+            return "needs another project's release file: set SLOTH_TEST_DOWNLOADS=1"
         return error.summary
     return variant.artifact(sha256=blob.sha256, size=blob.size, recipe=file_recipe(need)), blob
 
 
 def fetch(needs):
-    """Artifact and blob of each file among these needs. Skips the test, with the address, if one cannot be had."""
+    """Artifact and blob of each file among these needs. Skips the test if one cannot be had."""
     found = [_fetch(need) for need in needs if need.kind == "file"]
     for each in found:
         if isinstance(each, str):

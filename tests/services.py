@@ -8,6 +8,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 from sloth.operations.doctor.engine import answers
@@ -15,7 +16,7 @@ from sloth.operations.doctor.look import stop_engine
 from sloth.pulumi.install import install_tool
 from tests.homes import new_home
 from tests.prerequisites import can_use_docker, succeeds
-from tests.providers.install import install
+from tests.providers.install import PINNED, install
 
 SLOTH = Path(sys.executable).with_name("sloth")
 _AS_ROOT = ("--map-root-user",) if os.geteuid() else ()
@@ -70,12 +71,13 @@ def offline() -> Iterator[None]:
 
 
 @contextmanager
-def aws_provider() -> Iterator[None]:
-    """Install the real provider of AWS."""
+def provider(name: str) -> Iterator[None]:
+    """Install a cloud's real provider."""
     if not shutil.which("micromamba"):
         raise UnavailableError("needs micromamba")
-    install("aws")
+    install(name)
     yield
 
 
-SERVICES = {"aws-provider": aws_provider, "docker": docker, "pulumi": pulumi, "npm": npm, "offline": offline}
+SERVICES = {"docker": docker, "pulumi": pulumi, "npm": npm, "offline": offline}
+SERVICES |= {f"{name}-provider": partial(provider, name) for name in PINNED}

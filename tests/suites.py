@@ -91,6 +91,13 @@ def distribution(name: str, minutes: int, concerns: tuple[str, ...]) -> Suite:
     return on_nodes(folder, "long", minutes, tests, (folder, *concerns), options=options, builds=8)
 
 
+def real_provider(cloud: str, service: str, minutes: int) -> Suite:
+    """A cloud and its managed service, judged by its real provider."""
+    tests = modules("providers", f"{cloud} {service} namespace")
+    concerns = (*REAL_PROVIDERS, f"providers/{cloud}", f"distributions/{service}")
+    return Suite(f"providers/{cloud}", "long", minutes, tests, concerns, needs=(*CLOUD, f"{cloud}-provider"), workers=2, builds=1)
+
+
 CHECKS = (
     ("ruff", "check", *CODE),
     ("ruff", "format", "--check", *CODE),
@@ -103,15 +110,23 @@ OTHER_CLIENTS = ("tests/kube/official", "tests/kube/test_coming_from.py")
 NO_CONTAINERS = paths("tests/", "unit contract cli compat packaging fleet kube web/api micro/unit assistant/unit")
 NO_CONTAINERS += modules("accept", "run")
 WEB_PROCESSES = modules("web/api", "command runs specs")
-NOT_UNIT = (*PACKAGES, *KILLS, *OTHER_CLIENTS, *WEB_PROCESSES)
+# Nearly half of the unit tests' time: downloads, stand-in programs, whole commands on toy clusters.
+SLOW = (
+    *paths("tests/", "cli/entries unit/providers/local unit/autoscaler fleet"),
+    *modules("cli", "init_questions next_lines pipelines processes state verbs"),
+    *modules("unit/artifacts", "downloads ensure registry_access source"),
+    *modules("unit/state", "contract in_bucket lock"),
+    *paths("tests/unit/", "loop/test_run.py k3s_family/test_restart.py fleet/test_demo.py test_yaml_edit.py"),
+)
+NOT_UNIT = (*SLOW, *PACKAGES, *KILLS, *OTHER_CLIENTS, *WEB_PROCESSES)
 NO_SERVER = ("-m", "not kube", "--timeout=180")  # nothing here takes a tenth of that, so a test that hangs is named soon
 BY_TEST = ("--dist", "load")
 EVERY_MOMENT = {"SLOTH_ALL_MOMENTS": "1"}
 
 CLOUD_FAILURES = (*modules("clouds/adapter", "interrupts names other_clouds trouble"), *modules("clouds", "lost_answers"))
-PULUMI = (*paths("sloth/", "pulumi clouds"), "tests/clouds/fakes")
+PULUMI = (*paths("sloth/", "pulumi clouds model/ownership.py model/identity.py"), "tests/clouds/fakes")
 CLOUDS = (*PULUMI, *paths("providers/", "aws azure digitalocean gcp hcloud linode openstack vultr"))
-AWS = (*PULUMI, "providers/aws")
+REAL_PROVIDERS = (*PULUMI, "tests/providers")
 SERVICES = (*PULUMI, *paths("distributions/", "aks eks gke"), *paths("providers/", "aws azure gcp"), "sloth/managed")
 CLOUD = ("offline", "pulumi")
 API_AND_PULUMI = ("docker", *CLOUD)  # the API server comes from the mirror
@@ -154,9 +169,14 @@ ASSISTANT_GUARDS = (
 )
 CLOUD_GUARDS = (
     *modules("clouds", "closed drift_rules ownership"),
-    *modules("clouds/adapter", "drift_commands life secrecy"),
+    *modules("clouds/adapter", "drift_commands secrecy"),
     *modules("clouds/runs", "ownership"),
 )
+CLOUD_LOSSES = (*modules("clouds/adapter", "drift life names ownership"), *modules("clouds/runs", "bad_input"))
+LOSSES = """
+    up_again what_replaces a_plan_tells resized deleted_volume peered_vpc somebody_else deletes_nothing another_cluster
+    only_imported taken_over_stay attached_disks group_stays lost_its_marker rebuilds_no_server
+"""
 
 # fmt: off
 SUITES = (
@@ -164,9 +184,10 @@ SUITES = (
     Suite("scripts", "test", 1, concerns=WEB, commands=(("python", "-m", "tools.web", "check"),), needs=("npm",)),
     # Before any suite starts Docker: starting it is part of a first run. On a new machine it builds Kubernetes.
     Suite("first-run", "gate", 2, commands=(("python", "-m", "tests.first_run"),), builds=12),
-    Suite("unit", "test", 9, NO_CONTAINERS, without=NOT_UNIT, options=NO_SERVER, workers=2, in_memory=True, measured=True),
+    Suite("unit", "test", 5, NO_CONTAINERS, without=NOT_UNIT, options=NO_SERVER, workers=2, in_memory=True, measured=True),
     on_nodes("cluster", "test", 5, ("tests/e2e/two_nodes",), ()),
 
+    Suite("unit/slow", "gate", 4, SLOW, options=NO_SERVER, workers=2, in_memory=True, measured=True),
     on_api("kube/guards", "gate", 2, KUBE_GUARDS, KUBE, options=("-m", "kube"), workers=2, builds=1),
     on_api("managed/flows", "gate", 1, ("tests/managed/flows",), (*FLOWS, "sloth/managed"), measured=True),
     on_api("managed/crossplane", "gate", 1, ("tests/managed/crossplane",), CROSSPLANE),
@@ -188,6 +209,11 @@ SUITES = (
     on_nodes("e2e/backup", "gate", 3, modules("e2e/long", "volumes"), VOLUMES, options=only("encrypted comes_back")),
     on_nodes("e2e/quick-start", "gate", 2, modules("e2e", "quick_start"), ("docs/quick-start.md",)),
     Suite("clouds/guards", "gate", 4, CLOUD_GUARDS, CLOUDS, needs=CLOUD, workers=2, in_memory=True, measured=True),
+    Suite("clouds/losses", "gate", 2, CLOUD_LOSSES, CLOUDS, options=(*only(LOSSES), *BY_TEST),
+          needs=CLOUD, workers=2, in_memory=True, measured=True),
+    # Outside the namespace, to reach its containers. The test keeps the provider in one.
+    on_nodes("providers/cluster", "gate", 3, modules("providers", "cluster"), (*REAL_PROVIDERS, "providers/aws"),
+             needs=("docker", "pulumi", "aws-provider"), builds=1),
     Suite("services/guards", "gate", 1, modules("managed/services", "ownership"), SERVICES,
           options=only("aks"), needs=API_AND_PULUMI),
     Suite("services/life", "gate", 2, modules("managed/services", "programs tokens life"), SERVICES,
@@ -215,10 +241,9 @@ SUITES = (
           needs=CLOUD, workers=2, in_memory=True),
     Suite("clouds/runs", "long", 5, ("tests/clouds/runs",), PULUMI,
           without=(*modules("clouds/runs", "kills large"), *CLOUD_GUARDS), needs=CLOUD, workers=2, in_memory=True),
-    Suite("providers/aws", "long", 10, modules("providers", "aws eks namespace"), (*AWS, "distributions/eks"),
-          needs=(*CLOUD, "aws-provider"), workers=2, builds=1),
-    # Outside the namespace, to reach its containers. The test keeps the provider in one.
-    on_nodes("providers/cluster", "long", 4, modules("providers", "cluster"), AWS, needs=("docker", "pulumi", "aws-provider")),
+    real_provider("aws", "eks", 7),
+    real_provider("gcp", "gke", 4),
+    real_provider("azure", "aks", 7),
     on_nodes("accept", "long", 5, modules("accept", "local cloud"), ("tools/accept",), needs=("docker", "pulumi")),
     on_nodes("installs", "long", 16, ("tests/integrations/installs",), RELEASE, builds=2),
     Suite("other-clients", "long", 1, OTHER_CLIENTS, ("sloth/kube",), needs=("docker",), builds=1),
