@@ -93,7 +93,7 @@ def distribution(name: str, minutes: int, concerns: tuple[str, ...]) -> Suite:
 
 def real_provider(cloud: str, service: str, minutes: int) -> Suite:
     """A cloud and its managed service, judged by its real provider."""
-    tests = modules("providers", f"{cloud} {service} namespace")
+    tests = modules("providers", f"{cloud} {service}")
     concerns = (*REAL_PROVIDERS, f"providers/{cloud}", f"distributions/{service}")
     return Suite(f"providers/{cloud}", "long", minutes, tests, concerns, needs=(*CLOUD, f"{cloud}-provider"), workers=2, builds=1)
 
@@ -108,7 +108,7 @@ PACKAGES = modules("packaging", "client_wheel flake imports micro_wheel release 
 KILLS = modules("unit/app", "kill kill_nodes recover_kill restore_kill upgrade_kill")
 OTHER_CLIENTS = ("tests/kube/official", "tests/kube/test_coming_from.py")
 NO_CONTAINERS = paths("tests/", "unit contract cli compat packaging fleet kube web/api micro/unit assistant/unit")
-NO_CONTAINERS += modules("accept", "run")
+NO_CONTAINERS += (*modules("accept", "run"), *modules("providers", "namespace"))
 WEB_PROCESSES = modules("web/api", "command runs specs")
 # Nearly half of the unit tests' time: downloads, stand-in programs, whole commands on toy clusters.
 SLOW = (
