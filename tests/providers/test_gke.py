@@ -1,7 +1,5 @@
 """GKE, judged by the real provider."""
 
-from dataclasses import replace
-
 from tests.providers.gcp.api import Google
 from tests.providers.gcp.compute import REGION, ROOT
 from tests.providers.gcp.strangers import add_ingress
@@ -52,13 +50,6 @@ class TestLife(Life):
     growth = 2  # one in each zone
     changes = {"settings": change_settings}
     unknown_inputs = {"google_container_node_pool.node_config.taintConfig"}  # newer than the pinned provider
-
-    def test_the_fake_replaces_what_the_provider_replaces(self, bed):
-        """Read first, as every run does: a new cluster has no `nodeConfig` until it has a pool."""
-        adapter = bed.adapter
-        for urn, resource in adapter.resources.items():
-            adapter.resources[urn] = replace(resource, state=adapter.provider.read(adapter.kind(resource.token), resource.state))
-        super().test_the_fake_replaces_what_the_provider_replaces(bed)
 
     def test_a_change_replaces_nothing(self, bed, change):
         """Also look at the values before a further run can correct them."""

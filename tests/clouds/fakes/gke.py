@@ -146,7 +146,7 @@ class Fake(Service, gcp.Fake):
             replaces=frozenset({
                 "name", "location", "description", "network", "subnetwork", "initialNodeCount", "nodePools", "datapathProvider",
                 "ipAllocationPolicy.clusterIpv4CidrBlock", "ipAllocationPolicy.servicesIpv4CidrBlock", "defaultMaxPodsPerNode",
-                "nodeConfig.serviceAccount",
+                "nodeConfig.serviceAccount", "nodeConfig.oauthScopes", "nodeConfig.metadata",
             }),
             # source: hashicorp/terraform-provider-google#4963
             imported={
