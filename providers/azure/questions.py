@@ -44,6 +44,7 @@ _KINDS: dict[str, tuple[Any, str]] = {  # type of resource -> kind, type token
 }
 _GROUP, _SUBNET = "azure:core/resourceGroup:ResourceGroup", "azure:network/subnet:Subnet"
 _OTHER = ("resource", "")
+_SHARED = ("network", "firewall", "services", "spread", "nat", "nat-address", "balancer", "balancer-address")  # as in program.py
 _ABSENT = "NotFound|not found"
 _NO_REGION = f"{_ABSENT}|no location was found"  # terraform-provider-azurerm, location_data_source.go
 _NO_IMAGE = f"{_ABSENT}|could not find image|no images available"  # terraform-provider-azurerm, platform_image_data_source.go
@@ -128,7 +129,9 @@ def _found(item: Any, cluster: str, group: str, machine: Machine | None) -> Foun
     kind, token = _KINDS.get(item.type.lower(), _OTHER)
     tags = item.tags or {}
     found = Found(kind=kind, id=item.id, name=item.name, token=token and f"azure:{token}", machine=machine, parent=group)
-    if token and tags.get(CLUSTER_TAG) == cluster:
+    # A policy may hand the group's tags down to all that is in it. The group has no node's tag.
+    is_declared = NODE_TAG in tags or item.name in {f"{cluster}-{part}" for part in _SHARED}
+    if token and tags.get(CLUSTER_TAG) == cluster and is_declared:
         return replace(found, node=tags.get(NODE_TAG, ""), cluster_id=tags.get(ID_TAG, ""))
     if item.type.lower().endswith("/managedclusters") and tags.get(CLUSTER_TAG) == cluster:  # a namesake at AKS has the group
         return replace(found, cluster_id=FOREIGN_ID)

@@ -1,5 +1,6 @@
 """A resource group is deleted with all that is in it, so the surveys of Azure and AKS must name what is not the cluster's."""
 
+from dataclasses import replace
 from importlib import import_module
 from types import SimpleNamespace
 
@@ -8,7 +9,7 @@ import pytest
 from sloth import registry
 from sloth.model.ownership import Deletion, Evidence, sort_owners
 from sloth.model.spec import ClusterSpec
-from tests.clouds import strict
+from tests.clouds import specs, strict
 from tests.clouds.fakes import aks, azure
 from tests.clouds.fakes.rules import Refused
 from tests.clouds.graph import asked
@@ -91,3 +92,16 @@ def test_the_group_stays_if_the_role_cannot_see_all_of_it(reads_all, staying):
 def test_an_address_without_a_service_is_the_users(service, external):
     address = row(ADDRESS, "shop-a1", {"k8s-azure-cluster-name": "shop", "k8s-azure-service": service})
     assert CLOUD._part("questions")._found(address, "shop", "group", None).external is external
+
+
+@pytest.mark.parametrize("kind", [ADDRESS, "Microsoft.Compute/virtualMachines", "Microsoft.Network/loadBalancers"])
+def test_tags_from_the_group_prove_nothing(kind):
+    item = CLOUD._part("questions")._found(row(kind, "shop-database", INHERITED), "shop", "group", None)
+    assert sort_owners([item], Evidence(cluster_id="ours", reserved=True)).unproven == (item,)
+
+
+def test_the_survey_knows_every_name_that_the_program_gives():
+    fake = strict.made("azure", replace(specs.whole(CLOUD), ccm=True))
+    found = asked(CLOUD, lambda: CLOUD.survey(SPEC), fake)
+    assert {"shop-services", "shop-nat", "shop-balancer"} <= {item.name for item in found}
+    assert [item.name for item in found if item.external] == []
