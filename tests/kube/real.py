@@ -25,6 +25,7 @@ from tests.ports import free_port
 
 MINORS = list(dict.fromkeys(each[1:].rpartition(".")[0] for each in registry.distribution("kubeadm").versions()))  # newest first
 READY = 90.0  # seconds; 5 on an idle machine
+OFFLINE_FLAGS = ("--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none")  # else the server needs a default route
 # What anybody who is somebody may do, once the default roles are there and the authorizer has seen them.
 ANYBODY = {
     "apiVersion": "authorization.k8s.io/v1",

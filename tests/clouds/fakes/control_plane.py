@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.kube import ApiError, Client
-from tests.kube.real import RealKube
+from tests.kube.real import OFFLINE_FLAGS, RealKube
 
 GROUP = "fake.sloth.dev/group"  # label of nodes: the pool's name at the cloud
 MERGE = {"how": "merge"}
@@ -146,8 +146,8 @@ def control_plane(folder: Path) -> Iterator[ControlPlane]:
         }
         (folder / "webhook.json").write_text(json.dumps(config))
         webhook = "--authentication-token-webhook"
-        offline = ("--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none")  # else it needs a default route
-        kube = RealKube(folder, flags=(*offline, f"{webhook}-config-file={folder / 'webhook.json'}", f"{webhook}-cache-ttl=1ms"))
+        flags = (*OFFLINE_FLAGS, f"{webhook}-config-file={folder / 'webhook.json'}", f"{webhook}-cache-ttl=1ms")
+        kube = RealKube(folder, flags=flags)
         try:
             plane = ControlPlane(kube)
             with plane.client, serving(_Firewall(kube.port, lambda: bool(plane.owner and plane.owner.admits()))) as front:

@@ -15,7 +15,7 @@ from sloth.cli.main import app
 from sloth.kube import Client
 from sloth.managed import images, reach
 from sloth.runtime import managed
-from tests.kube.real import RealKube
+from tests.kube.real import OFFLINE_FLAGS, RealKube
 from tests.managed.flows.service import Cloud, Rented
 
 WORK = {"name": "work", "role": "worker", "provider": "aws", "size": "m7i.large", "location": "eu-central-1a", "count": 2}
@@ -72,8 +72,7 @@ def project(tmp_path, monkeypatch):
 
 @pytest.fixture(scope="session")
 def server(tmp_path_factory):
-    without_route = ("--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none")
-    real = RealKube(tmp_path_factory.mktemp("api"), flags=without_route)
+    real = RealKube(tmp_path_factory.mktemp("api"), flags=OFFLINE_FLAGS)
     yield real
     real.stop()
 
