@@ -36,6 +36,7 @@ PROGRAMS = (
     Gap("curl", "tests of downloads on nodes", "sudo apt-get install curl"),
     Gap("openssl", "tests of encryption on nodes", "sudo apt-get install openssl"),
     Gap("ps", "tests that look at processes", "sudo apt-get install procps"),
+    Gap("mount", "tests of mounted volumes", "sudo apt-get install mount"),
     Gap("ss", "a test of ports in use", "sudo apt-get install iproute2"),
 )
 

@@ -58,8 +58,9 @@ class Run:
 
     def perform(self, suites: Sequence[Suite]) -> None:
         """Run each suite once."""
-        for stale in self.root.glob(".coverage*"):
-            stale.unlink()
+        if any(suite.name == "coverage" for suite in suites):
+            for stale in self.root.glob(".coverage*"):
+                stale.unlink()
         with ExitStack() as stack:
             for suite in suites:
                 print(f"\n=== {suite.name}", flush=True)

@@ -107,7 +107,7 @@ CHECKS = (
 PACKAGES = modules("packaging", "client_wheel flake imports micro_wheel release wheel")
 KILLS = modules("unit/app", "kill kill_nodes recover_kill restore_kill upgrade_kill")
 OTHER_CLIENTS = ("tests/kube/official", "tests/kube/test_coming_from.py")
-NO_CONTAINERS = paths("tests/", "unit contract cli compat packaging fleet kube web/api micro/unit assistant/unit")
+NO_CONTAINERS = paths("tests/", "unit contract cli compat packaging kube web/api micro/unit assistant/unit")
 NO_CONTAINERS += (*modules("accept", "run"), *modules("providers", "namespace"))
 WEB_PROCESSES = modules("web/api", "command runs specs")
 # Nearly half of the unit tests' time: downloads, stand-in programs, whole commands on toy clusters.
@@ -176,6 +176,7 @@ CLOUD_LOSSES = (*modules("clouds/adapter", "drift life names ownership"), *modul
 LOSSES = """
     up_again what_replaces a_plan_tells resized deleted_volume peered_vpc somebody_else deletes_nothing another_cluster
     only_imported taken_over_stay attached_disks group_stays lost_its_marker rebuilds_no_server
+    pools_volume_stays[hcloud] cannot_touch_it[hcloud]
 """
 
 # fmt: off

@@ -247,6 +247,7 @@ def test_a_node_asks_a_bucket_for_uploads_only(tmp_path):
 
 
 @pytest.mark.parametrize("mount", ["mount -t tmpfs none {0}", "mount --bind {1} {0}"])
+@pytest.mark.needs("mount")
 def test_what_is_mounted_right_there_needs_no_mark(tmp_path, mount):
     """Real mounts, which only the script's own processes see."""
     there, other, spool = tmp_path / "there", tmp_path / "other", tmp_path / "spool"

@@ -73,6 +73,7 @@ def test_folder_comes_back_as_it_was_on_a_node_without_it(folder, tmp_path):
     ("source", "target", "used"),
     [("pvc", "data", True), ("pvc/part", "data", True), ("pvc-2", "data", False), ("pvc", "pods/1/volumes/pvc", False)],
 )
+@pytest.mark.needs("mount")
 def test_mount_of_a_container_is_found(tmp_path, source, target, used):
     if subprocess.run(["unshare", "-rm", "true"], check=False).returncode:
         pytest.skip("no user namespaces")
