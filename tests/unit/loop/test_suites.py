@@ -51,7 +51,8 @@ def test_words_that_choose_tests_still_name_one():
             folders = {(ROOT / path).parent for path in suite.tests}
             code = "".join(path.read_text("utf-8") for folder in folders for path in folder.glob("*.py"))
             words = suite.options[suite.options.index("-k") + 1].split(" or ")
-            assert [word for word in words if not re.search(rf"(?m)^def \w*{word}", code)] == []
+            names = [word.partition("[")[0] for word in words]
+            assert [name for name in names if not re.search(rf"(?m)^def \w*{name}", code)] == []
 
 
 def test_every_need_is_a_service():
