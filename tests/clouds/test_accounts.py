@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 from dataclasses import replace
 
@@ -44,7 +45,8 @@ def assert_sold_out(fake, item):
     """The request that created the item is refused once its size is sold out again."""
     fake.forget([item])
     fake.faults.sold_out.add(fake.scarce)
-    with pytest.raises(Refused, match=fake.scarce):
+    text = str(fake.refuse("capacity", size=fake.scarce, location="ANYWHERE"))
+    with pytest.raises(Refused, match=re.escape(text).replace("ANYWHERE", ".*")):
         fake.create(item.token, item.name, item.inputs)
 
 
