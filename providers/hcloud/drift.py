@@ -51,6 +51,7 @@ def _get(reader: CloudReader, kind: str, ident: str) -> Any:
 
 RULES = DriftRules(
     restored=frozenset({"name", "firewallIds", "networks", "serverId"}),
+    holder="serverId",
     question=list_detached,
     hidden=find_detached,
     additions=find_additions,

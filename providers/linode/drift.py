@@ -59,6 +59,7 @@ def _list(reader: CloudReader, path: str) -> Iterator[Any]:
 
 RULES = DriftRules(
     restored=frozenset({"label", "linodeId"}),
+    holder="linodeId",
     # With an outdated map of devices, any update detaches volumes (linode/instance/helpers.go, updateInstanceConfigs).
     resent=frozenset({"configs", "disks", "bootConfigLabel"}),
     corrections=attach_firewalls,

@@ -49,6 +49,7 @@ def _list(reader: CloudReader, path: str, key: str) -> Iterator[Any]:
 
 RULES = DriftRules(
     restored=frozenset({"label", "firewallGroupId", "attachedToInstance"}),
+    holder="attachedToInstance",
     misread=frozenset({"vultr:index/loadBalancer:LoadBalancer"}),  # resourceVultrLoadBalancerRead, 2.27.1
     added_rules=find_added_rules,
     addresses=list_addresses,

@@ -15,6 +15,7 @@ from sloth.pulumi.events import Change, Report
 from sloth.pulumi.program import Adjustments, Answers
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.task import Task
+from sloth.pulumi.unlisted import has_marks
 
 
 @dataclass(kw_only=True)
@@ -59,11 +60,12 @@ class _Question:
 def compare(task: Task) -> Comparison:
     """Read every resource and preview the program: one run of the engine, or two if it needs adjustments. Raises SlothError."""
     rules = task.cloud.drift_rules()
-    policy = _policy(task, rules)
     question = _Question(rules.question)
     report, answers = _preview(task, Adjustments(question=question))
     _refuse_misread(task, rules, report)
-    live = LiveStack(plan=task.plan, resources=live_resources(report), found=task.found, answer=question.answer)
+    policy = replace(_policy(task, rules), taken=_taken_volumes(task, report))
+    resources = {name: resource for name, resource in live_resources(report).items() if name not in policy.taken}
+    live = LiveStack(plan=task.plan, resources=resources, found=task.found, answer=question.answer)
     tolerated = find_tolerated(report, policy)
     unrestored = [
         replace(change, action="keep", causes=tuple(sorted(tolerated.reported[change.name])))
@@ -98,7 +100,7 @@ def compare(task: Task) -> Comparison:
 def warn(task: Task, comparison: Comparison) -> None:
     """Report the drift that `up` cannot undo."""
     texts = [
-        f"{change.name}: {', '.join(change.causes)} changed at the cloud; not restored, because that could restart or replace it"
+        f"{change.name}: {', '.join(change.causes)} changed at the cloud; not restored, because that could disrupt its use"
         for change in comparison.unrestored
     ]
     for volume in _deleted_volumes(task, comparison.report):
@@ -117,9 +119,10 @@ def _preview(task: Task, adjustments: Adjustments) -> tuple[Report, Answers]:
     skipped = task.leaving | {server.name for server in task.plan.servers if not server.user_data.reveal()}
     deleted = {urn: reading.name for urn, reading in report.readings.items() if reading.live is None}
     lost_servers = skipped & set(deleted.values())
+    unattached = {f"{name}-attachment" for name in _taken_volumes(task, report)}
     for urn, reading in list(report.readings.items()):
         node = task.node_of(reading.name)
-        if node in lost_servers or (node in skipped and urn in deleted):
+        if node in lost_servers or (urn in deleted and (node in skipped or reading.name in unattached)):
             report.changes.pop(urn, None)
             # The state keeps it as it is, so that `up` sees no reason to create it.
             report.readings[urn] = replace(reading, live=reading.live or {}, declared=reading.stored)
@@ -161,6 +164,23 @@ def _policy(task: Task, rules: DriftRules) -> Policy:
 
 def _volume_names(task: Task) -> set[str]:
     return {f"{server.name}-{volume.name}" for server in task.plan.servers for volume in server.volumes}
+
+
+def _taken_volumes(task: Task, report: Report) -> set[str]:
+    """Find the data volumes that somebody has attached to another server, or stripped of the cluster's marks."""
+    key = task.cloud.drift_rules().holder
+    names = _volume_names(task)
+    ids = {reading.name: reading.id for reading in report.readings.values()}
+    taken = set()
+    for reading in report.readings.values():
+        if reading.name not in names or not reading.live:
+            continue
+        holder = reading.live.get(key)
+        is_moved = holder and holder != reading.stored.get(key) and str(holder) != ids.get(task.node_of(reading.name))
+        is_marked = has_marks(reading.stored, reading.live, name=task.plan.named(reading.name), cluster_id=task.plan.cluster_id)
+        if is_moved or not (is_marked or any(found.id == reading.id for found in task.found)):
+            taken.add(reading.name)
+    return taken
 
 
 def _deleted_volumes(task: Task, report: Report) -> list[Change]:

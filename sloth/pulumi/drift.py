@@ -25,6 +25,7 @@ class Policy:
     protected: Collection[str]  # logical names of servers and data volumes
     restored: Collection[str]  # those of their properties that are restored
     fluid: Collection[str]  # tokens of resources that may be replaced
+    taken: Collection[str] = ()  # logical names of volumes that somebody has taken for another use
     resent: Collection[str] = ()  # as in DriftRules
 
 
@@ -95,6 +96,8 @@ def _declared(reading: Reading) -> set[str]:
 
 
 def _unsafe(change: Change, drifted: set[str], declared: set[str], policy: Policy) -> set[str]:
+    if change.name in policy.taken:
+        return changed_properties(change)
     unsafe: set[str] = set()
     if change.action == "replace" and change.token not in policy.fluid:
         unsafe |= drifted & _roots(change.causes)

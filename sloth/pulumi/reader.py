@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import ssl
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -15,11 +14,11 @@ from urllib.error import HTTPError
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError, CredentialsError, MachinesError
 from sloth.net.requests import Rules, read_url
+from sloth.pulumi.faults import says_absent
 from sloth.pulumi.plugins import version
 from sloth.pulumi.questions import ask
 from sloth.pulumi.stack import SCRATCH, Engine, EngineStack
 
-_ABSENT = re.compile(r"does not exist|not found", re.IGNORECASE)
 _MAX_ANSWER = 8 << 20  # bytes
 
 
@@ -37,7 +36,7 @@ class EngineReader:
         try:
             return self._read_all(token, ids)
         except (ConfigError, CredentialsError, MachinesError) as error:
-            if not _ABSENT.search(error.detail):
+            if not any(says_absent(error.detail, ident) for ident in ids):
                 raise LookupError(f"{error.summary}: {error.detail}") from None
         if len(ids) == 1:
             return {}

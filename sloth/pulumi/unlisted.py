@@ -30,6 +30,10 @@ def unlisted_volumes(resources: Iterable[Mapping[str, Any]], record: Record, clo
             live = {}  # it may exist, and shows none of its marks
         if live is None:
             continue
-        marks = [mark for mark in (item.name, id_of(record), "sloth") if mark in json.dumps(resource.get("inputs"))]
-        is_intact = all(mark in json.dumps(live) for mark in marks)
+        is_intact = has_marks(resource.get("inputs"), live, name=item.name, cluster_id=id_of(record))
         yield item if is_intact else replace(item, cluster_id=FOREIGN_ID, external=True)
+
+
+def has_marks(stored: object, live: object, *, name: str, cluster_id: str) -> bool:
+    """Whether a volume still has the name and the tags that sloth gave it."""
+    return all(mark in json.dumps(live) for mark in (name, cluster_id, "sloth") if mark in json.dumps(stored))

@@ -10,6 +10,10 @@ done
 # Most of the rest is documentation.
 "$1/bin/python" -OO -m compileall -q -b pulumi_aws pulumi_hcloud
 find pulumi_aws pulumi_hcloud -name '*.py' -delete
+# Of botocore's descriptions of all services, sloth needs load balancers, keys and the ways to log in.
+for service in botocore/data/*/; do
+    case $(basename "$service") in elbv2 | kms | signin | sso | sso-oidc | sts) ;; *) rm -r "$service" ;; esac
+done
 # Pulumi starts its debugger only for programs that are not inline.
 rm -rf debugpy debugpy-*
 # Byte code is enough. sloth keeps its source, for tracebacks.

@@ -95,6 +95,7 @@ def _live(name, folder):
         life.text = b"".join(each.text() for each in (engine, other, third))
         engine.down(more)
         life.left = dict(fake.items)
+        fake.catch_up()
         life.seen["after"] = engine.ask(lambda: cloud.survey(spec))
     return life
 

@@ -122,7 +122,7 @@ def test_an_up_with_nothing_to_do_is_a_survey_and_one_preview(world, monkeypatch
 
     monkeypatch.setattr(Command, "run", counted)
     world.up()
-    assert verbs == ["preview", "preview"]
+    assert verbs == ["preview", "stack", "preview"]  # without a cluster id, the state proves what is ours
 
 
 def test_tags_of_others_survive_labels_that_come_and_go(world):
@@ -306,3 +306,14 @@ def test_a_route_to_a_peered_vpc_stays_while_the_way_out_is_restored(elsewhere):
     world.up()
     assert resources(world)["public"]["routes"] == [way_out, peered]
     assert plan(world) == {("keep", f"192.0.2.0/24 of {table.id}")}
+
+
+def test_a_volume_on_another_server_stays_there(elsewhere):
+    world = elsewhere("hcloud", work=1, options=VOLUME)
+    world.up()
+    other = int(resources(world)["control-1"].id)
+    edit(resources(world)["work-1-data"], serverId=other)
+    world.labels = {"team": "web"}
+    world.up()
+    assert resources(world)["work-1-data"]["serverId"] == other
+    assert plan(world) == {("keep", "work-1-data")}

@@ -161,3 +161,22 @@ def test_an_unlisted_server_counts_as_deleted_only_if_the_cloud_says_so():
     for read in (fail, lambda token, ids: {"7": {"name": "shop-work-1"}}):
         with pytest.raises(MachinesError, match="not listed"):
             require_deleted(["work-1"], state, Some(read=read))
+
+
+@pytest.mark.parametrize(("live", "action"), [({"serverId": 9}, "keep"), ({"tags": {}}, "keep"), ({"serverId": 0}, "update")])
+def test_a_volume_that_somebody_has_taken_is_not_taken_back(tmp_path, monkeypatch, live, action):
+    monkeypatch.setattr(type(CLOUD), "drift_rules", lambda self: DriftRules(restored=frozenset({"serverId"}), holder="serverId"))
+    monkeypatch.setitem(STORED, "serverId", 7)
+    monkeypatch.setitem(STORED, "tags", {"sloth:cluster": "shop"})
+    task = replace(task_with(tmp_path, differing("work-1-data", "update", live)), found=())
+    assert [change.action for change in preview_changes(task)[0].changes.values()] == [action]
+
+
+def test_only_the_absence_of_the_very_resource_counts(monkeypatch):
+    def fail(self, token, ids):
+        raise MachinesError("cloud/failed", "failed", detail="resource '7' does not exist; token not found", hint="sloth up")
+
+    monkeypatch.setattr(EngineReader, "_read_all", fail)
+    assert EngineReader(CLOUD, None).read("Server", ["7"]) == {}
+    with pytest.raises(LookupError):
+        EngineReader(CLOUD, None).read("Server", ["8"])
