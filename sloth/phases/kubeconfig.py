@@ -11,6 +11,7 @@ from sloth.files.yaml_text import yaml_text
 from sloth.model.cluster import Cluster
 from sloth.model.phase import BalanceApi, Each, PhaseRun, UpdateRecord
 from sloth.model.secret import Secret
+from sloth.phases.dns import published_names
 from sloth.phases.server import working_server
 
 API_PORT = 6443
@@ -32,7 +33,7 @@ class Kubeconfig:
         ingress_nodes = tuple(node.name for node in cluster.nodes) if has_ingress(cluster.spec) else ()
         mesh = {node.name: node.mesh_address for node in cluster.nodes}
         balanced: str = yield BalanceApi(provider=server.lease.provider, targets=targets, ingress=ingress_nodes, forward=mesh)
-        endpoint = balanced or f"{cluster.spec.kubernetes.hostname or server.machine.address}:{API_PORT}"
+        endpoint = _by_name(cluster, balanced) or f"{cluster.spec.kubernetes.hostname or server.machine.address}:{API_PORT}"
         kept = cluster.record.kubeconfig
         words = kept.reveal().split() if kept else []
         tls_name = _tls_name(cluster, endpoint)
@@ -62,6 +63,13 @@ class ReadKubeconfig:
         return replace(
             cluster, record=(yield UpdateRecord(change=lambda record: replace(record, kubeconfig=text))), endpoint=endpoint
         )
+
+
+def _by_name(cluster: Cluster, balancer: str) -> str:
+    """Replace a balancer's address by the name that sloth has pointed at it, which outlives the balancer."""
+    address, _, port = balancer.rpartition(":")
+    name = published_names(cluster).get(cluster.spec.network.dns.provider)
+    return f"{name.host}:{port}" if name and address.strip("[]") in name.targets else balancer
 
 
 def _endpoint(kubeconfig: str) -> str:

@@ -85,7 +85,7 @@ def bed(tmp_path_factory):
 
 
 def test_up_boots_every_instance_once(bed):
-    bed.up()
+    assert bed.up()["api"] == f"https://{HOSTNAME}:6443"
     assert sorted(bed.lab.boots) == ["control-1", "work-1"]
 
 

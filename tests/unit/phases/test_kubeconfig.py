@@ -51,6 +51,16 @@ def tls_name(cluster):
     return yaml.safe_load(cluster.record.kubeconfig.reveal())["clusters"][0]["cluster"].get("tls-server-name")
 
 
+def test_a_name_is_the_server_only_if_it_was_published_for_this_balancer():
+    cluster = behind_balancer(start())
+    network = replace(cluster.spec.network, dns=replace(cluster.spec.network.dns, provider="aws"))
+    name = {"host": "api.example.com", "zone": "example.com", "ttl": 60, "targets": ["203.0.113.9"]}
+    record = replace(cluster.record, providers={"aws": {"dns": name}})
+    cluster = replace(cluster, spec=replace(cluster.spec, network=network), record=record)
+    assert player("203.0.113.9:6443").play(PHASE, cluster).endpoint == "api.example.com:6443"
+    assert player("203.0.113.10:6443").play(PHASE, cluster).endpoint == "203.0.113.10:6443"
+
+
 def test_at_a_clouds_balancer_clients_verify_a_name_that_the_certificate_has():
     address = "203.0.113.9:6443"
     recorded_without_name = player(address).play(PHASE, start())
