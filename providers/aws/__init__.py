@@ -29,6 +29,9 @@ class Aws(Cloud):
     arm_sizes = r"a1\.|[a-z]+\d+g[a-z]*[.-]"  # Graviton: a `g` after the generation
     first_zone = "a"
     example = {"size": "m7i.large", "location": "eu-central-1a"}
+    # The plugin also retries when a size is sold out, and doubles its pause each time: 25 attempts, its default, take most of
+    # an hour. 10 take up to a minute, and over eight minutes when AWS throttles (terraform-provider-aws, v1CompatibleBackoff).
+    config = {"aws:maxRetries": "10"}
     sealed = {"aws:ec2/instance:Instance": ("userData",)}
     credentials = (
         Credential("AWS_PROFILE", "profile", "Profile of ~/.aws", secret=False, ways=("profile",)),
@@ -46,7 +49,7 @@ class Aws(Cloud):
         ),
         (r"UnauthorizedOperation|AccessDenied", "credentials", "give the key the policy of docs/clouds/aws.md"),
         (r"(?<!Request)LimitExceeded|MaxSpotInstanceCountExceeded", "quota", "request a higher limit in Service Quotas"),
-        (r"InsufficientInstanceCapacity|Unsupported: .*Availability Zone", "capacity", ""),
+        (r"InsufficientInstanceCapacity|UnfulfillableCapacity|Unsupported: .*Availability Zone", "capacity", ""),
         (r"AlreadyExists|\.Duplicate", "conflict", "another resource in the account has this name: check the console"),
         (r"NotFound|InvalidAMIID|Invalid value '.*' for InstanceType", "not-found", "sloth providers show aws"),
     )

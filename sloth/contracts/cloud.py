@@ -65,6 +65,7 @@ class Cloud(CloudSpec):
     credentials_hint: ClassVar[str] = ""  # what to do when there are none; by default to export the variables
     one_way_in: ClassVar[bool] = False  # a mix of two ways to log in is refused: what belongs to another is hidden
     settings: ClassVar[Mapping[str, str]] = {}  # further variables of the engine's plugin
+    config: ClassVar[Mapping[str, str]] = {}  # its settings that have no variable, such as `aws:maxRetries`; no secrets
     # Regular expression of an error -> the variables with which to try again: a stack keeps the settings that it was made with.
     former_settings: ClassVar[Mapping[str, Mapping[str, str]]] = {}
     # Token of a server -> the properties that hold its user-data: sealed in the state also where the cloud tells them in plain.

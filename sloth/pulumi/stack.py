@@ -54,6 +54,7 @@ class Engine:
     passphrase: Secret
     environment: Mapping[str, Secret | str] = field(default_factory=dict)  # of the cloud's plugin: credentials, region
     faults: Sequence[tuple[str, str, str]] = ()
+    config: Mapping[str, str] = field(default_factory=dict)  # as in Cloud
     former_settings: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # as in Cloud
     parallel: int = PARALLEL
     nodes: int = 0  # of the cluster
@@ -410,6 +411,8 @@ def prepare(engine: Engine) -> None:
     private(engine.home)
     project = engine.work / "Pulumi.yaml"
     text = f"name: {engine.project}\ndescription: machines of one sloth cluster at {engine.cloud}\n"
+    if engine.config:
+        text += f"config: {json.dumps(dict(engine.config))}\n"
     if not project.is_file() or project.read_text(encoding="utf-8") != text:
         project.write_text(text, encoding="utf-8")
 

@@ -78,6 +78,7 @@ def engine_of(cloud: Cloud, spec: ClusterSpec, root: Path, emit: Emit, *, state:
         passphrase=key or SCRATCH_KEY,
         environment={**variables, **cloud.environment(spec)},
         faults=cloud.faults,
+        config=cloud.config,
         former_settings=cloud.former_settings,
         pulse=Pulse(cloud.longest_wait),
         nodes=sum(pool.count for pool in spec.pools),
