@@ -66,6 +66,7 @@ class Adapter(provider_pb2_grpc.ResourceProviderServicer):
         self.changes: list[tuple[str, str]] = []  # what was applied: create, update or delete, and the logical name
         self.resources: dict[str, Resource] = {}  # by URN, as last created or updated
         self.unknown_inputs: set[str] = set()  # that this release of the provider lacks
+        self.config: dict = {}  # what the engine last sent; the provider runs with the stand-in's settings
         self._api = api
         self._kinds = dict(api.renamed)
         provider.configure(values.to_config(provider.settings, api.settings, "provider", self.unknown_inputs))
@@ -107,6 +108,12 @@ class Adapter(provider_pb2_grpc.ResourceProviderServicer):
 
     # The engine's calls
 
+    def _decline(self, request, context):
+        """Leave the call to the engine's default. The base class would log a traceback each time."""
+        context.abort(grpc.StatusCode.UNIMPLEMENTED, "")
+
+    Handshake = CheckConfig = DiffConfig = _decline
+
     def Attach(self, request, context):
         return Empty()
 
@@ -117,6 +124,7 @@ class Adapter(provider_pb2_grpc.ResourceProviderServicer):
         return plugin_pb2.PluginInfo(version=version(self._api.cloud))
 
     def Configure(self, request, context):
+        self.config = plain(request.args)
         return pb.ConfigureResponse(supportsPreview=True)  # like the bridge it accepts no secrets: the engine marks them again
 
     @_reporting_errors

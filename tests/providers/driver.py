@@ -19,6 +19,7 @@ class Server(driver.Server):
         super()._become(order)
         if "TEST_BEFORE_IDS" in order["env"]:
             identity._DIGITS = 0  # an empty id is written neither to the record nor to tags
+            type(registry.provider(sys.argv[1])).config = {}  # those releases had none
 
 
 def cut_flows() -> None:

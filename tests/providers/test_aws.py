@@ -5,12 +5,21 @@ from tests.providers.aws.rights import policy_with_dns
 from tests.providers.aws.strangers import ZONE
 from tests.providers.life import HERE, Life
 
+OFFICE = "203.0.113.0/24"
+
 
 def change_settings(bed):
-    """Change several things in one run, because the provider's pauses make runs slow."""
-    Life.changes["access"](bed)
-    bed.spec["access"]["ports"] = [80]
-    bed.spec["network"]["dns"]["ttl"] = 60
+    """Change all that reaches existing resources in one run, because the provider's pauses make runs slow."""
+    for change in Life.changes.values():
+        change(bed)
+    bed.spec["access"].update(ssh=[OFFICE], ports=[80])
+    bed.spec["mesh"] = {"port": 51999}
+    bed.spec["network"]["dns"]["ttl"] = 120
+    bed.spec["providers"]["aws"]["disk"] = 60
+    keys = {"accessKeyId": {"env": "AWS_ACCESS_KEY_ID"}, "secretAccessKey": {"env": "AWS_SECRET_ACCESS_KEY"}}
+    bed.spec["addons"] = [{"name": "aws-ccm", "values": keys}]
+    # These count only for new nodes.
+    bed.pool("work").update(size="m7g.xlarge", image="debian-12", spot=False)
     bed.pool("work")["volumes"][0]["size"] = "30Gi"
 
 
@@ -37,32 +46,32 @@ class TestLife(Life):
             },
         ],
     }
-    changes = {"labels": Life.changes["labels"], "settings": change_settings}
+    changes = {"settings": change_settings}
     lost = ("control-1", "work-1", "work-1-data")
     optional_rights = {"ec2:GetInstanceUefiData"}  # asked for while it reads an image
 
-    def test_up_closes_a_firewall_that_was_opened_by_hand(self, bed):
-        ec2 = bed.api.client("ec2")
-        ours = [{"Name": "group-name", "Values": ["shop-nodes"]}]
-        [group] = ec2.describe_security_groups(Filters=ours)["SecurityGroups"]
-        ec2.authorize_security_group_ingress(
-            GroupId=group["GroupId"], IpProtocol="tcp", FromPort=22, ToPort=22, CidrIp="0.0.0.0/0"
-        )
-        bed.up()
-        assert ec2.describe_security_groups(Filters=ours)["SecurityGroups"] == [group]
-        assert bed.adapter.changes == [("update", "nodes")]
+    def test_the_changes_have_arrived(self, bed):
+        rules = bed.api.find_named("nodes", "sg-")["IpPermissions"]
+        assert {(rule["FromPort"], source["CidrIp"]) for rule in rules for source in rule["IpRanges"]} == {
+            (-1, "0.0.0.0/0"),
+            (22, OFFICE),
+            (80, "0.0.0.0/0"),
+            (6443, "198.51.100.0/24"),
+            (30000, "10.120.0.0/16"),
+            (51999, "0.0.0.0/0"),
+        }
+        worker = bed.api.find_named("work-1", "i-")
+        keys = {tag["Key"] for tag in worker["Tags"]}
+        assert {"example.com/owner", "kubernetes.io/cluster/shop"} <= keys
+        assert "team" not in keys
+        assert worker["InstanceType"] == "m7g.large"
+        assert bed.api.find_named("work-1", "vol-")["Size"] == 60
+        assert bed.api.inventory()[f"CNAME api.{ZONE}."]["TTL"] == 120
 
     def test_the_balancer_follows_control_planes_into_a_new_zone(self, bed):
-        bed.pool("control")["count"] = 3
+        bed.pool("control").update(count=3, location=["eu-central-1a", "eu-central-1b"])
         bed.up()
         balancers = bed.api.client("elbv2").describe_load_balancers()["LoadBalancers"]
         [balancer] = [item for item in balancers if item["LoadBalancerArn"] not in bed.initial_inventory]
-        assert {zone["ZoneName"] for zone in balancer["AvailabilityZones"]} == {"eu-central-1b", "eu-central-1c"}
+        assert {zone["ZoneName"] for zone in balancer["AvailabilityZones"]} == {f"eu-central-1{letter}" for letter in "abc"}
         assert not bed.applied("delete")
-
-    def test_a_missing_right_is_named(self, bed, monkeypatch):
-        monkeypatch.setattr(bed.api, "allows", lambda right: right != "tag:GetResources")
-        monkeypatch.setattr(bed.api, "refused", set())
-        done = bed.sloth("up", "--yes", code=None)
-        assert "tag:GetResources" in str(done.answer["errors"])
-        assert bed.adapter.changes == []

@@ -1,8 +1,21 @@
 """EKS, judged by the real provider."""
 
 from tests.providers.aws.api import Aws
+from tests.providers.aws.protocol import ACCOUNT, REGION
 from tests.providers.aws.strangers import to_pairs
 from tests.providers.life import HERE, Life
+
+LEAVER = f"arn:aws:iam::{ACCOUNT}:role/leaver"
+JOINER = f"arn:aws:iam::{ACCOUNT}:role/teams/joiner"
+
+
+def change_settings(bed):
+    """Change all that needs no new nodes in one run, and add a pool."""
+    for change in Life.changes.values():
+        change(bed)
+    bed.spec["kubernetes"].update(admins=[JOINER], support="extended")
+    bed.pool("work").update(labels={"tier": "batch"}, taints=["night=yes:NoExecute"])
+    bed.spec["pools"].append({"name": "gpu", "role": "worker", "provider": "aws", "count": 1, "size": "g5.xlarge"})
 
 
 class TestLife(Life):
@@ -10,7 +23,7 @@ class TestLife(Life):
     stand_in = Aws
     spec = {
         "providers": {"aws": {"size": "m7i.large", "location": ["eu-central-1b", "eu-central-1c"]}},
-        "kubernetes": {"distribution": "eks", "version": "1.35"},
+        "kubernetes": {"distribution": "eks", "version": "1.35", "admins": [LEAVER]},
         "access": {"api": HERE},
         "pools": [
             {"name": "system", "role": "worker", "provider": "aws", "count": 2},
@@ -26,12 +39,21 @@ class TestLife(Life):
             },
         ],
     }
-    changes = {
-        **Life.changes,
-        "pool": lambda bed: bed.pool("work").update(labels={"tier": "batch"}, taints=["night=yes:NoExecute"]),
-    }
+    changes = {"settings": change_settings}
     lost = ("work1", "nodes-role")
     warnings = ("managed_policy_arns is deprecated",)  # sloth never declares it; an imported role has it among its inputs
+
+    def test_the_changes_have_arrived(self, bed):
+        cluster = bed.api.eks.items[f"arn:aws:eks:{REGION}:{ACCOUNT}:cluster/shop"]
+        assert cluster["resourcesVpcConfig"]["publicAccessCidrs"] == ["198.51.100.0/24"]
+        assert cluster["upgradePolicy"] == {"supportType": "EXTENDED"}
+        assert cluster["tags"] == {"example.com/owner": "Ops", "sloth:cluster": "shop", "sloth:id": bed.cluster_id()}
+        admins = {entry["principalArn"] for entry in bed.api.eks.list_items("accessEntry", "shop")}
+        assert admins & {LEAVER, JOINER} == {JOINER}
+        groups = {group["nodegroupName"]: group for group in bed.api.eks.list_items("nodegroup", "shop")}
+        assert groups["work1"]["labels"]["tier"] == "batch"
+        assert groups["work1"]["taints"] == [{"key": "night", "value": "yes", "effect": "NO_EXECUTE"}]
+        assert groups["gpu1"]["amiType"] == "AL2023_x86_64_NVIDIA"
 
     def test_finally_down_leaves_the_account_as_it_was(self, bed):
         """Also delete what the cluster's controllers have left in its VPC."""
@@ -45,5 +67,16 @@ class TestLife(Life):
         elb = bed.api.client("elbv2")
         elb.create_load_balancer(Name="service", Type="network", Subnets=[subnet["SubnetId"]], Tags=owned)
         elb.create_target_group(Name="service", Protocol="TCP", Port=80, VpcId=subnet["VpcId"], Tags=owned)
+        listener = {"Protocol": "TCP", "LoadBalancerPort": 80, "InstancePort": 30080}
+        bed.api.client("elb").create_load_balancer(
+            LoadBalancerName="classic",
+            Listeners=[listener],
+            Subnets=[subnet["SubnetId"]],
+            SecurityGroups=[group["GroupId"]],
+            Tags=owned,
+        )
+        # AWS gives each one a health check, moto does not.
+        check = {"Target": "TCP:30080", "Interval": 30, "Timeout": 5, "UnhealthyThreshold": 2, "HealthyThreshold": 2}
+        bed.api.client("elb").configure_health_check(LoadBalancerName="classic", HealthCheck=check)
         super().test_finally_down_leaves_the_account_as_it_was(bed)
         assert interface not in bed.api.ec2.backend.enis

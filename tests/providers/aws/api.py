@@ -13,6 +13,7 @@ import jmespath
 import pytest
 from botocore.awsrequest import AWSResponse
 from moto.core.base_backend import BackendDict
+from moto.elb.models import elb_backends
 from moto.elbv2.models import elbv2_backends
 from moto.moto_server.werkzeug_app import DomainDispatcherApplication, create_backend_app
 from urllib3 import HTTPResponse
@@ -49,7 +50,7 @@ _INVENTORY = (  # service, method, the items in its answer, their id
 
 class Aws(StandIn):
     cloud = "aws"
-    settings = {"skipMetadataApiCheck": True, "maxRetries": 2}
+    settings = {"skipMetadataApiCheck": True, "maxRetries": "10"}
     renamed = {
         "aws:elb/getLoadBalancer:getLoadBalancer": "aws_elb",
         "aws:elb/loadBalancer:LoadBalancer": "aws_elb",
@@ -77,6 +78,7 @@ class Aws(StandIn):
             "AWS_SECRET_ACCESS_KEY": _SECRET,
             "AWS_REGION": REGION,
             "AWS_ENDPOINT_URL": f"http://127.0.0.1:{self._server.port}",
+            "AWS_ENDPOINT_URL_ELASTIC_LOAD_BALANCING_V2": f"http://127.0.0.1:{self._server.port}",
             "AWS_EC2_METADATA_DISABLED": "true",
         }
         threading.Thread(target=self._server.serve_forever, daemon=True).start()
@@ -105,6 +107,12 @@ class Aws(StandIn):
             for record in dns.list_resource_record_sets(HostedZoneId=zone["Id"])["ResourceRecordSets"]:
                 found[f"{record['Type']} {record['Name']}"] = record
         return found
+
+    def find_named(self, name: str, id_prefix: str) -> dict:
+        """Describe the resource of EC2 that has the tag `Name`. An instance shares its name with its system disk."""
+        tag = {"Key": "Name", "Value": f"{self.cluster}-{name}"}
+        [item] = [item for ident, item in self.inventory().items() if ident.startswith(id_prefix) and tag in item.get("Tags", ())]
+        return item
 
     def count_nodes(self) -> int:
         tags = self.ec2.backend.tags
@@ -150,6 +158,8 @@ class Aws(StandIn):
         """Answer for the tagging service, which goes on listing what was deleted (aws/aws-sdk#676)."""
         self._tags |= self.ec2.list_tags()
         self._tags |= {item.arn: dict(item.tags) for item in elbv2_backends[ACCOUNT][REGION].iter_tagged_resources()}
+        for name, balancer in elb_backends[ACCOUNT][REGION].load_balancers.items():
+            self._tags[f"arn:aws:elasticloadbalancing:{REGION}:{ACCOUNT}:loadbalancer/{name}"] = dict(balancer.tags)
         rows = []
         for arn, tags in self._tags.items():
             _, _, service, _, _, resource = arn.split(":", 5)

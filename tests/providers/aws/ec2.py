@@ -7,6 +7,7 @@ from xml.sax.saxutils import escape
 
 from moto.ec2.models import ec2_backends
 from moto.ec2.models.amis import Ami
+from moto.elbv2.models import elbv2_backends
 
 from tests.providers.aws.protocol import ACCOUNT, REGION, AwsError, Call
 
@@ -20,6 +21,8 @@ class Ec2:
         self.placement_groups: dict[str, dict] = {}  # by id
         self.on_launch: Callable[[str, dict, str], str] | None = None  # (id, tags, user data) -> public address
         self.on_terminate: Callable[[str], None] = lambda ident: None
+        self.sold_out: set[str] = set()  # instance types
+        self._terminated: set[str] = set()
         self._spot_requests: dict[str, dict] = {}
         for release in (12, 13):
             self._add_image(f"debian-{release}-amd64-1", "x86_64")
@@ -27,6 +30,11 @@ class Ec2:
 
     def answer(self, call: Call) -> str | None:
         """Answer a request that moto does not know. Return None for all others."""
+        if call.action == "RunInstances" and call.params["InstanceType"] in self.sold_out:
+            # A server error (EC2 API reference, "Error codes").
+            raise AwsError("InsufficientInstanceCapacity", f"no {call.params['InstanceType']} in this zone", 500)
+        if self._has_dependents(call):
+            raise AwsError("DependencyViolation", "The resource has dependencies and cannot be deleted.")
         if call.action == "CreatePlacementGroup":
             return self._create_group(call)
         if call.action == "DescribePlacementGroups":
@@ -49,8 +57,12 @@ class Ec2:
         if call.action == "RunInstances":
             self._launch(self.backend.get_instance(re.search(r"<instanceId>(.*?)<", answer)[1]), call.params)
         if call.action == "TerminateInstances":
-            for ident in call.list_values("InstanceId.N"):
+            for ident in set(call.list_values("InstanceId.N")) - self._terminated:
+                self._terminated.add(ident)
                 self.on_terminate(ident)
+        if call.action == "ModifyNetworkInterfaceAttribute" and (groups := call.list_values("SecurityGroupId.N")):
+            # An instance has the groups of its first interface. moto keeps two lists.
+            self.backend.modify_instance_security_groups(self.backend.enis[call.params["NetworkInterfaceId"]].instance.id, groups)
         if call.action == "DeleteVpc":
             self.backend.groups.pop(call.params["VpcId"], None)  # its default security group
 
@@ -64,6 +76,18 @@ class Ec2:
 
     def list_instances(self) -> list:
         return [instance for instance in self.backend.all_instances() if instance.state != "terminated"]
+
+    def _has_dependents(self, call: Call) -> bool:
+        """Whether a subnet or VPC to delete still holds something (EC2 API reference, DeleteSubnet and DeleteVpc)."""
+        if call.action == "DeleteVpc":
+            return any(group.name != "default" for group in self.backend.groups[call.params["VpcId"]].values())
+        if call.action != "DeleteSubnet":
+            return False
+        used = {instance.subnet_id for instance in self.list_instances()}
+        used |= {gateway.subnet_id for gateway in self.backend.nat_gateways.values() if gateway.state != "deleted"}
+        for balancer in elbv2_backends[ACCOUNT][REGION].load_balancers.values():
+            used |= {subnet.id for subnet in balancer.subnets}
+        return call.params["SubnetId"] in used
 
     def _launch(self, instance, params: dict) -> None:
         instance.placement.group_name = params.get("Placement.GroupName", "")
