@@ -265,7 +265,11 @@ def test_aws_counts_spot_instances_and_others_apart_and_only_families_of_the_quo
 def test_a_refused_question_for_quotas_is_no_refusal_of_the_plan():
     """Limits are worth knowing, but a policy may leave them out."""
     fake = aws.Fake()
-    fake.granted = lambda right: right != "servicequotas:GetAWSDefaultServiceQuota"
+
+    def deny(fake, args):
+        raise fake.refuse("denied", right="servicequotas:GetAWSDefaultServiceQuota")
+
+    fake.functions = {**fake.functions, "aws:servicequotas/getServiceQuota:getServiceQuota": deny}
     request = Wanted(sizes=("m7i.large",), locations=("eu-central-1a",), images=("debian-13",))
     offer = asked(AWS, lambda: AWS.catalogue(ClusterSpec(name="shop"), request), fake)
     assert offer.images and offer.sizes

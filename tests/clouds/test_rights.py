@@ -10,11 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.clouds import fakes
-
 PAGES = Path(__file__).resolve().parents[2] / "docs" / "clouds"
-CLOUDS = ()
-SERVICES = ()
 # tests/providers holds the real providers to the pages. These rights are for requests that no test there causes.
 UNSENT = {
     "aks": (
@@ -72,29 +68,6 @@ def policy(name):
         return any(fnmatchcase(right.lower(), word.lower()) for word in words)
 
     return lambda right: fits(right, patterns) and not fits(right, but)
-
-
-@pytest.mark.parametrize("name", [*CLOUDS, *SERVICES])
-def test_the_documented_policy_covers_all_that_is_asked_and_done(name):
-    allows, rights = policy(name), fakes.find(name).rights
-    assert {what: missing for what, needed in rights.items() if (missing := [each for each in needed if not allows(each)])} == {}
-
-
-@pytest.mark.parametrize("name", CLOUDS)
-def test_of_every_part_and_question_it_is_known_what_it_takes(name):
-    """But those of DNS, whose rights docs/guide/dns.md has."""
-    fake = fakes.find(name)
-    parts = {f"{method} {token}" for token in fake.rules for method in ("Create", "Read", "Delete") if ":dns/" not in token}
-    asked = {token for token in fake.functions if ":dns/" not in token}
-    assert parts | asked <= set(fake.rights)
-
-
-@pytest.mark.parametrize("name", SERVICES)
-def test_rights_of_every_part_and_question_of_a_service_are_known(name):
-    """Creation is not among them for what is only swept; the tests of whole lives refuse a call whose rights are unknown."""
-    fake = fakes.find(name)
-    touched = [token for token in fake.rules if not token.endswith((":Volume", ":ManagedDisk"))]
-    assert {*(f"{method} {token}" for token in touched for method in ("Read", "Delete")), *fake.functions} <= set(fake.rights)
 
 
 @pytest.mark.parametrize("name", UNSENT)

@@ -133,8 +133,6 @@ class Fake(base.Fake):
     image = "ami-0debian13"
     retired = ("ami-0debian12", "ami-0debian12arm")  # as DigitalOcean and OVH have done
     credential = ("accessKey", "secretKey")
-    # Only the right that a user may lack; tests/providers judges the documented policy.
-    rights = {"aws:servicequotas/getServiceQuota:getServiceQuota": ("servicequotas:GetAWSDefaultServiceQuota",)}
     spot_limit = 64  # vCPUs
     constrained = frozenset[str]()  # zones that are full: no NAT gateways, no balancers
     catalogues = {

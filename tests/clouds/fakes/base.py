@@ -52,11 +52,8 @@ class Fake(Account):
     keeps_outputs: ClassVar[bool] = False  # the plan of an update still knows what the cloud computed, as in Terraform
     guesses: ClassVar[int] = 0  # behaviours without a source: tests/clouds/sources.py
     allowed: ClassVar[int] = 64  # what the account's limit says: servers or vCPUs, as the cloud counts
-    # `METHOD TOKEN` of a resource (`Create aws:ec2/vpc:Vpc`) or token of a function -> rights that the plugin's requests take.
-    rights: ClassVar[Mapping[str, tuple[str, ...]]] = {}
     texts: ClassVar[Mapping[str, str]] = {
         "credentials": "401 unauthorized: the token is not valid",
-        "denied": "403 forbidden: {right}",
         "quota": "403 limit exceeded: no more servers may be made",
         "capacity": "no capacity for {size} in {location}",
         "rate-limit": "429 too many requests, Retry-After: {seconds}",
@@ -79,7 +76,6 @@ class Fake(Account):
         self.limit = self.allowed
         self.token = "valid"  # what the engine's plugin was given; "" and "expired" are refused
         self.tells = True  # user-data to whom asks for a server: some clouds do, and others may begin to
-        self.granted: Callable[[str], bool] = lambda right: True  # what the credentials may do: their policy or role
         self.stopped = threading.Event()  # ends all waiting
         self.on_server: Callable[[Item, str], str] | None = (
             None  # (item, user-data) -> the machine's public address, "" = made up
@@ -123,7 +119,6 @@ class Fake(Account):
     def create(self, token: str, name: str, inputs: dict[str, Any]) -> Item:
         """Make a resource. Raises Refused."""
         self._admit("Create")
-        self._allow(f"Create {token}")
         with self._whole_account():
             item = Item(token, "", name, inputs)
             self._refuse_bad(item)
@@ -154,7 +149,6 @@ class Fake(Account):
     def read(self, token: str, ident: str) -> Item | None:
         """What is there of that id."""
         self._admit("Read")
-        self._allow(f"Read {token}")
         with self._whole_account():
             alias = self.rules[token].alias
             found = self.items.get((token, ident))
@@ -185,7 +179,6 @@ class Fake(Account):
         """Change a resource in place. Raises Refused."""
         self._note_trespass("Update", token, ident)
         self._admit("Update")
-        self._allow(f"Update {token}")
         with self._whole_account():
             item = self._existing(token, ident)
             _, fixed = self.replaces(token, item.inputs, inputs)
@@ -206,7 +199,6 @@ class Fake(Account):
         """Delete a resource; for most kinds, one that is gone already is no error. Raises Refused."""
         self._note_trespass("Delete", token, ident)
         self._admit("Delete")
-        self._allow(f"Delete {token}")
         with self._whole_account():
             item = self.items.get((token, ident))
             if item is None and token in self.must_exist:
@@ -228,7 +220,6 @@ class Fake(Account):
         self._admit("Invoke")
         if token not in self.functions:
             raise Refused(f"the fake {self.plugin} does not know the function {token}")
-        self._allow(token)
         kind = sdk.function(token)
         given = {name: value for name, value in args.items() if value is not None}
         if wrong := sdk.properties(kind.inputs, kind.required, given, ""):
@@ -295,12 +286,6 @@ class Fake(Account):
                 raise self.refuse("busy")
         if method in CHANGING and self.faults.latency:
             self.stopped.wait(self.faults.latency)
-
-    def _allow(self, what: str) -> None:
-        """Refuse what the credentials have no right to."""
-        for right in self.rights.get(what, ()):
-            if not self.granted(right):
-                raise self.refuse("denied", right=right)
 
     def _refuse_bad(self, item: Item) -> None:
         rules = self.rules.get(item.token)

@@ -107,7 +107,6 @@ class Fake(Service, aws.Fake):
     exclusive = (CLUSTER,)  # source: aws/aws-cdk#33452
     finalizer = "ingress.k8s.aws/resources"
     guesses = 21
-    rights = {}  # tests/providers judges the documented policy
     caller = "FIRST"
     names = {CLUSTER: r"[0-9A-Za-z][\w-]{0,99}", ROLE: r"[\w+=,.@-]{1,64}"}  # source: [B], and botocore's model `iam`
     texts = {

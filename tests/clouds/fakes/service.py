@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 
 from tests.clouds.fakes import base
 from tests.clouds.fakes.control_plane import GROUP, ControlPlane
-from tests.clouds.fakes.rules import Item, Refused
+from tests.clouds.fakes.rules import Item
 
 MINORS = ("1.34", "1.35", "1.36")  # on offer
 OPERATION = 0.05  # seconds that an operation takes, so that two at once meet
@@ -36,11 +36,6 @@ def minor(version: str) -> int:
 def only(table: Mapping[str, Any], *tokens: str) -> dict[str, Any]:
     """Some of a cloud's rules or functions: a service's fake refuses all others."""
     return {token: table[token] for token in tokens}
-
-
-def rights_of(rights: Mapping[str, tuple[str, ...]], *tokens: str) -> dict[str, tuple[str, ...]]:
-    """The part of a cloud's rights that is about these resources and functions."""
-    return {what: needed for what, needed in rights.items() if what.split()[-1] in tokens}
 
 
 def kubernetes_taints(taints: Iterable[Mapping[str, str]]) -> list[dict[str, str]]:
@@ -151,11 +146,6 @@ class Service(base.Fake):
         with self.lock:
             if self.plane:
                 self.plane.set_nodes(self.nodes())
-
-    def _allow(self, what: str) -> None:
-        if self.rights and what not in self.rights:
-            raise Refused(f"the fake does not know which rights {what} takes")
-        super()._allow(what)
 
     @contextmanager
     def _operation(self, token: str) -> Iterator[None]:

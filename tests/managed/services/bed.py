@@ -1,4 +1,4 @@
-"""One user with one managed cluster: the real sloth and Pulumi, a fake with only the documented rights, a real API server."""
+"""One user with one managed cluster: the real sloth and Pulumi, a fake, a real API server."""
 
 from __future__ import annotations
 
@@ -15,7 +15,6 @@ from tests.clouds import fakes
 from tests.clouds.fakes.control_plane import Controller, ControlPlane
 from tests.clouds.runs.bed import STRANGERS, Bed, Forks, until
 from tests.clouds.runs.gate import Gate, Moment
-from tests.clouds.test_rights import policy
 from tests.managed.services.samples import document
 
 
@@ -30,7 +29,6 @@ class ServiceBed(Bed):
         self.document = document(name)
         self.save()
         self.fake = fakes.find(name)(plane)
-        self.fake.granted = policy(name)
         self.fakes, self.gate, self._stack = {name: self.fake}, Gate([self.fake]), stack
         self.ports = stack.enter_context(self.fake.serve())
         stack.callback(self.kill_engines)

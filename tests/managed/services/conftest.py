@@ -1,4 +1,4 @@
-"""Fakes whose credentials have only the documented rights, in an environment without anybody's real ones."""
+"""Fakes and their credentials, in an environment without anybody's real ones."""
 
 from __future__ import annotations
 
@@ -14,7 +14,6 @@ from tests.clouds import fakes
 from tests.clouds.conftest import pytest_configure
 from tests.clouds.fakes.control_plane import control_plane
 from tests.clouds.runs.bed import Forks
-from tests.clouds.test_rights import policy
 from tests.managed.services.bed import ServiceBed
 from tests.managed.services.fence import fenced
 from tests.managed.services.samples import SERVICES
@@ -42,7 +41,6 @@ def name(request):
 def fake(name, monkeypatch):
     """Without an API server; its credentials are in this process's environment."""
     made = fakes.find(name)()
-    made.granted = policy(name)
     with ExitStack() as stack:
         for variable, value in stack.enter_context(made.credentials()).items():
             monkeypatch.setenv(variable, value)
