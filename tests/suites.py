@@ -91,9 +91,9 @@ def distribution(name: str, minutes: int, concerns: tuple[str, ...]) -> Suite:
     return on_nodes(folder, "long", minutes, tests, (folder, *concerns), options=options, builds=8)
 
 
-def real_provider(cloud: str, service: str, minutes: int) -> Suite:
+def real_provider(cloud: str, service: str, minutes: int, more: str = "") -> Suite:
     """A cloud and its managed service, judged by its real provider."""
-    tests = modules("providers", f"{cloud} {service}")
+    tests = modules("providers", f"{cloud} {service} {more}")
     concerns = (*REAL_PROVIDERS, f"providers/{cloud}", f"distributions/{service}")
     return Suite(f"providers/{cloud}", "long", minutes, tests, concerns, needs=(*CLOUD, f"{cloud}-provider"), workers=2, builds=1)
 
@@ -242,7 +242,7 @@ SUITES = (
           needs=CLOUD, workers=2, in_memory=True),
     Suite("clouds/runs", "long", 5, ("tests/clouds/runs",), PULUMI,
           without=(*modules("clouds/runs", "kills large"), *CLOUD_GUARDS), needs=CLOUD, workers=2, in_memory=True),
-    real_provider("aws", "eks", 7),
+    real_provider("aws", "eks", 11, "aws_trouble"),
     real_provider("gcp", "gke", 4),
     real_provider("azure", "aks", 7),
     on_nodes("accept", "long", 5, modules("accept", "local cloud"), ("tools/accept",), needs=("docker", "pulumi")),

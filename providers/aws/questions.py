@@ -55,11 +55,19 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
         kind, ident = _split(row.resource_arn)
         if kind in _KINDS and ident in alive.get(kind, {ident}):
             found.append(_found(kind, ident, dict(row.tags or {})))
+    found = _without_predecessors(found)
     vpcs = [item for item in found if item.kind == "network"]
     machines = reached({item.id: _machine(cloud, item, _vpc_of(item, vpcs)) for item in found if item.kind == "server"})
     tagged = {item.id for item in found}
     found += [item for item in controllers.survey(spec.name, [vpc.id for vpc in vpcs]) if item.id not in tagged]
     return [replace(item, machine=machines.get(item.id)) for item in found]
+
+
+def _without_predecessors(found: list[Found]) -> list[Found]:
+    """Drop a deleted cluster's resources whose names a running one has taken: asked for by name, they would seem to exist."""
+    running = {item.cluster_id for item in found if item.kind == "server"}
+    taken = {(item.token, item.id) for item in found if item.cluster_id in running}
+    return [item for item in found if item.cluster_id in running or (item.token, item.id) not in taken]
 
 
 def _vpc_of(server: Found, vpcs: list[Found]) -> str:

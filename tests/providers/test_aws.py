@@ -68,6 +68,17 @@ class TestLife(Life):
         assert bed.api.find_named("work-1", "vol-")["Size"] == 60
         assert bed.api.inventory()[f"CNAME api.{ZONE}."]["TTL"] == 120
 
+    def test_plan_names_an_added_listener_and_nothing_else(self, bed):
+        elb = bed.api.client("elbv2")
+        [group] = elb.describe_target_groups()["TargetGroups"]
+        [balancer] = group["LoadBalancerArns"]
+        forward = [{"Type": "forward", "TargetGroupArn": group["TargetGroupArn"]}]
+        [added] = elb.create_listener(LoadBalancerArn=balancer, Protocol="TCP", Port=443, DefaultActions=forward)["Listeners"]
+        done = bed.sloth("plan")
+        elb.delete_listener(ListenerArn=added["ListenerArn"])
+        [drift] = done.answer["data"]["drift"]
+        assert f"443 of {balancer}" in str(drift)
+
     def test_the_balancer_follows_control_planes_into_a_new_zone(self, bed):
         bed.pool("control").update(count=3, location=["eu-central-1a", "eu-central-1b"])
         bed.up()

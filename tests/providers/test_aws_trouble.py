@@ -1,5 +1,7 @@
 """Drift and refusals at AWS, judged by the real provider. The cluster has no balancer, for which the provider waits long."""
 
+import shutil
+
 import pytest
 
 from tests.clouds.test_rights import policy
@@ -44,6 +46,7 @@ def test_up_undoes_changes_by_hand_but_keeps_an_added_route(bed):
     assert restored["MetadataOptions"]["HttpTokens"] == "required"
     assert restored["MetadataOptions"]["HttpPutResponseHopLimit"] == 1
     assert "ec2:StopInstances" not in bed.api.calls
+    ec2.delete_security_group(GroupId=other["GroupId"])
 
 
 def test_a_sold_out_size_gives_way_to_the_next_after_ten_attempts(bed):
@@ -70,3 +73,11 @@ def test_a_missing_right_is_named(bed, monkeypatch):
     done = bed.sloth("up", "--yes", code=None)
     assert "tag:GetResources" in str(done.answer["errors"])
     assert bed.adapter.changes == []
+
+
+def test_down_without_a_record_is_not_misled_by_a_deleted_namesake(bed):
+    bed.sloth("down", "--yes")
+    bed.up()
+    shutil.rmtree(bed.folder / "data")
+    bed.sloth("down", "--force", "--yes")
+    assert bed.api.inventory() == bed.initial_inventory

@@ -5,6 +5,7 @@ from tests.providers.aws.protocol import ACCOUNT, REGION
 from tests.providers.aws.strangers import to_pairs
 from tests.providers.life import HERE, Life
 
+CLUSTER = f"arn:aws:eks:{REGION}:{ACCOUNT}:cluster/shop"
 LEAVER = f"arn:aws:iam::{ACCOUNT}:role/leaver"
 JOINER = f"arn:aws:iam::{ACCOUNT}:role/teams/joiner"
 
@@ -44,7 +45,7 @@ class TestLife(Life):
     warnings = ("managed_policy_arns is deprecated",)  # sloth never declares it; an imported role has it among its inputs
 
     def test_the_changes_have_arrived(self, bed):
-        cluster = bed.api.eks.items[f"arn:aws:eks:{REGION}:{ACCOUNT}:cluster/shop"]
+        cluster = bed.api.eks.items[CLUSTER]
         assert cluster["resourcesVpcConfig"]["publicAccessCidrs"] == ["198.51.100.0/24"]
         assert cluster["upgradePolicy"] == {"supportType": "EXTENDED"}
         assert cluster["tags"] == {"example.com/owner": "Ops", "sloth:cluster": "shop", "sloth:id": bed.cluster_id()}
@@ -54,6 +55,18 @@ class TestLife(Life):
         assert groups["work1"]["labels"]["tier"] == "batch"
         assert groups["work1"]["taints"] == [{"key": "night", "value": "yes", "effect": "NO_EXECUTE"}]
         assert groups["gpu1"]["amiType"] == "AL2023_x86_64_NVIDIA"
+
+    def test_up_closes_an_opened_api_and_keeps_added_tags_and_routes(self, bed):
+        cluster = bed.api.eks.items[CLUSTER]
+        cluster["resourcesVpcConfig"]["publicAccessCidrs"] = ["0.0.0.0/0"]
+        cluster["tags"]["cost-center"] = "7"
+        table = bed.api.find_named("public", "rtb-")["RouteTableId"]
+        gateway = bed.api.find_named("internet", "igw-")["InternetGatewayId"]
+        bed.api.client("ec2").create_route(RouteTableId=table, DestinationCidrBlock="192.0.2.0/24", GatewayId=gateway)
+        bed.up()
+        assert cluster["resourcesVpcConfig"]["publicAccessCidrs"] == bed.spec["access"]["api"]
+        assert cluster["tags"]["cost-center"] == "7"
+        assert bed.adapter.changes == [("update", "cluster")]
 
     def test_finally_down_leaves_the_account_as_it_was(self, bed):
         """Also delete what the cluster's controllers have left in its VPC."""

@@ -78,7 +78,6 @@ class Aws(StandIn):
             "AWS_SECRET_ACCESS_KEY": _SECRET,
             "AWS_REGION": REGION,
             "AWS_ENDPOINT_URL": f"http://127.0.0.1:{self._server.port}",
-            "AWS_ENDPOINT_URL_ELASTIC_LOAD_BALANCING_V2": f"http://127.0.0.1:{self._server.port}",
             "AWS_EC2_METADATA_DISABLED": "true",
         }
         threading.Thread(target=self._server.serve_forever, daemon=True).start()

@@ -2,6 +2,7 @@
 
 import base64
 import re
+import secrets
 from collections.abc import Callable
 from xml.sax.saxutils import escape
 
@@ -114,17 +115,20 @@ class Ec2:
 
     def _create_group(self, call: Call) -> str:
         name = call.params["GroupName"]
-        ident = _group_id(name)
-        if ident in self.placement_groups:
+        if self._find_group(name):
             raise AwsError("InvalidPlacementGroup.Duplicate", name)
+        ident = f"pg-{secrets.token_hex(8)}"
         group = {"groupName": name, "groupId": ident, "strategy": call.params["Strategy"], "state": "available"}
         self.placement_groups[ident] = group
         self.backend.tags[ident] = _read_tags(call)
         return _to_xml({"Response": {"placementGroup": group}})
 
+    def _find_group(self, name: str) -> str | None:
+        return next((ident for ident, group in self.placement_groups.items() if group["groupName"] == name), None)
+
     def _describe_group(self, name: str) -> dict:
-        ident = _group_id(name)
-        if ident not in self.placement_groups:
+        ident = self._find_group(name)
+        if ident is None:
             raise AwsError("InvalidPlacementGroup.Unknown", name)
         tags = [{"key": key, "value": value} for key, value in self.backend.tags[ident].items()]
         return {**self.placement_groups[ident], "tagSet": tags}
@@ -139,10 +143,6 @@ class Ec2:
 def fix_answer(text: str) -> str:
     """Drop the empty association of a private instance's interface: the provider takes any for a public address."""
     return re.sub(r"<association\s*/>|<association></association>", "", text)
-
-
-def _group_id(name: str) -> str:
-    return f"pg-{name.encode().hex()}"
 
 
 def _read_tags(call: Call) -> dict[str, str]:
