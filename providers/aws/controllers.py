@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 import pulumi_aws as aws
 
-from sloth.api import Found, one
+from sloth.api import FOREIGN_ID, Found, one
 
 _ABSENT = "NotFound|not found|couldn't find|no matching"
 _VOLUME = "aws:ebs/volume:Volume"
@@ -39,7 +40,9 @@ def _balancers(key: str, value: str) -> Iterator[Found]:
         if kind == "loadbalancer" and len(parts) == 1:
             yield from _classic(parts[0])
         elif kind == "loadbalancer" and (balancer := one(_ABSENT, aws.lb.get_load_balancer, arn=arn)):
-            yield Found(kind="load balancer", id=arn, name=parts[1], token=_BALANCER, parent=balancer.vpc_id)
+            found = Found(kind="load balancer", id=arn, name=parts[1], token=_BALANCER, parent=balancer.vpc_id)
+            # An attempt to delete a protected one would stop `down` before any instance is gone.
+            yield replace(found, cluster_id=FOREIGN_ID, external=True) if balancer.enable_deletion_protection else found
         elif kind == "targetgroup" and (targets := one(_ABSENT, aws.lb.get_target_group, arn=arn)):
             yield Found(kind="group", id=arn, name=parts[0], token=_TARGETS, parent=targets.vpc_id)
 

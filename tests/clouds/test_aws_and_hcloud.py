@@ -13,6 +13,7 @@ from sloth import registry
 from sloth.clouds.choose import catalogue_request, choose
 from sloth.errors import CredentialsError
 from sloth.model.cloud import Wanted
+from sloth.model.ownership import Evidence, sort_owners
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, ClusterSpec, KubernetesSpec, PoolSpec
 from tests.clouds import fakes, specs
@@ -275,3 +276,14 @@ def test_a_refused_question_for_quotas_is_no_refusal_of_the_plan():
     assert offer.images and offer.sizes
     assert offer.quotas == ()
     assert "GetAWSDefaultServiceQuota" in offer.untold
+
+
+@pytest.mark.parametrize("protected", [False, True])
+def test_a_controllers_balancer_in_the_clusters_vpc_is_deleted_unless_it_is_protected(protected):
+    fake = aws.Fake()
+    vpc = fake.create(aws.VPC, "network", {"cidrBlock": "10.120.0.0/16", "tags": {"sloth:cluster": "shop", "sloth:id": "a"}})
+    subnet = fake.create(aws.SUBNET, "subnet", {"vpcId": vpc.id, "cidrBlock": "10.120.0.0/24", "availabilityZone": aws.ZONES[0]})
+    inputs = {"subnets": [subnet.id], "tags": {"elbv2.k8s.aws/cluster": "shop"}, "enableDeletionProtection": protected}
+    balancer = fake.create(aws.BALANCER, "service", inputs)
+    owners = sort_owners(asked(AWS, lambda: AWS.survey(ClusterSpec(name="shop")), fake), Evidence(cluster_id="a"))
+    assert balancer.id in {item.id for item in (owners.unproven if protected else owners.deletable)}
