@@ -32,6 +32,7 @@ class Aws(Cloud):
     # The plugin also retries when a size is sold out, and doubles its pause each time: 25 attempts, its default, take most of
     # an hour. 10 take up to a minute, and over eight minutes when AWS throttles (terraform-provider-aws, v1CompatibleBackoff).
     config = {"aws:maxRetries": "10"}
+    write_only = {"aws:ec2/keyPair:KeyPair": "publicKey"}
     sealed = {"aws:ec2/instance:Instance": ("userData",)}
     credentials = (
         Credential("AWS_PROFILE", "profile", "Profile of ~/.aws", secret=False, ways=("profile",)),

@@ -70,6 +70,8 @@ class Cloud(CloudSpec):
     former_settings: ClassVar[Mapping[str, Mapping[str, str]]] = {}
     # Token of a server -> the properties that hold its user-data: sealed in the state also where the cloud tells them in plain.
     sealed: ClassVar[Mapping[str, Sequence[str]]] = {}
+    # Token -> a property that an import cannot read, and whose absence would force a replacement. No secret.
+    write_only: ClassVar[Mapping[str, str]] = {}
     # Tokens of parts that carry nothing: one that cannot be changed in place may be recreated, old one first.
     fluid: ClassVar[frozenset[str]] = frozenset()
     wipes: ClassVar[Mapping[str, frozenset[str]]] = {}  # token -> properties whose update in place erases the disk

@@ -66,6 +66,7 @@ def _create(task: Task) -> tuple[bool, Answers]:
 
 
 def _change(task: Task, comparison: Comparison, *, known: bool) -> tuple[bool, Answers]:
+    comparison = _complete_imports(task, comparison)  # of an interrupted run
     report = _prepare(task, comparison)
     deleted = {(reading.token, reading.id) for reading in comparison.report.readings.values() if reading.live is None}
     # Some clouds list deleted resources for a while.
@@ -119,8 +120,25 @@ def _take_over(task: Task, ids: Ids) -> Comparison:
     """Import the resources, and compare again."""
     _report_ids(task, ids)
     task.stack.take_over(task.cloud, ids)
-    comparison = compare(task)
+    comparison = _complete_imports(task, compare(task))
     return compare(task) if restore.disown_imported_tags(task.stack, comparison.report, ids) else comparison
+
+
+def _complete_imports(task: Task, comparison: Comparison) -> Comparison:
+    """Store the declared values of properties that an import could not read, and compare again if there were any."""
+    missing = {}
+    for urn, reading in comparison.report.readings.items():
+        key = task.cloud.write_only.get(reading.token, "")
+        if reading.declared.get(key) and not reading.stored.get(key):
+            missing[urn] = {key: reading.declared[key]}
+    if not missing:
+        return comparison
+    with task.stack.editing() as resources:
+        for resource in resources:
+            if values := missing.get(resource["urn"]):
+                resource["inputs"] |= values
+                resource["outputs"] |= values
+    return compare(task)
 
 
 def _sweep(task: Task) -> None:

@@ -133,7 +133,11 @@ class Adapter(provider_pb2_grpc.ResourceProviderServicer):
         if token in self._api.auto_named and "name" not in inputs:
             inputs["name"] = plain(request.olds).get("name") or f"{request.name}-{request.randomSeed.hex()[:7]}"
         kind = self.kind(token)
-        self.provider.validate(kind, self._to_config(kind, inputs))
+        try:
+            self.provider.validate(kind, self._to_config(kind, inputs))
+        except ProviderError as error:
+            # Failures stop a program, but not an import (pulumi/pulumi, pkg/resource/deploy/step.go).
+            return pb.CheckResponse(inputs=struct(inputs), failures=[pb.CheckFailure(reason=str(error))])
         return pb.CheckResponse(inputs=struct(inputs))
 
     @_reporting_errors

@@ -8,7 +8,6 @@ from itertools import takewhile
 
 from sloth import registry
 from sloth.cluster import managed
-from sloth.model import identity
 from tests.clouds.runs import driver
 from tests.managed.services.driver import SDKS
 from tests.managed.services.fence import fenced
@@ -18,7 +17,6 @@ class Server(driver.Server):
     def _become(self, order: dict) -> None:
         super()._become(order)
         if "TEST_BEFORE_IDS" in order["env"]:
-            identity._DIGITS = 0  # an empty id is written neither to the record nor to tags
             type(registry.provider(sys.argv[1])).config = {}  # those releases had none
 
 

@@ -22,6 +22,14 @@ def bed(tmp_path_factory):
         yield bed
 
 
+def test_a_cluster_that_the_state_lost_is_imported_whole(bed):
+    """The provider cannot read a key pair's public key, and would replace it."""
+    bed.lose_state("network", "key", "spread")
+    bed.up()
+    assert not bed.applied("create")
+    assert not bed.applied("delete")
+
+
 def test_up_undoes_changes_by_hand_but_keeps_an_added_route(bed):
     ec2 = bed.api.client("ec2")
     group = bed.api.find_named("nodes", "sg-")
