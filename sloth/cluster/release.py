@@ -16,6 +16,7 @@ from sloth.errors import KubernetesError, ManyErrors, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.limits import stretched
 from sloth.model.phase import PhaseRun
+from sloth.model.volume import source_of
 from sloth.phases.server import api_order
 
 if TYPE_CHECKING:
@@ -26,14 +27,6 @@ _BALANCED = ("service.kubernetes.io/load-balancer-cleanup", "service.k8s.aws/res
 _KEEPS_BALANCER = ("-loadbalancer-disown", "-loadbalancer-preserve")  # annotations at DigitalOcean and Linode
 _GATEWAYS = "gateways.gateway.networking.k8s.io"
 _ROUTERS = {"ingresses.networking.k8s.io": "ingress", _GATEWAYS: "gateway"}
-# Volumes of classes such as GKE's `standard` and EKS's `gp2` have no `csi`, although a driver serves them
-# (kubernetes/csi-translation-lib, plugins): field of the spec -> driver, field of the disk's id.
-_IN_TREE = {
-    "awsElasticBlockStore": ("ebs.csi.aws.com", "volumeID"),
-    "azureDisk": ("disk.csi.azure.com", "diskURI"),
-    "cinder": ("cinder.csi.openstack.org", "volumeID"),
-    "gcePersistentDisk": ("pd.csi.storage.gke.io", "pdName"),
-}
 _PATIENCE = 180.0  # seconds for the controllers
 _SLOWER = 3  # times as long for an Ingress or a Gateway, whose balancer has many parts
 _GRACE = 5  # seconds for pods to end
@@ -179,7 +172,7 @@ def _balancer(uid: str) -> str:
 def _disks(client: Client) -> Iterator[Disk]:
     for item in client.each("persistentvolumes"):
         spec = item["spec"]
-        driver, handle = _source(spec)
+        driver, handle = source_of(spec)
         if handle:
             claim = spec.get("claimRef", {})
             yield Disk(
@@ -190,15 +183,6 @@ def _disks(client: Client) -> Iterator[Disk]:
                 size=spec.get("capacity", {}).get("storage", ""),
                 stays=spec.get("persistentVolumeReclaimPolicy") != "Delete" or not claim,
             )
-
-
-def _source(spec: Mapping[str, Any]) -> tuple[str, str]:
-    """A volume's CSI driver and its id there; empty if it has none."""
-    for kind, (driver, key) in _IN_TREE.items():
-        if kind in spec:
-            return driver, spec[kind][key]
-    csi = spec.get("csi", {})
-    return csi.get("driver", ""), csi.get("volumeHandle", "")
 
 
 def release(made: CloudResources, client: Client, _say: object = None, *, seconds: float = _PATIENCE) -> CloudResources:

@@ -39,10 +39,12 @@ class Loss:
         return "".join(f"{title}:\n" + "".join(f"  {x}\n" for x in volumes) for title, volumes in parts.items() if volumes)
 
 
-def find_loss(context: RunContext, names: Collection[str], *, patient: bool = False, unjoined: bool = False) -> Loss:
+def find_loss(
+    context: RunContext, names: Collection[str], *, patient: bool = False, unjoined: bool = False, disks: bool = False
+) -> Loss:
     """Ask the API which volumes have no copy outside these nodes. Its failure is part of the result.
 
-    With `unjoined`, also if none has joined: a new node gets its kept volumes before that.
+    With `unjoined`, also if none has joined: a new node gets its kept volumes before that. `disks`: those of pools go too.
     """
     if context.record.kubeconfig is None or not (unjoined or any(context.record.node(name).joined for name in names)):
         return Loss()
@@ -50,7 +52,7 @@ def find_loss(context: RunContext, names: Collection[str], *, patient: bool = Fa
     tools = context.tools
     phases = [
         *(find_server_phases if patient else connect_phases)(tools),
-        FindVolumes(tools.distribution, names, found.extend, patient),
+        FindVolumes(tools.distribution, names, found.extend, patient, disks),
     ]
     try:
         context.attempt(phases, context.cluster(as_recorded=True))
@@ -70,7 +72,7 @@ def check_loss(context: RunContext, names: Collection[str], *, allowed: bool) ->
         return Loss()
     stopped = context.run([Survey()], context.cluster(as_recorded=True)).stopped
     starting = any(lease.role == "control-plane" and lease.name in stopped for lease in context.record.leases)
-    loss = find_loss(context, names, patient=not starting)
+    loss = find_loss(context, names, patient=not starting, disks=True)
     if not allowed:
         if loss.error and not starting:
             raise loss.error

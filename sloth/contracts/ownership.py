@@ -1,9 +1,11 @@
-"""What `down` asks of clouds and managed services about the owners of resources. Core implements it."""
+"""What deletions ask of clouds and managed services about the owners of resources. Core implements it."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Protocol, runtime_checkable
 
+from sloth.model.cloud import Found
 from sloth.model.ownership import Deletion, Owners
 
 
@@ -16,3 +18,11 @@ class KnowsOwners(Protocol):
 
     def owners(self) -> Owners:
         """Sort what exists now by owner. Raises SlothError."""
+
+
+@runtime_checkable
+class HasDisks(Protocol):
+    """Optional for Machines whose nodes have disks that a PersistentVolume can name."""
+
+    def disks(self) -> Sequence[Found]:
+        """List the disks that are deleted with their nodes. Raises SlothError."""

@@ -12,13 +12,14 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Protocol, runtime_checkable
 
 from sloth.contracts.managed import Service
+from sloth.contracts.ownership import HasDisks
 from sloth.contracts.provider import Balanced, Balancer, ChecksSurvey, DnsProvider, Exposes, Machines, Prepares, Previews
 from sloth.contracts.state import State
 from sloth.contracts.transport import Session, Transport
 from sloth.engine.adapters import Adapters
 from sloth.engine.journal import NoJournal
 from sloth.engine.shell import failed, put_check, upload_check
-from sloth.model.cloud import Catalogue, Wanted
+from sloth.model.cloud import Catalogue, Found, Wanted
 from sloth.model.event import Event
 from sloth.model.managed import ManagedPlan, Seen
 from sloth.model.names import NamePlan
@@ -262,6 +263,9 @@ class RehearsalMachines(Machines):
 
     def survey(self) -> Sequence[Machine]:
         return tuple(self._survey().values())
+
+    def disks(self) -> Sequence[Found]:
+        return self._real.disks() if isinstance(self._real, HasDisks) else ()
 
     def refuse_unlisted(self) -> None:
         """Refuse what a real run would refuse."""

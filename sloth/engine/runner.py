@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 from sloth import tracing
+from sloth.contracts.ownership import HasDisks
 from sloth.contracts.provider import Balancer, ChecksSurvey, Exposes, Forwards, Prepares, Publishes
 from sloth.engine.adapters import Adapters
 from sloth.engine.api_requests import ApiRequests
@@ -32,6 +33,7 @@ from sloth.model.phase import (
     PhaseRun,
     PublishDns,
     Say,
+    SurveyDisks,
     SurveyMachines,
     Together,
     UpdateRecord,
@@ -241,6 +243,10 @@ class _Run:
         self._note_change()
         return tuple(machines.leftovers())
 
+    def _survey_disks(self, order: SurveyDisks) -> tuple[Any, ...]:
+        machines = self._adapters.machines(order.provider)
+        return tuple(machines.disks()) if isinstance(machines, HasDisks) else ()
+
     def _survey(self, order: SurveyMachines) -> tuple[Any, ...]:
         machines = self._adapters.machines(order.provider)
         if order.complete and isinstance(machines, ChecksSurvey):
@@ -285,6 +291,7 @@ _HANDLERS: dict[type, Callable[[_Run, Any], Any]] = {
     MakeMachines: _Run._make,
     DeleteMachines: _Run._delete,
     DestroyMachines: _Run._destroy,
+    SurveyDisks: _Run._survey_disks,
     SurveyMachines: _Run._survey,
     Together: _Run._together,
     BalanceApi: _Run._balance,

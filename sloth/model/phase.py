@@ -120,6 +120,13 @@ class DestroyMachines:
 
 
 @dataclass(frozen=True, kw_only=True)
+class SurveyDisks:
+    """List the disks that are deleted with their nodes. Result: tuple[Found, ...]."""
+
+    provider: str
+
+
+@dataclass(frozen=True, kw_only=True)
 class SurveyMachines:
     """List every machine with the cluster's tag. Result: tuple[Machine, ...]."""
 
@@ -176,6 +183,7 @@ Order: TypeAlias = (
     | MakeMachines
     | DeleteMachines
     | DestroyMachines
+    | SurveyDisks
     | SurveyMachines
     | Together
     | BalanceApi

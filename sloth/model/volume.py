@@ -9,6 +9,14 @@ from typing import Any
 HOSTNAME = "kubernetes.io/hostname"
 NODE_NAME = "metadata.name"
 PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
+# Volumes of classes such as GKE's `standard` and EKS's `gp2` have no `csi`, although a driver serves them
+# (kubernetes/csi-translation-lib, plugins): field of the spec -> driver, field of the disk's id.
+_IN_TREE = {
+    "awsElasticBlockStore": ("ebs.csi.aws.com", "volumeID"),
+    "azureDisk": ("disk.csi.azure.com", "diskURI"),
+    "cinder": ("cinder.csi.openstack.org", "volumeID"),
+    "gcePersistentDisk": ("pd.csi.storage.gke.io", "pdName"),
+}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -25,6 +33,7 @@ class Volume:
     needs_path: bool = False  # no pod starts without the folder; else it is created again, empty
     gone: bool = False  # its machines do not exist any more
     provisioned: bool = False  # not made by hand
+    on_pool_disk: bool = False  # it outlasts the machine, and is deleted with the node
 
     @property
     def can_be_copied(self) -> bool:
@@ -104,6 +113,15 @@ def read_volume(item: Mapping[str, Any]) -> Volume | None:
         needs_path="local" in spec or spec.get("hostPath", {}).get("type") == "Directory",
         provisioned=PROVISIONED_BY in item["metadata"].get("annotations", {}),
     )
+
+
+def source_of(spec: Mapping[str, Any]) -> tuple[str, str]:
+    """A volume's CSI driver and its id there; empty if it has none."""
+    for kind, (driver, key) in _IN_TREE.items():
+        if kind in spec:
+            return driver, spec[kind][key]
+    csi = spec.get("csi", {})
+    return csi.get("driver", ""), csi.get("volumeHandle", "")
 
 
 def is_local(spec: Mapping[str, Any]) -> bool:

@@ -6,9 +6,11 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
+from sloth.model.cloud import Found
 from sloth.model.cluster import Cluster
+from sloth.model.ownership import is_retained
 from sloth.model.phase import Api, PhaseRun
-from sloth.model.volume import Volume, claims_of, fits_node, is_local, read_volume
+from sloth.model.volume import Volume, claims_of, fits_node, is_local, read_volume, source_of
 from sloth.phases.server import api_servers
 
 if TYPE_CHECKING:
@@ -63,6 +65,16 @@ def list_volumes(client: Client, recorded: Collection[str]) -> list[Volume]:
         elif holders or volume.nodes:  # the latter: its nodes are gone
             found.append(replace(volume, nodes=holders or volume.nodes))
     return sorted(found, key=lambda volume: (volume.nodes, volume.id))
+
+
+def list_on_disks(client: Client, disks: Sequence[Found]) -> list[Volume]:
+    """The volumes whose handle names one of these disks of nodes. Raises ApiError."""
+    return [
+        replace(volume, nodes=(disk.node,), on_pool_disk=True)
+        for item in (client.each("persistentvolumes") if disks else ())
+        for disk in disks
+        if is_retained(disk, [source_of(item["spec"])[1]]) and (volume := read_volume(item))
+    ]
 
 
 def is_on_nodes(item: Mapping[str, Any]) -> bool:

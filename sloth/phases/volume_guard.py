@@ -14,13 +14,14 @@ from typing import TYPE_CHECKING, Any
 from sloth.backup.volumes import kept_volumes
 from sloth.contracts.distribution import Distribution
 from sloth.errors import Interrupted, KubernetesError, SlothError
+from sloth.model import cloud
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Api, Order, PhaseRun, Say, SurveyMachines
+from sloth.model.phase import Api, Order, PhaseRun, Say, SurveyDisks, SurveyMachines
 from sloth.model.volume import Volume
 from sloth.model.words import pluralize
 from sloth.phases.drain import with_kubeconfig
-from sloth.phases.local_volumes import list_volumes
+from sloth.phases.local_volumes import list_on_disks, list_volumes
 from sloth.phases.server import api_servers, working_server
 
 if TYPE_CHECKING:
@@ -37,13 +38,16 @@ class FindVolumes:
     names: Collection[str]
     report: Callable[[Sequence[Volume]], None]
     patient: bool = True  # wait for an API that is starting
+    disks: bool = False  # as in `find_volumes`
     title: str = "Find volumes on nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises SlothError if the API does not answer."""
         staying = replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name not in self.names))
         server = working_server(staying) or min(api_servers(cluster), key=lambda node: node.name in self.names)
-        self.report((yield from find_volumes(self.distribution, server, self.names, cluster, patient=self.patient)))
+        self.report(
+            (yield from find_volumes(self.distribution, server, self.names, cluster, patient=self.patient, disks=self.disks))
+        )
         return cluster
 
 
@@ -71,21 +75,37 @@ def guard_volumes(distribution: Distribution, server: Node, names: Collection[st
 
 
 def find_volumes(
-    distribution: Distribution, server: Node, names: Collection[str], cluster: Cluster, *, patient: bool = True
+    distribution: Distribution,
+    server: Node,
+    names: Collection[str],
+    cluster: Cluster,
+    *,
+    patient: bool = True,
+    disks: bool = True,
 ) -> Found:
-    """The volumes that have no copy outside these nodes."""
+    """The volumes that have no copy outside these nodes. `disks`: those of their pools go too."""
+    going = (yield from _pool_disks(names, cluster)) if disks else []
     others = [node for node in cluster.control_plane if node.name != server.name and cluster.record.node(node.name).joined]
-    work = partial(_list, [lease.name for lease in cluster.record.leases], patient)
+    work = partial(_list, [lease.name for lease in cluster.record.leases], going, patient)
     order = Api(title="list volumes", node=server.name, servers=(server, *others), work=work, changes=False)
     listed: list[Volume] = yield (yield from with_kubeconfig(order, distribution, cluster))
     volumes = [volume for volume in listed if set(names).issuperset(volume.nodes) and volume.name not in cluster.kept_volumes]
     gone = yield from _without_machine({node for volume in volumes for node in volume.nodes}, cluster)
-    volumes = [replace(volume, gone=gone.issuperset(volume.nodes)) for volume in volumes]
+    volumes = [replace(volume, gone=gone.issuperset(volume.nodes) and not volume.on_pool_disk) for volume in volumes]
     copied = {each.copy.volume for each in kept_volumes(cluster.record)}  # before an interruption; the next node gets them
     return [volume for volume in volumes if not (volume.gone and volume.name in copied)]
 
 
-def _list(recorded: Collection[str], patient: bool, client: Client, _say: object) -> list[Volume]:
+def _pool_disks(names: Collection[str], cluster: Cluster) -> Generator[Order, Any, list[cloud.Found]]:
+    """Ask the clouds at which these nodes have volumes."""
+    disks: list[cloud.Found] = []
+    for provider in cluster.record.providers:
+        if any(node in names and place.get("volumes") for node, place in cluster.record.placements(provider).items()):
+            disks += yield SurveyDisks(provider=provider)
+    return disks
+
+
+def _list(recorded: Collection[str], disks: Sequence[cloud.Found], patient: bool, client: Client, _say: object) -> list[Volume]:
     from sloth.kube.retry import Policy
 
     if patient:
@@ -93,7 +113,7 @@ def _list(recorded: Collection[str], patient: bool, client: Client, _say: object
     else:
         client.transport.policy = Policy(attempts=2)
         client.maintenance.wait_for_api(seconds=0)  # fails at once where a list would wait for etcd
-    return list_volumes(client, recorded)
+    return [*list_volumes(client, recorded), *list_on_disks(client, disks)]
 
 
 def _without_machine(names: Collection[str], cluster: Cluster) -> Generator[Order, Any, set[str]]:

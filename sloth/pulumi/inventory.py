@@ -80,6 +80,10 @@ class Inventory:
         self._doubted |= {key_of(item) for item in owners.unproven}
         return owners
 
+    def disks(self) -> list[Found]:
+        """Return the nodes' disks, also those that only the state has."""
+        return [item for item in (*self.owners().ours, *self._unlisted()) if item.kind == "volume" and item.node]
+
     def created(self) -> frozenset[Key]:
         """Return the resources in the engine's state."""
         return frozenset(map(_key_in_state, self._resources()))

@@ -67,6 +67,10 @@ class CloudMachines(Machines):
         """Every server of the cluster, as listed by the cloud."""
         return [found.machine for found in self._find_resources() if found.machine is not None]
 
+    def disks(self) -> Sequence[Found]:
+        """List the disks that are deleted with their nodes."""
+        return self._inventory.disks()
+
     def refuse_unlisted(self) -> None:
         """Check that the servers of known nodes which the survey lacks are gone. Raises MachinesError."""
         record = self.record() or Record(cluster=self.spec.name)

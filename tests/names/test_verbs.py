@@ -13,7 +13,9 @@ from sloth.config.rules import clouds
 from sloth.errors import SlothError
 from sloth.model.names import NamePlan
 from sloth.names.zone import OctoDns
+from sloth.operations.backup.action_restore import restore_backup
 from tests.names.servers import KEY, ZONE, free_port
+from tests.unit.app.restore_flow import standing
 from tests.unit.app.world import World
 
 HOST = f"api.{ZONE}"
@@ -30,6 +32,10 @@ def world(tmp_path, monkeypatch, service):
 
 def write(world, service=None, host=HOST, **options):
     world.write(workers=0)
+    add_name(world, service, host, **options)
+
+
+def add_name(world, service, host=HOST, **options):
     lines = f"  kubernetes: {{api: {{hostname: {host}}}}}\n"
     if service:
         dns = {"provider": service.provider, "zone": ZONE, "options": service.options | options}
@@ -114,3 +120,16 @@ def test_a_missing_extra_stops_up_before_any_machine_exists(world, monkeypatch):
     assert caught.value.code == "dns/not-installed" and "install" in caught.value.hint
     assert "octodns-bind" in caught.value.hint or "`rfc2136`" in caught.value.hint  # as the installation's metadata knows it
     assert not world.machines.survey()
+
+
+@with_bind
+def test_a_restore_after_down_publishes_the_name_with_the_new_id(tmp_path, monkeypatch, service):
+    monkeypatch.setattr(clouds, "_is_public", lambda *_: True)
+    world = standing(tmp_path, monkeypatch)
+    old_id = world.state.load().cluster_id
+    take_down(world.options, yes=True)
+    add_name(world, service)
+    restore_backup(world.options, "", survivor="", yes=True)
+    assert set(service.ask("api", "A")) == {machine.address for machine in world.machines.survey() if "cp-" in machine.name}
+    (mark,) = service.ask("_sloth.api", "TXT")
+    assert mark.strip('"').rpartition("/")[2] == world.state.load().cluster_id != old_id

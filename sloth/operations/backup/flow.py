@@ -15,6 +15,7 @@ from sloth.operations.backup.phase_verify import DecryptedBackup, Verify
 from sloth.phases.addons import Addons
 from sloth.phases.connect import Connect
 from sloth.phases.control_plane import ControlPlane
+from sloth.phases.dns import Dns
 from sloth.phases.encryption import EncryptSecrets
 from sloth.phases.harden import Harden
 from sloth.phases.inspect import Inspect
@@ -76,6 +77,7 @@ def restore(tools: Tools, request: Restoring, backup: DecryptedBackup | None, vo
         ClusterServices(tools.distribution),
         Kubeconfig(tools.distribution),
         FinishRestore(),
+        Dns(),  # last, so that a DNS service that is down does not hold up the data
     ]
 
 

@@ -133,6 +133,7 @@ def test_copies_a_protected_balancer_and_a_volume_that_was_taken_over_stay(elsew
     fake.disown([fake.put(hcloud.BALANCER, "72", name="a1", deleteProtection=True, **of_service)])
     assert {machine.id for machine in world.machines().survey()} == {machine.id for machine in machines}
     fake.edit(parts["work-1-data"], labels=None, serverId=None)
+    assert [disk.id for disk in world.machines().disks()] == [parts["work-1-data"].id]
     left = down(world, released=("a1",))
     assert {item.name for item in left.unproven} == {"shop-work-1-copy", "shop-work-1-audit", "shop-work-1-data", "a1"}
     assert [item.name for item in fake.items.values()] == ["work-1-data"]

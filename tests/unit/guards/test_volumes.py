@@ -8,7 +8,8 @@ import pytest
 
 from sloth.cluster.volume_loss import check_loss, find_loss
 from sloth.errors import Interrupted, KubernetesError, ManyErrors
-from sloth.model.phase import Api, Say, SurveyMachines
+from sloth.model.cloud import Found
+from sloth.model.phase import Api, Say, SurveyDisks, SurveyMachines
 from sloth.model.volume import Volume
 from sloth.phases.volume_guard import guard_volumes
 from tests.unit.guards.refusal import refused
@@ -38,6 +39,17 @@ class World(Player):
 def test_only_copy_is_refused():
     with refused("volumes/would-be-lost"):
         World([ORDERS]).remove("work-1")
+
+
+@pytest.mark.parametrize("deleted", [[], ["work-1"]])
+def test_pools_disk_that_a_volume_names_is_refused_even_without_its_machine(deleted):
+    volume = {"metadata": {"name": "orders"}, "spec": {"csi": {"driver": "toy", "volumeHandle": "7"}}}
+    world = World(lambda order: order.work(Mock(each=lambda kind: [volume]), None), deleted)
+    world.answers[SurveyDisks] = [Found(kind="volume", id="7", name="shop-work-1-data", node="work-1")]
+    record = CLUSTER.record.with_placements("toy", {name: {"volumes": [{"name": "data"}]} for name in NAMES})
+    assert world.remove("work-2", record=record) == ()
+    with refused("volumes/would-be-lost"):
+        world.remove("work-1", record=record)
 
 
 def test_unknown_volumes_are_refused():
