@@ -42,7 +42,7 @@ def program(count: int) -> Callable[[], None]:
         make("placementGroup:PlacementGroup", "spread", name="b-spread", type="spread")
         for each in range(count):
             name = f"work-{each}"
-            inputs = {"serverType": "cx23", "image": "114690387", "location": "fsn1", "userData": "text"}
+            inputs = {"serverType": "cx23", "image": "310554929", "location": "fsn1", "userData": "text"}
             shared = {"sshKeys": [key.id], "firewallIds": [firewall.id.apply(int)]}
             server = make("server:Server", name, name=f"b-{name}", **inputs, **shared)
             make("serverNetwork:ServerNetwork", f"{name}-network", serverId=server.id.apply(int), subnetId=subnet.id)

@@ -42,7 +42,7 @@ def spec_of(clouds: list[str], count: int) -> ClusterSpec:
 
 def one(cloud: str, spec: ClusterSpec, verb: str, count: int, root: Path) -> None:
     """All machines at one cloud. Placements are kept, as the record keeps them."""
-    record = Record(cluster="b", ssh_public_key=KEY)
+    record = Record(cluster="b", cluster_id="0123456789abcdef", ssh_public_key=KEY)
     machines: Any = cloud_machines(
         registry.provider(cloud),  # type: ignore[arg-type]
         spec,
@@ -54,10 +54,12 @@ def one(cloud: str, spec: ClusterSpec, verb: str, count: int, root: Path) -> Non
     names = [f"{cloud}-{number}" for number in range(1, count + 1)]
     known = root / f"{cloud}.placements"
     placed: dict[str, Any] = json.loads(known.read_text()) if known.is_file() else {}
+    record = record.with_placements(cloud, placed)
     new = [name for name in names if name not in placed]
     if new:
         placed |= machines.preflight(new, placed)
         known.write_text(json.dumps(placed))
+        record = record.with_placements(cloud, placed)
     wanted = [
         MachineRequest(name=name, cluster="b", pool=cloud, role="worker", ssh_public_key=KEY, placement=placed[name])
         for name in names
