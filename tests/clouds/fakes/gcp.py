@@ -168,7 +168,6 @@ class Fake(base.Fake):
         **base.Fake.texts,
         "credentials": 'oauth2: "invalid_grant" "Invalid JWT Signature."',
         "name": "googleapi: Error 400: Invalid value for field 'resource.name': '{name}', invalid",
-        # source: terraform-google-modules/terraform-google-vault#206
         "quota": "googleapi: Error 403: Quota 'INSTANCES' exceeded. Limit: 3.0 in region europe-west3., quotaExceeded",
         "capacity": "googleapi: Error 503: The zone '{location}' does not have enough resources available for {size}.",
         "rate-limit": "googleapi: Error 403: Quota per minute exceeded, retry in {seconds}, rateLimitExceeded",
