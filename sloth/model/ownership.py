@@ -184,12 +184,16 @@ class _Judge:
         """Whether a server or disk that the state lacks may have our id only because somebody copied it with its tags."""
         if item.kind not in ("server", "volume"):
             return False
-        if item.node not in item.name or key_of(item) in self._evidence.doubted:
+        evidence = self._evidence
+        has_left = item.node not in evidence.nodes and "" in evidence.settled
+        if not item.node or has_left or item.node not in item.name or key_of(item) in evidence.doubted:
             return True
         if self._is_data_disk(item):
-            return item.node in self._evidence.settled
-        servers = [server for server in self._servers if server.node == item.node and self._has_our_id(server)]
-        return len(servers) > 1 and any(map(self._was_created, servers))
+            return item.node in evidence.settled
+        alike = [other for other in self._found if (other.kind, other.node) == (item.kind, item.node) and self._has_our_id(other)]
+        if item.kind == "volume":  # the real system disk goes with its server anyway
+            return sum(not self._is_data_disk(disk) for disk in alike) > 1
+        return any(map(self._was_created, alike))
 
     def _decide_owner(self, item: Found) -> Verdict:
         """Apply the first rule that fits."""

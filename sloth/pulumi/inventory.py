@@ -18,7 +18,7 @@ from sloth.pulumi import notes
 from sloth.pulumi.events import name_of
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.stack import EngineStack
-from sloth.pulumi.unlisted import unlisted_volumes
+from sloth.pulumi.unlisted import find_unlisted
 
 
 @dataclass(kw_only=True)
@@ -98,10 +98,10 @@ class Inventory:
         return self._listed
 
     def _unlisted(self) -> Iterator[Found]:
-        """Yield the volumes that a deletion of the stacks would take along unseen."""
+        """Yield the servers and volumes that a deletion of the stacks would take along unseen."""
         listed = {key_of(item) for item in self._list()}
         missing = [resource for resource in self._resources() if _key_in_state(resource) not in listed]
-        return unlisted_volumes(missing, self._record(), self.cloud.name, EngineReader(self.cloud, self.stacks()[0].engine))
+        return find_unlisted(missing, self._record(), self.cloud.name, EngineReader(self.cloud, self.stacks()[0].engine))
 
     def _resolve(self, item: Found) -> Iterator[Found]:
         """Split an ambiguous name into the resource that the state has, and an entry for the others."""

@@ -119,8 +119,7 @@ class CloudMachines(Machines):
         placements = {name: place for name, place in self._recorded().items() if name not in names}
         if not placements:
             self.destroy()
-            for item in self.owners().unproven:
-                self.engine.emit(Event(kind="note", title=f"{describe(item, self.cloud.name)} was kept"))
+            self._teardown.report_kept(self.owners().unproven)
             return
         self._refuse_taken_names()
         found = self._find_resources()
@@ -129,7 +128,9 @@ class CloudMachines(Machines):
         record = self.record() or Record(cluster=self.spec.name)
         placements = {name: place for name, place in placements.items() if name in there or not record.node(name).leaving}
         later = [item for item in found if item.node in names and item.token in self.cloud.clinging]
-        self._teardown.spare(later)
+        taken_over = [disk for disk in self.disks() if disk.node in names and disk.external]
+        self._teardown.spare([*later, *taken_over])
+        self._teardown.report_kept(taken_over)
         self._apply_plans(self._plans(placements, {}), gone=frozenset(names), leaving=frozenset(placements) - self._staying)
         self._teardown.delete_strays(later)
 

@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import asdict, dataclass, replace
 
 from sloth.contracts.cloud import Cloud
 from sloth.errors import MachinesError
+from sloth.model.cloud import CLUSTER_TAG
 from sloth.model.event import Event
 from sloth.model.names import PARTS, Listed, NamePlan
 from sloth.pulumi import notes
@@ -48,7 +50,11 @@ class Names:
         if note is not None and note.digest == _digest(wanted, self.cloud) and not self.differs(wanted):
             return False
         notes.drop(self.engine.work, self.stack.name)
-        if before is not None and before.alias != wanted.alias:  # an address and another name cannot be at one name
+        if before is not None and self._was_handed_over(before):
+            if (before.host, before.zone) == (wanted.host, wanted.zone):
+                raise self._taken(wanted, self._listed(wanted))
+            self._leave(before)
+        elif before is not None and before.alias != wanted.alias:  # an address and another name cannot be at one name
             destroy_remaining(self.stack)
         changed = self._change(wanted, before)
         notes.write(self.engine.work, self.stack.name, Note(digest=_digest(wanted, self.cloud)))
@@ -73,14 +79,35 @@ class Names:
     def withdraw(self, known: NamePlan) -> None:
         """Delete the name, including records that have the marker but are not in the state. Raises SlothError."""
         notes.drop(self.engine.work, self.stack.name)
-        listed = self._listed(known)
-        if _has_other_owner(known, listed):
-            self.engine.emit(Event(kind="warning", title=f"{self.cloud.name}: {known.host} has another owner now, and was kept"))
-            self.stack.remove(force=True)
+        if self._was_handed_over(known):
+            self._leave(known)
             return
         destroy_remaining(self.stack)
         self.stack.remove()
         self._delete(self.stack, [each for each in _marked(known, self._listed(known)) if each.id])
+
+    def _was_handed_over(self, known: NamePlan) -> bool:
+        """Whether a published name has another owner now. Where records cannot be listed, those of the state are read."""
+        if self.cloud.lists_names():
+            return _has_other_owner(known, self._listed(known))
+        readings = self.stack.preview(lambda: None).readings.values()
+        words = {reading.name: set(re.findall(r"[\w:=/.-]*\w", json.dumps(reading.live))) for reading in readings if reading.live}
+        if marker := words.get(PARTS["TXT"]):
+            return not known.owns({word for word in marker if word.startswith(f"{CLUSTER_TAG}=")})
+        return any(record.isdisjoint(known.targets) for record in words.values())
+
+    def _leave(self, known: NamePlan) -> None:
+        self.engine.emit(Event(kind="warning", title=f"{self.cloud.name}: {known.host} has another owner now, and was kept"))
+        self.stack.remove(force=True)
+
+    def _taken(self, wanted: NamePlan, others: list[Listed]) -> MachinesError:
+        return MachinesError(
+            "cloud/name-taken",
+            f"{self.cloud.name}: {wanted.host} already has records of another owner, which were not changed",
+            detail="\n".join(f"{record.name} {record.type} {', '.join(record.values)}" for record in others),
+            where="spec.kubernetes.api.hostname",
+            hint="delete these records, or choose another hostname",
+        )
 
     def _change(self, wanted: NamePlan, before: NamePlan | None) -> bool:
         ids: Mapping[tuple[str, str], str] = {}
@@ -112,19 +139,14 @@ class Names:
         strange = [record for record in listed if record.part not in known]
         mine = [record for record in strange if record in marked and record.id]
         if others := [each for each in strange if each not in mine]:
-            raise MachinesError(
-                "cloud/name-taken",
-                f"{self.cloud.name}: {wanted.host} already has records of another owner, which were not changed",
-                detail="\n".join(f"{each.name} {each.type} {', '.join(each.values)}" for each in others),
-                where="spec.kubernetes.api.hostname",
-                hint="delete these records, or choose another hostname",
-            )
+            raise self._taken(wanted, others)
         self._delete(EngineStack(self.engine, f"{self.stack.name}-old"), [each for each in mine if each.part not in new])
         return {(each.token, each.part): each.id for each in mine if each.part in new}
 
     def _delete(self, stack: EngineStack, left: list[Listed]) -> None:
         """Import records that are not in the state into a stack, and delete them with it."""
         if left:
+            stack.remove(force=True)  # what an interrupted run has imported needs new proof
             stack.up(strays({(each.token, f"{each.part}-left"): each.id for each in left}))
             stack.destroy()
             stack.remove()

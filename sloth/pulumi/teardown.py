@@ -87,6 +87,11 @@ class Teardown:
             for stack in self.inventory.stacks():
                 stack.spare({(item.token, item.id) for item in items})
 
+    def report_kept(self, items: Sequence[Found]) -> None:
+        """Name what stays although its node goes."""
+        for item in items:
+            self.engine.emit(Event(kind="note", title=f"{describe(item, self.cloud.name)} was kept"))
+
     def delete_strays(self, items: Sequence[Found]) -> None:
         """Import resources that no stack has into a separate one, and delete them with it. Parts go with their whole."""
         wholes = [item for item in items if item.token and item.token not in self.cloud.tagless]

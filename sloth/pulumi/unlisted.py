@@ -1,4 +1,4 @@
-"""Finds the pools' volumes that the engine's state has and a survey does not: a list lags, or somebody took them over."""
+"""Finds the servers and volumes that the state has and a survey does not: a list lags, or somebody took them over."""
 
 from __future__ import annotations
 
@@ -15,10 +15,11 @@ from sloth.pulumi import layout
 from sloth.pulumi.events import name_of
 
 
-def unlisted_volumes(resources: Iterable[Mapping[str, Any]], record: Record, cloud: str, reader: CloudReader) -> Iterator[Found]:
-    """Read the volumes among these resources of the state. One that has lost its name or tags is no longer the cluster's."""
+def find_unlisted(resources: Iterable[Mapping[str, Any]], record: Record, cloud: str, reader: CloudReader) -> Iterator[Found]:
+    """Read servers and volumes among these of the state. A volume that has lost its name or tags is no longer the cluster's."""
     servers = (layout.server(node, place, None) for node, place in record.placements(cloud).items())
     nodes = {f"{server.name}-{volume.name}": server.name for server in servers for volume in server.volumes}
+    nodes |= {node: node for node in record.placements(cloud) if record.node(node).host_keys}
     for resource in resources:
         part = name_of(resource["urn"])
         if part not in nodes:
@@ -29,6 +30,9 @@ def unlisted_volumes(resources: Iterable[Mapping[str, Any]], record: Record, clo
         except LookupError:
             live = {}  # it may exist, and shows none of its marks
         if live is None:
+            continue
+        if part == item.node:  # it goes, and must be in the question: kept, it would be left without its firewall
+            yield replace(item, kind="server")
             continue
         is_intact = has_marks(resource.get("inputs"), live, name=item.name, cluster_id=id_of(record))
         yield item if is_intact else replace(item, cluster_id=FOREIGN_ID, external=True)

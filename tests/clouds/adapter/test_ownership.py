@@ -139,6 +139,19 @@ def test_copies_a_protected_balancer_and_a_volume_that_was_taken_over_stay(elsew
     assert [item.name for item in fake.items.values()] == ["work-1-data"]
 
 
+def test_without_its_tags_a_volume_outlasts_its_node_and_a_server_is_in_the_question(elsewhere):
+    world = begin(elsewhere, "hcloud", options=VOLUMES)
+    world.up()
+    parts = {item.name: item for item in world.fake.items.values()}
+    world.fake.edit(parts["work-1-data"], labels=None, serverId=None)
+    world.delete("work-1")
+    assert world.servers() == ["control-1"]
+    assert world.fake.all(hcloud.VOLUME) == [parts["work-1-data"]]
+    world.record = world.record.with_node("control-1", host_keys=(KEY,))
+    world.fake.edit(parts["control-1"], labels=None)
+    assert any(line.startswith("server shop-control-1") for line in world.machines().leftovers())
+
+
 def test_of_attached_disks_only_the_released_one_goes(elsewhere):
     world = begin(elsewhere, "hcloud")
     server = int(world.up()[0].id)
@@ -207,13 +220,16 @@ def test_an_old_dns_name_gets_the_id_and_is_then_no_other_clusters(desk):  # noq
         assert desk.texts() == before
 
 
-@pytest.mark.parametrize("desk", ["hcloud"], indirect=True)
+@pytest.mark.parametrize("desk", ["hcloud", "openstack"], indirect=True)
 def test_a_dns_name_that_has_lost_its_marker_and_points_elsewhere_is_kept(desk):  # noqa: F811
     desk.publish(PLAN, None)
     records = {item["type"]: item for item in desk.fake.items.values()}
     desk.fake.forget([records["TXT"]])
-    desk.fake.edit(records["A"], records=[{"value": "192.0.2.50"}])
+    desk.fake.edit(records["A"], records=[{"value": "192.0.2.50"} if desk.name == "hcloud" else "192.0.2.50"])
     desk.fake.disown([records["A"]])
     assert failing(lambda: desk.publish(PLAN, PLAN)).code == "cloud/name-taken"
-    desk.publish(None, PLAN)
+    renamed = replace(PLAN, host=f"old.{PLAN.zone}")
+    if desk.name == "hcloud":
+        desk.publish(renamed, PLAN)
+    desk.publish(None, renamed if desk.name == "hcloud" else PLAN)
     assert desk.fake.items == {}
