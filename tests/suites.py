@@ -260,7 +260,8 @@ SUITES = (
           options=BY_TEST, needs=CLOUD, workers=2, in_memory=True),
     Suite("services/changes", "long", 9, modules("managed/services", "fields changes drift ownership"), SERVICES,
           needs=API_AND_PULUMI),
-    Suite("services/form", "long", 2, modules("managed/services", "form"), ("sloth/web/runs",), needs=API_AND_PULUMI, builds=1),
+    Suite("services/form", "long", 2, modules("managed/services", "form"), ("sloth/web/runs",),
+          needs=(*API_AND_PULUMI, "npm"), builds=1),
     Suite("services/kills", "long", 5, modules("managed/services", "kills"), SERVICES, needs=API_AND_PULUMI),
     # Each test takes minutes and needs the earlier ones.
     on_nodes("vm/ssh", "long", 48, modules("vm", "ssh_host"), ("sloth/node_setup",), options=("--exitfirst",), builds=4),

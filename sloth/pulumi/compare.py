@@ -11,7 +11,7 @@ from sloth.model.cloud_drift import DriftRules, LiveStack, LiveValues
 from sloth.model.event import Event
 from sloth.pulumi.additions import Added, find_added, find_entries, live_resources
 from sloth.pulumi.drift import Policy, StateUpdate, find_tolerated, plan_state_update
-from sloth.pulumi.events import Change, Report
+from sloth.pulumi.events import Change, Reading, Report
 from sloth.pulumi.program import Adjustments, Answers
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.task import Task
@@ -28,11 +28,12 @@ class Comparison:
     update: StateUpdate
     unrestored: list[Change] = field(default_factory=list)  # drift that stays
     lost_volumes: list[Change] = field(default_factory=list)  # deleted data volumes of servers that still exist
+    spared: dict[str, Reading] = field(default_factory=dict)  # by URN: taken volumes of nodes that go
     added: Added = field(default_factory=Added)
 
     def as_plan(self) -> Report:
         """Return all findings as changes; those that `up` does not undo have the action `keep`."""
-        changes = dict(self.report.changes)
+        changes = {urn: change for urn, change in self.report.changes.items() if urn not in self.spared}
         for volume in self.lost_volumes:
             changes[volume.urn] = replace(volume, action="keep", causes=("deleted",))
         for index, change in enumerate([*self.unrestored, *self.added.changes()]):
@@ -85,6 +86,7 @@ def compare(task: Task) -> Comparison:
         adjustments=adjustments,
         update=plan_state_update(report, policy, tolerated),
         unrestored=unrestored,
+        spared={urn: item for urn, item in report.readings.items() if item.name in task.gone_volumes.intersection(policy.taken)},
         lost_volumes=[change for change in _deleted_volumes(task, report) if task.node_of(change.name) in live.resources],
     )
     if question.failure:
@@ -108,6 +110,8 @@ def warn(task: Task, comparison: Comparison) -> None:
             texts.append(f"volume {volume.name} was deleted at the cloud, with its data")
         else:
             texts.append(f"volume {volume.name} was deleted with its server; the new one is empty")
+    for item in comparison.spared.values():
+        texts.append(f"volume {item.name} ({item.id}) is not deleted with its node: it was moved, or has lost its tags")
     for text in (*texts, *comparison.added.warnings()):
         task.stack.engine.emit(Event(kind="warning", title=f"{task.cloud.name}: {text}"))
 
@@ -169,7 +173,7 @@ def _volume_names(task: Task) -> set[str]:
 def _taken_volumes(task: Task, report: Report) -> set[str]:
     """Find the data volumes that somebody has attached to another server, or stripped of the cluster's marks."""
     key = task.cloud.drift_rules().holder
-    names = _volume_names(task)
+    names = _volume_names(task) | task.gone_volumes
     ids = {reading.name: reading.id for reading in report.readings.values()}
     taken = set()
     for reading in report.readings.values():

@@ -340,6 +340,7 @@ class CloudMachines(Machines):
         off: frozenset[str] = frozenset(),
     ) -> dict[str, Task]:
         found = self._find_resources()
+        going = [layout.server(name, place, None) for name, place in self._recorded().items() if name in gone]
         tasks = {}
         for number, plan in plans.items():
             name = layout.stack_name(self.cloud.name, number)
@@ -350,6 +351,7 @@ class CloudMachines(Machines):
                 shared=(shared or {}) if number else None,
                 found=found,
                 gone=gone,
+                gone_volumes=frozenset(f"{server.name}-{volume.name}" for server in going for volume in server.volumes),
                 leaving=leaving & {server.name for server in plan.servers},
                 off=off & {server.name for server in plan.servers},
             )

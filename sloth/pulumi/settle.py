@@ -82,6 +82,8 @@ def _change(task: Task, comparison: Comparison, *, known: bool) -> tuple[bool, A
     if strays or parts:
         report = _prepare(task, comparison)
     warn(task, comparison)
+    if comparison.spared:
+        task.stack.spare([(volume.token, volume.id) for volume in comparison.spared.values()])
     restore.delete_added_rules(task, comparison.added.rules)
     # Also where nothing is to be changed: if a run was cut off while it took things over, the state may not know yet what they
     # depend on.

@@ -23,6 +23,7 @@ class Task:
     shared: Mapping[str, str] | None = None  # ids from the first stack; None = this is the first
     found: Sequence[Found] = ()  # what the survey saw
     gone: frozenset[str] = frozenset()  # nodes whose machines go now
+    gone_volumes: frozenset[str] = frozenset()  # logical names of their data volumes
     leaving: frozenset[str] = frozenset()  # nodes that go soon: until then their resources stay as they are
     off: frozenset[str] = frozenset()  # nodes whose servers are switched off, to be started
 

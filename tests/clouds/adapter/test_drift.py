@@ -317,3 +317,5 @@ def test_a_volume_on_another_server_stays_there(elsewhere):
     world.up()
     assert resources(world)["work-1-data"]["serverId"] == other
     assert plan(world) == {("keep", "work-1-data")}
+    world.delete("work-1")
+    assert [volume["serverId"] for volume in world.fake.all("Volume")] == [other]
