@@ -82,7 +82,15 @@ def _check_nodes(context: RunContext) -> tuple[dict[str, Any], Sequence[Finding]
         "etcd": {"leader": leader(view), "members": len(members(view))} if view.etcd else None,
         "ingress": _ingress(context, cluster.spec),
     }
+    if unchecked := _list_unchecked(cluster.spec):
+        data["unchecked"] = unchecked
     return data, assess(view, list(_compare_links(context))).findings
+
+
+def _list_unchecked(spec: ClusterSpec) -> list[str]:
+    """List what stands between clients and the API. The probes go around it: `access.api` may exclude this machine."""
+    parts = {"load balancer": spec.kubernetes.load_balancer == "provider", "DNS name": bool(spec.kubernetes.hostname)}
+    return [part for part, exists in parts.items() if exists]
 
 
 def _compare_links(context: RunContext) -> Iterator[Finding]:

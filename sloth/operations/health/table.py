@@ -30,6 +30,7 @@ def show_findings(data: dict[str, Any], console: Console) -> None:
         table.add_row(row["area"], Text(row["subject"]), severity, Text(row["summary"]))
     print_table(console, table, shrink="FOUND")
     overall(data, console)
+    _show_unchecked(data, console)
     console.print(Text("checked: the cluster itself; for your workloads: sloth kube get pods -A", style="dim"), soft_wrap=True)
     hints(unhealthy(data), console)
 
@@ -46,6 +47,7 @@ def show_problems(data: dict[str, Any], console: Console) -> None:
     shown = [row for row in bad if not stands or row["severity"] != "unknown"]  # a machine that is not there says nothing
     console.print()
     overall(data, console)
+    _show_unchecked(data, console)
     for row in shown:
         mark = (f"{row['severity']}: ", COLOURS[row["severity"]])
         what = f"{row['area']} {row['subject']}".rstrip()
@@ -53,6 +55,12 @@ def show_problems(data: dict[str, Any], console: Console) -> None:
     if len(shown) < len(bad):
         console.print(Text(f"{len(bad) - len(shown)} checks are skipped until this is fixed", style="dim"), soft_wrap=True)
     hints(shown, console)
+
+
+def _show_unchecked(data: dict[str, Any], console: Console) -> None:
+    if parts := data.get("unchecked"):
+        text = f"not checked: the API's {' and '.join(parts)}; for changes at a cloud: sloth status --drift"
+        console.print(Text(text), soft_wrap=True)
 
 
 def drift(data: dict[str, Any], options: Options) -> None:

@@ -1,0 +1,13 @@
+"""A healthy cluster may be out of its clients' reach, so the output names what no probe has passed through."""
+
+import yaml
+
+
+def test_the_name_of_the_api_is_not_passed_off_as_checked(world, sloth, envelope):
+    document = yaml.safe_load(world.spec.read_text())
+    document["spec"]["kubernetes"] = {"api": {"hostname": "api.shop.example"}}
+    world.spec.write_text(yaml.safe_dump(document))
+    assert sloth("up", "--yes").exit_code == 0
+    for verb in ("status", "health"):
+        assert "not checked: the API's DNS name" in sloth(verb).stdout
+        assert envelope(verb)[1]["data"]["unchecked"] == ["DNS name"]
