@@ -75,7 +75,7 @@ def _check_nodes(context: RunContext) -> tuple[dict[str, Any], Sequence[Finding]
     view = view_of(cluster, tools.distribution, time.time())
     view = replace(view, switched_off=not view.running and context.is_switched_off())
     machines = {node.name: node.machine.address for node in cluster.nodes}
-    data = {
+    data: dict[str, Any] = {
         "kubernetes": cluster.version,
         "nodes": [_row(lease, view, machines) for lease in view.leases],
         "mesh": pairs(view),
