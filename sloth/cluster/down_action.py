@@ -27,7 +27,6 @@ from sloth.model.event import Event
 from sloth.model.options import Options, Outcome
 from sloth.model.phase import Phase
 from sloth.model.secret import Secret
-from sloth.model.spec import ClusterSpec
 from sloth.phases.clean import FindPackages
 from sloth.phases.crossplane_guard import ADDON, IN_USE, CrossplaneGuard
 from sloth.phases.looks import connect_phases
@@ -98,9 +97,9 @@ def _take_down(
             context.adapters.emit(Event(kind="warning", title=loss.text.rstrip()))
         kubeconfig = context.record.kubeconfig
         _delete(context, phases(context.tools, existing=existing, made=made, report=accounts.update))
-        rest = [*_remaining(spec, accounts), *context.dns_records()]
+        rest = [*_remaining(accounts), *context.dns_records()]
         kubeconfigs = _take_out(options, spec.name, kubeconfig)
-        context.forget(backups=forget_backups)
+        _forget(context, accounts, force=force, backups=forget_backups)
         for link in spec.mesh.links if going or existing else ():
             context.warn(f"take {spec.name} out of spec.mesh.links of {link.cluster} too, and run `sloth up` there")
     deleted = [line for line in going if not any(kept == line or kept.startswith(f"{line}: ") for kept in rest)]
@@ -117,8 +116,16 @@ def _delete(context: RunContext, flow: list[Phase]) -> None:
         context.run(flow, context.cluster(as_recorded=True))
     except (SlothError, ManyErrors) as failure:
         for error in flat([failure]):
-            error.hint = re.sub(r"sloth up(?=`|$)", "sloth down", error.hint)
+            error.hint = re.sub(r"sloth up\b(?! -)", "sloth down", error.hint)
         raise
+
+
+def _forget(context: RunContext, accounts: Accounts, *, force: bool, backups: bool) -> None:
+    """Delete the record, unless the same command would then go by name and delete a namesake."""
+    if force and not accounts.by_name and accounts.namesakes():
+        context.warn("the record was kept, because another cluster has this name; `sloth down` without --force drops the record")
+    else:
+        context.forget(backups=backups)
 
 
 def _guard_crossplane(context: RunContext, *, answers: bool) -> None:
@@ -229,17 +236,7 @@ def _find_managed(
             hint="sloth down --force",
         )
     accounts.announce(made)
-    going = list(context.service.leftovers())
-    if not service.keeps_disks:
-        going += [f"{disk}: it goes with the cluster, although its policy is Retain" for disk in made.disks if disk.stays]
-        made = replace(made, disks=tuple(disk for disk in made.disks if not disk.stays), ids=())
-        accounts.update(made)
-    return going, made
-
-
-def _keeps_disks(spec: ClusterSpec) -> bool:
-    service = registry.managed(spec.kubernetes.distribution)
-    return service is None or service.keeps_disks
+    return list(context.service.leftovers()), made
 
 
 def _describe_staying(accounts: Accounts) -> str:
@@ -248,12 +245,9 @@ def _describe_staying(accounts: Accounts) -> str:
     return f"{staying}\n{_BY_NAME}".strip() if accounts.by_name and accounts.clouds else staying
 
 
-def _remaining(spec: ClusterSpec, accounts: Accounts) -> list[str]:
+def _remaining(accounts: Accounts) -> list[str]:
     """Describe what remains, after a last look at the clouds."""
-    made = accounts.undeleted()
-    if not _keeps_disks(spec):
-        made = replace(made, disks=())
-    return [*_left(made), *accounts.staying()]
+    return [*_left(accounts.undeleted()), *accounts.staying()]
 
 
 def _left(made: CloudResources) -> list[str]:

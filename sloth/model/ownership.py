@@ -181,12 +181,15 @@ class _Judge:
         return item.kind == "volume" and not has_servers_name and all(item.parent != server.id for server in self._servers)
 
     def _may_be_copy(self, item: Found) -> bool:
-        """Whether a server or disk that the state lacks may have our id only because somebody copied it with its tags."""
-        if item.kind not in ("server", "volume"):
-            return False
+        """Whether a resource that the state lacks may have our id only because somebody copied it with its tags."""
         evidence = self._evidence
+        if key_of(item) in evidence.doubted:
+            return True
+        if item.kind not in ("server", "volume"):
+            originals = (other for other in self._found if (other.token, other.node) == (item.token, item.node))
+            return item.node in evidence.settled and any(map(self._was_created, originals))
         has_left = item.node not in evidence.nodes and "" in evidence.settled
-        if not item.node or has_left or item.node not in item.name or key_of(item) in evidence.doubted:
+        if not item.node or has_left or item.node not in item.name:
             return True
         if self._is_data_disk(item):
             return item.node in evidence.settled

@@ -89,7 +89,6 @@ def _withdraw(cluster: Cluster, provider: str, known: NamePlan) -> PhaseRun:
         yield PublishDns(provider=provider, wanted=None, before=known, options=options)
     except (ConfigError, CredentialsError, MachinesError) as error:
         if chosen:
-            error.hint = error.hint.replace("sloth up", "sloth down")  # only `down` deletes a name that the spec has
             error.hint += "; to leave the records behind, delete spec.network.dns"
             raise
         yield Say(text=f"{error.summary}; delete {' and '.join(known.names)} yourself", warning=True)

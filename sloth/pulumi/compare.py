@@ -15,7 +15,7 @@ from sloth.pulumi.events import Change, Reading, Report
 from sloth.pulumi.program import Adjustments, Answers
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.task import Task
-from sloth.pulumi.unlisted import has_marks
+from sloth.pulumi.unlisted import has_marks, was_moved
 
 
 @dataclass(kw_only=True)
@@ -179,8 +179,7 @@ def _taken_volumes(task: Task, report: Report) -> set[str]:
     for reading in report.readings.values():
         if reading.name not in names or not reading.live:
             continue
-        holder = reading.live.get(key)
-        is_moved = holder and holder != reading.stored.get(key) and str(holder) != ids.get(task.node_of(reading.name))
+        is_moved = was_moved(reading.stored, reading.live, holder=key, server=ids.get(task.node_of(reading.name)))
         is_marked = has_marks(reading.stored, reading.live, name=task.plan.named(reading.name), cluster_id=task.plan.cluster_id)
         if is_moved or not (is_marked or any(found.id == reading.id for found in task.found)):
             taken.add(reading.name)

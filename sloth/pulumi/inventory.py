@@ -18,7 +18,7 @@ from sloth.pulumi import notes
 from sloth.pulumi.events import name_of
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.stack import EngineStack
-from sloth.pulumi.unlisted import find_unlisted
+from sloth.pulumi.unlisted import find_moved, find_unlisted
 
 
 @dataclass(kw_only=True)
@@ -38,6 +38,7 @@ class Inventory:
     _doubted: set[Key] = field(default_factory=set)
     _attached: dict[Key, Found] = field(default_factory=dict)  # some surveys find these only through our servers or tags
     _settled: frozenset[str] | None = None  # as a deletion found it at first
+    _moved: set[Key] | None = None
     _founded: bool | None = None
 
     def reset(self) -> None:
@@ -68,7 +69,7 @@ class Inventory:
         listed = {key_of(item) for item in self._list()}
         detached = [item for key, item in self._attached.items() if key not in listed and key not in self._checked]
         self._listed = [*self._list(), *detached]
-        self._listed = [*self._listed, *self._unlisted()]
+        self._listed = self._mark_moved([*self._listed, *self._unlisted()])
         self._drop_deleted(item for item in self._listed if key_of(item) not in created)
         if self._settled is None:
             self._settled = self._settled_by_notes() | self._settled_by_record()
@@ -82,7 +83,9 @@ class Inventory:
 
     def disks(self) -> list[Found]:
         """Return the nodes' disks, also those that only the state has."""
-        return [item for item in (*self.owners().ours, *self._unlisted()) if item.kind == "volume" and item.node]
+        return [
+            item for item in self._mark_moved([*self.owners().ours, *self._unlisted()]) if item.kind == "volume" and item.node
+        ]
 
     def created(self) -> frozenset[Key]:
         """Return the resources in the engine's state."""
@@ -96,6 +99,16 @@ class Inventory:
         if self._listed is None:
             self._listed = [resolved for item in self.survey() for resolved in self._resolve(item)]
         return self._listed
+
+    def _mark_moved(self, items: Sequence[Found]) -> list[Found]:
+        """Mark the volumes that somebody has attached to another server as theirs. They are read once in a run."""
+        created = self.created()
+        disks = [item for item in items if item.kind == "volume" and key_of(item) in created]
+        if self._moved is None and disks and (holder := self.cloud.drift_rules().holder):
+            reader = EngineReader(self.cloud, self.stacks()[0].engine)
+            self._moved = set(map(key_of, find_moved(disks, self._resources(), holder, reader)))
+        moved = self._moved or ()
+        return [replace(item, cluster_id=FOREIGN_ID, external=True) if key_of(item) in moved else item for item in items]
 
     def _unlisted(self) -> Iterator[Found]:
         """Yield the servers and volumes that a deletion of the stacks would take along unseen."""

@@ -129,6 +129,7 @@ class CloudMachines(Machines):
         placements = {name: place for name, place in placements.items() if name in there or not record.node(name).leaving}
         later = [item for item in found if item.node in names and item.token in self.cloud.clinging]
         taken_over = [disk for disk in self.disks() if disk.node in names and disk.external]
+        later = [item for item in later if key_of(item) not in map(key_of, taken_over)]
         self._teardown.spare([*later, *taken_over])
         self._teardown.report_kept(taken_over)
         self._apply_plans(self._plans(placements, {}), gone=frozenset(names), leaving=frozenset(placements) - self._staying)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -36,6 +36,27 @@ def find_unlisted(resources: Iterable[Mapping[str, Any]], record: Record, cloud:
             continue
         is_intact = has_marks(resource.get("inputs"), live, name=item.name, cluster_id=id_of(record))
         yield item if is_intact else replace(item, cluster_id=FOREIGN_ID, external=True)
+
+
+def find_moved(disks: Sequence[Found], state: Sequence[Mapping[str, Any]], holder: str, reader: CloudReader) -> list[Found]:
+    """Return those of the state's volumes that somebody has attached to another server; all if they cannot be read."""
+    try:
+        live = reader.read(disks[0].token, [disk.id for disk in disks])
+    except LookupError:
+        return list(disks)
+    ids = {name_of(resource["urn"]): resource["id"] for resource in state}
+    stored = {resource["id"]: resource.get("inputs") or {} for resource in state if resource["type"] == disks[0].token}
+    return [
+        disk
+        for disk in disks
+        if was_moved(stored.get(disk.id, {}), live.get(disk.id, {}), holder=holder, server=ids.get(disk.node))
+    ]
+
+
+def was_moved(stored: Mapping[str, Any], live: Mapping[str, Any], *, holder: str, server: str | None) -> bool:
+    """Whether a volume's property `holder` names another server than its node's."""
+    now = live.get(holder)
+    return bool(now) and now != stored.get(holder) and str(now) != server
 
 
 def has_marks(stored: object, live: object, *, name: str, cluster_id: str) -> bool:

@@ -152,6 +152,20 @@ def test_without_its_tags_a_volume_outlasts_its_node_and_a_server_is_in_the_ques
     assert any(line.startswith("server shop-control-1") for line in world.machines().leftovers())
 
 
+def test_a_volume_on_another_server_outlasts_its_node_and_the_cluster(elsewhere):
+    world = begin(elsewhere, "hcloud", options=VOLUMES, work=3)
+    world.up()
+    theirs = next(item for item in world.fake.strangers.values() if item.token == hcloud.SERVER)
+    for volume in world.fake.all(hcloud.VOLUME):
+        if volume.name != "work-1-data":
+            world.fake.edit(volume, serverId=int(theirs.id))
+    world.record = world.record.with_node("control-1", host_keys=(KEY,))  # as after any whole `up`
+    world.delete("work-3")
+    assert len(world.fake.all(hcloud.VOLUME)) == 3
+    assert len(down(world).unproven) == 2
+    assert sorted(item.name for item in world.fake.items.values()) == ["work-2-data", "work-3-data"]
+
+
 def test_of_attached_disks_only_the_released_one_goes(elsewhere):
     world = begin(elsewhere, "hcloud")
     server = int(world.up()[0].id)

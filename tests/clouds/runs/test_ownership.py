@@ -28,6 +28,8 @@ def test_only_force_without_any_record_deletes_a_cluster_by_its_name(shop):
     tidied = colleague("down", "--yes", "--force")["data"]
     assert tidied["deleted"] == []
     assert any("control-1" in line for line in tidied["left"])
+    assert colleague("down", "--yes", "--force")["data"]["deleted"] == []
+    assert colleague("down", "--yes")["data"]["deleted"] == []
     assert colleague("down", "--yes")["errors"][0]["code"] == "down/no-record"
     assert "may be somebody else's" in str(colleague("down", "--force")["errors"])
     assert set(items) == before

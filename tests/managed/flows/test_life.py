@@ -188,15 +188,14 @@ def test_addons_are_installed_without_nodes_by_digest(shop, client, controller):
 
 
 @pytest.mark.parametrize(
-    ("keeps", "source"),
+    "source",
     [
-        (True, {"csi": {"driver": "ebs.csi.aws.com", "volumeHandle": "vol-1"}}),
-        (True, {"awsElasticBlockStore": {"volumeID": "vol-1"}}),
-        (False, {"csi": {"driver": "files.example.com", "volumeHandle": "vol-1"}}),
+        {"csi": {"driver": "ebs.csi.aws.com", "volumeHandle": "vol-1"}},
+        {"awsElasticBlockStore": {"volumeID": "vol-1"}},
+        {"csi": {"driver": "files.example.com", "volumeHandle": "vol-1"}},
     ],
 )
-def test_down_tells_the_truth_about_a_retained_disk(shop, client, monkeypatch, keeps, source):
-    monkeypatch.setattr(shop.service, "keeps_disks", keeps)
+def test_down_tells_the_truth_about_a_retained_disk(shop, client, monkeypatch, source):
     monkeypatch.setattr(shop.service, "drivers", ("files.example.com",))
     shop.text("up")
     spec = {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], **source}
@@ -206,8 +205,8 @@ def test_down_tells_the_truth_about_a_retained_disk(shop, client, monkeypatch, k
     finally:
         client.delete("persistentvolumes", "data")
         client.patch("persistentvolumes", "data", {"metadata": {"finalizers": None}})
-    assert "vol-1" in (down["left"] if keeps else down["deleted"])[-1]
-    assert (shop.cloud.kept, len(down["left"])) == ((["vol-1"], 1) if keeps else ([], 0))
+    assert "vol-1" in down["left"][-1]
+    assert (shop.cloud.kept, len(down["left"])) == (["vol-1"], 1)
 
 
 def test_tenants_work(shop, client):

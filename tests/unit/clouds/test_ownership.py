@@ -56,6 +56,8 @@ CASES = {
     "a copy of a system disk": (replace(MINE, kind="volume", id="copy"), [replace(MINE, kind="volume")], NEW, "unproven"),
     "a copy of a node that has left": (replace(MINE, name="work-2", node="work-2"), [], SETTLED, "unproven"),
     "a copy without a node": (replace(MINE, node=""), [], NEW, "unproven"),
+    "a copy of a shared part": (replace(NETWORK, id="copy"), [NETWORK], having(SETTLED, NETWORK), "unproven"),
+    "a second part whose answer was lost": (replace(NETWORK, id="second"), [NETWORK], having(NEW, NETWORK), "ours"),
     "a copy of a disk": (TAGGED_DISK, [], replace(NEW, settled=NEW.nodes), "unproven"),
     "retained under another label": (replace(OF_POOL, id="7"), [], deleting(retained=("7-short",)), "retained"),
     "another id": (THEIRS, [MINE], NEW, "namesakes"),

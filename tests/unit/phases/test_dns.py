@@ -107,6 +107,6 @@ def test_a_name_that_cannot_be_deleted_is_left_once_the_spec_drops_it():
     player = Player({PublishDns: MachinesError("cloud/failed", "refused", hint="sloth up")})
     with pytest.raises(MachinesError) as caught:
         player.play(DeleteDns(), end)
-    assert caught.value.hint.startswith("sloth down")
+    assert caught.value.hint.endswith("delete spec.network.dns")
     after = player.play(DeleteDns(), replace(start(provider=""), record=end.record))
     assert published_names(after) == {"cloudy": NAME}
