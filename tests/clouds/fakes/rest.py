@@ -44,7 +44,7 @@ def serve(fake):
         variables = endpoints([fake])
         before = {name: os.environ[name] for name in variables if name in os.environ}
         os.environ.update(variables)
-        thread = threading.Thread(target=server.serve_forever, args=(0.05,))
+        thread = threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True)
         thread.start()
         try:
             yield
