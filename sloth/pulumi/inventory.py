@@ -14,7 +14,7 @@ from sloth.model.cloud import FOREIGN_ID, Found
 from sloth.model.identity import id_of, predates_id
 from sloth.model.ownership import Deletion, Evidence, Key, Owners, has_founded, key_of, sort_owners
 from sloth.model.record import Record
-from sloth.pulumi import notes
+from sloth.pulumi import doubts, notes
 from sloth.pulumi.events import name_of
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.stack import EngineStack
@@ -73,6 +73,7 @@ class Inventory:
         self._drop_deleted(item for item in self._listed if key_of(item) not in created)
         if self._settled is None:
             self._settled = self._settled_by_notes() | self._settled_by_record()
+            self._doubted |= doubts.load(self.stacks()[0].engine.work, id_of(self._record()))
         owners = self.owners()
         kept = [item for item in (*owners.unproven, *owners.retained) if item.kind == "volume"]
         self._attached = {key_of(item): item for item in self._listed if item.token and (item.external or item in kept)}
@@ -80,6 +81,12 @@ class Inventory:
         self._foreign |= {(item.kind, item.name) for item in owners.namesakes}
         self._doubted |= {key_of(item) for item in owners.unproven}
         return owners
+
+    def save_doubts(self) -> None:
+        """Save what is unproven, for a deletion that continues this one."""
+        cluster_id = id_of(self._record())
+        if cluster_id and self._doubted:
+            doubts.save(self.stacks()[0].engine.work, cluster_id, self._doubted)
 
     def disks(self) -> list[Found]:
         """Return the nodes' disks, also those that only the state has."""

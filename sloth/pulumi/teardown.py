@@ -62,6 +62,7 @@ class Teardown:
     def delete_all(self) -> None:
         """Delete all that is provably the cluster's."""
         owners = self.inventory.verified()
+        self.inventory.save_doubts()
         stacks = self.inventory.stacks()
         try:
             later = self._empty_stacks(stacks, owners) if owners.trusts_state else []

@@ -137,6 +137,8 @@ def test_copies_a_protected_balancer_and_a_volume_that_was_taken_over_stay(elsew
     left = down(world, released=("a1",))
     assert {item.name for item in left.unproven} == {"shop-work-1-copy", "shop-work-1-audit", "shop-work-1-data", "a1"}
     assert [item.name for item in fake.items.values()] == ["work-1-data"]
+    # As after a kill: the record is still there, and the originals are gone.
+    assert world.machines().leftovers() == []
 
 
 def test_without_its_tags_a_volume_outlasts_its_node_and_a_server_is_in_the_question(elsewhere):
