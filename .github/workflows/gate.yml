@@ -11,7 +11,7 @@ concurrency:
 jobs:
   gate:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 180
     steps:
       # The tests of compatibility check out earlier releases.
       - uses: actions/checkout@v4
