@@ -6,9 +6,10 @@ import hashlib
 from collections.abc import Callable, Mapping
 from functools import cache
 from importlib.resources import files
+from shlex import quote
 
 from sloth.mesh.layout import OWN, Layout
-from sloth.mesh.wireguard import Bundle
+from sloth.mesh.wireguard import Bundle, join_files
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Step
 from sloth.node_setup.packages import install_packages
@@ -19,6 +20,7 @@ UNIT = "/etc/systemd/system/sloth-mesh.service"
 WATCHER = "/usr/local/sbin/sloth-mesh-watch"
 WATCHER_UNIT = "/etc/systemd/system/sloth-mesh-watch.service"
 FEW = 8  # up to so many changed peers are sent as files of their own, so that a plan names them; more in one text
+UNCHANGED = "unchanged"  # an answer of `read_peers`
 _TOOLS = {"wg": "wireguard-tools", "ip": "iproute2", "ping": "iputils-ping", "flock": "util-linux"}  # command -> package
 PACKAGES = tuple(_TOOLS.values())  # that `setup` installs; machines at clouds are told so at boot
 _FOR_WAYS = {"nft": "nftables", "socat": "socat"}  # every distribution has them among its own packages
@@ -79,8 +81,20 @@ def read_key(node: str, layout: Layout) -> Ask:
     return Ask(title="read the node's public mesh key", run=f"cat {layout.public_key}", expected=f"<key of {node}>")
 
 
-def read_peers(layout: Layout) -> Ask:
-    return Ask(title="list peers", run=f"sha256sum {layout.peers}/*.conf", check=False)
+def read_peers(layout: Layout, *, unless: str = "") -> Ask:
+    """List the digest of each peer's file. While the fact `mesh.files` is still `unless`, the answer is only UNCHANGED."""
+    run = f"sha256sum {layout.peers}/*.conf"
+    if unless:
+        same = f"cat {layout.settings} {layout.peers}/*.conf | sha256sum | grep -qxF -e {quote(f'{unless}  -')}"
+        run = f"{same} && echo {UNCHANGED} || {run}"
+    return Ask(title="list peers", run=run, check=False)
+
+
+def add_peers(new: Mapping[str, str], layout: Layout) -> list[Step]:
+    """Steps that write these peers, and leave the others."""
+    if len(new) > FEW:
+        return [Put(path=layout.incoming, content=Secret(join_files(new), known=False), mode=0o600)]
+    return [Put(path=layout.peer(name), content=Secret(text, known=False), mode=0o600) for name, text in new.items()]
 
 
 def all_peers(wanted: Callable[[], Mapping[str, str]], layout: Layout) -> list[Step]:
@@ -95,7 +109,7 @@ def changed_peers(wanted: Mapping[str, str], have: Mapping[str, str], layout: La
     if len(new) + len(gone) > FEW:
         return all_peers(lambda: wanted, layout)
     return [
-        *(Put(path=layout.peer(name), content=Secret(wanted[name], known=False), mode=0o600) for name in new),
+        *add_peers({name: wanted[name] for name in new}, layout),
         *(Do(title=f"remove peer {name}", run=f"rm -f {layout.peer(name)}") for name in gone),
     ]
 

@@ -76,10 +76,11 @@ def settings(node: Node, view: MeshView) -> str:
     return f"{own}RANGES='{' '.join(view.ranges)}'\n" if view.ranges else own
 
 
-def peer_files(node: Node, view: MeshView) -> dict[str, str]:
+def peer_files(node: Node, view: MeshView, only: Sequence[Node] | None = None) -> dict[str, str]:
     """Peer name -> text of its file on `node`. Kept small: a cluster of 500 nodes has 250,000 of these."""
     seed, own = view.seed.reveal().encode(), node.name
-    return {peer.name: _peer_file(node, peer, view, seed) for peer in view.nodes if view.keys.get(peer.name) and peer.name != own}
+    peers = view.nodes if only is None else only
+    return {peer.name: _peer_file(node, peer, view, seed) for peer in peers if view.keys.get(peer.name) and peer.name != own}
 
 
 def _peer_file(node: Node, peer: Node, view: MeshView, seed: bytes) -> str:
@@ -129,6 +130,11 @@ def in_order(names: Mapping[str, str]) -> list[str]:
     return sorted(names, key=lambda name: f"{name}.conf")
 
 
+def join_files(peers: Mapping[str, str]) -> str:
+    """Join peer files into a text for `Layout.incoming`."""
+    return "".join(f"#put {name}\n{peers[name]}" for name in in_order(peers))
+
+
 class Bundle(Secret):
     """All peers of a node in one text for `Layout.incoming`; others are removed.
 
@@ -142,8 +148,7 @@ class Bundle(Secret):
         self._peers = peers
 
     def reveal(self) -> str:
-        peers = self._peers()
-        return "".join(["#clear\n", *(f"#put {name}\n{peers[name]}" for name in in_order(peers))])
+        return "#clear\n" + join_files(self._peers())
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Secret) and other.reveal() == self.reveal()

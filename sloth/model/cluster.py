@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from types import MappingProxyType
 from typing import Any
 
@@ -57,27 +58,36 @@ class Cluster:
 
     def node(self, name: str) -> Node:
         """Return a node. Raises KeyError."""
-        for node in self.nodes:
-            if node.name == name:
-                return node
-        raise KeyError(name)
+        return self._by_name[name]
 
-    @property
+    @cached_property
     def control_plane(self) -> tuple[Node, ...]:
         return tuple(node for node in self.nodes if node.is_control_plane)
 
-    @property
+    @cached_property
     def workers(self) -> tuple[Node, ...]:
         return tuple(node for node in self.nodes if not node.is_control_plane)
+
+    @cached_property
+    def _by_name(self) -> dict[str, Node]:
+        return {node.name: node for node in reversed(self.nodes)}  # of two with one name, the first
+
+    @cached_property
+    def _variants(self) -> dict[tuple[str, str], Cluster]:
+        """The results of `at` by version and architecture. A copy for each node would go through all nodes again."""
+        return {}
 
     def at(self, name: str) -> Cluster:
         """The cluster with the version and artifacts of that node, for work on it."""
         version = self.versions.get(name, self.version)
         delivery = self.delivery if version == self.version else self.deliveries.get(version, self.delivery)
-        delivery = delivery.on(self.architecture(name))
+        architecture = self.architecture(name)
+        delivery = delivery.on(architecture)
         if version == self.version and delivery is self.delivery:
             return self
-        return replace(self, version=version, delivery=delivery)
+        if (version, architecture) not in self._variants:
+            self._variants[version, architecture] = replace(self, version=version, delivery=delivery)
+        return self._variants[version, architecture]
 
     def architecture(self, name: str) -> str:
         """What the node reported in this run, else what the record knows."""

@@ -94,7 +94,12 @@ class Record:
         return self.nodes.get(name) or NodeRecord()
 
     def with_node(self, name: str, **changes: Any) -> Record:
-        return replace(self, nodes={**self.nodes, name: replace(self.node(name), **changes)})
+        return self.with_nodes({name: changes})
+
+    def with_nodes(self, changes: Mapping[str, Mapping[str, Any]]) -> Record:
+        """Change fields of many nodes. `with_node` in a loop would copy all nodes for each one."""
+        changed = {name: replace(self.node(name), **fields) for name, fields in changes.items()}
+        return replace(self, nodes={**self.nodes, **changed})
 
     def with_components(self, version: str, components: Mapping[str, str]) -> Record:
         """Record the components of a version, and forget those of versions that no node runs any more."""
@@ -110,8 +115,7 @@ class Record:
         return str(next(filter(None, placed), self.node(name).architecture))
 
     def with_architectures(self, found: Mapping[str, str]) -> Record:
-        changed = {name: replace(self.node(name), architecture=each) for name, each in found.items()}
-        return replace(self, nodes={**self.nodes, **changed})
+        return self.with_nodes({name: {"architecture": each} for name, each in found.items()})
 
     @property
     def founded(self) -> bool:

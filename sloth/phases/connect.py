@@ -140,12 +140,8 @@ def _check_own_keys() -> Script[Result]:
 
 
 def _with_keys(record: Record, made: Mapping[str, tuple[str, ...]]) -> Record:
-    for name, keys in made.items():
-        record = record.with_node(name, host_keys=keys)
-    return record
+    return record.with_nodes({name: {"host_keys": keys} for name, keys in made.items()})
 
 
 def _without_boot_keys(record: Record, made: Mapping[str, tuple[str, ...]]) -> Record:
-    for name in made:
-        record = record.with_node(name, boot_key=None, boot_public_key="")
-    return record
+    return record.with_nodes({name: {"boot_key": None, "boot_public_key": ""} for name in made})

@@ -17,7 +17,6 @@ from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
-from sloth.model.record import Record
 from sloth.phases.drain import drain_if_alive
 from sloth.phases.prepare import preparations, start_together
 from sloth.phases.quorum import clear_way, guard
@@ -98,12 +97,7 @@ def joined(cluster: Cluster, nodes: Sequence[Node]) -> PhaseRun:
 
 
 def _keep_joined(names: Sequence[str]) -> UpdateRecord:
-    def change(record: Record) -> Record:
-        for name in names:
-            record = record.with_node(name, joined=True)
-        return record
-
-    return UpdateRecord(change=change)
+    return UpdateRecord(change=lambda record: record.with_nodes({name: {"joined": True} for name in names}))
 
 
 def evict_predecessor(distribution: Distribution, server: Node, node: Node, cluster: Cluster) -> PhaseRun:

@@ -13,7 +13,6 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Lease, Machine, Node
 from sloth.model.phase import MakeMachines, PhaseRun, SurveyMachines, Together, UpdateRecord
 from sloth.model.plan import MachineRequest
-from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
 from sloth.phases.clean import remember
 from sloth.phases.fallback import fall_back, forget_refusals
@@ -65,13 +64,11 @@ class Machines:
         if not needy:
             return cluster
         keys = {name: self.make_key(f"sloth-boot-{name}") for name in needy}
-
-        def change(record: Record) -> Record:
-            for name, (private, public) in keys.items():
-                record = record.with_node(name, boot_key=private, boot_public_key=public, host_keys=(), mesh_public_key="")
-            return record
-
-        return replace(cluster, record=(yield UpdateRecord(change=change)))
+        changes = {
+            name: {"boot_key": private, "boot_public_key": public, "host_keys": (), "mesh_public_key": ""}
+            for name, (private, public) in keys.items()
+        }
+        return replace(cluster, record=(yield UpdateRecord(change=lambda record: record.with_nodes(changes))))
 
 
 def _record_roles(cluster: Cluster) -> PhaseRun:

@@ -6,7 +6,19 @@ from collections.abc import Callable, Collection, Generator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from sloth.mesh.host import all_peers, apply, changed_peers, managed_files, parse_peers, read_key, read_peers, setup
+from sloth.mesh.growth import find_additions
+from sloth.mesh.host import (
+    UNCHANGED,
+    add_peers,
+    all_peers,
+    apply,
+    changed_peers,
+    managed_files,
+    parse_peers,
+    read_key,
+    read_peers,
+    setup,
+)
 from sloth.mesh.layout import layout_of
 from sloth.mesh.ways import choose_relays
 from sloth.mesh.wireguard import MeshView, files_digest, fitting_mtu, peer_files, settings
@@ -106,19 +118,31 @@ def connect(
     Raises ConnectError for each failed pair that `matters`.
     """
     view = view_of(cluster)
-    stale = [node for node in nodes if node.name in made or not is_mesh_current(node, view, cluster.fact(node.name))]
+    lacking = _find_lacking(cluster, nodes, view)
+    outdated = {*made, *lacking}
+    stale = [node for node in nodes if node.name in outdated or not is_mesh_current(node, view, cluster.fact(node.name))]
     for round_ in range(1, _ROUNDS + 1):
-        grown = yield from _update(cluster, stale, view)
+        grown = yield from _update(cluster, stale, view, lacking)
         cluster = replace(cluster, changed=cluster.changed | {node.name for node in stale})
         reports = yield from check(cluster, nodes, view, grown, matters)
         found = narrow_paths(reports)
         if not found or round_ == _ROUNDS:
             break
         cluster = yield from _with_narrow(cluster, found)
-        view, stale = view_of(cluster), list(nodes)
+        view, stale, lacking = view_of(cluster), list(nodes), {}
     require_connected(view, reports, matters)
     yield from announce_relayed(view, reports)
     return cluster
+
+
+def _find_lacking(cluster: Cluster, nodes: Sequence[Node], view: MeshView) -> dict[str, list[Node]]:
+    """Map each node whose files are right, except that it lacks new peers, to those peers."""
+    noted = {node.name: cluster.fact(node.name).get("mesh.inputs") for node in nodes}
+    bare = frozenset(name for name in noted if not cluster.fact(name).get("mesh.files"))
+    # After an interrupted run, new nodes have files already.
+    outside = frozenset(name for name in noted if not cluster.record.node(name).joined)
+    additions = find_additions(view, {bare, outside})
+    return {name: additions[inputs] for name, inputs in noted.items() if inputs in additions}
 
 
 def _with_narrow(cluster: Cluster, found: Mapping[str, int]) -> PhaseRun:
@@ -128,13 +152,18 @@ def _with_narrow(cluster: Cluster, found: Mapping[str, int]) -> PhaseRun:
     return replace(cluster, record=(yield UpdateRecord(change=lambda record: replace(record, mesh_mtus=mtus))))
 
 
-def _update(cluster: Cluster, nodes: Sequence[Node], view: MeshView) -> Generator[Order, Any, frozenset[str]]:
+def _update(
+    cluster: Cluster, nodes: Sequence[Node], view: MeshView, lacking: Mapping[str, Sequence[Node]]
+) -> Generator[Order, Any, frozenset[str]]:
     """Returns the nodes that got a peer.
 
     A node with a new key applies it before its peers do, and holds its packets back meanwhile; the other way round they are lost.
     """
     first = {node.name for node in nodes if cluster.fact(node.name).get("mesh.public_key") not in ("", view.keys[node.name])}
-    scripts = {node.name: _update_peers(node, view, cluster.fact(node.name), at_once=not first) for node in nodes}
+    scripts = {
+        node.name: _update_peers(node, view, cluster.fact(node.name), lacking.get(node.name, ()), at_once=not first)
+        for node in nodes
+    }
     grown: Mapping[str, bool] = yield Each(title="update peers", scripts=scripts)
     if first:
         step = apply(view.layout, view.digest)
@@ -155,11 +184,12 @@ def with_mtu(cluster: Cluster) -> Cluster:
 
 
 def _with_keys(record: Record, keys: Mapping[str, str]) -> Record:
+    changes = {}
     for name, key in keys.items():
         known = record.node(name)
         rotations = known.mesh_rotations + (known.mesh_public_key not in ("", key))
-        record = record.with_node(name, mesh_public_key=key, mesh_rotations=rotations)
-    return record
+        changes[name] = {"mesh_public_key": key, "mesh_rotations": rotations}
+    return record.with_nodes(changes)
 
 
 def _set_up(name: str, steps: list[Any]) -> Script[str]:
@@ -176,11 +206,15 @@ def is_mesh_current(node: Node, view: MeshView, fact: Facts) -> bool:
     return fact.get("mesh.files") == files_digest(settings(node, view), peer_files(node, view))
 
 
-def _update_peers(node: Node, view: MeshView, fact: Facts, *, at_once: bool) -> Script[bool]:
+def _update_peers(node: Node, view: MeshView, fact: Facts, lacking: Sequence[Node], *, at_once: bool) -> Script[bool]:
     """Write the node's peers, and apply them if `at_once`. Returns whether one is new, so that the pair must be tested."""
     if fact.get("mesh.files"):
-        result = yield from run_step(read_peers(view.layout))
-        steps = changed_peers(peer_files(node, view), parse_peers(result.out), view.layout)
+        # Asked again: the new note must not vouch for a file that was edited since the inspection.
+        result = yield from run_step(read_peers(view.layout, unless=fact.get("mesh.files") if lacking else ""))
+        if result.out == UNCHANGED:
+            steps = add_peers(peer_files(node, view, lacking), view.layout)
+        else:
+            steps = changed_peers(peer_files(node, view), parse_peers(result.out), view.layout)
     else:
         steps = all_peers(lambda: peer_files(node, view), view.layout)
     yield from once([*steps, apply(view.layout, view.digest)] if at_once else steps)

@@ -40,8 +40,9 @@ class Host:
             case Put(path="/etc/wireguard/sloth/sloth-mesh.env"):
                 self.settings = step.content
             case Put(path="/etc/wireguard/sloth/peers.incoming"):
-                parts = step.content.reveal().removeprefix("#clear\n").split("#put ")[1:]
-                self.peers = {name: text for name, _, text in (part.partition("\n") for part in parts)}
+                head, *parts = step.content.reveal().split("#put ")
+                kept = {} if head == "#clear\n" else self.peers
+                self.peers = kept | {name: text for name, _, text in (part.partition("\n") for part in parts)}
             case Put() if "/peers.d/" in step.path:
                 self.peers[step.path.rpartition("/")[2].removesuffix(".conf")] = step.content.reveal()
             case Do(title="stamp mesh"):
