@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from shlex import quote
 
 from sloth.api import (
     API_ANSWERS_EVENTUALLY,
@@ -31,7 +32,7 @@ from . import encryption
 from .config import init_text, join_text
 from .etcd import installed_image
 from .failure import explained, kubeadm
-from .layout import API_ANSWERS, ATTEMPT, BALANCER, CONFIG, JOIN_CONFIG, OWN_API_ANSWERS, QUICK
+from .layout import ADMIN, API_ANSWERS, ATTEMPT, BALANCER, CONFIG, JOIN_CONFIG, OWN_API_ANSWERS, QUICK
 from .leaving import ETCD
 from .reset import reset
 from .resume import read_state
@@ -48,11 +49,6 @@ def join_info(node: Node, cluster: Cluster) -> Script[JoinInfo]:
     """A token valid for half an hour, the CA's hash and, while control-plane nodes are missing, the key to the shared
     certificates.
     """
-    # The token is good for joining once a controller has signed the cluster's address with it; a node that asks earlier
-    # waits for five seconds before it asks again.
-    newest = "kubectl get secrets -n kube-system --field-selector type=bootstrap.kubernetes.io/token -o name"
-    newest += f" --sort-by=.metadata.creationTimestamp {QUICK} | tail -n 1 | sed 's/.*bootstrap-token-//'"
-    signed = f"kubectl get configmap cluster-info -n kube-public -o jsonpath='{{.data}}' {QUICK}"
     more_servers = any(cluster.fact(other.name).get("kube.state") != "joined" for other in cluster.control_plane)
     steps: list[Step] = [
         Wait(title="wait for the Kubernetes API", until=API_ANSWERS, diagnose=WHY, hint="sloth status"),
@@ -61,14 +57,6 @@ def join_info(node: Node, cluster: Cluster) -> Script[JoinInfo]:
             run=f"kubeadm token create --ttl $((30 * {SHELL_FACTOR}))m --description 'made by sloth' --print-join-command",
             secret=True,
             expected="kubeadm join --token predicted.token0000000000 --discovery-token-ca-cert-hash sha256:predicted",
-            hint="sloth status",
-        ),
-        Wait(
-            title="wait until the join token is signed",
-            until=f'{signed} | grep -qF "jws-kubeconfig-$({newest})"',
-            timeout=60.0,
-            every=0.3,
-            diagnose=WHY,
             hint="sloth status",
         ),
     ]
@@ -87,7 +75,22 @@ def join_info(node: Node, cluster: Cluster) -> Script[JoinInfo]:
             ),
         ]
     results = yield from run_steps(steps)
-    return _read(node, results[1].out, results[4].out if more_servers else "")
+    info = _read(node, results[1].out, results[-1].out if more_servers else "")
+    yield _until_signed(info.token)
+    return info
+
+
+def _until_signed(token: Secret) -> Wait:
+    """Wait until a controller has signed the cluster's address with the token. A node that asks earlier pauses for 5 s."""
+    public_id = token.reveal().partition(".")[0]  # kubernetes.io, "Authenticating with Bootstrap Tokens"
+    signature = quote(f"jsonpath={{.data.jws-kubeconfig-{public_id}}}")
+    return Wait(
+        title="wait until the join token is signed",
+        until=f"kubectl wait configmap/cluster-info -n kube-public --for={signature} --timeout=20s {ADMIN.flags} >/dev/null",
+        timeout=60.0,
+        diagnose=WHY,
+        hint="sloth status",
+    )
 
 
 def revoke() -> Script[None]:

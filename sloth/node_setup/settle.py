@@ -12,6 +12,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Ask, Do, Retry, Script, Step, Wait, run_steps
 from sloth.node_setup.admin import WHY, Admin
+from sloth.node_setup.kubectl.watch import watch_until
 from sloth.node_setup.nodes import CONTROL_PLANE_TAINT, NO_BALANCERS_LABEL, labels, taint_text, taints, takes_pods
 from sloth.node_setup.restarted import until_reported
 
@@ -20,8 +21,6 @@ _COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-schedu
 _OWNED = "sloth.dev/owned"  # annotation: label and taint keys that sloth gave, so that it can take them back
 _PATHS = (".metadata.name", ".metadata.labels", ".spec.taints", r".metadata.annotations.sloth\.dev/owned", ".spec.providerID")
 _COLUMNS = '{"\\t"}'.join(f"{{{path}}}" for path in _PATHS) + '{"\\n"}'
-_READINESS = '{range .items[*]}{.metadata.name}={.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}'
-_TAINTS = '{range .items[*]}{.spec.taints[*].key}{"\\n"}{end}'
 _PATIENT = Retry(attempts=5, delay=3.0, reason="etcd may be electing a leader")
 
 
@@ -56,11 +55,11 @@ class Settling:
         yield [*changes, *until_reported(booted, f"kubectl {self.admin.quick}"), self._ready(cluster)]
 
     def _questions(self, cluster: Cluster) -> list[Step]:
-        names, quick = _names(cluster), self.admin.quick
+        quick = self.admin.quick
         known = Wait(
             title="wait until all nodes are registered",
-            until=f"kubectl get nodes {names} -o name {quick} >/dev/null",
-            diagnose=f"kubectl get nodes {names} {quick} 2>&1; {WHY}",
+            until=watch_until(self._get("nodes"), _names(cluster), fields="", test="1"),
+            diagnose=WHY,
             hint="sloth nodes list",
         )
         read_all = f"kubectl get nodes -o jsonpath='{{range .items[*]}}{_COLUMNS}{{end}}' {quick}"
@@ -130,27 +129,30 @@ class Settling:
             return []
         scale = f"kubectl scale deployment {self.dns} -n kube-system --replicas={wanted} {self.admin.quick} >/dev/null"
         # Wait briefly for more schedulable nodes, so that the replicas spread.
-        usable = f"kubectl get nodes -o jsonpath='{_TAINTS}' {self.admin.quick} | grep -vc node.kubernetes.io/not-ready"
-        run = f'for _ in $(seq 25); do [ "$({usable})" -lt {wanted} ] || break; sleep 0.15; done; {scale}'
-        return [Do(title=f"scale DNS to {wanted} replicas", run=run, hint="sloth up")]
+        usable = watch_until(
+            self._get("nodes"),
+            _names(cluster),
+            fields="{.object.spec.taints[*].key}",
+            test='!index($0, "node.kubernetes.io/not-ready")',
+            count=wanted,
+            seconds=8,
+        )
+        return [Do(title=f"scale DNS to {wanted} replicas", run=f"{usable} 2>/dev/null; {scale}", hint="sloth up")]
 
     def _ready(self, cluster: Cluster) -> Wait:
         rollout = f"kubectl rollout status -n kube-system --timeout=20s {self.admin.flags} >/dev/null "
-        nodes = self._all_ready("nodes", [node.name for node in cluster.nodes])
-        pods = [self._all_ready("pods -n kube-system", list(self._mirrors(cluster)))] if self.static_pods else []
+        nodes = watch_until(self._get("nodes"), _names(cluster))
+        pods = [watch_until(self._get("pods -n kube-system"), list(self._mirrors(cluster)))] if self.static_pods else []
         return Wait(
             title="wait until every node and service is ready",
             until=" && ".join([nodes, *pods, *(rollout + name for name in self.rollouts)]),
             timeout=300.0,
-            every=0.3,
             diagnose=WHY,
             hint="kubectl get pods -A -o wide",
         )
 
-    def _all_ready(self, kind: str, names: Sequence[str]) -> str:
-        """Shell condition, with one request. `kubectl wait` takes a tenth of a second for each object, even a Ready one."""
-        listed = f"kubectl get {kind} -o jsonpath='{_READINESS}' {self.admin.quick}"
-        return f'[ "$({listed} | grep -cxF {" ".join(f"-e {name}=True" for name in names)})" = {len(names)} ]'
+    def _get(self, kind: str) -> str:
+        return f"kubectl get {kind} {self.admin.flags}"
 
     def _mirrors(self, cluster: Cluster) -> Iterator[str]:
         # By name: those of a node that left stay until the garbage collector has seen them.
@@ -176,8 +178,8 @@ def read(lines: str) -> dict[str, Seen]:
     return found
 
 
-def _names(cluster: Cluster) -> str:
-    return " ".join(node.name for node in cluster.nodes)
+def _names(cluster: Cluster) -> list[str]:
+    return [node.name for node in cluster.nodes]
 
 
 def _replaced(old: str, new: list[str]) -> bool:

@@ -2,6 +2,7 @@
 umask 077
 cd /var/lib/kubelet/pki || exit
 printf '%s\n' "$certificate" >.kubelet.crt && sync .kubelet.crt && mv -f .kubelet.crt kubelet.crt || exit
+export SSL_CERT_FILE=/dev/null # reading the host's authorities would take most of the time
 is_served() {
   openssl s_client -connect @ADDRESS@:10250 "$@" </dev/null 2>/dev/null | grep -qxF -e "$(sed -n 2p kubelet.crt)"
 }

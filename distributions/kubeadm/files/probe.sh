@@ -1,5 +1,5 @@
 (
-# Reads only. One kubectl at most, and only where an API server answers.
+# Reads only.
 left='' # files, not folders: `kubeadm reset` leaves those
 for file in /etc/kubernetes/kubelet.conf /etc/kubernetes/bootstrap-kubelet.conf /etc/kubernetes/admin.conf /etc/kubernetes/pki/ca.crt \
   /var/lib/kubelet/config.yaml /var/lib/etcd/member; do
@@ -34,8 +34,19 @@ awk 'FNR == 1 {pod = FILENAME; sub(/.*\//, "", pod); sub(/\.yaml$/, "", pod)}
   END {for (pod in flags) print "kube.flags." pod "=" substr(flags[pod], 2)}' /etc/kubernetes/manifests/*.yaml
 [ "$(curl -sk -m 2 https://127.0.0.1:6443/readyz 2>/dev/null)" = ok ] && echo kube.api=ok || echo kube.api=down
 curl -sf -m 2 http://127.0.0.1:2381/readyz >/dev/null 2>&1 && echo kube.etcd=ok || echo kube.etcd=down
-[ "$(curl -sk -m 2 https://127.0.0.1:6444/readyz 2>/dev/null)" = ok ] || exit 0
-nodes=$(kubectl --kubeconfig /etc/kubernetes/admin.conf --cache-dir /run/sloth/kubectl --request-timeout=3s get nodes \
-  -o jsonpath='{range .items[*]}{.metadata.name}:{.status.conditions[?(@.type=="Ready")].status} {end}' 2>/dev/null) || exit 0
-echo "kube.nodes=$(echo "$nodes" | sed -E 's/:True( |$)/:Ready\1/g; s/:(False|Unknown|)( |$)/:NotReady\2/g; s/ $//')"
+# The server's table is far smaller than the nodes' JSON, and curl starts in a fifth of kubectl's time. The key stays in a pipe.
+pem() { sed -n "s/^ *client-$1-data: //p" /etc/kubernetes/admin.conf | base64 -d; }
+table=$({ pem certificate | {
+  pem key | curl -sf -m 3 --noproxy '*' --cacert /etc/kubernetes/pki/ca.crt --cert /dev/fd/3 --key /dev/stdin \
+    -H 'Accept: application/json;as=Table;v=v1;g=meta.k8s.io' 'https://127.0.0.1:6444/api/v1/nodes?includeObject=None&pretty=false'
+} 3<&0; } 2>/dev/null)
+case $? in
+0) rows=$(printf '%s\n' "$table" | tr '{' '\n' | sed -n 's/^"cells":\["\([^"]*\)","\([^"]*\)".*/\1 \2/p') ;;
+7 | 28) exit 0 ;; # refused, or timed out
+*) # Not every TLS library reads pipes, and admin.conf may have been edited.
+  [ "$(curl -sk -m 2 https://127.0.0.1:6444/readyz 2>/dev/null)" = ok ] || exit 0
+  rows=$(kubectl --kubeconfig /etc/kubernetes/admin.conf --cache-dir /run/sloth/kubectl --request-timeout=3s get nodes \
+    --no-headers 2>/dev/null) || exit 0 ;;
+esac
+printf '%s\n' "$rows" | awk 'NF {all = all " " $1 ($2 ~ /^Ready(,|$)/ ? ":Ready" : ":NotReady")} END {print "kube.nodes=" substr(all, 2)}'
 )

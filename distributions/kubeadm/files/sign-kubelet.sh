@@ -5,5 +5,6 @@ trap 'rm -rf "$work"' EXIT
 printf '%s\n' "$key" >"$work/key"
 printf '%s\n' 'basicConstraints=critical,CA:FALSE' 'keyUsage=critical,digitalSignature,keyEncipherment' \
   'extendedKeyUsage=serverAuth' 'subjectAltName=DNS:@NODE@,IP:@ADDRESS@' >"$work/extensions"
+export SSL_CERT_FILE=/dev/null # reading the host's authorities would take most of the time
 openssl x509 -new -force_pubkey "$work/key" -subj '/O=system:nodes/CN=system:node:@NODE@' -extfile "$work/extensions" -days 365 \
   -CA /etc/kubernetes/pki/ca.crt -CAkey /etc/kubernetes/pki/ca.key -set_serial "0x$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')"

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.step import Ask, Result, Script, Step, Wait, run_steps
+from sloth.node_setup.kubectl.watch import READY, watch_until
 
 KUBELET_PORT = 10250
 PATIENT = "--request-timeout=60s"  # for requests that may take longer: evictions pass admission webhooks
@@ -32,11 +33,11 @@ def wait_ready(name: str, kubectl: str, timeout: float = 300.0, *, unit: str, bo
 
     `unit`: the systemd unit of its kubelet.
     """
-    path = "'{.status.conditions[?(@.type==\"Ready\")].status} {.status.nodeInfo.bootID}'"
-    wanted = f"'True {boot}'" if boot else "'True '*"
+    get = f"{kubectl} get nodes --field-selector metadata.name={name}"
+    test = '$3 == "True"' + (f' && $4 == "{boot}"' if boot else "")
     return Wait(
         title=f"wait until {name} is Ready",
-        until=f'case "$({kubectl} get node {name} -o jsonpath={path} 2>/dev/null)" in {wanted}) ;; *) false ;; esac',
+        until=watch_until(get, [name], fields=f"{READY} {{.object.status.nodeInfo.bootID}}", test=test),
         timeout=timeout,
         diagnose=f"{kubectl} describe node {name} 2>&1 | tail -n 30",
         hint=f"sloth ssh {name} -- journalctl -u {unit} -n 50",

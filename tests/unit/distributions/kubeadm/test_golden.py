@@ -68,5 +68,5 @@ def test_every_script_is_short() -> None:
     assert len(run(KUBEADM.first_server(of.nodes[0], of)).trips) == 2
     assert len(run(KUBEADM.join(of.nodes[1], of, INFO)).trips) == 2
     token = {"create a join token": "kubeadm join x --token a.b --discovery-token-ca-cert-hash sha256:c"}
-    assert len(run(KUBEADM.join_info(of.nodes[0], joining), {**token, "share the cluster's certificates": "f" * 64}).trips) == 1
+    assert len(run(KUBEADM.join_info(of.nodes[0], joining), {**token, "share the cluster's certificates": "f" * 64}).trips) == 2
     assert len(run(KUBEADM.settle(of.nodes[0], of)).trips) == 2
