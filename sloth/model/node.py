@@ -109,3 +109,4 @@ class Login:
     relays: tuple[Login, ...] = ()
     sudo: bool = False  # true when `user` is not root
     patience: float = 0.0  # seconds to go on trying a host that does not answer; 0 = as long as a machine may take to boot
+    waits_once: bool = False  # fail at once if this command has waited for the host in vain, and never heard from it

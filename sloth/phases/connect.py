@@ -81,7 +81,9 @@ class Connect:
         boots = node.name in cluster.fresh or cluster.record.node(node.name).boot_public_key
         at_cloud = node.name in cluster.record.placements(node.lease.provider)
         patience = (_CLOUD_PATIENCE if at_cloud else 0.0) if boots else _PATIENCE
-        login = replace(self._login(node, cluster.record), patience=patience)
+        # With `rotate`, machines and firewalls have just been brought up, which may have cured a silent node.
+        waits_once = not boots and not self.rotate
+        login = replace(self._login(node, cluster.record), patience=patience, waits_once=waits_once)
         return with_relays(login, node, cluster, lambda relay: self._login(relay, cluster.record)) if self.through_mesh else login
 
     def _login(self, node: Node, record: Record) -> Login:

@@ -15,6 +15,7 @@ from sloth.model.limits import stretched
 from sloth.model.node import Login
 from sloth.ssh.auth import Trust, authenticate
 from sloth.ssh.errors import Trouble, explain
+from sloth.ssh.open_files import raise_open_files
 
 if TYPE_CHECKING:
     from sloth.ssh.transport import Wire
@@ -51,6 +52,7 @@ class Connector:
     """Opens authenticated connections. Thread-safe."""
 
     def __init__(self, patience: Patience) -> None:
+        raise_open_files()
         self._patience = patience
         self._bastions: dict[Login, _Shared] = {}
         self._lock = threading.Lock()

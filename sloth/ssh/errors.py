@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import socket
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -45,6 +46,8 @@ def explain(cause: Exception, login: Login, *, waited: bool = False) -> Trouble:
 
     if waited and _is_silence(cause):
         return _slow(cause, login)
+    if isinstance(cause, OSError) and cause.errno == errno.EMFILE:
+        return _no_room(login)
     meanings: tuple[tuple[tuple[type[Exception], ...], Callable[[Exception, Login], Trouble]], ...] = (
         ((paramiko.AuthenticationException, paramiko.BadAuthenticationType), _auth),
         ((paramiko.ChannelException,), _bastion),
@@ -121,6 +124,17 @@ def _unknown_name(cause: Exception, login: Login) -> Trouble:
         hint=f"getent hosts {login.address}",
     )
     return Trouble(kind="boot" if getattr(cause, "errno", 0) == socket.EAI_AGAIN else "final", error=error)
+
+
+def _no_room(login: Login) -> Trouble:
+    error = ConnectError(
+        "connect/too-many-files",
+        f"{login.node}: cannot connect, because sloth has reached this machine's limit of open files",
+        detail="sloth keeps one connection to each node",
+        where=login.node,
+        hint="ulimit -Hn",
+    )
+    return Trouble(kind="final", error=error)
 
 
 def _refused(cause: Exception, login: Login) -> Trouble:

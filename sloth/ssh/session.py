@@ -15,6 +15,7 @@ from sloth.ssh.connect import Connector, Patience
 from sloth.ssh.errors import flooded, lost
 from sloth.ssh.frame import Frame, Outcome
 from sloth.ssh.interactive import Streams, interact
+from sloth.ssh.silent import SilentNodes
 from sloth.ssh.upload import as_step, is_absent, pieces, receiver
 
 _GRACE = 90.0  # seconds of silence beyond the steps' own times: the node ends overdue steps, this ends a hung node
@@ -23,12 +24,14 @@ _GRACE = 90.0  # seconds of silence beyond the steps' own times: the node ends o
 class SshSession:
     """A persistent connection to one node with a verified host key. Not thread-safe."""
 
-    def __init__(self, login: Login, connector: Connector) -> None:
+    def __init__(self, login: Login, connector: Connector, silent: SilentNodes | None = None) -> None:
         """Connect. Raises ConnectError."""
         self._login = login
         self._connector = connector
         self.round_trips = 0  # commands sent to the node
-        self._wire = connector.connect(login)
+        self._silent = silent or SilentNodes()
+        with self._silent.attempt(login):
+            self._wire = connector.connect(login)
         self._open = True
 
     def run(self, steps: Sequence[Step]) -> Sequence[Result]:
@@ -94,7 +97,9 @@ class SshSession:
 
         self.round_trips += 1
         timeout = seconds + stretched(_GRACE)
-        outcome = run_script(self._wire, self._login, Frame(script, collect), doing=doing, timeout=timeout, data=data)
+        with self._silent.attempt(self._login):
+            outcome = run_script(self._wire, self._login, Frame(script, collect), doing=doing, timeout=timeout, data=data)
+        self._silent.note_answer(self._login)
         return outcome, bytes(out)
 
 
@@ -103,10 +108,11 @@ class SshTransport:
 
     def __init__(self, patience: Patience | None = None) -> None:
         self._connector = Connector(patience or Patience())
+        self._silent = SilentNodes()
 
     def open(self, login: Login) -> SshSession:
         """Connect and verify the host key; waits for booting machines. Raises ConnectError."""
-        return SshSession(login, self._connector)
+        return SshSession(login, self._connector, self._silent)
 
 
 def interactive(login: Login, command: str, streams: Streams, patience: Patience | None = None) -> int:
