@@ -14,6 +14,7 @@ from sloth.hints import for_shell
 from sloth.model.options import Options
 from sloth.model.redaction import redact
 from sloth.model.words import printable
+from sloth.terminal.alike import MANY
 from sloth.terminal.console import stderr
 from sloth.terminal.json_view import errors_of
 
@@ -57,7 +58,8 @@ def _one(group: Sequence[SlothError], console: Console, *, debug: bool) -> None:
     if alike:
         body.append_text(_evidence(group[0].detail, None if debug or group[0].code == _QUESTION else _EVIDENCE))
     if len(group) > len(shown):
-        others = ", ".join(error.where or error.summary for error in group[len(shown) :])
+        names = [error.where or error.summary for error in group[len(shown) :]]
+        others = ", ".join(names if len(names) <= MANY else [*names[:MANY], "…"])
         body.append(f"\nand {len(group) - len(shown)} more: {others}")
     code = group[0].code
     if console.is_terminal:

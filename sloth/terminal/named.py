@@ -19,6 +19,11 @@ def summarize_names(nodes: Sequence[str], plural: str = "nodes") -> str:
     return ", ".join(words) + (f" ({len(names)} {plural})" if len(names) > 2 else "")
 
 
+def sort_names(nodes: Sequence[str]) -> list[str]:
+    """Sort by pool and number: `work-9` comes before `work-10`."""
+    return sorted(nodes, key=lambda name: (name.rpartition("-")[0], len(name), name))
+
+
 def _runs(names: Sequence[str]) -> list[list[str]]:
     runs: list[list[str]] = []
     before: tuple[str, int] | None = None

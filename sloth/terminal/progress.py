@@ -6,6 +6,8 @@ from dataclasses import dataclass, field
 
 from sloth.model.event import Event
 from sloth.model.words import pluralize
+from sloth.terminal.alike import MANY
+from sloth.terminal.named import sort_names, summarize_names
 
 
 @dataclass
@@ -88,9 +90,24 @@ class Phase:
     machines: dict[str, list[str]] = field(default_factory=dict)  # what providers reported, by node
     changed: set[str] = field(default_factory=set)  # names of nodes
     predicted: bool = False
+    failed: dict[str, int] = field(default_factory=dict)  # node -> how many had failed before it
+
+    def is_repetition(self, event: Event) -> bool:
+        """Whether the event only tells of one more failed node, after many. `describe_unlisted` counts these."""
+        if event.kind == "script-finished" and not event.ok:
+            return self.failed.get(event.node, 0) >= MANY
+        node = event.node or event.title.partition(": ")[0]
+        return event.kind == "warning" and self.failed.get(node, 0) >= MANY
+
+    def describe_unlisted(self) -> str:
+        """Name the failed nodes that got no line of their own; empty if there are none."""
+        names = [name for name in self.nodes if self.failed.get(name, 0) >= MANY]
+        return f"also failed: {summarize_names(sort_names(names))}" if names else ""
 
     def fold(self, event: Event) -> None:
         """Process one event of this phase."""
+        if event.kind == "script-finished" and not event.ok:
+            self.failed.setdefault(event.node, len(self.failed))
         if event.kind in ("machine", "progress"):
             self._item(event)
         elif event.node:

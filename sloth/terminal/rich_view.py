@@ -53,7 +53,7 @@ class RichView:
             return
         with self._lock:
             phase = self._progress.fold(event)
-            line = self._line(event, phase)
+            line = None if phase and phase.is_repetition(event) else self._line(event, phase)
             running = bool(self._progress.running)
         with self._screen:
             if line:
@@ -100,7 +100,9 @@ class RichView:
     def _line(self, event: Event, phase: Phase | None) -> Text | None:
         """A permanent line above the display."""
         if event.kind == "phase-finished" and phase:
-            return self._finished(event, phase)
+            unlisted = phase.describe_unlisted()
+            above = Text.assemble(_mark(False), (f"{unlisted}\n", "red")) if unlisted else Text()
+            return Text.assemble(above, self._finished(event, phase), no_wrap=True)
         where = f"{event.node}: " if event.node else ""
         if event.kind == "note":
             return Text.assemble(("  " + where + event.title, "dim"), _below(event.detail))

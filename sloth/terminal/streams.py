@@ -7,23 +7,32 @@ import logging
 import math
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import asdict
 from functools import lru_cache
 from pathlib import Path
 from threading import Lock
-from typing import TextIO
+from typing import NamedTuple, TextIO
 
 from sloth.files.folders import private
 from sloth.model.event import Event
 from sloth.model.words import pluralize, printable
+from sloth.terminal.alike import generalize, group_alike
+from sloth.terminal.named import sort_names, summarize_names
 from sloth.terminal.progress import Phase, Progress, Work, duration
 
 _EVERY = 10  # seconds between two lines about one long thing, at first
 _SHARE = 0.2  # of its age: the longer it takes, the rarer they become
 _SILENCE = 30  # seconds after which a long phase shows that it goes on: CI systems end silent jobs
 _WORTH = 1.0  # seconds after which a node that was only looked at gets a line all the same
+
+
+class _NodeLine(NamedTuple):
+    mark: str
+    node: str
+    text: str
+    seconds: float
 
 
 class PlainView:
@@ -48,7 +57,9 @@ class PlainView:
         phase = self._progress.fold(event)
         if phase and not event.kind.startswith("phase-"):
             self._announce(phase)
-        if event.kind == "phase-finished" and phase:
+        if phase and phase.is_repetition(event) and not self._debug:
+            self._show_heartbeat(event, phase)
+        elif event.kind == "phase-finished" and phase:
             self._list_nodes(phase)
             self._finished(event, phase)
         elif event.kind == "phase-skipped" and phase:
@@ -89,16 +100,29 @@ class PlainView:
             self._line(f"  after {duration(event.at - phase.began)}: {phase.in_words(changed=False)}")
 
     def _list_nodes(self, phase: Phase) -> None:
-        """Print one line for each node: what its scripts did, and what happened to its machine."""
+        """Print one line for each node, or for many that are alike."""
+        lines = list(self._describe_nodes(phase))
+        for group in group_alike(lines, lambda line: line.node if self._debug else generalize(line.text, [line.node])):
+            slowest = max(group, key=lambda line: line.seconds)
+            names = summarize_names(sort_names([line.node for line in group]))
+            example = f", such as {slowest.node}" if len(group) > 1 else ""
+            self._line(f"  {slowest.mark}{names}{example}: {slowest.text}")
+        unlisted = phase.describe_unlisted()
+        if unlisted and not self._debug:
+            self._line(f"  {self._bad} {unlisted}")
+
+    def _describe_nodes(self, phase: Phase) -> Iterator[_NodeLine]:
+        """Say what the scripts of each node did, and what happened to its machine."""
         for node in dict.fromkeys([*phase.nodes, *phase.machines]):
             facts = phase.machines.get(node, [])
             work = phase.nodes.get(node)
             if work and work.over and work.ok:
                 changed = node in phase.changed and not work.predicted  # what would change is in the plan itself
-                if facts or changed or work.at - work.began >= _WORTH:
-                    self._line(f"  {self._good} {node}: {', '.join([_describe(work), *facts])}")
+                seconds = work.at - work.began
+                if facts or changed or seconds >= _WORTH:
+                    yield _NodeLine(f"{self._good} ", node, ", ".join([_describe(work), *facts]), seconds)
             elif facts:
-                self._line(f"  {node}: {', '.join(facts)}")
+                yield _NodeLine("", node, ", ".join(facts), 0.0)
 
     def _say(self, event: Event) -> None:
         mark = {"warning": "warning: ", "failure": f"{self._bad} ", "note": "  "}[event.kind]

@@ -10,6 +10,7 @@ from rich.text import Text
 
 from sloth.hints import for_shell, with_options
 from sloth.model.options import Options
+from sloth.terminal.alike import fold_findings
 from sloth.terminal.console import print_table, stdout
 from sloth.terminal.severity import COLOURS, hints, overall, unhealthy
 from sloth.terminal.times import AHEAD, age, format_time
@@ -17,16 +18,17 @@ from sloth.terminal.times import AHEAD, age, format_time
 
 def findings(data: dict[str, Any], options: Options) -> None:
     """Output of `health`: a line per check, then the next commands."""
-    show_findings(data, stdout(options))
+    show_findings(data, stdout(options), full=options.debug)
 
 
-def show_findings(data: dict[str, Any], console: Console) -> None:
-    """Same on this console."""
+def show_findings(data: dict[str, Any], console: Console, *, full: bool = False) -> None:
+    """Same on this console. `full`: findings that are alike are not combined."""
     table = Table(box=None, pad_edge=False, header_style="bold")
     for column in ("area", "what", "severity", "found"):
         table.add_column(column.upper(), no_wrap=True)
     updates = data.get("updates", [])
-    for row in (*data["findings"], *updates):
+    rows = [*data["findings"], *updates]
+    for row in rows if full else fold_findings(rows):
         severity = Text(row["severity"], style=COLOURS[row["severity"]])
         table.add_row(row["area"], Text(row["subject"]), severity, Text(row["summary"]))
     print_table(console, table, shrink="FOUND")
@@ -40,18 +42,18 @@ def show_findings(data: dict[str, Any], console: Console) -> None:
 
 def problems(data: dict[str, Any], options: Options) -> None:
     """Findings for `status` that are not healthy, the worst first."""
-    show_problems(data, stdout(options))
+    show_problems(data, stdout(options), full=options.debug)
 
 
-def show_problems(data: dict[str, Any], console: Console) -> None:
-    """Same on this console."""
+def show_problems(data: dict[str, Any], console: Console, *, full: bool = False) -> None:
+    """Same on this console. `full`: findings that are alike are not combined."""
     bad = unhealthy(data)
     stands = any(row["area"] == "machines" and row["severity"] == "critical" for row in bad)
     shown = [row for row in bad if not stands or row["severity"] != "unknown"]  # a machine that is not there says nothing
     console.print()
     overall(data, console)
     _show_unchecked(data, console)
-    for row in shown:
+    for row in shown if full else fold_findings(shown):
         mark = (f"{row['severity']}: ", COLOURS[row["severity"]])
         what = f"{row['area']} {row['subject']}".rstrip()
         console.print(Text.assemble(mark, f"{what}: {row['summary']}"), soft_wrap=True)

@@ -11,11 +11,13 @@ from rich.text import Text
 from sloth.hints import for_shell, with_next, with_options
 from sloth.model.options import Options
 from sloth.operations.upgrade.checks import age
+from sloth.terminal.alike import MANY, fold_nodes, generalize, group_alike, shorten_lists
 from sloth.terminal.console import print_table, stdout
 
 _MARKS = {"blocks": ("✗ ", "red"), "unknown": ("? ", "yellow"), "warns": ("! ", "yellow")}
 _COLOUR = {"Ready": "green", "NotReady": "red", "unknown": "yellow"}
 _SHOWN = 6  # nodes of a batch
+_FIRST_BATCHES = 3  # that are shown, of many
 
 
 def upgrade_plan(data: dict[str, Any], options: Options) -> None:
@@ -25,13 +27,25 @@ def upgrade_plan(data: dict[str, Any], options: Options) -> None:
 
 def show_upgrade_plan(data: dict[str, Any], console: Console, options: Options = Options()) -> None:  # noqa: B008  frozen
     """The same on this console."""
+    if not options.debug:
+        data = {**data, "nodes": fold_nodes(data["nodes"]), "findings": _fold_findings(data["findings"])}
     for line in _head(data):
         console.print(line, soft_wrap=True)
     print_table(console, _nodes(data))
     for each in data["findings"]:
         console.print(Text.assemble(_MARKS[each["level"]], f"{each['check']}: {each['text']}"), soft_wrap=True)
         console.print(Text(f"    next: {for_shell(with_options(each['hint'], options))}", style="yellow"), soft_wrap=True)
-    console.print(with_next("\n".join(_tail(data)), options), soft_wrap=True)
+    console.print(with_next("\n".join(_tail(data, full=options.debug)), options), soft_wrap=True)
+
+
+def _fold_findings(rows: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Show the first of many that are alike. A finding about a node begins with its name."""
+    groups = group_alike(rows, lambda row: (row["level"], row["check"], generalize(row["text"], row["text"].split()[:1])))
+    folded = []
+    for first, *others in groups:
+        more = f" (and {len(others)} more like it)" if others else ""
+        folded.append({**first, "text": shorten_lists(first["text"]) + more})
+    return folded
 
 
 def _head(data: dict[str, Any]) -> list[str]:
@@ -54,7 +68,7 @@ def _nodes(data: dict[str, Any]) -> Table:
     return table
 
 
-def _tail(data: dict[str, Any]) -> list[str]:
+def _tail(data: dict[str, Any], *, full: bool) -> list[str]:
     if not data["order"]:
         return ["", "nothing to do"]
     servers, *groups = data["order"]
@@ -62,7 +76,10 @@ def _tail(data: dict[str, Any]) -> list[str]:
     lines = ["", f"newest {', '.join(ages)}", f"order: etcd snapshot; control planes one by one: {', '.join(servers)}"]
     if "managed" in data:
         lines = ["", *data["managed"]["notes"], f"order: {servers[0]}"]
-    lines += [f"       then {_few(group)}" for group in groups]
+    shown = groups if full or len(groups) <= MANY else groups[:_FIRST_BATCHES]
+    lines += [f"       then {_few(group)}" for group in shown]
+    if later := groups[len(shown) :]:
+        lines.append(f"       then {sum(map(len, later))} more nodes in {len(later)} batches")
     if data.get("etcd") and data["etcd"]["text"]:
         lines.append(data["etcd"]["text"])
     if data["removed"]:

@@ -1,0 +1,70 @@
+"""Combines lines that many nodes have in common. JSON, the log and `--debug` keep them all."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from typing import Any, TypeVar
+
+from sloth.terminal.named import summarize_names
+
+MANY = 20  # up to so many lines that are alike are shown one by one
+_NUMBER = re.compile(r"\d+")
+_WORD = re.compile(r"[\w-]+")
+_LONG_LIST = re.compile(rf"(?<![\w.-])[\w.-]+(?:, [\w.-]+){{{MANY},}}")
+_OWN_COLUMNS = ("name", "address", "mesh", "pods", "port")  # differ for each node
+
+T = TypeVar("T")
+Row = dict[str, Any]
+
+
+def group_alike(items: Sequence[T], key: Callable[[T], Hashable]) -> list[list[T]]:
+    """Group items of which more than MANY have the same key, at the place of the first. Each other item stands alone."""
+    keys = [key(item) for item in items]
+    counts = Counter(keys)
+    groups: dict[Hashable, list[T]] = {}
+    for place, (item, shared) in enumerate(zip(items, keys, strict=True)):
+        groups.setdefault((shared,) if counts[shared] > MANY else place, []).append(item)
+    return list(groups.values())
+
+
+def generalize(text: str, names: Iterable[str]) -> str:
+    """Return the text without these names and without numbers, such as addresses and seconds."""
+    own = set(names)
+    return _NUMBER.sub("", _WORD.sub(lambda word: "" if word[0] in own else word[0], text))
+
+
+def fold_nodes(rows: Sequence[Row]) -> list[Row]:
+    """Combine rows of nodes that differ only in their names and addresses."""
+    groups = group_alike(rows, lambda row: tuple(str(value) for column, value in row.items() if column not in _OWN_COLUMNS))
+    return [_combine_nodes(group) for group in groups]
+
+
+def _combine_nodes(group: Sequence[Row]) -> Row:
+    if len(group) == 1:
+        return group[0]
+    shared = {column: "" if column in _OWN_COLUMNS else value for column, value in group[0].items()}
+    return {**shared, "name": summarize_names([row["name"] for row in group])}
+
+
+def fold_findings(rows: Sequence[Row]) -> list[Row]:
+    """Combine findings of one area and severity that differ only in their subjects and in numbers."""
+    groups = group_alike(rows, lambda row: (row["area"], row["severity"], generalize(row["summary"], row["subject"].split())))
+    combined = map(_combine_findings, groups)
+    return [{**row, "summary": shorten_lists(row["summary"])} for row in combined]
+
+
+def shorten_lists(text: str) -> str:
+    """Shorten each list of more than MANY names in a text."""
+    return _LONG_LIST.sub(lambda found: summarize_names(found[0].split(", "), "in all"), text)
+
+
+def _combine_findings(group: Sequence[Row]) -> Row:
+    first = group[0]
+    if len(group) == 1:
+        return first
+    summary = first["summary"]
+    if any(row["summary"] != summary for row in group):
+        summary += f" (the first of {len(group)})"
+    return {**first, "subject": summarize_names([row["subject"] for row in group], "in all"), "summary": summary}
