@@ -126,9 +126,9 @@ def certificates(view: View) -> Iterator[Finding]:
     """One line per node for the certificate that expires first, and one for each problem."""
     if not view.certificates:
         return
-    listed = of(view)
-    for name in view.names:
-        mine = [each for each in listed if each.node == name]
+    for lease in view.leases:
+        name = lease.name
+        mine = read(name, view.fact(name), view.certificates, control_plane=lease.role == "control-plane")
         if not view.answered(name):
             yield unknown("certificates", name, "not read: the node does not answer", f"sloth ssh {name}")
             continue

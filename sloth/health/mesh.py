@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 from itertools import combinations
+from math import comb
 from typing import Any
 
 from sloth.health.finding import UP, critical, healthy, unknown, warning
@@ -24,6 +25,8 @@ PROBE = r"""{
 } 2>/dev/null | awk -v now="$(date +%s)" '$2 != "=" { when[$2] = $3 } $2 == "=" && $3 in when {
   sub(/.*\//, "", $1); sub(/\.conf:.*/, "", $1); print "mesh.seen." $1 "=" (when[$3] ? now - when[$3] : -1) }'
 """
+# With all peers, the answers of a cluster would grow with the square of its nodes.
+SAMPLED_PROBE = f"{PROBE.rstrip()} | shuf -n {SAMPLE}\n"
 
 
 def mesh(view: View) -> Iterator[Finding]:
@@ -52,28 +55,58 @@ def _node(view: View, name: str) -> Iterator[Finding]:
         )
 
 
+def list_reported_pairs(view: View, *prefixes: str) -> list[tuple[str, str]]:
+    """List the pairs of which an end has a fact `PREFIX + PEER`, in the order of the nodes."""
+    place = {name: number for number, name in enumerate(view.names)}
+    found: set[tuple[int, int]] = set()
+    for name, own in place.items():
+        peers = (place[peer] for prefix in prefixes for peer in view.fact(name).below(prefix) if peer in place)
+        found.update((min(own, peer), max(own, peer)) for peer in peers if peer != own)
+    return [(view.names[one], view.names[other]) for one, other in sorted(found)]
+
+
 def _pairs(view: View) -> Iterator[Finding]:
     """Each pair once, by the answers of both ends. A pair that neither end has tested recently is unknown."""
-    counts = {"ok": 0, "untried": 0}
-    for one, other in combinations(view.names, 2):
-        ends = [(a, b) for a, b in ((one, other), (other, one)) if view.fact(a).get("mesh.applied") == "ok"]
-        silent = [a for a, b in ends if view.fact(a).get(_SILENT + b)]
-        if silent:
-            summary = f"{_others(silent[0], one, other)} does not answer {silent[0]} in the mesh{_age(view, one, other)}"
-            yield critical("mesh", f"{one} {other}", summary, f"sloth mesh check {silent[0]}", code="mesh-pair-silent")
-        elif size := _either(view, "mesh.narrow.", one, other):
-            summary = f"between {one} and {other} only small packets arrive, not those of {size} bytes: TCP stalls"
-            yield critical("mesh", f"{one} {other}", summary, UP, code="mesh-path-narrow")
-        elif any(_tried(view, a, b) for a, b in ends):
-            counts["ok"] += 1
-        else:
-            counts["untried"] += 1
-    if counts["ok"]:
-        rest = f"; {counts['untried']} not tested this time" if counts["untried"] else ""
-        pairs = "1 pair of nodes is" if counts["ok"] == 1 else f"{counts['ok']} pairs of nodes are"
+    faults = {pair: _find_fault(view, *pair) for pair in list_reported_pairs(view, _SILENT, "mesh.narrow.")}
+    yield from filter(None, faults.values())
+    failed = {(min(pair), max(pair)) for pair, fault in faults.items() if fault}
+    connected = len(_find_tried_pairs(view) - failed)
+    untried = comb(len(view.names), 2) - connected - len(failed)
+    if connected:
+        rest = f"; {untried} not tested this time" if untried else ""
+        pairs = "1 pair of nodes is" if connected == 1 else f"{connected} pairs of nodes are"
         yield healthy("mesh", "", f"{pairs} connected{rest}")
-    elif counts["untried"]:
-        yield unknown("mesh", "", f"none of the {counts['untried']} pairs of nodes could be tested", "sloth health")
+    elif untried:
+        yield unknown("mesh", "", f"none of the {untried} pairs of nodes could be tested", "sloth health")
+
+
+def _find_fault(view: View, one: str, other: str) -> Finding | None:
+    for node, peer in ((one, other), (other, one)):
+        if view.fact(node).get("mesh.applied") == "ok" and view.fact(node).get(_SILENT + peer):
+            summary = f"{peer} does not answer {node} in the mesh{_age(view, one, other)}"
+            return critical("mesh", f"{one} {other}", summary, f"sloth mesh check {node}", code="mesh-pair-silent")
+    if size := _either(view, "mesh.narrow.", one, other):
+        summary = f"between {one} and {other} only small packets arrive, not those of {size} bytes: TCP stalls"
+        return critical("mesh", f"{one} {other}", summary, UP, code="mesh-path-narrow")
+    return None
+
+
+def _find_tried_pairs(view: View) -> set[tuple[str, str]]:
+    """Return the pairs whose state an end knows, each in alphabetical order."""
+    names = set(view.names)
+    found: set[tuple[str, str]] = set()
+    for node in names:
+        fact = view.fact(node)
+        if fact.get("mesh.applied") != "ok":
+            continue
+        peers = names if pings_all_peers(view) else names & {*fact.below("mesh.path."), *fact.below("mesh.seen.")}
+        found.update((min(node, peer), max(node, peer)) for peer in peers if peer != node and _tried(view, node, peer))
+    return found
+
+
+def pings_all_peers(view: View) -> bool:
+    """Whether the cluster is so small that each node's sample is complete."""
+    return len(view.names) - 1 <= SAMPLE
 
 
 def _relays(view: View) -> Iterator[Finding]:
@@ -108,7 +141,7 @@ def relayed_pairs(view: View) -> dict[tuple[str, str], tuple[str, str]]:
 
 def pairs(view: View) -> list[dict[str, Any]]:
     """A row per pair, if every node pings all others: the rows of `sloth mesh status`."""
-    return list(all_pairs(view)) if len(view.names) - 1 <= SAMPLE else []
+    return list(all_pairs(view)) if pings_all_peers(view) else []
 
 
 def all_pairs(view: View) -> Iterator[dict[str, Any]]:
@@ -147,15 +180,11 @@ def _ages(view: View, one: str, other: str) -> list[int]:
 
 
 def _tried(view: View, node: str, peer: str) -> bool:
-    """Whether this end knows the peer's state: it pings all peers in small clusters, else there may be a recent handshake."""
-    if len(view.names) - 1 <= SAMPLE:
+    """Whether this end knows the peer's state: by a ping, or by a recent handshake."""
+    if pings_all_peers(view) or view.fact(node).get(f"mesh.path.{peer}"):
         return True
     age = view.fact(node).get(f"mesh.seen.{peer}")
     return age.isdigit() and int(age) <= FRESH
-
-
-def _others(name: str, one: str, other: str) -> str:
-    return other if name == one else one
 
 
 def _age(view: View, one: str, other: str) -> str:

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from itertools import combinations
 
 from sloth.health import gauges, risks
 from sloth.health.etcd import count_spare, leader, members
-from sloth.health.mesh import pairs, relayed_pairs
+from sloth.health.mesh import list_reported_pairs, pairs, relayed_pairs
 from sloth.health.nodes import readiness
 from sloth.health.report import assess
 from sloth.health.view import View
@@ -121,7 +120,7 @@ def _list_links(view: View) -> list[Link]:
     """All pairs; in clusters where each node pings a sample, those that were tried."""
     answers = {tuple(row["nodes"]): row["answers"] for row in pairs(view)}
     relayed, links = relayed_pairs(view), []
-    for one, other in combinations(view.names, 2):
+    for one, other in answers or list_reported_pairs(view, "ping.", "mesh.silent."):
         measured = gauges.measure_round_trip(view, one, other)
         silent = view.fact(one).get(f"mesh.silent.{other}") or view.fact(other).get(f"mesh.silent.{one}")
         if answers or silent or measured is not None:

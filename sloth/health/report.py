@@ -22,7 +22,7 @@ from sloth.model.finding import Finding
 from sloth.model.severity import Severity, worst
 
 RULES = (machines, nodes, etcd, check_virtual_ip, pods, addons, volumes, check_holds, mesh, links, certificates, *hosts.RULES)
-PROBE = f"{hosts.PROBE}{pairs.PROBE}"
+PROBE = f"{hosts.PROBE}{pairs.SAMPLED_PROBE}"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from types import MappingProxyType
 
 from sloth.certificates.file import CertificateFile
@@ -61,11 +62,11 @@ class View:
     def answered(self, name: str) -> bool:
         return name in self.running and bool(self.fact(name).values) and not self.fact(name).get(SILENT)
 
-    @property
+    @cached_property
     def names(self) -> tuple[str, ...]:
         return tuple(lease.name for lease in self.leases)
 
-    @property
+    @cached_property
     def servers(self) -> tuple[Lease, ...]:
         return tuple(lease for lease in self.leases if lease.role == "control-plane")
 

@@ -61,7 +61,8 @@ class Host(FakeHost):
 
     def _put(self, path: str, content: str) -> None:
         if path == OWN.incoming:
-            self.peers.clear()
+            if content.startswith("#clear"):
+                self.peers.clear()
             for part in content.split("#put ")[1:]:
                 self._add_peer(*part.split("\n", 1))
         elif path.startswith(OWN.peers):
@@ -135,7 +136,9 @@ def _check_peers(host: Host, _text: str) -> str:
     return "\n".join([f"self {host.mesh_key} 51820", *lines, "end"])
 
 
-def _list_peers(host: Host, _text: str) -> str:
+def _list_peers(host: Host, text: str) -> str:
+    if f"-e {host.facts['mesh.files']}" in text:
+        return "unchanged"
     return "\n".join(f"{digest.hex()}  {OWN.peers}/{name}.conf" for name, digest in host.peers.items())
 
 

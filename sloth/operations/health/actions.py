@@ -96,9 +96,10 @@ def _check_nodes(context: RunContext, *, with_updates: bool) -> tuple[dict[str, 
     view = with_backup_copies(context, view_of(cluster, tools.distribution, time.time()))
     view = replace(view, switched_off=not view.running and context.is_switched_off())
     machines = {node.name: node.machine.address for node in cluster.nodes}
+    ready = readiness(view)
     data: dict[str, Any] = {
         "kubernetes": cluster.version,
-        "nodes": [_row(lease, view, machines) for lease in view.leases],
+        "nodes": [_row(lease, view, machines, ready) for lease in view.leases],
         "mesh": pairs(view),
         "etcd": {"leader": leader(view), "members": len(members(view))} if view.etcd else None,
         "ingress": _ingress(context, cluster.spec),
@@ -136,7 +137,7 @@ def _ingress(context: RunContext, spec: ClusterSpec) -> dict[str, str] | None:
     return next(({"http": "", "https": "", **each.exposed()} for each in machines if isinstance(each, Exposes)), None)
 
 
-def _row(lease: Lease, view: View, machines: dict[str, str]) -> dict[str, Any]:
+def _row(lease: Lease, view: View, machines: dict[str, str], ready: dict[str, str]) -> dict[str, Any]:
     fact = view.fact(lease.name)
     return {
         "name": lease.name,
@@ -147,15 +148,16 @@ def _row(lease: Lease, view: View, machines: dict[str, str]) -> dict[str, Any]:
         "machine": view.machine(lease.name),
         "version": fact.get("kube.version", "unknown"),
         "state": fact.get("kube.state", "unknown"),
-        "ready": readiness(view).get(lease.name, "unknown"),
+        "ready": ready.get(lease.name, "unknown"),
     }
 
 
 def _show(data: dict[str, Any], options: Options) -> None:
     from sloth.operations.health.table import ingress, installed, problems, proven, service
+    from sloth.terminal.alike import fold_nodes
     from sloth.terminal.tables import nodes
 
-    nodes(data, options)
+    nodes(data if options.debug else {**data, "nodes": fold_nodes(data["nodes"])}, options)
     service(data, options)
     proven(data, options)
     installed(data, options)
