@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import Any, TypeVar
 
-from sloth.terminal.named import summarize_names
+from sloth.terminal.named import sort_names, summarize_names
 
 MANY = 20  # up to so many lines that are alike are shown one by one
 _NUMBER = re.compile(r"\d+")
@@ -57,7 +57,7 @@ def fold_findings(rows: Sequence[Row]) -> list[Row]:
 
 def shorten_lists(text: str) -> str:
     """Shorten each list of more than MANY names in a text."""
-    return _LONG_LIST.sub(lambda found: summarize_names(found[0].split(", "), "in all"), text)
+    return _LONG_LIST.sub(lambda found: summarize_names(sort_names(found[0].split(", ")), "in all"), text)
 
 
 def _combine_findings(group: Sequence[Row]) -> Row:

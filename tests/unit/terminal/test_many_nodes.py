@@ -1,0 +1,88 @@
+"""Output for a thousand nodes fits a few screens, and the one that differs is never hidden."""
+
+import io
+
+import pytest
+
+from sloth.errors import ConnectError, ManyErrors
+from sloth.model.options import Options
+from sloth.operations.health.table import show_findings, show_problems
+from sloth.operations.upgrade.table import show_upgrade_plan
+from sloth.terminal.alike import MANY, fold_nodes, shorten_lists
+from sloth.terminal.error_panel import render
+from sloth.terminal.streams import PlainView
+from tests.unit.terminal.test_views import console, event, feed, rich, shown, whole_script
+
+NAMES = [f"work-{number}" for number in range(1, 1001)]
+
+
+def print_with(show):
+    page = console(terminal=False)
+    show(page)
+    return page.export_text()
+
+
+def finding(name, summary, severity="critical"):
+    return {"area": "nodes", "subject": name, "severity": severity, "summary": summary, "hint": f"sloth ssh {name}"}
+
+
+@pytest.mark.parametrize("show", [show_findings, show_problems])
+def test_findings_that_are_alike_share_a_line(show):
+    rows = [finding(name, f"{name}: 192.0.2.{number} does not answer") for number, name in enumerate(NAMES[:100])]
+    rows += [finding(name, "50 % are free", "healthy") for name in NAMES[100:150]]
+    data = {"cluster": "demo", "severity": "critical", "findings": [*rows, finding("work-777", "1 % are free")]}
+    text = print_with(lambda page: show(data, page))
+    assert len(text.splitlines()) < 10
+    assert "work-1 … work-100 (100 in all)" in text
+    assert "(the first of 100)" in text
+    assert "work-777" in text
+    assert print_with(lambda page: show(data, page, full=True)).count("does not answer") == 100
+
+
+def test_a_node_that_differs_keeps_its_row():
+    rows = [{"name": name, "address": name, "ready": "NotReady" if name == "work-7" else "Ready"} for name in NAMES]
+    assert fold_nodes(rows) == [
+        {"name": "work-1 … work-6, work-8 … work-1000 (999 nodes)", "address": "", "ready": "Ready"},
+        rows[6],
+    ]
+    assert fold_nodes(rows[:MANY]) == rows[:MANY]
+
+
+def test_long_lists_are_shortened():
+    assert shorten_lists(f"not ready (on {', '.join(sorted(NAMES))}): x") == "not ready (on work-1 … work-1000 (1000 in all)): x"
+    assert shorten_lists(", ".join(NAMES[:MANY])) == ", ".join(NAMES[:MANY])
+
+
+def test_progress_names_the_first_failures_and_counts_the_rest():
+    events = [event("phase-started")]
+    events += [each for number, name in enumerate(NAMES) for each in whole_script(name, ok=number >= 300)]
+    events += [event("warning", title=f"{name}: does not answer") for name in NAMES[:300]]
+    events += [event("warning", title="work-900: its disk is small"), event("phase-finished")]
+    plain, debug = io.StringIO(), io.StringIO()
+    feed(PlainView(plain), *events)
+    feed(PlainView(debug, debug=True), *events)
+    for text in (plain.getvalue(), shown(feed(rich(), *events))):
+        assert len(text.splitlines()) < 50
+        assert "also failed: work-21 … work-300 (280 nodes)" in text
+        assert "work-900: its disk is small" in text
+    assert "work-301 … work-1000 (700 nodes)" in plain.getvalue()
+    assert debug.getvalue().count("does not answer") == 300
+
+
+def test_an_error_of_all_nodes_is_short():
+    errors = [ConnectError("connect/unreachable", f"{name} does not answer", where=name, hint="sloth status") for name in NAMES]
+    text = print_with(lambda page: render(ManyErrors("silent", errors), page))
+    assert len(text) < 1000
+    assert "and 992 more" in text
+
+
+def test_the_plan_of_an_upgrade_is_short():
+    data = {"cluster": "demo", "from": "v1.36.3", "to": "v1.37.2", "reachable": [], "removed": []}
+    data |= dict.fromkeys(("under_way", "snapshot", "backup"))
+    data["nodes"] = [{"name": name, "role": "worker", "kubelet": "v1.36.3", "server": "", "ready": "Ready"} for name in NAMES]
+    data["findings"] = [{"level": "blocks", "check": "nodes", "text": f"{name} is silent", "hint": "sloth up"} for name in NAMES]
+    data["order"] = [["cp-1"], *([name] for name in NAMES)]
+    text = print_with(lambda page: show_upgrade_plan(data, page, Options()))
+    assert len(text.splitlines()) < 20
+    assert "work-1 is silent (and 999 more like it)" in text
+    assert "997 more nodes in 997 batches" in text
