@@ -18,7 +18,7 @@ from sloth.model.secret import Secret
 from sloth.runtime import context
 from sloth.testing import FakeMachines
 
-USUAL_OPEN_FILES = 256  # the soft limit on macOS; Linux has 1024
+OPEN_FILES = 64  # so that a small lab meets the soft limit as a large cluster meets the usual 1,024
 
 
 class LabMachines(FakeMachines):
@@ -31,7 +31,7 @@ class LabMachines(FakeMachines):
     def _machine(self, name):
         machine = super()._machine(name)
         high, low = divmod(int(machine.id.rpartition("-")[2]), 250)
-        port = self._lab["ports"].get(name, self._lab["port"])
+        port = self._lab["port"]
         return replace(machine, address="127.0.0.1", port=port, user=name, network="lab", private_address=f"198.18.{high}.{low}")
 
 
@@ -57,7 +57,7 @@ def main() -> None:
     registry.provider = lambda _name: provider
     context.make_key = lambda _comment: (Secret(lab["private"]), lab["public"])
     choice.catalogue = list  # no addon is on by default: nothing would start its pods
-    resource.setrlimit(resource.RLIMIT_NOFILE, (USUAL_OPEN_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+    resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
     entry.run()
 
 

@@ -6,7 +6,6 @@ import asyncio
 import json
 import os
 import resource
-import socket
 import subprocess
 import sys
 import tempfile
@@ -66,10 +65,10 @@ class Lab:
         self.folder = folder
         self.api = api
         self.hosts: dict[str, Host] = {}
+        self.broken: set[str] = set()  # hosts whose shell exits at once
         self.env = {name: value for name, value in os.environ.items() if name == "SLOTH_CACHE_DIR" or "SLOTH_" not in name}
         self.env |= {"SLOTH_DATA_DIR": str(folder / "data"), "SLOTH_VERSION_CHECK": "off", "PYTHONPATH": str(_ROOT)}
         self._key = new_pair("lab")
-        self._port = 0
         self._traffic = Traffic()
 
     def grow(self, nodes: int) -> None:
@@ -91,16 +90,6 @@ class Lab:
         traffic.requests = self.api.list_requests()[before:]
         self._traffic = Traffic()
 
-    @contextmanager
-    def hang(self, *names: str) -> Iterator[None]:
-        """Within the block these hosts accept connections, and say nothing."""
-        with socket.create_server(("127.0.0.1", 0), backlog=1024) as silent:
-            self._publish(dict.fromkeys(names, silent.getsockname()[1]))
-            try:
-                yield
-            finally:
-                self._publish({})
-
     async def listen(self) -> asyncssh.SSHAcceptor:
         acceptor = await asyncssh.listen(
             "127.0.0.1",
@@ -111,16 +100,15 @@ class Lab:
             encoding=None,
             **OPTIONS,
         )
-        self._port = acceptor.get_port()
-        self._publish({})
-        return acceptor
-
-    def _publish(self, ports: dict[str, int]) -> None:
-        lab = {"port": self._port, "ports": ports, "private": self._key.private.reveal(), "public": self._key.public}
+        lab = {"port": acceptor.get_port(), "private": self._key.private.reveal(), "public": self._key.public}
         (self.folder / "lab.json").write_text(json.dumps(lab))
+        return acceptor
 
     async def _serve(self, process: asyncssh.SSHServerProcess[bytes]) -> None:
         name = process.get_extra_info("username")
+        if name in self.broken:
+            process.exit(1)
+            return
         if name not in self.hosts:
             self.hosts[name] = Host(name, self.api, self._key.public)
         program = (await process.stdin.read()).decode(errors="replace")

@@ -1,0 +1,61 @@
+"""What commands ask of each node and of the real API server does not depend on the size of the cluster."""
+
+import json
+
+import pytest
+
+from sloth.health.mesh import SAMPLE
+from tests.scale.lab import COMMANDS, start_lab
+
+SMALL, LARGE = 5, 80  # the latter has more nodes than the driver has open files, and than a node pings
+ROUND_TRIPS = {**dict.fromkeys(COMMANDS, 1), "nodes add": 4}  # to a worker
+
+
+@pytest.fixture(scope="module")
+def lab():
+    with start_lab() as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def runs(lab):
+    """Command and size -> its traffic and its output."""
+    found = {}
+    for size in (SMALL, LARGE):
+        lab.grow(size)
+        for name, arguments in COMMANDS.items():
+            with lab.count_traffic() as traffic:
+                done = lab.run(*arguments)
+            assert done.returncode == 0, done.stdout + done.stderr
+            found[name, size] = traffic, done.stdout
+    return found
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_a_node_is_asked_no_more_in_a_large_cluster(runs, name):
+    (small, _), (large, _) = runs[name, SMALL], runs[name, LARGE]
+    assert 0 < large.round_trips["work-1"] == small.round_trips["work-1"] <= ROUND_TRIPS[name]
+    assert large.round_trips["cp-1"] == small.round_trips["cp-1"]
+    assert large.bytes["work-1"] - small.bytes["work-1"] < SAMPLE * 50  # two short lines for each peer of the sample
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_the_api_server_is_asked_no_more_in_a_large_cluster(runs, name):
+    (small, _), (large, _) = runs[name, SMALL], runs[name, LARGE]
+    assert 0 < len(large.requests) <= len(small.requests), large.requests
+    assert not [each for each in large.requests if each.startswith("list /api/v1/pods")]
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_the_result_fits_a_screen(runs, name):
+    _, text = runs[name, LARGE]
+    assert len(text.splitlines()) <= 30, text
+
+
+@pytest.mark.usefixtures("runs")
+def test_json_names_each_of_many_failed_nodes(lab):
+    lab.broken = {f"work-{number}" for number in range(1, 41)}
+    done = lab.run("health", "--output", "json")
+    data = json.loads(done.stdout)["data"]
+    assert (data["severity"], len(data["nodes"])) == ("critical", LARGE + 1)
+    assert {each["subject"] for each in data["findings"] if each["code"] == "node-silent"} == lab.broken
