@@ -25,7 +25,7 @@ from sloth.model.limits import EXTENSION, factor, stretched
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Result, Step, Upload, Wait
 
-LIMIT = 1 << 20  # bytes kept of each output stream of a step: the last ones
+LIMIT = 8 << 20  # bytes kept of each output stream of a step: the last ones. The labels of 1,000 nodes can be several MiB.
 _DIAGNOSIS = 30.0  # seconds that the diagnosis after a timeout may take
 _LOCK_WAIT = 300.0  # seconds that a batch may wait for an earlier one
 _WINDOW = 10.0  # seconds over which progress is measured
@@ -133,7 +133,7 @@ def parse(steps: Sequence[Step], stdout: bytes) -> list[Result]:
     streams = rest[len(mark) + 3 :].split(b"\n" + mark + b"\n")
     whole = mark + b" end\n" in streams.pop()
     pairs = zip(outcomes, streams[0::2], streams[1::2], strict=False)
-    results = [replace(outcome, out=_read(out), err=_read(err)) for outcome, out, err in pairs]
+    results = [replace(outcome, out=_read(out), err=_read(err), is_cut=len(out) >= LIMIT) for outcome, out, err in pairs]
     if not whole or len(results) < len(outcomes) or _missing(steps, results):
         raise Truncated(results, max(begun, len(outcomes)))
     return [replace(result, starved=starved) for result in results]

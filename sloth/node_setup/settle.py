@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from shlex import quote
 
 from sloth.model.cluster import Cluster
+from sloth.model.limits import SHELL_FACTOR
 from sloth.model.node import Node
 from sloth.model.step import Ask, Do, Retry, Script, Step, Wait, run_steps
 from sloth.node_setup.admin import WHY, Admin
@@ -22,6 +23,8 @@ _OWNED = "sloth.dev/owned"  # annotation: label and taint keys that sloth gave, 
 _PATHS = (".metadata.name", ".metadata.labels", ".spec.taints", r".metadata.annotations.sloth\.dev/owned", ".spec.providerID")
 _COLUMNS = '{"\\t"}'.join(f"{{{path}}}" for path in _PATHS) + '{"\\n"}'
 _PATIENT = Retry(attempts=5, delay=3.0, reason="etcd may be electing a leader")
+_BURST = 10  # named nodes that one kubectl reads at once; after them it reads five a second (client-go, rest.DefaultBurst)
+_KUBECTLS = 8  # side by side
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -92,9 +95,15 @@ class Settling:
 
     def _change(self, change: str, names: list[str]) -> Do:
         verb, _, values = change.partition(" ")
+        run = f"kubectl {verb} nodes {' '.join(names)} --overwrite {values} {self.admin.quick}"
+        if len(names) > _BURST:
+            # The engine stretches the limits only of a kubectl that the step's own shell starts.
+            flags = f"{self.admin.flags} --request-timeout=$((10 * {SHELL_FACTOR}))s"
+            each = quote(f'kubectl {verb} nodes "$@" --overwrite {values} {flags}')
+            run = f"echo {' '.join(names)} | xargs -n {_BURST} -P {_KUBECTLS} sh -c {each} sh"
         return Do(
             title=f"{verb} {names[0]}" + (f" and {len(names) - 1} more" if len(names) > 1 else ""),
-            run=f"kubectl {verb} nodes {' '.join(names)} --overwrite {values} {self.admin.quick} >/dev/null",
+            run=f"{run} >/dev/null",
             hint="sloth up",
             retry=_PATIENT,
         )

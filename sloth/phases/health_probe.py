@@ -73,6 +73,8 @@ class HealthProbe:
         text = question(node, cluster, self.distribution.probe(), more=f"{PROBE}{own}{self.more}")
         results = yield from run_steps([*asks.values(), Ask(title="inspect the node", run=text, timeout=_PATIENCE)])
         said = {key: result.out for key, result in zip(asks, results, strict=False) if _of_use(key, result)}
+        if VOLUMES in asks:
+            said.setdefault(VOLUMES, "failed")  # the list timed out or was cut, which is not the same as no volumes
         facts = parse(results[-1], self.now())
         return replace(facts, values={**facts.values, **said})
 
@@ -116,6 +118,8 @@ def _answer(ask: Ask) -> Script[object]:
 
 
 def _of_use(key: str, result: Result) -> bool:
+    if result.is_cut:  # the missing part could hide what is sick
+        return False
     # With a member down, `endpoint status` ends with an error and still prints what the others said.
     return bool(result.out) and (result.ok or key == STATUS)
 

@@ -113,7 +113,7 @@ def _exhausted(name: str, spec: ClusterSpec, nodes: int, *, mesh: bool) -> Confi
         "plan/addresses-exhausted",
         f"no address left for {name}: {field} ({cidr}) has {room} {what}, but {nodes} are needed",
         where=field,
-        hint="lower a pool's count; nodes that leave release their addresses when `sloth up` has removed them",
+        hint=f"choose a larger {field}, or lower a pool's count; nodes release their addresses when `sloth up` has removed them",
     )
 
 

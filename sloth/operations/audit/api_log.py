@@ -11,7 +11,6 @@ from importlib.resources import files
 from shlex import quote
 from typing import Any
 
-from sloth.engine.shell import LIMIT
 from sloth.model.step import Ask
 from sloth.operations.audit.filters import Wanted
 
@@ -40,7 +39,7 @@ def ask_log(path: str, wanted: Wanted) -> Ask:
     variables = {
         "LOG": path,
         "WANTED": str(wanted.last or MOST),
-        "BYTES": str(LIMIT - 8192),
+        "BYTES": str((1 << 20) - 8192),  # a page from one node
         "SINCE": _format_time(wanted.since),
         "SINCE_SECONDS": str(int(wanted.since.timestamp()) if wanted.since else 0),
         "UNTIL": _format_time(wanted.until),

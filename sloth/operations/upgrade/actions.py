@@ -18,6 +18,7 @@ from sloth.model.severity import Severity
 from sloth.model.versions import allows, minor_text, reachable
 from sloth.operations.upgrade.etcd_plan import plan_etcd
 from sloth.operations.upgrade.flow import apply, plan_phases
+from sloth.operations.upgrade.look import Inspection
 from sloth.operations.upgrade.managed_actions import plan_managed, upgrade_managed
 from sloth.operations.upgrade.phase_begin import check, refuse
 from sloth.operations.upgrade.phase_look import kubectl, read_inspection, require_upgrades
@@ -174,7 +175,7 @@ def _plan(cluster: Cluster, how: Pace) -> dict[str, Any]:
         "findings": [] if same else [as_row(each) for each in check(distribution, cluster, time.time())],
         "removed": [] if same else [f"{each.api} {each.resource}" for each in between(running, cluster.version)],
         "etcd": None if same else plan_etcd(distribution, cluster).as_dict(),
-        "nodes": [_row(cluster, lease.name) for lease in record.leases],
+        "nodes": [_row(view, name, address) for name, address in names(cluster).items()],
         "workloads": {"failing": view.failing, "total": len(view.workloads)},
         "backup": _backup(record),
         "snapshot": {"seconds": round(time.time() - view.snapshot)} if view.snapshot else None,
@@ -192,8 +193,7 @@ def _backup(record: Record) -> dict[str, Any] | None:
     return {"name": known["name"], "seconds": known["age"]} if known and known["age"] is not None else None
 
 
-def _row(cluster: Cluster, name: str) -> dict[str, Any]:
-    view, address = read_inspection(cluster), names(cluster)[name]
+def _row(view: Inspection, name: str, address: str) -> dict[str, Any]:
     node = view.nodes.get(name)
     return {
         "name": name,

@@ -67,6 +67,8 @@ def parse(text: str) -> Inspection:
     parts = split_sections(text)
     if "apis" not in parts:
         raise ValueError("the answer has no end")
+    if "nodes" not in parts:
+        raise ValueError("the answer has no beginning")
     apis = parts["apis"]
     return Inspection(
         **vars(read_overview(parts, HOLDS)),

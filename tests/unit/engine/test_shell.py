@@ -290,8 +290,9 @@ def test_a_background_process_holds_nothing_up(tmp_path: Path) -> None:
 
 
 def test_long_output_keeps_its_end() -> None:
-    result = execute([Ask(title="much", run="head -c 3000000 /dev/zero | tr '\\0' a; echo END; echo ERR >&2")])[0]
+    result = execute([Ask(title="much", run="head -c 9000000 /dev/zero | tr '\\0' a; echo END; echo ERR >&2")])[0]
     assert len(result.out) == shell.LIMIT - 1
+    assert result.is_cut
     assert result.out.endswith("aaEND")
     assert result.err == "ERR"
 

@@ -114,3 +114,13 @@ def test_a_distribution_without_abilities_gets_no_findings_of_them():
     assert [[step.title for step in steps] for _, steps in driver.trips] == [["inspect the node"]] * 2
     view = view_of(end, Mute(), 0.0)
     assert {"etcd", "pods", "certificates"}.isdisjoint({finding.area for finding in assess(view).findings})
+
+
+def test_a_list_that_was_cut_is_unknown():
+    ends = {"list system pods": "dns-1\tReplicaSet\tdns-a\tcp-1\tRunning\tTrue\t", "list volumes": "end"}
+    _, after = look(
+        Tells(), lambda name, step: Result(out=ends[step.title], is_cut=True) if step.title in ends else say(name, step)
+    )
+    view = replace(view_of(after, Tells(), 1000.5), leases=[each.lease for each in NODES_OF], etcd=False)
+    found = {each.area: each.code for each in assess(view).findings}
+    assert (found["pods"], found["volumes"]) == ("api-not-read", "api-not-read")
