@@ -203,6 +203,7 @@ SUITES = (
     Suite("micro/gateway", "gate", 1, MICRO_GATEWAY, MICRO, needs=("docker",), workers=2, builds=1),
     Suite("assistant/guards", "gate", 1, ASSISTANT_GUARDS, ASSISTANT, needs=("docker",), workers=2, builds=1),
     on_api("observe/real", "gate", 1, ("tests/observe/real",), OBSERVE, builds=1),
+    on_api("scale", "gate", 1, ("tests/scale",), (*NODES, *paths("sloth/", "health ssh terminal mesh"))),
     on_api("scan/rules", "gate", 1, ("tests/security",), SCAN, without=SCAN_ON_NODES, measured=True),
     Suite("search/volumes", "gate", 1, ("tests/search/volumes",), (*VOLUMES, *FLOWS), options=BY_TEST, workers=2,
           in_memory=True, measured=True),

@@ -36,9 +36,10 @@ WITHOUT_NODES = (
     "gateway",
     "service-clients",
     "mesh",
+    "scale",
 )
 WITH_NODES = ("clusters", "up", "safe-defaults", "demo", "no-op", "streams", "backup", "upgrade", "virtual-ip")
-WITH_MIRROR = ("kube", "informer", "protobuf", "service-clients", *WITH_NODES)
+WITH_MIRROR = ("kube", "informer", "protobuf", "service-clients", "scale", *WITH_NODES)
 
 
 def _install_wheel(folder: Path) -> tuple[str, str]:
@@ -77,6 +78,7 @@ def _load_groups(sloth: str, python: str) -> dict[str, Callable[[], Mapping[str,
         mesh,
         plan,
         protobuf,
+        scale,
         search,
         service,
         service_clients,
@@ -100,6 +102,7 @@ def _load_groups(sloth: str, python: str) -> dict[str, Callable[[], Mapping[str,
         "informer": lambda: informer.run(python),
         "protobuf": protobuf.run,
         "mesh": mesh.run,
+        "scale": scale.run,
         "service": service.run,
         "gateway": gateway.run,
         "service-clients": service_clients.run,
