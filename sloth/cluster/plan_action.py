@@ -44,7 +44,8 @@ def show_plan(
         for text in untested:
             options.user.warn(text)
         warnings = (*found.warnings, *untested)
-        page.lines = [*plan_lines(plan), *(line for text in warnings for line in ("", f"**Warning:** {text}"))]
+        if summary:
+            page.lines = [*plan_lines(plan), *(line for text in warnings for line in ("", f"**Warning:** {text}"))]
     code = CHANGES if exit_code and (plan.has_changes or plan.leaves_drift) else 0
     return Outcome("Plan", data=write_plan(plan), warnings=warnings, show=lambda chosen: _show(plan, chosen), exit=code)
 

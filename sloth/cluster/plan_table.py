@@ -125,10 +125,12 @@ def _guesses(data: UpPlan) -> str:
 
 def _has_rows(step: PlannedStep, data: UpPlan) -> bool:
     """Whether the step installs addons, which have a section of their own."""
+    if step.phase not in _INSTALLING:
+        return False
     verb, _, titles = step.title.partition(" ")
     names = {title.partition(" ")[0] for title in titles.split(", ")}
     addons = {each.name for each in data.addons}
-    return step.phase in _INSTALLING and verb in ("install", "start") and names <= addons
+    return verb in ("install", "start") and names <= addons
 
 
 def _addons(addons: Iterable[AddonPlan], *, full: bool) -> list[Row]:

@@ -9,16 +9,24 @@ from dataclasses import replace
 from queue import SimpleQueue
 from typing import Self
 
-from sloth.model.event import Event, EventListener
+from sloth.model.event import BatchListener, Event, EventListener
 from sloth.model.redaction import redact
 from sloth.model.secret import mask
 
 _log = logging.getLogger(__name__)
+_BATCH = 4096  # events at most
 
 
-def _masked(event: Event) -> Event:
-    title, detail = redact(event.title), redact(event.detail)
-    return event if (title, detail) == (event.title, event.detail) else replace(event, title=title, detail=detail)
+def _mask_all(events: Sequence[Event]) -> list[Event]:
+    """Search each text once: a step's title comes again for every node. Nothing is kept, as it may become a secret later."""
+    texts = {event.title for event in events} | {event.detail for event in events}
+    masked = {text: redact(text) for text in texts}
+    shown = []
+    for event in events:
+        title, detail = masked[event.title], masked[event.detail]
+        is_same = title == event.title and detail == event.detail
+        shown.append(event if is_same else replace(event, title=title, detail=detail))
+    return shown
 
 
 class Bus:
@@ -50,18 +58,27 @@ class Bus:
         self.close()
 
     def _consume(self) -> None:
-        while (event := self._queue.get()) is not None:
-            self._deliver(_masked(event))
+        is_open = True
+        while is_open:
+            waiting = [self._queue.get()]
+            waiting += [self._queue.get() for _ in range(min(self._queue.qsize(), _BATCH - 1))]
+            events = [event for event in waiting if event is not None]
+            is_open = len(events) == len(waiting)
+            self._deliver(_mask_all(events))
         for sink in self._sinks:
             try:
                 sink.close()
             except Exception:
                 _log.warning("%s failed when it was closed", type(sink).__name__, exc_info=True)
 
-    def _deliver(self, event: Event) -> None:
+    def _deliver(self, events: Sequence[Event]) -> None:
         for sink in list(self._sinks):
             try:
-                sink.take(event)
+                if isinstance(sink, BatchListener):
+                    sink.take_all(events)
+                else:
+                    for event in events:
+                        sink.take(event)
             except Exception as error:
                 self._drop(sink, error)
 
@@ -70,4 +87,4 @@ class Bus:
         _log.warning("%s failed and gets no more events", name, exc_info=error)
         self._sinks.remove(sink)
         text = mask(f"{name} failed and shows no further events: {error}")
-        self._deliver(Event(kind="warning", title=text))
+        self._deliver([Event(kind="warning", title=text)])

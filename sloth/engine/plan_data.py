@@ -35,7 +35,8 @@ def build_plan(cluster: Cluster, rehearsal: Rehearsal, *, mesh: str, targets: Co
     plan, steps = cluster.plan, rehearsal.changes
     machines = [change for change in rehearsal.machines if change.action != "keep"]
     born = {x.node for x in machines if x.kind == SERVER and x.action in ("create", "replace", "import")}
-    new = [lease.name for lease in plan.leases if lease.name in plan.add or lease.name in born]
+    coming = {*plan.add, *born}
+    new = [lease.name for lease in plan.leases if lease.name in coming]
     gone = [lease.name for lease in plan.remove]
     return UpPlan(
         cluster=cluster.spec.name,
@@ -50,7 +51,7 @@ def build_plan(cluster: Cluster, rehearsal: Rehearsal, *, mesh: str, targets: Co
         ],
         machines=machines,
         drift=[change for change in rehearsal.machines if change.action == "keep" and change.cause],
-        mesh=MeshChange(new=new, gone=gone, peers=_peers(cluster, steps, mesh, new)),
+        mesh=MeshChange(new=new, gone=gone, peers=_peers(cluster, steps, mesh, coming)),
         objects=_objects(cluster, born),
         steps=[PlannedStep(phase=step.phase, node=step.node, title=step.title, predicted=step.predicted) for step in steps],
         summary=_summary(cluster, machines, steps),
@@ -72,10 +73,11 @@ def _peers(cluster: Cluster, steps: Iterable[Planned], mesh: str, new: Collectio
 def _objects(cluster: Cluster, born: Collection[str]) -> list[NodeChange]:
     """Kubernetes objects that will be created or deleted."""
     found = []
+    added = set(cluster.plan.add)
     for lease in cluster.plan.leases:
-        if lease.name in cluster.plan.add or lease.name in born:
+        if lease.name in added or lease.name in born:
             taints = next((pool.taints for pool in cluster.spec.pools if pool.name == lease.pool), ())
-            action = "create" if lease.name in cluster.plan.add else "replace"
+            action = "create" if lease.name in added else "replace"
             if action == "replace" and not cluster.record.node(lease.name).joined:
                 action = "create"
             detail = f"{lease.role}{', taints ' + ', '.join(taints) if taints else ''}"
@@ -121,7 +123,7 @@ def write_plan(plan: UpPlan) -> dict[str, Any]:
         "machines": [_write_machine(change) for change in plan.machines],
         "mesh": asdict(plan.mesh),
         "objects": [asdict(change) for change in plan.objects],
-        "steps": [asdict(step) for step in plan.steps],
+        "steps": [{"phase": x.phase, "node": x.node, "title": x.title, "predicted": x.predicted} for x in plan.steps],
         "summary": _write_counts(plan.summary),
         "volumes": [volume.as_dict() for volume in plan.volumes],
         "addons": [addon.as_dict() for addon in plan.addons],

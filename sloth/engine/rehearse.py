@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Protocol, runtime_checkable
+from typing import Any, NamedTuple, Protocol, runtime_checkable
 
 from sloth.contracts.managed import Service
 from sloth.contracts.ownership import HasDisks
@@ -30,10 +30,10 @@ from sloth.model.record import Record
 from sloth.model.step import Ask, Do, Put, Result, Step, Upload, Wait
 
 _PROGRAMS = "/usr/local/bin/"
+_WOULD_CHANGE = Result(changed=True, predicted=True)
 
 
-@dataclass(frozen=True)
-class Planned:
+class Planned(NamedTuple):
     """One line of a plan."""
 
     phase: str
@@ -133,7 +133,9 @@ class RehearsalSession:
 
     def run(self, steps: Sequence[Step]) -> Sequence[Result]:
         """Results of a real run as far as they can be known, with at most one round trip."""
-        answers = self._ask(steps)
+        if self._real is None:
+            return [predict(step) for step in steps]
+        answers = self._ask(self._real, steps)
         results: list[Result] = []
         for step, answer in zip(steps, answers, strict=True):
             result = self._result(step, answer)
@@ -150,12 +152,12 @@ class RehearsalSession:
         if self._real is not None:
             self._real.close()
 
-    def _ask(self, steps: Sequence[Step]) -> list[Result | None]:
-        questions = [_question(step) for step in steps] if self._real else []
+    def _ask(self, real: Session, steps: Sequence[Step]) -> list[Result | None]:
+        questions = [_question(step) for step in steps]
         questions = [None if question and self._runs_replaced(question) else question for question in questions]
-        if self._real is None or not any(questions):
+        if not any(questions):
             return [None] * len(steps)
-        came = iter(self._real.run([question for question in questions if question]))
+        came = iter(real.run([question for question in questions if question]))
         return [next(came) if question else None for question in questions]
 
     def _runs_replaced(self, question: Ask) -> bool:
@@ -178,9 +180,10 @@ class RehearsalSession:
 
 def predict(step: Step) -> Result:
     """Assumed result of a step on a node that cannot be reached."""
-    expected = step.expected if isinstance(step, (Ask, Do, Wait)) else ""
-    doubtful = isinstance(step, Ask) and not step.check and not expected
-    return Result(exit=int(doubtful), out=expected, changed=isinstance(step, (Do, Put, Upload)), predicted=True)
+    if isinstance(step, (Put, Upload)) or (isinstance(step, Do) and not step.expected):
+        return _WOULD_CHANGE
+    doubtful = isinstance(step, Ask) and not step.check and not step.expected
+    return Result(exit=int(doubtful), out=step.expected, changed=isinstance(step, Do), predicted=True)
 
 
 def _question(step: Step) -> Ask | None:

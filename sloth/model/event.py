@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import time
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Literal, Protocol
 
@@ -49,3 +51,14 @@ class EventListener(Protocol):
 
     def close(self) -> None:
         """Called after the last event."""
+
+
+class BatchListener(ABC):
+    """A listener for which many events at once are cheaper than one by one."""
+
+    @abstractmethod
+    def take_all(self, events: Sequence[Event]) -> None:
+        """Process the events that were waiting, in order. None is held back to fill a batch."""
+
+    def take(self, event: Event) -> None:
+        self.take_all([event])

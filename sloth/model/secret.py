@@ -15,7 +15,8 @@ MASK = "***"
 _SHORTEST_MASKED = 6  # characters; masking shorter values would eat ordinary words
 # Base64, hex, tokens: long, without spaces, with a digit. Ordinary words and lines of such a text stay readable.
 _RANDOM = re.compile(r"(?=[A-Za-z+/=_.-]*\d)[A-Za-z0-9+/=_.-]{16,}")
-_RESERVED = re.compile(rb"[^A-Za-z0-9_.~-]")  # in addresses (RFC 3986)
+_UNRESERVED = re.compile(r"[A-Za-z0-9_.~-]")  # in addresses (RFC 3986)
+_IN_ADDRESS = [chr(byte) if _UNRESERVED.match(chr(byte)) else f"%{byte:02X}" for byte in range(256)]
 _known: set[str] = set()
 _by_head: dict[str, tuple[str, ...]] = {}  # first characters -> values and their encodings that begin so, longest first
 _learning = threading.Lock()  # nodes are prepared in threads, and their keys all begin alike
@@ -94,7 +95,7 @@ def _encode(text: str) -> Iterator[str]:
     data = text.encode(errors="replace")
     yield text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n").replace("\t", "\\t")
     yield text.replace("'", "''")
-    in_address = _RESERVED.sub(lambda found: b"%%%02X" % found[0][0], data).decode()
+    in_address = data.decode("latin-1").translate(_IN_ADDRESS)
     yield from (in_address, in_address.replace("%20", "+"))
     yield binascii.b2a_base64(data, newline=False).decode()
     # Within a longer text, such as `user:password`, it can begin at three places of a group. Its edges depend on its neighbours.

@@ -22,7 +22,7 @@ class PlannedLease:
     pods: str
 
 
-@dataclass(frozen=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True, slots=True)
 class PlannedStep:
     """A step that changes something. A `predicted` one could not be checked against its node."""
 

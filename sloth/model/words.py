@@ -18,6 +18,8 @@ def printable(text: str, *, lines: bool = False) -> str:
 
     The length stays the same: Escape becomes `␛`. `lines`: keep line breaks and tabs.
     """
+    if text.isprintable():
+        return text
     return _ACTING.sub(lambda found: found[0] if lines and found[0] in "\n\t" else _sign(ord(found[0])), text)
 
 

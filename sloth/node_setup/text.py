@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from functools import cache
+from functools import cache, lru_cache
 from importlib.resources import files
 from typing import Any
 
@@ -17,6 +17,15 @@ def _read(package: str, name: str) -> str:
     return files(package).joinpath("files", name).read_text(encoding="utf-8")
 
 
+@lru_cache(maxsize=256)  # most files are alike on all nodes
+def _fill(package: str, name: str, pairs: tuple[tuple[str, str], ...]) -> str:
+    raw, values = _read(package, name), dict(pairs)
+    unused = set(values) - set(_PLACE.findall(raw))
+    if unused:
+        raise KeyError(f"{name} has no placeholder for {', '.join(sorted(unused))}")
+    return _PLACE.sub(lambda found: values[found[1]], raw)
+
+
 @dataclass(frozen=True)
 class Texts:
     """The files in the folder `files` of a package (`__package__` of the caller)."""
@@ -25,11 +34,7 @@ class Texts:
 
     def text(self, name: str, **values: str) -> str:
         """The file with every `@KEY@` replaced. Raises KeyError for a missing value or an unused one."""
-        raw = _read(self.package, name)
-        unused = set(values) - set(_PLACE.findall(raw))
-        if unused:
-            raise KeyError(f"{name} has no placeholder for {', '.join(sorted(unused))}")
-        return _PLACE.sub(lambda found: values[found[1]], raw)
+        return _fill(self.package, name, tuple(values.items()))
 
 
 HOSTING = Texts(__package__)

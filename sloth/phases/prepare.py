@@ -23,7 +23,7 @@ from sloth.phases.etcd_version import record_etcd
 from sloth.phases.health_probe import files_of
 from sloth.phases.inventory import announce_replaced, prepare_notes
 from sloth.phases.stamp import FOLDER as STAMPS
-from sloth.phases.stamp import digest, with_stamp
+from sloth.phases.stamp import digest, is_stamped, with_stamp
 
 STAMP = "prepare"
 HISTORY_STAMP = "history"
@@ -97,7 +97,7 @@ def _with_notes(distribution: Distribution, node: Node, cluster: Cluster, steps:
 def _prepare(distribution: Distribution, node: Node, cluster: Cluster, *, without_api: bool) -> list[Step]:
     steps = _steps(distribution, node, cluster)
     fact = cluster.fact(node.name)
-    if fact.stamped(STAMP, digest(steps)) and not _drifted(fact):
+    if is_stamped(fact, STAMP, steps) and not _drifted(fact):
         return []
     if without_api and fact.get("kube.state") == "joined" and isinstance(distribution, WaitsForApi):
         # No new stamp: if the restore ends early, the next `up` must restart the node.
@@ -109,7 +109,7 @@ def _keep_history(node: Node, cluster: Cluster) -> list[Step]:
     steps = history_steps()
     steps = [*note_paths("history", node, [HISTORY_FOLDER, *managed_paths(steps)]), *steps]
     fact = cluster.fact(node.name)
-    is_current = fact.stamped(HISTORY_STAMP, digest(steps)) and fact.get("history") != "stopped"
+    is_current = is_stamped(fact, HISTORY_STAMP, steps) and fact.get("history") != "stopped"
     return [] if is_current else with_stamp(HISTORY_STAMP, steps, managed_paths(steps))
 
 
@@ -119,7 +119,7 @@ def _report_metrics(distribution: Distribution, node: Node, cluster: Cluster) ->
         return [node_metrics.remove_step(f"{STAMPS}/{METRICS_STAMP}")] if fact.get(f"stamp.{METRICS_STAMP}") else []
     steps = node_metrics.install_steps(files_of(distribution), control_plane=node.is_control_plane)
     steps = [*note_paths("metrics", node, managed_paths(steps)), *steps]
-    is_current = fact.stamped(METRICS_STAMP, digest(steps)) and fact.get("metrics") != "stopped"
+    is_current = is_stamped(fact, METRICS_STAMP, steps) and fact.get("metrics") != "stopped"
     return [] if is_current else with_stamp(METRICS_STAMP, steps, managed_paths(steps))
 
 

@@ -8,13 +8,16 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import fields
+from functools import cache, lru_cache
+from operator import attrgetter
 from shlex import quote
 from typing import Any
 
+from sloth.model.facts import Facts
 from sloth.model.secret import Secret
-from sloth.model.step import Do, Step
+from sloth.model.step import NO_ENV, Do, Put, Step
 
 FOLDER = "/var/lib/sloth/stamps"
 _STAT = "stat -c '%n %s %Y %a %U:%G'"
@@ -47,12 +50,48 @@ done
 
 def digest(steps: Sequence[Step]) -> str:
     """A short digest of what the steps do. Secrets count by their hash."""
-    lines = [json.dumps([type(step).__name__, _content(step)], sort_keys=True, default=_plain) for step in steps]
-    return hashlib.sha256("\n".join(lines).encode()).hexdigest()[:_LENGTH]
+    return hashlib.sha256(b"\n".join(map(_encode_step, steps))).hexdigest()[:_LENGTH]
 
 
-def _content(step: Step) -> dict[str, Any]:
-    return {field.name: getattr(step, field.name) for field in fields(step) if field.name not in _WORDS}
+def is_stamped(fact: Facts, name: str, steps: Sequence[Step]) -> bool:
+    """Whether the node has finished the stage with these steps. One without the stamp costs no digest."""
+    if not fact.get(f"stamp.{name}"):
+        return fact.is_untouched
+    return fact.stamped(name, digest(steps))
+
+
+def _encode_step(step: Step) -> bytes:
+    kind: type = type(step)
+    values = _make_reader(kind)(step)
+    if isinstance(step, Do) and step.env:
+        return _encode(kind, values, step.env)
+    if isinstance(step, Put) and not isinstance(step.content, str):
+        return _encode(kind, values)
+    return _encode_cached(kind, values)
+
+
+@cache
+def _list_fields(kind: type) -> tuple[str, ...]:
+    """Those that say what a step does, except `env`, which cannot be a key of the cache."""
+    return tuple(field.name for field in fields(kind) if field.name not in {*_WORDS, "env"})
+
+
+@cache
+def _make_reader(kind: type) -> Callable[[Step], tuple[Any, ...]]:
+    names = _list_fields(kind)
+    read = attrgetter(*names)
+    return read if len(names) > 1 else lambda step: (read(step),)
+
+
+def _encode(kind: type, values: tuple[Any, ...], env: Mapping[str, Secret] = NO_ENV) -> bytes:
+    """Stamps on running nodes were made from this text: any change of it prepares them all again."""
+    content = dict(zip(_list_fields(kind), values, strict=True))
+    if issubclass(kind, Do):
+        content["env"] = env
+    return json.dumps([kind.__name__, content], sort_keys=True, default=_plain).encode()
+
+
+_encode_cached = lru_cache(maxsize=512)(_encode)  # most steps are alike within a pool; those with secrets pass it by
 
 
 def _plain(value: Any) -> Any:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import asdict, is_dataclass
 from typing import Any
 
@@ -11,6 +12,7 @@ from sloth.errors import ConfigError, ManyErrors, SlothError, flat
 from sloth.model.secret import mask
 
 API_VERSION = "sloth.dev/v1"
+_LARGE = 500_000  # characters, from which loading msgspec pays
 
 
 def envelope(kind: str, *, data: Any = None, warnings: Sequence[str] = (), error: SlothError | ManyErrors | None = None) -> str:
@@ -23,6 +25,17 @@ def envelope(kind: str, *, data: Any = None, warnings: Sequence[str] = (), error
         "warnings": [mask(text) for text in warnings],
         "errors": [each.as_dict() for each in errors_of(error)],
     }
+    return _write_indented(document)
+
+
+def _write_indented(document: Mapping[str, Any]) -> str:
+    """With `indent`, `json` does without its C encoder and is several times slower."""
+    compact = json.dumps(document, ensure_ascii=False, default=_plain)
+    if len(compact) > _LARGE:
+        import msgspec
+
+        with suppress(msgspec.DecodeError, UnicodeError):  # NaN, half a surrogate pair
+            return msgspec.json.format(compact, indent=2)
     return json.dumps(document, indent=2, ensure_ascii=False, default=_plain)
 
 

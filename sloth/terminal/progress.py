@@ -111,7 +111,9 @@ class Phase:
         if event.kind in ("machine", "progress"):
             self._item(event)
         elif event.node:
-            self.nodes.setdefault(event.node, Work(began=event.at)).fold(event)
+            if event.node not in self.nodes:
+                self.nodes[event.node] = Work(began=event.at)
+            self.nodes[event.node].fold(event)
         if event.kind == "machine" and event.node and event.ok:
             self.machines.setdefault(event.node, []).append(f"{event.title} {event.detail}".strip())
         self.predicted = self.predicted or event.predicted

@@ -7,7 +7,7 @@ import logging
 import math
 import os
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import asdict
 from functools import lru_cache
@@ -16,7 +16,7 @@ from threading import Lock
 from typing import NamedTuple, TextIO
 
 from sloth.files.folders import private
-from sloth.model.event import Event
+from sloth.model.event import BatchListener, Event
 from sloth.model.words import pluralize, printable
 from sloth.terminal.alike import generalize, group_alike
 from sloth.terminal.named import sort_names, summarize_names
@@ -187,7 +187,7 @@ class JsonLines:
         """Nothing to end."""
 
 
-class LogFile:
+class LogFile(BatchListener):
     """The full log of a run in a private file, including Python's log records.
 
     Events are masked already (`sloth.engine.bus`); log records are masked here. Each line is written at once, so that a killed
@@ -205,12 +205,8 @@ class LogFile:
         self._logger.setLevel(logging.DEBUG)  # other libraries keep the root logger's level: warnings
         logging.getLogger().addHandler(self._handler)
 
-    def take(self, event: Event) -> None:
-        flags = [name for name in ("changed", "predicted") if getattr(event, name)] + ([] if event.ok else ["FAILED"])
-        amount = f"{event.done:g}/{event.total:g}" if event.total else ""
-        where = f"[{' '.join(part for part in (event.phase, event.node) if part)}]"
-        detail = "".join(f"\n    {line}" for line in event.detail.splitlines())
-        self._write(event.at, " ".join(part for part in (event.kind, where, event.title, amount, *flags) if part) + detail)
+    def take_all(self, events: Sequence[Event]) -> None:
+        self._write("".join([_format_line(event.at, _format_event(event)) for event in events]))
 
     def _open(self, path: Path) -> TextIO:
         try:
@@ -221,13 +217,12 @@ class LogFile:
             handle = os.open(os.devnull, os.O_WRONLY)
         return os.fdopen(handle, "a", encoding="utf-8", errors="backslashreplace", buffering=1)
 
-    def _write(self, at: float, text: str) -> None:
-        stamp = _second(int(at))
+    def _write(self, lines: str) -> None:
         with self._lock:
             if self._stream.closed:
                 return
             try:
-                self._stream.write(f"{stamp}.{int(at % 1 * 1000):03d}Z {printable(text, lines=True)}\n")
+                self._stream.write(lines)
             except OSError as error:
                 self.trouble = self.trouble or f"the log {self.path} is incomplete: {error.strerror}"
 
@@ -239,13 +234,34 @@ class LogFile:
             self._stream.close()
 
 
-@lru_cache(maxsize=2)
-def _second(at: int) -> str:
-    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(at))
+def _format_event(event: Event) -> str:
+    where = f"{event.phase} {event.node}" if event.phase and event.node else event.phase or event.node
+    text = f"{event.kind} [{where}]"
+    if event.title:
+        text += f" {event.title}"
+    if event.total:
+        text += f" {event.done:g}/{event.total:g}"
+    if event.changed:
+        text += " changed"
+    if event.predicted:
+        text += " predicted"
+    if not event.ok:
+        text += " FAILED"
+    return "\n    ".join([text, *event.detail.splitlines()]) if event.detail else text
+
+
+def _format_line(at: float, text: str) -> str:
+    return f"{_format_time(int(at * 1000))} {printable(text, lines=True)}\n"
+
+
+@lru_cache(maxsize=16)
+def _format_time(milliseconds: int) -> str:
+    seconds, rest = divmod(milliseconds, 1000)
+    return f"{time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime(seconds))}.{rest:03d}Z"
 
 
 class _Handler(logging.Handler):
-    def __init__(self, write: Callable[[float, str], None]) -> None:
+    def __init__(self, write: Callable[[str], None]) -> None:
         super().__init__()
         self._to = write
 
@@ -256,4 +272,4 @@ class _Handler(logging.Handler):
             text = self.format(record)
         except Exception:  # a log call with wrong arguments must not end a run
             text = f"{record.msg} {record.args}"
-        self._to(record.created, redact(f"{record.levelname.lower()} {record.name}: {text}"))
+        self._to(_format_line(record.created, redact(f"{record.levelname.lower()} {record.name}: {text}")))
