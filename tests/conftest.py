@@ -68,7 +68,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 @pytest.fixture(autouse=True)
 def secrets_of_a_test_are_not_masked_in_the_next() -> Iterator[None]:
     """A property may make any text a secret, `https://` too."""
-    known, heads = set(secret._known), dict(secret._by_head)
+    known, heads = set(secret._known), {head: list(forms) for head, forms in secret._by_head.items()}
     yield
     if len(secret._known) != len(known):
         secret._known.intersection_update(known)

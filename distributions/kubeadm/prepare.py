@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from shlex import quote
 
 from sloth.api import (
     Cluster,
+    Delivery,
     Do,
     Node,
     Put,
@@ -25,7 +27,7 @@ from . import hardening, host, runtime, settings, startup
 from .config import init_text, names, names_note
 from .kubelet import drop_in, remove_outdated_flags
 from .layout import API_FILES, CONFIG, FRONT, MEMBER, NAMES
-from .placement import placement_of
+from .placement import Placement, placement_of
 from .text import TEXTS, text
 
 _DROP_IN = "/etc/sloth/kubelet.d/10-sloth.conf"
@@ -52,12 +54,14 @@ def steps(node: Node, cluster: Cluster) -> list[Step]:
     ]
 
 
-def _deliver(node: Node, cluster: Cluster, kind: str) -> list[Step]:
-    delivery = cluster.delivery
-    place = placement_of(node, cluster)
-    wanted = [place.placed(each) for each in delivery.artifacts if each.kind == kind and node.role in each.roles]
-    baked = node.machine.profile.baked
-    return [step for artifact in wanted for step in deliver(artifact, delivery, baked=baked)]
+def _deliver(node: Node, cluster: Cluster, kind: str) -> tuple[Step, ...]:
+    return _build_deliveries(cluster.delivery, placement_of(node, cluster), kind, node.role, baked=node.machine.profile.baked)
+
+
+@lru_cache(maxsize=32)  # the nodes of a pool get the same
+def _build_deliveries(delivery: Delivery, place: Placement, kind: str, role: str, *, baked: bool) -> tuple[Step, ...]:
+    wanted = [place.placed(each) for each in delivery.artifacts if each.kind == kind and role in each.roles]
+    return tuple(step for artifact in wanted for step in deliver(artifact, delivery, baked=baked))
 
 
 def _control_plane_files(node: Node, cluster: Cluster) -> list[Step]:

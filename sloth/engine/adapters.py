@@ -33,3 +33,4 @@ class Adapters:
     stop: Stop = field(default_factory=Stop)
     verb: str = "up"
     rehearsing: bool = False  # nothing is changed
+    is_predicted: Callable[[str], bool] | None = None  # whether a node's results are guessed at once, without a connection

@@ -41,13 +41,15 @@ def drive(
     emit: Callable[[Event], None],
     journal: Recorder,
     stop: Stop | None = None,
+    predicted: bool = False,
 ) -> T:
     """Run the script and return its result.
 
     Failed steps (StepError), lost connections (ConnectError) and interruptions (Interrupted) are thrown in at the `yield`, so
     that `try/finally` in the script is its clean-up. Steps yielded during the clean-up still run.
+    `predicted`: no step really starts, so only results are reported.
     """
-    trip = _Trip(session, node, phase, emit, journal, stop or Stop())
+    trip = _Trip(session, node, phase, emit, journal, stop or Stop(), predicted)
     advance: Callable[[], Step | list[Step]] = script.__next__
     begun = False
     ok = False
@@ -92,6 +94,7 @@ class _Trip:
     emit: Callable[[Event], None]
     journal: Recorder
     stop: Stop
+    predicted: bool
     changed: bool = False
     interrupted: bool = False
 
@@ -125,11 +128,8 @@ class _Trip:
             self.stop.check()
 
     def _send(self, steps: Sequence[Step]) -> Sequence[Result]:
-        changing = [step.title for step in steps if isinstance(step, (Do, Put, Upload))]
-        self.journal.before(self.phase, self.node, changing)
-        for step in steps:
-            limit = seconds_for(step) if isinstance(step, Wait) else 0
-            self.emit(Event(kind="step-started", phase=self.phase, node=self.node, title=step.title, total=limit))
+        if not self.predicted:
+            self._announce(steps)
         sent = time.time()
         came = self.session.run(steps)
         if not came or (len(came) < len(steps) and not failed(steps[len(came) - 1], came[-1])):
@@ -141,14 +141,19 @@ class _Trip:
         pairs = list(zip(steps, came, strict=False))
         self._learn(pairs)
         add_step_spans(pairs, sent)
-        self.journal.after(
-            self.phase,
-            self.node,
-            [(step.title, not failed(step, result), result.changed) for step, result in pairs if not _reads(step)],
-        )
+        if not self.predicted:
+            changes = [(step.title, not failed(step, result), result.changed) for step, result in pairs if not _reads(step)]
+            self.journal.after(self.phase, self.node, changes)
         for step, result in pairs:
             self._report(step, result)
         return came
+
+    def _announce(self, steps: Sequence[Step]) -> None:
+        changing = [step.title for step in steps if isinstance(step, (Do, Put, Upload))]
+        self.journal.before(self.phase, self.node, changing)
+        for step in steps:
+            limit = seconds_for(step) if isinstance(step, Wait) else 0
+            self.emit(Event(kind="step-started", phase=self.phase, node=self.node, title=step.title, total=limit))
 
     def _learn(self, pairs: Sequence[tuple[Step, Result]]) -> None:
         for step, result in pairs:

@@ -102,6 +102,7 @@ def wrap_for_rehearsal(adapters: Adapters) -> tuple[Adapters, Rehearsal]:
             emit=emit,
             journal=NoJournal(),
             rehearsing=True,
+            is_predicted=lambda node: not rehearsal.exists(node),
         ),
         rehearsal,
     )

@@ -152,12 +152,17 @@ class _Run:
 
     def _each(self, order: Each) -> dict[str, Any]:
         jobs = {node: partial(self._script, node, script) for node, script in order.scripts.items()}
+        # Without a node to wait for, threads would only compete for the interpreter.
+        width = 1 if all(map(self._is_predicted, jobs)) else order.width
         try:
-            return fan_out(jobs, title=order.title, stop=self._adapters.stop, width=order.width, gather=order.gather)
+            return fan_out(jobs, title=order.title, stop=self._adapters.stop, width=width, gather=order.gather)
         finally:
             for script in order.scripts.values():
                 with suppress(ValueError):  # still running: this is the second Ctrl-C
                     script.close()
+
+    def _is_predicted(self, node: str) -> bool:
+        return self._adapters.is_predicted is not None and self._adapters.is_predicted(node)
 
     def _script(self, node: str, script: Any) -> Any:
         with tracing.span(node, {"k8s.node.name": node}):
@@ -169,6 +174,7 @@ class _Run:
                 emit=self._watch,
                 journal=self._adapters.journal,
                 stop=self._adapters.stop,
+                predicted=self._is_predicted(node),
             )
 
     def _api(self, order: Api) -> Any:

@@ -15,7 +15,7 @@ Kind = Literal[
     "phase-skipped",
     "script-started",  # one node's work in a phase; `total` = steps known so far
     "script-finished",
-    "step-started",  # of a `Wait`, `total` = its time limit in seconds
+    "step-started",  # of a `Wait`, `total` = its time limit in seconds; a plan has none for nodes that it cannot ask
     "step-finished",
     "machine",  # progress of one machine or artifact: detail says what
     "progress",  # done/total of something long (a build, an upload)

@@ -18,7 +18,7 @@ _RANDOM = re.compile(r"(?=[A-Za-z+/=_.-]*\d)[A-Za-z0-9+/=_.-]{16,}")
 _UNRESERVED = re.compile(r"[A-Za-z0-9_.~-]")  # in addresses (RFC 3986)
 _IN_ADDRESS = [chr(byte) if _UNRESERVED.match(chr(byte)) else f"%{byte:02X}" for byte in range(256)]
 _known: set[str] = set()
-_by_head: dict[str, tuple[str, ...]] = {}  # first characters -> values and their encodings that begin so, longest first
+_by_head: dict[str, list[str]] = {}  # first characters -> values and their encodings that begin so, longest first
 _learning = threading.Lock()  # nodes are prepared in threads, and their keys all begin alike
 
 
@@ -72,11 +72,10 @@ def learn(value: str) -> None:
             return
         _known.update(_list_parts(whole))
         for form in list_forms(whole):
-            head = form[:_SHORTEST_MASKED]
-            forms = _by_head.get(head, ())
+            forms = _by_head.setdefault(form[:_SHORTEST_MASKED], [])
             at = bisect(forms, (-len(form), form), key=lambda each: (-len(each), each))
             if not at or forms[at - 1] != form:
-                _by_head[head] = (*forms[:at], form, *forms[at:])
+                forms.insert(at, form)  # a search under way may see a form twice, but misses none
         mask.cache_clear()
 
 
