@@ -89,6 +89,7 @@ class Host:
 
     def __init__(self, lab: Lab, name: str, create: Sequence[str], prepare: str) -> None:
         self.lab, self.name = lab, name
+        self.outputs: dict[str, str] = {}  # title of a step -> its last output
         self.pid = int(lab.spawn([*create, "sh", "-ec", _HOLD.format(prepare)]).stdout.readline())
         self.enter = ("nsenter", "-t", str(self.pid), "-n", "-m", "-p")
 
@@ -229,7 +230,9 @@ class _Session:
         self._host = host
 
     def run(self, steps: Sequence[Step]) -> Sequence[Result]:
-        return parse(steps, self._host.run(["sh", "-s"], render(steps))[1])
+        results = parse(steps, self._host.run(["sh", "-s"], render(steps))[1])
+        self._host.outputs |= {step.title: result.out for step, result in zip(steps, results, strict=False)}
+        return results
 
     def close(self) -> None:
         pass

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from sloth.health.mesh import mesh as mesh_rules
 from sloth.health.mesh import pairs
+from sloth.mesh.host import UNCHANGED
 from sloth.node_setup.network import pod_network_steps
 from sloth.operations.autoscaler.phase_join import Peers
 from sloth.operations.certificates.phase_rotate import RotateMeshKey
@@ -263,6 +264,7 @@ def changes_under_traffic(lab: Lab) -> Figures:
     traffic = Traffic(a, b)
     at_home(lab, "c", 13)
     lab.up()
+    assert {host.outputs["list peers"] for host in (relay, a, b)} == {UNCHANGED}
     for host in (relay, a, b):
         host(f"kill -KILL -$(cat /run/unit.{WATCHER})")
     until(lambda: "its watcher is not running, so a way that fails is not replaced" in findings(lab))
@@ -279,6 +281,7 @@ def autoscaler_adds_a_node(lab: Lab) -> Figures:
     lab.up()
     new, _ = at_home(lab, "new", 12, random=True)
     lab.phases(Peers(new=("new",)))
+    assert a.outputs["list peers"] == UNCHANGED
     Traffic(a, new).end()
     assert lab.up().changed == frozenset()
     return {}

@@ -8,18 +8,17 @@ import statistics
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from ipaddress import IPv4Address
 
 from sloth.health.mesh import PROBE
 from sloth.mesh.layout import OWN
 from sloth.mesh.wireguard import Bundle, MeshView, peer_files
 from sloth.model.facts import Facts
-from sloth.model.node import Lease, Machine, Node
 from sloth.model.secret import Secret
 from sloth.phases.mesh import is_mesh_current
 from tests.mesh.lab import Lab, Site, install
 from tests.mesh.scenes import SCENES, at_home, public, talk
 from tests.mesh.traffic import megabits
+from tools.bench.mesh_growth import make_node
 
 Figures = dict[str, float]
 
@@ -60,12 +59,7 @@ def _compare_sizes(small: int, large: int) -> Figures:
 
 
 def _view(count: int) -> MeshView:
-    def node(number: int) -> Node:
-        name, mesh, pods = f"work-{number}", IPv4Address("10.90.0.1") + number, IPv4Address("10.64.0.0") + 256 * number
-        lease = Lease(name=name, pool="work", role="worker", provider="ssh", mesh_address=str(mesh), pod_cidr=f"{pods}/24")
-        return Node(lease=lease, machine=Machine(name=name, id=name, address=str(IPv4Address("198.18.0.1") + number)))
-
-    nodes = [node(number) for number in range(count)]
+    nodes = [make_node(number) for number in range(count)]
     keys = {each.name: base64.b64encode(os.urandom(32)).decode() for each in nodes}
     return MeshView(nodes=nodes, keys=keys, seed=Secret("seed of the benchmark"), port=51820, mtu=1420)
 

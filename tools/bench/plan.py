@@ -1,17 +1,22 @@
-"""`plan` of a 500-node spec with fakes: time and memory of the whole process."""
+"""CPU and memory of `plan` for 1,000 new nodes, and of one more node in a mesh of 100 and of 1,000. All with fakes."""
 
 from __future__ import annotations
 
+import os
 import sys
 import tempfile
+from dataclasses import replace
 from pathlib import Path
 
-from tools.bench.measure import median, once
+from tools.bench.measure import Figure, median, once
+from tools.bench.tables import ROOT
 
+# An exact version, or `plan` would ask the internet for the newest patch.
 SPEC = """apiVersion: sloth.dev/v1
 kind: Cluster
 metadata: {{name: bench}}
 spec:
+  kubernetes: {{version: v1.37.2}}
   network: {{pods: 10.128.0.0/9, services: 10.43.0.0/16}}
   pools:
     - {{name: control, role: control-plane, count: 3}}
@@ -23,22 +28,31 @@ from sloth.runtime.context import RunContext
 from sloth.testing.machines import FakeMachines
 machines = FakeMachines()
 RunContext.machines = lambda self, provider: machines
-from sloth.cli.main import run
+from sloth.cli.entry import run
 sys.argv = ["sloth", "plan", "-f", sys.argv[1], "--output", "json"]
 run()
 """
 
 
 def run() -> dict[str, object]:
-    """Five runs after a warm-up."""
-    with tempfile.TemporaryDirectory() as folder:
-        spec = Path(folder) / "sloth.yaml"
-        spec.write_text(SPEC.format(workers=497))
-        driver = Path(folder) / "driver.py"
-        driver.write_text(DRIVER)
-        import os
+    """Medians of five runs."""
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        plans = [_measure_plan(folder, 1000) for _ in range(6)][1:]  # the first warms caches
+        small, large = zip(*((_measure_addition(folder, 100), _measure_addition(folder, 1000)) for _ in range(5)), strict=True)
+    figures = {"plan-1000": median(plans), "mesh-add-100": median(small), "mesh-add-1000": median(large)}
+    return {name: {"cpu": figure.cpu, "peak_mb": figure.peak} for name, figure in figures.items()}
 
-        env = {**os.environ, "SLOTH_DATA_DIR": f"{folder}/data"}
-        figures = [once([sys.executable, str(driver), str(spec)], env=env) for _ in range(6)][1:]
-    figure = median(figures)
-    return {"plan-500": {"wall": figure.wall, "peak_mb": figure.peak}}
+
+def _measure_plan(folder: Path, nodes: int) -> Figure:
+    spec, driver = folder / "sloth.yaml", folder / "driver.py"
+    spec.write_text(SPEC.format(workers=nodes - 3))
+    driver.write_text(DRIVER)
+    return once([sys.executable, str(driver), str(spec)], env={**os.environ, "SLOTH_DATA_DIR": str(folder / "data")})
+
+
+def _measure_addition(folder: Path, nodes: int) -> Figure:
+    """The CPU is that of the phase alone: Python's start would hide how it grows."""
+    seconds = folder / "seconds"
+    process = once([sys.executable, "-m", "tools.bench.mesh_growth", str(nodes), str(seconds)], cwd=ROOT)
+    return replace(process, cpu=float(seconds.read_text()))

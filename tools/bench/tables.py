@@ -230,6 +230,19 @@ def _render_virtual_ip(results: Results) -> str:
     return f"{table}\nRuns of each fault: {len(runs['split'])}. Load average: {runs['load']:.0f}."
 
 
+def _render_plan(results: Results) -> str:
+    titles = {
+        "plan-1000": "`sloth plan --output json`, 1,000 new nodes",
+        "mesh-add-100": "one more node in a mesh of 100",
+        "mesh-add-1000": "one more node in a mesh of 1,000",
+    }
+    figures = {name: results[name]["result"] for name in titles}
+    rows = [(name, [titles[name], _format_seconds(x["cpu"]), _format_memory(x["peak_mb"])]) for name, x in figures.items()]
+    growth = figures["mesh-add-1000"]["cpu"] / figures["mesh-add-100"]["cpu"]
+    table = _render_table(results, ["work", "CPU", "memory"], rows)
+    return f"{table}\nIn a mesh of ten times the nodes, one more takes {growth:.1f} times the CPU. The aim is at most 12."
+
+
 def _render_headline(results: Results) -> str:
     first = results["second-cluster"]["result"]["floor"]
     from_source = results["first-run"]["result"]["wall"]
@@ -256,9 +269,9 @@ _RENDERERS: dict[str, Callable[[Results], str]] = {
             "validate": "`sloth validate`; the same floor",
             "trace": "`sloth validate` with a trace; floor: without",
             "trace-lost": "the same while the collector is down",
-            "plan-500": "`sloth plan`, 500 nodes, fakes",
         }
     ),
+    "plan": _render_plan,
     "fleet": _render_fleet,
     "clouds": _beside_floor(
         {

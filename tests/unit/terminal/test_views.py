@@ -328,7 +328,7 @@ def test_a_closed_log_file_gives_the_loggers_back(tmp_path):
     before = [(logger.level, logger.propagate, list(logger.handlers)) for logger in loggers]
     log = LogFile(tmp_path / "a.log")
     log.close()
-    log._write(0.0, "late")  # from a thread that still had it in hand
+    log._write("late\n")  # from a thread that still had it in hand
     assert [(logger.level, logger.propagate, list(logger.handlers)) for logger in loggers] == before
 
 
