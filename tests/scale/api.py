@@ -1,4 +1,4 @@
-"""The real API server of a simulated cluster, and a shell in which the real kubectl reaches it."""
+"""The real API server of a simulated cluster, and a shell in which the real kubectl and curl reach it."""
 
 from __future__ import annotations
 
@@ -6,10 +6,13 @@ import base64
 import http.client
 import json
 import re
+import shutil
 import subprocess
 import uuid
 from contextlib import closing
 from pathlib import Path
+
+import yaml
 
 from sloth.kube import Client
 from sloth.kube.wire import Request
@@ -29,7 +32,12 @@ _AUDIT = {
     "rules": [{"level": "Metadata", "users": ["cert-user"]}],  # nodes and sloth; the lab itself has a token
 }
 # Steps get no other program, and no system folder of this machine.
-_PROGRAMS = ("awk", "cat", "cut", "grep", "head", "sed", "sh", "sleep", "sort", "tail", "timeout", "tr", "wc", "xargs")
+_PROGRAMS = ("awk", "base64", "cat", "cut", "grep", "head", "sed", "sh", "sleep", "sort", "tail", "timeout", "tr", "wc", "xargs")
+# Every URL leads to the one server, except that of etcd's health.
+_CURL = """#!/bin/sh
+case $* in *:2381/*) exit ;; esac
+exec {curl} --connect-to ::127.0.0.1:{port} "$@"
+"""
 _SYSTEM_PATH = re.compile(r"(?<![\w/.])(?=/(?:etc|opt|run|usr|var)/)")
 
 
@@ -101,14 +109,15 @@ class Api:
             "contexts": [{"name": "lab", "context": {"cluster": "lab", "user": "admin"}}],
             "current-context": "lab",
         }
-        return json.dumps(document)
+        return yaml.safe_dump(document)
 
     def _install_programs(self) -> None:
         root = self._folder / "root"
         files = {
             # The last --server counts, so no mesh address is ever contacted.
             "usr/local/bin/kubectl": f'#!/bin/sh\nexec {newest("kubectl")} "$@" --server={self.server.connection.server}\n',
-            "usr/local/bin/curl": "#!/bin/sh\nprintf ok\n",  # asks only for /readyz
+            "usr/local/bin/curl": _CURL.format(curl=require("curl"), port=self.server.port),
+            "etc/kubernetes/pki/ca.crt": self.server.connection.ca.decode(),
             "etc/kubernetes/admin.conf": self.kubeconfig,
             "etc/kubernetes/manifests/kube-apiserver.yaml": "kind: Pod\n",
         }
@@ -116,7 +125,8 @@ class Api:
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             (root / name).write_text(content)
             (root / name).chmod(0o700)
-        for program in _PROGRAMS:
+        optional = ["mawk"] if shutil.which("mawk") else []  # a watch must know whether `awk` is that one
+        for program in (*_PROGRAMS, *optional):
             (root / "usr/local/bin" / program).symlink_to(require(program))
 
     def _create(self, wanted: Object) -> Object:

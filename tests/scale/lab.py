@@ -22,6 +22,7 @@ import asyncssh
 from sloth.model.step import Result
 from sloth.ssh.keys import new_pair
 from tests.fleet.simulator import OPTIONS
+from tests.kube.real import MINORS
 from tests.scale.api import Api
 from tests.scale.batch import read_steps, write_answer
 from tests.scale.host import SERVERS, Host
@@ -32,7 +33,7 @@ COMMANDS = {
     "up": ("up",),
     "status": ("status",),
     "health": ("health",),
-    "upgrade plan": ("upgrade", "plan"),
+    "upgrade plan": ("upgrade", "plan", "--to", f"{MINORS[0]}.99"),  # without a target, it would skip its checks
     "nodes add": ("nodes", "add", "work", "--yes"),  # last: it changes the size
 }
 _ROOT = Path(__file__).resolve().parents[2]
@@ -42,7 +43,7 @@ metadata: {{name: large}}
 spec:
   kubernetes: {{version: {version}}}
   artifacts: {{source: build}}
-  network: {{pods: 10.128.0.0/13}}
+  network: {{pods: 10.48.0.0/13}}
   pools:
     - {{name: cp, role: control-plane, provider: local, count: {servers}}}
     - {{name: work, role: worker, provider: local, count: {workers}}}
