@@ -18,7 +18,7 @@ from sloth.model.secret import Secret
 from sloth.runtime import context
 from sloth.testing import FakeMachines
 
-OPEN_FILES = 64  # so that a small lab meets the soft limit as a large cluster meets the usual 1,024
+OPEN_FILES = 48  # so that a small lab meets the soft limit as a large cluster meets the usual 1,024
 
 
 class LabMachines(FakeMachines):

@@ -137,7 +137,7 @@ def _check_peers(host: Host, _text: str) -> str:
 
 
 def _list_peers(host: Host, text: str) -> str:
-    if f"-e {host.facts['mesh.files']}" in text:
+    if host.facts["mesh.files"] in text:
         return "unchanged"
     return "\n".join(f"{digest.hex()}  {OWN.peers}/{name}.conf" for name, digest in host.peers.items())
 

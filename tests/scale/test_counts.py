@@ -5,9 +5,10 @@ import json
 import pytest
 
 from sloth.health.mesh import SAMPLE
+from sloth.kube import Client
 from tests.scale.lab import COMMANDS, start_lab
 
-SMALL, LARGE = 5, 80  # the latter has more nodes than the driver has open files, and than a node pings
+SMALL, LARGE = 5, 60  # the latter has more nodes than the driver has open files, and than a node pings
 ROUND_TRIPS = {**dict.fromkeys(COMMANDS, 1), "nodes add": 4}  # to a worker
 
 
@@ -59,3 +60,10 @@ def test_json_names_each_of_many_failed_nodes(lab):
     data = json.loads(done.stdout)["data"]
     assert (data["severity"], len(data["nodes"])) == ("critical", LARGE + 1)
     assert {each["subject"] for each in data["findings"] if each["code"] == "node-silent"} == lab.broken
+
+
+@pytest.mark.usefixtures("runs")
+def test_every_node_of_a_large_pool_gets_its_label(lab):
+    with Client(lab.api.server.connection) as client:
+        pools = [node["metadata"]["labels"].get("sloth.dev/pool") for node in client.each("nodes")]
+    assert pools == ["cp"] * 3 + ["work"] * (LARGE - 2)
