@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from sloth.cluster.versions import Versions
 from sloth.model.phase import Phase
-from sloth.phases.addons import Addons
+from sloth.phases.addons import Addons, PrefetchAddons
 from sloth.phases.backup_schedule import BackupSchedule
 from sloth.phases.connect import Connect
 from sloth.phases.control_plane import ControlPlane
@@ -53,8 +53,11 @@ def machine_phases(tools: Tools) -> list[Phase]:
 
 def phases(tools: Tools) -> list[Phase]:
     """The phases of `up`, in order."""
+    *until_connected, inspect = machine_phases(tools)
     return [
-        *machine_phases(tools),
+        *until_connected,
+        PrefetchAddons(tools.fetcher),
+        inspect,
         Versions(),
         CheckVirtualIp(),
         Dns(),

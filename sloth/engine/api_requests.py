@@ -9,6 +9,7 @@ from typing import Any
 from sloth.contracts.api import ApiSession, endpoints
 from sloth.engine.adapters import Adapters
 from sloth.engine.drive import Sessions
+from sloth.engine.prefetch import Connect, Prefetcher
 from sloth.errors import InternalError, SlothError, UsageError
 from sloth.model.event import Event
 from sloth.model.phase import Api
@@ -25,6 +26,23 @@ class ApiRequests:
         self._session: ApiSession | None = None
         self._servers: tuple[str, ...] = ()
         self._warned: set[str] = set()
+        self._prefetcher: Prefetcher | None = None
+
+    def prefetch(self, order: Api, record: Record) -> None:
+        self.cancel_prefetch()
+        self._prefetcher = Prefetcher(order, self._prepare_session(order, record), self._adapters.stop.check)
+
+    def cancel_prefetch(self) -> None:
+        prefetcher, self._prefetcher = self._prefetcher, None
+        if prefetcher:
+            prefetcher.cancel()
+
+    def _take_prefetched(self, order: Api) -> Any:
+        if self._prefetcher is None or order.inputs is None:
+            return None
+        answer = self._prefetcher.take(order)
+        self._prefetcher = None
+        return answer
 
     def carry_out(self, order: Api, record: Record, phase: str, emit: Callable[[Event], None]) -> Any:
         """What the order's work returns. Shown and journalled as a step of its node.
@@ -48,7 +66,9 @@ class ApiRequests:
         emit(Event(kind="step-started", phase=phase, node=order.node, title=order.title))
         ok, changed = False, False
         try:
-            answer = order.work(client, say)
+            answer = self._take_prefetched(order)
+            if answer is None:
+                answer = order.work(client, say)
             ok, changed = True, order.changes and answer is True
             return answer
         except SlothError as error:
@@ -72,20 +92,26 @@ class ApiRequests:
         names = tuple(server.name for server in order.servers)
         if self._session is not None and names == self._servers:
             return self._session
-        self.close()
-        if self._adapters.api is None:
+        self._close_session()
+        connect = self._prepare_session(order, record)
+        self._session, self._servers = connect(self._adapters.stop.check), names
+        return self._session
+
+    def _prepare_session(self, order: Api, record: Record) -> Connect:
+        api = self._adapters.api
+        if api is None:
             raise InternalError("engine/no-api", f"“{order.title}”: this run has no access to the API", hint="report it")
         kubeconfig = order.kubeconfig or record.kubeconfig
         if kubeconfig is None:
             raise UsageError("kubeconfig/none", f"{record.cluster} has no kubeconfig yet", hint="sloth up")
         ways = [(server.mesh_address, self._sessions.login(server.name)) for server in order.servers]
-        made = self._adapters.api.open(
-            kubeconfig, endpoints(ways), dry_run=self._adapters.rehearsing, check=self._adapters.stop.check
-        )
-        self._session, self._servers = made, names
-        return made
+        return lambda check: api.open(kubeconfig, endpoints(ways), dry_run=self._adapters.rehearsing, check=check)
 
     def close(self) -> None:
+        self.cancel_prefetch()
+        self._close_session()
+
+    def _close_session(self) -> None:
         session, self._session = self._session, None
         if session is not None:
             session.close()

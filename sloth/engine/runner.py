@@ -33,6 +33,7 @@ from sloth.model.phase import (
     Order,
     Phase,
     PhaseRun,
+    Prefetch,
     PublishDns,
     Say,
     SurveyDisks,
@@ -147,7 +148,7 @@ class _Run:
         # What is done is saved even after Ctrl-C; nothing else is begun.
         if not isinstance(order, (UpdateRecord, Say)):
             self._adapters.stop.check()
-        self._busy = self._busy or not isinstance(order, (Say, UseLogins, ChoosePlacements, ListOriginals))
+        self._busy = self._busy or not isinstance(order, (Say, UseLogins, ChoosePlacements, ListOriginals, Prefetch))
         return handler(self, order)
 
     def _each(self, order: Each) -> dict[str, Any]:
@@ -180,6 +181,9 @@ class _Run:
     def _api(self, order: Api) -> Any:
         return self._api_requests.carry_out(order, self._record, self._title, self._watch)
 
+    def _prefetch(self, order: Prefetch) -> None:
+        self._api_requests.prefetch(order.order, self._record)
+
     def _at_service(self, order: AtService) -> Any:
         assert self._adapters.service  # noqa: S101  only flows of managed clusters order this
         service, journal = self._adapters.service(), self._adapters.journal
@@ -202,6 +206,7 @@ class _Run:
 
     def _note_change(self) -> None:
         self.changed = self._phase_changed = True
+        self._api_requests.cancel_prefetch()
 
     def _keep(self, order: UpdateRecord) -> Record:
         wanted = order.change(self._record)
@@ -297,6 +302,7 @@ class _Run:
 _HANDLERS: dict[type, Callable[[_Run, Any], Any]] = {
     Each: _Run._each,
     Api: _Run._api,
+    Prefetch: _Run._prefetch,
     AtService: _Run._at_service,
     UpdateRecord: _Run._keep,
     UseLogins: _Run._connect,

@@ -51,6 +51,17 @@ class Api:
     changes: bool = True
     awaits: bool = False
     kubeconfig: Secret | None = None  # in place of the record's
+    inputs: object = field(default=None, repr=False)  # what the answer depends on besides the cluster: see `Prefetch`
+
+
+@dataclass(frozen=True)
+class Prefetch:
+    """Begin an order that only reads, and go on at once. Result: None.
+
+    A later order with equal `inputs` and servers gets its answer, unless the run has changed anything.
+    """
+
+    order: Api
 
 
 @dataclass(frozen=True)
@@ -183,6 +194,7 @@ class Say:
 Order: TypeAlias = (
     Each
     | Api
+    | Prefetch
     | AtService
     | UpdateRecord
     | UseLogins

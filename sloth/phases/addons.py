@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.catalogue.choice import Chosen, chosen, waves
 from sloth.catalogue.consent import Consent
+from sloth.catalogue.installation import Installation
 from sloth.catalogue.source import Fetcher
 from sloth.model.addon_plan import AddonPlan
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import PhaseRun, Say, UpdateRecord
+from sloth.model.phase import Api, PhaseRun, Prefetch, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.phases.addon_packages import AddonPackages
 from sloth.phases.keyless_addons import hold_back_keyless
@@ -21,6 +22,7 @@ from sloth.phases.server import api_order, working_server
 
 if TYPE_CHECKING:
     from sloth.catalogue.comparison import Comparison
+    from sloth.kube import Client
     from sloth.kube.applying.redact_secrets import Seal
 
 
@@ -53,7 +55,7 @@ class Addons:
         installer, found = Installer(self.seal, self.insist, Consent.of(cluster)), {}
         if _answers(server, cluster):
             work = partial(installer.compare, [made[each.name] for each in wanted if each.has_files(cluster.delivery)])
-            found = yield api_order("compare addons with the cluster", server, cluster, work, changes=False)
+            found = yield _order_comparison(wanted, server, cluster, work)
         for name, comparison in found.items():
             losses = [loss.text for loss in comparison.plan.losses if loss.needs]
             if cluster.confirm:
@@ -78,6 +80,40 @@ class Addons:
                 plans |= {each.name: found[each.name].plan if each.name in found else _not_compared(each) for each in changing}
         cluster = _with_plans(cluster, (plans | installer.applied).values())  # a rehearsal has applied nothing
         return replace(cluster, record=(yield UpdateRecord(change=partial(_installed, wanted))))
+
+
+@dataclass(frozen=True)
+class PrefetchAddons:
+    """Begins the comparison of `Addons`, so that it runs while the nodes are inspected."""
+
+    fetcher: Fetcher
+    title: str = "Read addons"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        """Does nothing if the run is known to change something, or if an addon needs a download, Helm or a secret."""
+        is_complete = all(cluster.record.node(node.name).joined for node in cluster.nodes)
+        if cluster.changed or not is_complete or not cluster.control_plane or not _answers(None, cluster):
+            return cluster
+        wanted = chosen(cluster.spec, cluster.version)
+        if not wanted or any(each.spec.external or each.addon.files for each in wanted):
+            return cluster
+        key = digest_key(cluster.record)
+        made = [each.at(cluster).installation(cluster.delivery, key, self.fetcher) for each in wanted]
+        if any(isinstance(each, Installation) and each.confidential for each in made):
+            return cluster
+
+        def work(client: Client, say: Callable[[str], None]) -> dict[str, Comparison]:
+            from sloth.catalogue.live import compare  # slow to import, so in the background
+
+            return compare(made, client, say)
+
+        yield Prefetch(_order_comparison(wanted, None, cluster, work))
+        return cluster
+
+
+def _order_comparison(wanted: Iterable[Chosen], server: Node | None, cluster: Cluster, work: Callable[..., object]) -> Api:
+    order = api_order("compare addons with the cluster", server, cluster, work, changes=False)
+    return replace(order, inputs=([each.at(cluster) for each in wanted], cluster.delivery, digest_key(cluster.record)))
 
 
 def digest_key(record: Record) -> str:

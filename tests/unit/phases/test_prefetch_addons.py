@@ -1,0 +1,44 @@
+"""An `up` with nothing to do compares its addons while it inspects the nodes."""
+
+from dataclasses import replace
+from unittest.mock import Mock
+
+import pytest
+
+from sloth.catalogue.choice import defaults
+from sloth.cluster.up import phases
+from sloth.model.secret import Secret
+from sloth.model.spec import AddonSpec
+from sloth.phases.addons import Addons, PrefetchAddons
+from tests.unit.phases.orders import cluster
+
+
+def running(*more, joined=("cp-1", "cp-2", "work-1")):
+    made = cluster("cp-1", "cp-2", "work-1", joined=joined)
+    spec = replace(made.spec, addons=(*(AddonSpec(name=name) for name in defaults("kubeadm")), *more))
+    return replace(made, spec=spec, version="v1.37.2", record=replace(made.record, kubeconfig=Secret("clusters: []")))
+
+
+def test_it_begins_before_the_inspection():
+    names = [type(phase).__name__ for phase in phases(Mock())]
+    assert names.index("Connect") < names.index("PrefetchAddons") < names.index("Inspect")
+
+
+def test_it_orders_what_addons_will_ask():
+    (early,) = PrefetchAddons(None).run(replace(running(), facts={}))
+    late = next(Addons(None, None).run(running()))
+    assert late.inputs
+    assert replace(early.order, work=late.work) == late
+
+
+@pytest.mark.parametrize(
+    "made",
+    [
+        replace(running(), changed=frozenset({"work-1"})),
+        running(joined=("cp-1", "cp-2")),
+        running(AddonSpec(name="cert-manager")),
+    ],
+    ids=["started machine", "missing member", "chart"],
+)
+def test_it_is_left_out(made):
+    assert list(PrefetchAddons(None).run(made)) == []
