@@ -122,6 +122,9 @@ class Kubeadm(Distribution):
         settling = settle.SETTLING if cluster.spec.network.kube_proxy.enabled else settle.WITHOUT_KUBE_PROXY
         return settling.settle(cluster)
 
+    def scale_dns(self, server: Node, cluster: Cluster) -> Script[None]:
+        return settle.SETTLING.scale_dns(cluster)
+
     def update_kube_proxy(self, server: Node, cluster: Cluster) -> Script[None]:
         return kube_proxy.update(server, cluster)
 

@@ -74,6 +74,14 @@ class JoinsTogether(Protocol):
 
 
 @runtime_checkable
+class ScalesDns(Protocol):
+    """The DNS servers of a new cluster can start before it is settled."""
+
+    def scale_dns(self, server: Node, cluster: Cluster) -> Script[None]:
+        """Add the DNS replicas that `settle` would add, without waiting for them."""
+
+
+@runtime_checkable
 class Upgrades(Protocol):
     """Nodes can be upgraded in place, one after the other."""
 

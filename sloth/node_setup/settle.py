@@ -11,7 +11,7 @@ from shlex import quote
 from sloth.model.cluster import Cluster
 from sloth.model.limits import SHELL_FACTOR
 from sloth.model.node import Node
-from sloth.model.step import Ask, Do, Retry, Script, Step, Wait, run_steps
+from sloth.model.step import Ask, Do, Retry, Script, Step, Wait, once, run_step, run_steps
 from sloth.node_setup.admin import WHY, Admin
 from sloth.node_setup.kubectl.watch import watch_until
 from sloth.node_setup.nodes import CONTROL_PLANE_TAINT, NO_BALANCERS_LABEL, labels, taint_text, taints, takes_pods
@@ -57,6 +57,11 @@ class Settling:
         booted = {name: time for name in sorted(cluster.fresh) if (time := cluster.fact(name).get("booted"))}
         yield [*changes, *until_reported(booted, f"kubectl {self.admin.quick}"), self._ready(cluster)]
 
+    def scale_dns(self, cluster: Cluster) -> Script[None]:
+        """Add the DNS replicas that `settle` would add, without waiting for them."""
+        replicas = yield from run_step(self._ask_replicas())
+        yield from once(self._dns(cluster, replicas.out))
+
     def _questions(self, cluster: Cluster) -> list[Step]:
         quick = self.admin.quick
         known = Wait(
@@ -68,9 +73,12 @@ class Settling:
         read_all = f"kubectl get nodes -o jsonpath='{{range .items[*]}}{_COLUMNS}{{end}}' {quick}"
         steps: list[Step] = [known, Ask(title="read the nodes", run=read_all, retry=_PATIENT)]
         if self.dns:
-            count = f"kubectl get deployment {self.dns} -n kube-system -o jsonpath='{{.spec.replicas}}' {quick}"
-            steps.append(Ask(title="read the number of DNS replicas", run=count, retry=_PATIENT))
+            steps.append(self._ask_replicas())
         return steps
+
+    def _ask_replicas(self) -> Ask:
+        count = f"kubectl get deployment {self.dns} -n kube-system -o jsonpath='{{.spec.replicas}}' {self.admin.quick}"
+        return Ask(title="read the number of DNS replicas", run=count, retry=_PATIENT)
 
     def changes(self, cluster: Cluster, seen: Mapping[str, Seen]) -> list[Step]:
         """One kubectl command per change, for all nodes that need it."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from sloth.catalogue.choice import chosen, defaults
-from sloth.contracts.lifecycle import HasKubectl
+from sloth.contracts.lifecycle import HasKubectl, ScalesDns
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, once
@@ -31,6 +31,8 @@ class StartAddons:
         if not names:
             return cluster
         server = working_server(cluster)
+        if server and isinstance(tools.distribution, ScalesDns):  # else they would be the last pods that `up` waits for
+            yield Each(title="scale DNS", scripts={server.name: tools.distribution.scale_dns(server, cluster)})
         if server and isinstance(tools.distribution, HasKubectl):
             yield Each(title=self.title, scripts={server.name: once([_until_proxies(tools.distribution.kubectl())])})
         return (yield from Addons(tools.seal, tools.fetcher, names, wait=False).run(cluster))

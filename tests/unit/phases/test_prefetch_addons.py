@@ -14,9 +14,9 @@ from tests.unit.phases.orders import cluster
 
 
 def running(*more, joined=("cp-1", "cp-2", "work-1")):
-    made = cluster("cp-1", "cp-2", "work-1", joined=joined)
+    made = cluster("cp-1", "cp-2", "work-1", joined=joined, states=dict.fromkeys(joined, "joined"))
     spec = replace(made.spec, addons=(*(AddonSpec(name=name) for name in defaults("kubeadm")), *more))
-    return replace(made, spec=spec, version="v1.37.2", record=replace(made.record, kubeconfig=Secret("clusters: []")))
+    return replace(made, spec=spec, record=replace(made.record, kubeconfig=Secret("clusters: []")))
 
 
 def test_it_begins_before_the_inspection():
