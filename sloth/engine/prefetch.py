@@ -13,6 +13,8 @@ from sloth.contracts.api import ApiSession
 from sloth.model.phase import Api
 
 Connect = Callable[[Callable[[], None]], ApiSession]  # gets what to call before each request
+# Each further request at the same time needs an SSH channel and a TLS handshake, which cost more CPU than the request.
+_WIDTH = 2
 _log = logging.getLogger(__name__)
 
 
@@ -42,7 +44,7 @@ class Prefetcher:
         self._cancelled.set()
 
     def _read(self) -> None:
-        from sloth.kube.threads import STOP, Stopped  # slow to import, so in this thread
+        from sloth.kube.threads import STOP, WIDTH, Stopped  # slow to import, so in this thread
 
         def check() -> None:
             self._check_stop()
@@ -50,6 +52,7 @@ class Prefetcher:
                 raise Stopped
 
         STOP.set(self._cancelled)
+        WIDTH.set(_WIDTH)
         said: list[str] = []
         try:
             with closing(self._connect(check)) as session:

@@ -13,6 +13,7 @@ T = TypeVar("T")
 E = TypeVar("E", bound=Exception)
 P = ParamSpec("P")
 WIDE = 16  # at once
+WIDTH: ContextVar[int] = ContextVar("width")  # in place of WIDE, for work in the background
 _POLL = 0.1  # seconds: a thread cannot wait for two events
 STOP: ContextVar[threading.Event] = ContextVar("stop")  # set by a thread that must not outlast this event in a pause
 
@@ -61,7 +62,7 @@ def together(works: Sequence[Callable[[], T]]) -> list[T]:
         return [work() for work in works]
     from concurrent.futures import ThreadPoolExecutor
 
-    with ThreadPoolExecutor(min(WIDE, len(works)), "kube") as pool:
+    with ThreadPoolExecutor(min(WIDTH.get(WIDE), len(works)), "kube") as pool:
         return list(pool.map(lambda context, work: context.run(work), [copy_context() for _ in works], works))
 
 

@@ -9,6 +9,7 @@ import pytest
 from sloth.engine.adapters import Adapters
 from sloth.engine.runner import run_phases
 from sloth.errors import KubernetesError
+from sloth.kube.threads import sleep, together
 from sloth.model.node import Login
 from sloth.model.phase import Api, Prefetch, UseLogins
 from sloth.testing import MemoryState
@@ -68,6 +69,16 @@ def test_what_the_user_must_hear_is_left_to_the_later_order(work):
 def test_a_rehearsal_reads_ahead_as_a_dry_run():
     answer, _ = carry_out(Prefetch(replace(LATE, work=lambda client, say: client.dry_run)), LATE, rehearsing=True)
     assert answer is True
+
+
+def test_it_sends_two_requests_at_a_time():
+    def request():
+        sleep(0.01)
+        return threading.get_ident()
+
+    senders, _ = carry_out(Prefetch(replace(LATE, work=lambda *_: together([request] * 16))), LATE)
+    assert len(senders) == 16
+    assert len(set(senders)) <= 2
 
 
 def test_a_run_ends_while_the_server_hangs_and_no_request_follows():
