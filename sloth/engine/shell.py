@@ -247,7 +247,7 @@ def _put(number: int, step: Put, tick: float) -> str:
         "_s_put",
         number,
         *_clock(step, tick),
-        _sum_line(_digest(step), step.path),
+        _sum_line(hashlib.sha256(content).hexdigest(), step.path),
         _mode(step),
         step.path,
         f"{step.mode:04o}",

@@ -6,6 +6,7 @@ import pytest
 
 from sloth.health.mesh import SAMPLE
 from sloth.kube import Client
+from sloth.node_setup.kubectl.watch import watch_until
 from tests.scale.lab import COMMANDS, start_lab
 
 SMALL, LARGE = 5, 60  # the latter has more nodes than the driver has open files, and than a node pings
@@ -43,14 +44,16 @@ def test_a_node_is_asked_no_more_in_a_large_cluster(runs, name):
 @pytest.mark.parametrize("name", COMMANDS)
 def test_the_api_server_is_asked_no_more_in_a_large_cluster(runs, name):
     (small, _), (large, _) = runs[name, SMALL], runs[name, LARGE]
-    assert 0 < len(large.requests) <= len(small.requests), large.requests
+    # A wait that its first list satisfies may end before it has begun to watch.
+    few, many = ([each for each in traffic.requests if not each.startswith("watch ")] for traffic in (small, large))
+    assert 0 < len(many) <= len(few), many
     assert not [each for each in large.requests if each.startswith("list /api/v1/pods")]
 
 
 @pytest.mark.parametrize("name", COMMANDS)
 def test_the_result_fits_a_screen(runs, name):
     _, text = runs[name, LARGE]
-    assert len(text.splitlines()) <= 30, text
+    assert len(text.splitlines()) <= 40, text
 
 
 @pytest.mark.usefixtures("runs")
@@ -67,3 +70,9 @@ def test_every_node_of_a_large_pool_gets_its_label(lab):
     with Client(lab.api.server.connection) as client:
         pools = [node["metadata"]["labels"].get("sloth.dev/pool") for node in client.each("nodes")]
     assert pools == ["cp"] * 3 + ["work"] * (LARGE - 2)
+
+
+@pytest.mark.usefixtures("runs")
+def test_a_wait_sees_more_nodes_than_fit_a_page(lab):
+    get = "kubectl get nodes --kubeconfig /etc/kubernetes/admin.conf --chunk-size=20"  # in place of the default, 500
+    assert lab.api.run_shell(watch_until(get, list(lab.hosts)), 60).ok

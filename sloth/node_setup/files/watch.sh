@@ -1,6 +1,6 @@
 awk=awk
 ! command -v mawk >/dev/null || awk='mawk -W interactive' # else it waits for a full buffer
-sh -c 'echo $$; exec env "$@"' sh @GET@ --watch --output-watch-events \
+sh -c 'echo $$; exec env "$@"' sh @GET@ --watch --output-watch-events --chunk-size=0 \
   --request-timeout=$((@SECONDS@ * ${SLOTH_TIMEOUT_FACTOR:-1}))s -o jsonpath='{.type} {.object.metadata.name} @FIELDS@{"\n"}' | {
   read -r watcher
   $awk -v names=@NAMES@ -v left=@COUNT@ '

@@ -1,6 +1,7 @@
 """Shell conditions that watch objects with one kubectl. Each start of kubectl costs a node more than the request does.
 
 `kubectl wait` is no substitute for many objects: it takes a tenth of a second for each, and fails for a missing one.
+The first list is not paged: above 500 objects, kubectl would print an event for each page in place of its objects.
 """
 
 from __future__ import annotations

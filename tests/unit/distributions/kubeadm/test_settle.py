@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import subprocess
 from collections.abc import Mapping
 from dataclasses import replace
 
@@ -113,9 +114,22 @@ def test_a_control_plane_becomes_free_for_pods_when_the_last_worker_leaves() -> 
 
 
 def test_nodes_that_need_the_same_share_one_command() -> None:
-    of = cluster(1, 30)
+    of = cluster(1, 10)
     changes = World(of).settle(of)
     assert len([each for each in changes if "work-1 work-2" in each]) == len([each for each in changes if "work-1 " in each]) == 2
+
+
+def test_many_nodes_are_changed_ten_at_a_time_and_one_failure_counts(tmp_path) -> None:
+    of = asked({"team": "a 'b' $c"}, (), workers=25)
+    done = run(KUBEADM.settle(of.nodes[0], of), {NODES: World(of).lines(), DNS: "5"})
+    (step,) = [each for each in done.steps if each.title == "label work-1 and 24 more"]
+    (tmp_path / "kubectl").write_text('#!/bin/sh\nprintf "%s\\n" "$@" >"call-$3"\n[ "$3" != work-11 ]\n')
+    (tmp_path / "kubectl").chmod(0o755)
+    shell = subprocess.run(["sh", "-c", f'PATH="$PWD:$PATH"; {step.run}'], cwd=tmp_path, check=False)
+    calls = [path.read_text().splitlines() for path in sorted(tmp_path.glob("call-*"))]
+    assert [sum(word.startswith("work-") for word in call) for call in calls] == [10, 10, 5]
+    assert all("team=a 'b' $c" in call for call in calls)
+    assert shell.returncode != 0
 
 
 def test_a_node_without_an_id_gets_that_of_its_machine_and_no_other_node_does() -> None:
