@@ -32,7 +32,24 @@ _AUDIT = {
     "rules": [{"level": "Metadata", "users": ["cert-user"]}],  # nodes and sloth; the lab itself has a token
 }
 # Steps get no other program, and no system folder of this machine.
-_PROGRAMS = ("awk", "base64", "cat", "cut", "grep", "head", "sed", "sh", "sleep", "sort", "tail", "timeout", "tr", "wc", "xargs")
+_PROGRAMS = (
+    "awk",
+    "base64",
+    "cat",
+    "cut",
+    "env",
+    "grep",
+    "head",
+    "sed",
+    "sh",
+    "sleep",
+    "sort",
+    "tail",
+    "timeout",
+    "tr",
+    "wc",
+    "xargs",
+)
 # Every URL leads to the one server, except that of etcd's health.
 _CURL = """#!/bin/sh
 case $* in *:2381/*) exit ;; esac
