@@ -86,7 +86,7 @@ HANDLERS = [
     (r"date -u \+%FT%TZ", lambda *_: "2030-01-01T10:00:00Z"),
     (rf"set -- .* until {_K} get nodes,pods .*", lambda *_: None),  # toy nodes report at once
     (r"systemd-run .* systemctl reboot", _reboot),
-    (rf"case \"\$\({_K} get node (?P<name>\S+) .*", _ready),
+    (rf"(?s).*{_K} get nodes --field-selector metadata.name=(?P<name>\S+) --watch .*", _ready),
     (r"\(eval hostname\)\n.*", lambda host, _: f"{host.name}\n\nsloth-exit 0"),
     (r"\(eval (?P<text>.*)\)\ncode=.*", lambda host, match: f"\nsloth-exit {3 if host.name in match['text'] else 0}"),
 ]
