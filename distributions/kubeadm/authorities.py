@@ -21,15 +21,15 @@ from sloth.api import (
     Rotation,
     Script,
     Step,
-    Wait,
     published,
     restart_workloads,
     run_step,
 )
 
-from .certs import restart
 from .config import init_text
+from .kubelet import kubelet_works, restart_kubelet
 from .layout import ADMIN, CONFIG, PATCHES, QUICK
+from .static_pods import PODS, restart
 from .text import text
 
 _PKI = "/etc/kubernetes/pki"
@@ -39,7 +39,6 @@ PATHS = {name: f"{file}.crt" for name, file in _NAMES.items()}
 _SIGNER = f"{_PKI}/sloth-signer.crt"
 _PATCH = f"{PATCHES}/kube-controller-manager2+json.json"
 _NOTE = "/etc/sloth/kubeadm/authorities"
-_OWN = "kubectl --kubeconfig /etc/kubernetes/kubelet.conf --cache-dir /run/sloth/kubectl --request-timeout=3s"
 
 
 def has(node: Node, rotation: Rotation) -> Script[bool]:
@@ -54,7 +53,7 @@ def apply(node: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
     elif node.is_control_plane:
         steps = _server(node, cluster, rotation)
     else:
-        steps = [_file("kubernetes", rotation), _trust(), *_restart_kubelet(node)]
+        steps = [_file("kubernetes", rotation), _trust(), *restart_kubelet(node)]
     yield [*steps, Put(path=_NOTE, content=f"{rotation.mark}\n")]
 
 
@@ -80,15 +79,12 @@ def _server(node: Node, cluster: Cluster, rotation: Rotation) -> list[Step]:
         keys = {name: f"{file}.key" for name, file in _NAMES.items()}
         steps += [Put(path=path, content=rotation.authorities[name].key, mode=0o600) for name, path in keys.items()]
         steps.append(_renew())
-    steps += [_trust(), *_signing(rotation), *(step for pod in _PODS for step in restart(pod, node)), *_restart_kubelet(node)]
+    steps += [_trust(), *_signing(rotation), *(step for pod in PODS for step in restart(pod, node)), *restart_kubelet(node)]
     return (
         [*steps, Do(title="delete the signing configuration", unless=f"! [ -e {_SIGNER} ]", run=f"rm -f {_SIGNER}")]
         if last
         else steps
     )
-
-
-_PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
 
 def _renew() -> Do:
@@ -123,20 +119,6 @@ def _trust() -> Do:
     return Do(title="update the kubeconfigs", run=f"(\n{text('trust.sh')})", hint="ls -l /etc/kubernetes")
 
 
-def _restart_kubelet(node: Node) -> list[Step]:
-    return [Do(title="restart the kubelet", run="systemctl restart kubelet", hint=WHY), _kubelet_works(node)]
-
-
-def _kubelet_works(node: Node) -> Wait:
-    return Wait(
-        title="wait until the kubelet works",
-        until=f"systemctl is-active -q kubelet && curl -sk -m 2 -o /dev/null https://127.0.0.1:10250/healthz && "
-        f"{_OWN} get node {node.name} >/dev/null 2>&1",
-        diagnose=WHY,
-        hint=f"sloth ssh {node.name} -- {WHY}",
-    )
-
-
 def _kubelet(node: Node) -> list[Step]:
     return [
         Do(
@@ -146,7 +128,7 @@ def _kubelet(node: Node) -> list[Step]:
             retry=Retry(attempts=3, delay=5.0, reason="a controller manager may not sign with the new authority yet"),
             hint="kubectl get csr",
         ),
-        _kubelet_works(node),
+        kubelet_works(node),
     ]
 
 

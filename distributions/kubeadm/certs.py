@@ -6,10 +6,10 @@ Their list: kubernetes.io, "PKI certificates and requirements"; their renewal an
 
 from __future__ import annotations
 
-from sloth.api import WHY, CertificateFile, Cluster, Do, Node, Script, Step, Wait
+from sloth.api import CertificateFile, Cluster, Do, Node, Script
 
-from .layout import ADMIN, CONFIG, ETCD_PKI, KUBELET_PKI
-from .text import text
+from .layout import CONFIG, ETCD_PKI, KUBELET_PKI
+from .static_pods import PODS, restart
 
 _PKI = "/etc/kubernetes/pki"
 _LEAVES = {
@@ -22,22 +22,11 @@ _LEAVES = {
 _AUTHORITIES = {"cluster CA": f"{_PKI}/ca", "front-proxy CA": f"{_PKI}/front-proxy-ca", "etcd CA": f"{ETCD_PKI}/ca"}
 _KUBECONFIGS = ("admin", "controller-manager", "scheduler")
 KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
-_MANIFESTS = "/etc/kubernetes/manifests"
-# Static pod -> name of its process (15 characters at most), what only its command line has, and a condition: it works.
-_PROCESSES = {
-    "etcd": ("etcd", "--data-dir=/var/lib/etcd", "curl -sf -m 2 http://127.0.0.1:2381/readyz >/dev/null"),
-    "kube-apiserver": ("kube-apiserver", "--etcd-servers=https://127.0.0.1", ADMIN.own_api_answers),
-    "kube-controller-manager": (
-        "kube-controller",
-        "--kubeconfig=/etc/kubernetes/controller-manager.conf",
-        "curl -skf -m 2 https://127.0.0.1:10257/healthz >/dev/null",
-    ),
-    "kube-scheduler": (
-        "kube-scheduler",
-        "--kubeconfig=/etc/kubernetes/scheduler.conf",
-        "curl -skf -m 2 https://127.0.0.1:10259/healthz >/dev/null",
-    ),
-}
+# etcd reads its certificates for each connection (etcd.io, "Transport security model"). A restart would stall its API server.
+_ETCD_HAS_RELOADED = (
+    "served=$(timeout 5 openssl s_client -connect 127.0.0.1:2379 </dev/null | openssl x509) && "
+    f'[ "$served" = "$(openssl x509 -in {ETCD_PKI}/server.crt)" ]'
+)
 
 
 def files() -> list[CertificateFile]:
@@ -56,9 +45,7 @@ def files() -> list[CertificateFile]:
 
 
 def renew(node: Node, cluster: Cluster) -> Script[None]:
-    """Renew all certificates except authorities; then restart etcd, the API server and its clients one by one until each is
-    Ready.
-    """
+    """Renew all certificates except authorities; then restart the components one by one until each is Ready."""
     yield [
         Do(
             title="renew certificates",
@@ -66,29 +53,5 @@ def renew(node: Node, cluster: Cluster) -> Script[None]:
             timeout=120.0,
             hint="kubeadm certs check-expiration",
         ),
-        *(step for pod in ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler") for step in restart(pod, node)),
+        *(step for pod in PODS for step in restart(pod, node, unless=_ETCD_HAS_RELOADED if pod == "etcd" else "")),
     ]
-
-
-def restart(pod: str, node: Node) -> list[Step]:
-    """Let the kubelet recreate one static pod, and wait until it works."""
-    return [
-        Do(title=f"restart {pod}", run=f"(\n{text('restart-pod.sh', POD=pod)})", hint=f"sloth ssh {node.name} -- {WHY}"),
-        running(pod, node),
-    ]
-
-
-def running(pod: str, node: Node) -> Wait:
-    """Wait until the static pod's process is newer than its manifest, and healthy.
-
-    The API is not asked: its state of a static pod is up to a minute old, and stale while a kubelet cannot log in.
-    """
-    name, mark, healthy = _PROCESSES[pod]
-    return Wait(
-        title=f"wait until {pod} works again",
-        until=f"(\n{text('young-process.sh', NAME=name, MARK=mark, MANIFEST=f'{_MANIFESTS}/{pod}.yaml')}) && {healthy}",
-        timeout=180.0,
-        every=0.5,
-        diagnose=WHY,
-        hint=f"sloth ssh {node.name} -- {WHY}",
-    )

@@ -13,9 +13,9 @@ from itertools import groupby
 
 from sloth.api import IDENTITY, WHY, Cluster, Do, Encryption, Facts, Node, Put, Retry, Script, Secret, Step, parse_encryption
 
-from .certs import running
 from .config import init_text
 from .layout import CONFIG, ENCRYPTION, PATCHES, QUICK
+from .static_pods import running
 
 _ANNOTATION = "sloth.dev/encryption"  # of the API server's pod: another configuration makes another pod
 _MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"

@@ -11,8 +11,8 @@ from shlex import quote
 
 from sloth.api import WHY, Cluster, Do, KubernetesError, Node, Step, Wait, deliver, etcd_version
 
-from .certs import running
-from .layout import OWN_API_ANSWERS
+from .layout import CONFIG, OWN_API_ANSWERS
+from .static_pods import running
 from .text import text
 
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
@@ -42,6 +42,11 @@ def with_own_image(node: Node, cluster: Cluster) -> Cluster:
         for artifact in cluster.delivery.artifacts
     ]
     return replace(cluster, delivery=replace(cluster.delivery, artifacts=tuple(artifacts)))
+
+
+def is_current() -> str:
+    """Return a shell condition: `kubeadm upgrade` would change nothing about this member but its certificates."""
+    return f"(\n{text('same-etcd.sh', CONFIG=CONFIG, MANIFEST=MANIFEST)})"
 
 
 def move(node: Node, cluster: Cluster, version: str) -> list[Step]:

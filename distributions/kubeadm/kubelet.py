@@ -1,13 +1,14 @@
-"""The kubelet's settings and the registration of its node."""
+"""The kubelet's settings, its restart, and the registration of its node."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from sloth.api import RESOLVER, Cluster, Do, Node, Step, kubelet_file, kubelet_settings, minor, own_labels, taints
+from sloth.api import RESOLVER, WHY, Cluster, Do, Node, Step, Wait, kubelet_file, kubelet_settings, minor, own_labels, taints
 
 from .placement import USUAL, placement_of
 
+_OWN = "kubectl --kubeconfig /etc/kubernetes/kubelet.conf --cache-dir /run/sloth/kubectl --request-timeout=3s"
 _FLAGS_FILE = "/var/lib/kubelet/kubeadm-flags.env"
 
 
@@ -70,3 +71,17 @@ def registration(node: Node, cluster: Cluster) -> dict[str, Any]:
             *cadvisor,
         ],
     }
+
+
+def restart_kubelet(node: Node, *, unless: str = "") -> list[Step]:
+    return [Do(title="restart the kubelet", unless=unless, run="systemctl restart kubelet", hint=WHY), kubelet_works(node)]
+
+
+def kubelet_works(node: Node) -> Wait:
+    return Wait(
+        title="wait until the kubelet works",
+        until=f"systemctl is-active -q kubelet && curl -sk -m 2 -o /dev/null https://127.0.0.1:10250/healthz && "
+        f"{_OWN} get node {node.name} >/dev/null 2>&1",
+        diagnose=WHY,
+        hint=f"sloth ssh {node.name} -- {WHY}",
+    )

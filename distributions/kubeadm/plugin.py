@@ -52,6 +52,7 @@ from . import (
     settings,
     settle,
     startup,
+    static_pods,
     upgrade,
 )
 from .layout import ENCRYPTION
@@ -185,6 +186,9 @@ class Kubeadm(Distribution):
 
     def components(self, version: str) -> Mapping[str, Sequence[str]]:
         return needs.components(version)
+
+    def settle_upgrade(self, node: Node, cluster: Cluster) -> Sequence[Step]:
+        return [static_pods.wait_for_mirrors(node)] if node.is_control_plane else []
 
     def preload(self, node: Node, cluster: Cluster) -> Sequence[Step]:
         return upgrade.preload(node, cluster)

@@ -29,10 +29,10 @@ from sloth.api import (
 )
 
 from . import encryption
-from .certs import running
 from .config import flags, init_text
 from .etcd import with_own_image
 from .layout import CONFIG, PATCHES
+from .static_pods import running
 
 _ANNOTATION = "sloth.dev/settings"
 # Static pod -> its part of the spec, and the phase that writes its manifest.

@@ -7,18 +7,23 @@ follow with the preparation, when the node's control plane is upgraded already.
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping
 from shlex import quote
 
 from sloth.api import SHELL_FACTOR, Artifact, Cluster, Do, Node, Put, Script, Step, Wait, deliver
 
+from . import etcd
 from .config import init_text
+from .kubelet import restart_kubelet
 from .layout import API_ANSWERS, CONFIG, PATCHES, QUICK
+from .static_pods import hurry_kubelet
 
 UPGRADED = "/etc/sloth/kubeadm/upgraded"  # the version that `kubeadm upgrade` has brought this node to
 # kubeadm's own checks that cannot hold for a CoreDNS that it does not know.
 _DNS_IGNORED = ("CoreDNSMigration", "CoreDNSUnsupportedPlugins")
 _DNS_PHASE = "addon/coredns"
 _OWN_PATCHES = "/etc/sloth/kubeadm/patches-upgrade"
+_LOG = "/var/lib/sloth/kubeadm-upgrade.log"
 _LIMITS = "/etc/sloth/kubeadm/upgrade.json"
 _MINUTES = {"upgradeManifests": 5, "kubernetesAPICall": 1, "etcdAPICall": 2}  # kubeadm's defaults (v1beta4, Timeouts)
 # All patches but the one that lets a new cluster begin with a single DNS server.
@@ -59,7 +64,6 @@ def _server(node: Node, cluster: Cluster, *, first: bool) -> list[Step]:
         hint="journalctl -u kubelet -n 100",
     )
     config: list[Step] = [
-        Put(path=CONFIG, content=init_text(node, cluster), mode=0o600),
         Do(
             title="update the cluster's configuration for the new version",
             # The images' tags and the flags of the spec; kubeadm takes them from the cluster, not from a file.
@@ -70,8 +74,11 @@ def _server(node: Node, cluster: Cluster, *, first: bool) -> list[Step]:
     ]
     return [
         answers,
+        Put(path=CONFIG, content=init_text(node, cluster), mode=0o600),
         *(config if first else []),
-        _kubeadm(f"kubeadm upgrade {verb}{flags}", cluster.version, patches=True),
+        *restart_kubelet(node, unless=_done(cluster.version)),
+        _renew_etcd_certificates(cluster.version),
+        _kubeadm(f"kubeadm upgrade {verb}{flags}", cluster.version, server=True),
         *([_dns(cluster)] if own_dns else []),
     ]
 
@@ -82,32 +89,47 @@ def _worker(node: Node, cluster: Cluster) -> Do:
     return _kubeadm(f"kubeadm upgrade node{flags}", cluster.version)
 
 
-def _kubeadm(command: str, version: str, *, patches: bool = False) -> Do:
-    shown = command.partition(" --")[0]
+def _renew_etcd_certificates(version: str) -> Do:
+    """Renew what kubeadm leaves out together with etcd, which reads these files for each new connection."""
+    names = ("etcd-server", "etcd-peer", "etcd-healthcheck-client")
     return Do(
-        title=shown,
+        title="renew the certificates of etcd",
         unless=_done(version),
-        # Only its last lines are evidence; all of it is kept on the node.
-        run=f"mkdir -p /var/lib/sloth && {_CHOOSE if patches else 'true'} && {_arguments(patches=patches)} && "
-        f'{command} "$@" >/var/lib/sloth/kubeadm-upgrade.log 2>&1 '
-        "|| { tail -n 25 /var/lib/sloth/kubeadm-upgrade.log >&2; false; }",
-        timeout=1200.0,
-        hint="see /var/lib/sloth/kubeadm-upgrade.log on the node",
+        run=" && ".join(f"kubeadm certs renew {name} --config {CONFIG} >/dev/null" for name in names),
+        hint="kubeadm certs check-expiration",
     )
 
 
-def _arguments(*, patches: bool) -> str:
-    """Shell text that sets further arguments: with a factor, a file with kubeadm's default limits multiplied by it.
+def _kubeadm(command: str, version: str, *, server: bool = False) -> Do:
+    # Only its last lines are evidence; all of it is kept on the node.
+    logged = f'{command} "$@" >{_LOG} 2>&1 || {{ tail -n 25 {_LOG} >&2; false; }}'
+    parts = [_CHOOSE, _server_arguments(), hurry_kubelet(logged)] if server else [_arguments({}, ""), logged]
+    return Do(
+        title=command.partition(" --")[0],
+        unless=_done(version),
+        run=" && ".join(["mkdir -p /var/lib/sloth", *parts]),
+        timeout=1200.0,
+        hint=f"see {_LOG} on the node",
+    )
 
-    kubeadm must reach its limits before the step does, because only then it rolls back. It refuses `--patches` beside the file.
+
+def _server_arguments() -> str:
+    """Shell text that adds the patches, and keeps kubeadm from restarting an etcd that it would not change."""
+    fields, flags = {"patches": {"directory": _OWN_PATCHES}}, f" --patches={_OWN_PATCHES}"
+    without_etcd = _arguments({**fields, "etcdUpgrade": False}, f"{flags} --etcd-upgrade=false")
+    return f"if {etcd.is_current()}; then {without_etcd}; else {_arguments(fields, flags)}; fi"
+
+
+def _arguments(fields: Mapping[str, object], flags: str) -> str:
+    """Shell text that sets further arguments: `flags`, or with a factor a file with `fields` and kubeadm's limits multiplied.
+
+    kubeadm must reach its limits before the step does, because only then it rolls back. It refuses these flags beside the file.
     """
-    folder = {"patches": {"directory": _OWN_PATCHES}} if patches else {}
     timeouts = dict.fromkeys(_MINUTES, "%sm")
-    config = {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "UpgradeConfiguration", "apply": folder, "node": folder}
+    config = {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "UpgradeConfiguration", "apply": fields, "node": fields}
     minutes = " ".join(f"$(({each} * {SHELL_FACTOR}))" for each in _MINUTES.values())
     write = f"printf {quote(json.dumps(config | {'timeouts': timeouts}))} {minutes} >{_LIMITS}"
-    plain = f" --patches={_OWN_PATCHES}" if patches else ""
-    return f"if [ {SHELL_FACTOR} = 1 ]; then set --{plain}; else {write} && set -- --config {_LIMITS}; fi"
+    return f"if [ {SHELL_FACTOR} = 1 ]; then set --{flags}; else {write} && set -- --config {_LIMITS}; fi"
 
 
 def _done(version: str) -> str:

@@ -102,6 +102,14 @@ class Preloads(Protocol):
 
 
 @runtime_checkable
+class SettlesUpgrade(Protocol):
+    """After its upgrade, a node can look healthy to Kubernetes while its components still restart."""
+
+    def settle_upgrade(self, node: Node, cluster: Cluster) -> Sequence[Step]:
+        """Wait on the node until Kubernetes shows its true state, which the health gate then judges."""
+
+
+@runtime_checkable
 class BringsComponents(Protocol):
     """Some workloads in kube-system belong to the distribution and change with its version."""
 

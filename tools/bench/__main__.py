@@ -38,7 +38,7 @@ WITHOUT_NODES = (
     "mesh",
     "scale",
 )
-WITH_NODES = ("clusters", "up", "safe-defaults", "demo", "no-op", "streams", "backup", "upgrade", "virtual-ip")
+WITH_NODES = ("clusters", "up", "safe-defaults", "demo", "no-op", "streams", "backup", "upgrade", "certificates", "virtual-ip")
 WITH_MIRROR = ("kube", "informer", "protobuf", "service-clients", "scale", *WITH_NODES)
 
 
@@ -69,6 +69,7 @@ def _load_groups(sloth: str, python: str) -> dict[str, Callable[[], Mapping[str,
     from tools.bench import (
         ask,
         backup,
+        certificates,
         cli,
         clouds,
         clusters,
@@ -119,6 +120,7 @@ def _load_groups(sloth: str, python: str) -> dict[str, Callable[[], Mapping[str,
         "streams": lambda: streams.run(sloth, python),
         "backup": backup.run,
         "upgrade": upgrade.run,
+        "certificates": certificates.run,
         "virtual-ip": virtual_ip.run,
     }
 

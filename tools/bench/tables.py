@@ -316,6 +316,8 @@ _RENDERERS: dict[str, Callable[[Results], str]] = {
             "backup-verify": "`sloth backup verify`",
             "backup-restore": "`sloth backup restore` onto 3 + 1 new machines",
             "upgrade-5": "upgrade 3 + 2 nodes from 1.35 to 1.36; floor: a shell script (`tools/bench/floor_upgrade.sh`)",
+            "certs-rotate": "`sloth certs rotate`, 3 control-plane nodes",
+            "certs-away": "meanwhile, the longest that an API server is not ready, in total; asked five times a second",
         }
     ),
     "ui": _render_ui,

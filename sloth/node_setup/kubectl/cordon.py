@@ -44,10 +44,15 @@ def abbreviate_names(names: Sequence[str]) -> str:
     return ", ".join(names) if len(names) < 4 else f"{names[0]} and {len(names) - 1} more"
 
 
+def get_nodes(names: Sequence[str]) -> str:
+    """Return kubectl's words for at least these nodes. It sends a request for each name, after the tenth only five a second."""
+    return f"get nodes {' '.join(names)}" if len(names) <= 10 else "get nodes"
+
+
 def _read_cordons(names: Sequence[str], kubectl: str) -> Script[dict[str, str]]:
     """Node -> reason of the cordon, `somebody` if it is not by sloth, "" if not cordoned."""
     columns = f"NAME:.metadata.name,CORDONED:.spec.unschedulable,BY:.metadata.annotations.{HELD_PATH}"
-    what = f"get nodes {' '.join(names)} --no-headers -o custom-columns='{columns}'"
+    what = f"{get_nodes(names)} --no-headers -o custom-columns='{columns}'"
     answer = cast(
         Result, (yield Ask(title=f"check who cordoned {abbreviate_names(names)}", run=f"{kubectl} {what}", retry=_PATIENT))
     )

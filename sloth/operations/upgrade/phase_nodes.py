@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from sloth.contracts.distribution import Distribution
-from sloth.contracts.lifecycle import Preloads
+from sloth.contracts.lifecycle import Preloads, SettlesUpgrade
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, Say
@@ -118,3 +118,5 @@ def _upgrade(distribution: Distribution, node: Node, cluster: Cluster, *, first:
         yield prepare_notes(distribution, node, cluster, steps)
     yield from require_upgrades(distribution).upgrade(node, cluster, first=first)
     yield with_stamp(STAMP, steps, managed_paths(steps))
+    if isinstance(distribution, SettlesUpgrade) and (waits := distribution.settle_upgrade(node, cluster)):
+        yield list(waits)

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from sloth.kube.workloads.verdict import REPLACE_IN_PLACE
 from sloth.model.step import Wait
+from sloth.node_setup.kubectl.cordon import get_nodes
 from sloth.phases.rolling.overview import SYSTEM, WORKLOADS
 
 PATIENCE = 300.0  # seconds for nodes and system pods
@@ -36,13 +37,13 @@ def nodes_are_well(kubectl: str, names: Sequence[str], version: str, etcd: str =
     `version`: "" for any. `etcd`: shell text that succeeds if every member is healthy; "" if there is none to ask.
     """
     listed = " ".join(names)
-    nodes = f"{kubectl} get nodes {listed} --no-headers -o custom-columns='{_NODE}'"
+    # Keys of `on` are the nodes in question: other nodes and their pods are none of this step's business.
+    ours = f'BEGIN {{split("{listed}", names, " "); for (i in names) on[names[i]]}} $1 in on'
+    nodes = f"{kubectl} {get_nodes(names)} --no-headers -o custom-columns='{_NODE}' | awk '{ours}'"
     has_version = f'$2 == "{version}" && ' if version else ""
     runs = f"run{'s' if len(names) == 1 else ''} {version} and " if version else ""
     fine = f'[ "$({nodes} | awk \'{has_version}$3 == "True"\' | wc -l)" = {len(names)} ]'
     pods = f"{kubectl} get pods -n {SYSTEM} --no-headers -o custom-columns='{_POD}'"
-    # Keys of `on` are the nodes in question: pods elsewhere are none of this step's business.
-    ours = f'BEGIN {{split("{listed}", names, " "); for (i in names) on[names[i]]}} $1 in on'
     ill = f"{pods} | awk '{ours} && {_BAD_POD}'"
     quiet = f"{{ pods=$({pods}) && [ -z \"$(printf '%s\\n' \"$pods\" | awk '{ours} && {_BAD_POD}')\" ]; }}"
     return Wait(

@@ -70,7 +70,11 @@ def test_new_certificates(bed):
 
     before, was = ends(), bed.sloth("kubeconfig").stdout
     time.sleep(1)  # an end is told in whole seconds
+    etcd, api = (bed.inside("control-1", f"pgrep -x {name}") for name in ("etcd", "kube-apiserver"))
     bed.sloth("certs", "rotate", "--yes")
+    assert bed.inside("control-1", "pgrep -x etcd") == etcd and bed.inside("control-1", "pgrep -x kube-apiserver") != api
+    served = bed.inside("control-1", "openssl s_client -connect 127.0.0.1:2379 </dev/null | openssl x509")
+    assert served == bed.inside("control-1", "cat /etc/kubernetes/pki/etcd/server.crt")
     now = ends()
     renewed = {name for name in before if now[name] > before[name]}
     assert renewed >= {"apiserver", "apiserver-etcd-client", "etcd server", "etcd peer", "admin.conf", "scheduler.conf"}

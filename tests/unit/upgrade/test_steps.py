@@ -67,6 +67,13 @@ def test_all_nodes_of_a_batch_must_be_well_and_the_evidence_says_who_is_not(kube
     assert not holds(nodes_are_well("false", ["work-1"], "v1.36.3")), "a kubectl that fails proves nothing"
 
 
+def test_a_large_batch_is_one_list_in_which_other_nodes_do_not_count(kubectl, tmp_path):
+    (tmp_path / "nodes").write_text("".join(f"work-{number} v1.36.3 {number != 30}\n" for number in range(31)))
+    well, ill = (nodes_are_well(str(kubectl), [f"work-{number}" for number in range(1, end)], "v1.36.3") for end in (30, 31))
+    assert "get nodes --no-headers" in well.until
+    assert holds(well) and not holds(ill)
+
+
 @pytest.mark.parametrize(
     ("workloads", "failing", "total", "well"),
     [
