@@ -49,11 +49,11 @@ def has(node: Node, rotation: Rotation) -> Script[bool]:
 def apply(node: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
     """Apply the stage to this node, or continue an interrupted attempt."""
     if rotation.stage == "nodes":
-        steps = _kubelet(node)
+        steps = _kubelet(node, cluster)
     elif node.is_control_plane:
         steps = _server(node, cluster, rotation)
     else:
-        steps = [_file("kubernetes", rotation), _trust(), *restart_kubelet(node)]
+        steps = [_file("kubernetes", rotation), _trust(), *restart_kubelet(node, cluster)]
     yield [*steps, Put(path=_NOTE, content=f"{rotation.mark}\n")]
 
 
@@ -79,7 +79,8 @@ def _server(node: Node, cluster: Cluster, rotation: Rotation) -> list[Step]:
         keys = {name: f"{file}.key" for name, file in _NAMES.items()}
         steps += [Put(path=path, content=rotation.authorities[name].key, mode=0o600) for name, path in keys.items()]
         steps.append(_renew())
-    steps += [_trust(), *_signing(rotation), *(step for pod in PODS for step in restart(pod, node)), *restart_kubelet(node)]
+    steps += [_trust(), *_signing(rotation), *(step for pod in PODS for step in restart(pod, node))]
+    steps += restart_kubelet(node, cluster)
     return (
         [*steps, Do(title="delete the signing configuration", unless=f"! [ -e {_SIGNER} ]", run=f"rm -f {_SIGNER}")]
         if last
@@ -119,7 +120,7 @@ def _trust() -> Do:
     return Do(title="update the kubeconfigs", run=f"(\n{text('trust.sh')})", hint="ls -l /etc/kubernetes")
 
 
-def _kubelet(node: Node) -> list[Step]:
+def _kubelet(node: Node, cluster: Cluster) -> list[Step]:
     return [
         Do(
             title="request a new kubelet certificate",
@@ -128,7 +129,7 @@ def _kubelet(node: Node) -> list[Step]:
             retry=Retry(attempts=3, delay=5.0, reason="a controller manager may not sign with the new authority yet"),
             hint="kubectl get csr",
         ),
-        kubelet_works(node),
+        kubelet_works(node, cluster),
     ]
 
 

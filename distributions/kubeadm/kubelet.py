@@ -9,6 +9,7 @@ from sloth.api import RESOLVER, WHY, Cluster, Do, Node, Step, Wait, kubelet_file
 from .placement import USUAL, placement_of
 
 _OWN = "kubectl --kubeconfig /etc/kubernetes/kubelet.conf --cache-dir /run/sloth/kubectl --request-timeout=3s"
+_ANSWERS = "curl -sk -m 2 -o /dev/null https://127.0.0.1:10250/healthz"
 _FLAGS_FILE = "/var/lib/kubelet/kubeadm-flags.env"
 
 
@@ -73,14 +74,25 @@ def registration(node: Node, cluster: Cluster) -> dict[str, Any]:
     }
 
 
-def restart_kubelet(node: Node, *, unless: str = "") -> list[Step]:
-    return [Do(title="restart the kubelet", unless=unless, run="systemctl restart kubelet", hint=WHY), kubelet_works(node)]
+def excuse_unapproved(condition: str, node: Node, cluster: Cluster) -> str:
+    """Let a shell condition that needs the kubelet's port also hold while its serving certificate awaits approval.
+
+    Such a kubelet runs pods, but fails every handshake, for which curl exits with 35.
+    """
+    if not settings(node, cluster).get("serverTLSBootstrap"):
+        return condition
+    return f"{{ {condition} || {{ {_ANSWERS}; [ $? = 35 ]; }}; }}"
 
 
-def kubelet_works(node: Node) -> Wait:
+def restart_kubelet(node: Node, cluster: Cluster, *, unless: str = "") -> list[Step]:
+    restart = Do(title="restart the kubelet", unless=unless, run="systemctl restart kubelet", hint=WHY)
+    return [restart, kubelet_works(node, cluster)]
+
+
+def kubelet_works(node: Node, cluster: Cluster) -> Wait:
     return Wait(
         title="wait until the kubelet works",
-        until=f"systemctl is-active -q kubelet && curl -sk -m 2 -o /dev/null https://127.0.0.1:10250/healthz && "
+        until=f"systemctl is-active -q kubelet && {excuse_unapproved(_ANSWERS, node, cluster)} && "
         f"{_OWN} get node {node.name} >/dev/null 2>&1",
         diagnose=WHY,
         hint=f"sloth ssh {node.name} -- {WHY}",

@@ -188,7 +188,7 @@ class Kubeadm(Distribution):
         return needs.components(version)
 
     def settle_upgrade(self, node: Node, cluster: Cluster) -> Sequence[Step]:
-        return [static_pods.wait_for_mirrors(node)] if node.is_control_plane else []
+        return [static_pods.wait_for_mirrors(node, cluster)] if node.is_control_plane else []
 
     def preload(self, node: Node, cluster: Cluster) -> Sequence[Step]:
         return upgrade.preload(node, cluster)

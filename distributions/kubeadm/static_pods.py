@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from sloth.api import WHY, Do, Node, Step, Wait
+from sloth.api import WHY, Cluster, Do, Node, Step, Wait
 
+from .kubelet import excuse_unapproved
 from .layout import ADMIN
 from .text import text
 
@@ -71,15 +72,16 @@ def hurry_kubelet(command: str) -> str:
     return f"(\n{text('hurry-kubelet.sh', COMMAND=command, MANIFESTS=_MANIFESTS, PROCESSES=processes)})"
 
 
-def wait_for_mirrors(node: Node) -> Wait:
+def wait_for_mirrors(node: Node, cluster: Cluster) -> Wait:
     """Wait until the node's static pods in the API are the current ones.
 
     A kubelet of another version may hash the same manifests differently and replace them all, while the old ones look Ready.
     """
     names = " ".join(f"{pod}-{node.name}" for pod in PODS)
+    current = f"(\n{text('mirrors-current.sh', NAMES=names, QUICK=ADMIN.quick)})"
     return Wait(
         title="wait until the new kubelet runs the control plane",
-        until=f"{ADMIN.own_api_answers} && (\n{text('mirrors-current.sh', NODE=node.name, NAMES=names, QUICK=ADMIN.quick)})",
+        until=f"{ADMIN.own_api_answers} && {excuse_unapproved(current, node, cluster)}",
         timeout=300.0,
         every=1.0,
         diagnose=WHY,

@@ -76,7 +76,7 @@ def _server(node: Node, cluster: Cluster, *, first: bool) -> list[Step]:
         answers,
         Put(path=CONFIG, content=init_text(node, cluster), mode=0o600),
         *(config if first else []),
-        *restart_kubelet(node, unless=_done(cluster.version)),
+        *restart_kubelet(node, cluster, unless=_done(cluster.version)),
         _renew_etcd_certificates(cluster.version),
         _kubeadm(f"kubeadm upgrade {verb}{flags}", cluster.version, server=True),
         *([_dns(cluster)] if own_dns else []),

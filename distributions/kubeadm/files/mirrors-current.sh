@@ -1,5 +1,7 @@
 # Whether Kubernetes shows the static pods that the kubelet has now, and not the ones that they replace.
-has=$(kubectl get --raw /api/v1/nodes/@NODE@/proxy/pods @QUICK@) || exit
+# Not through the API server: it refuses a kubelet whose serving certificate has expired, which an upgrade renews only at its end.
+client=/etc/kubernetes/pki/apiserver-kubelet-client
+has=$(curl -sSkf -m 10 --noproxy '*' --cert $client.crt --key $client.key https://127.0.0.1:10250/pods) || exit
 shown=$(kubectl get pods -n kube-system @NAMES@ @QUICK@ \
   -o jsonpath='{range .items[*]}{.metadata.name}={.metadata.annotations.kubernetes\.io/config\.hash} {end}') || exit
 for pod in $shown; do

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from .clusters import KUBEADM, cluster
+from .clusters import KUBEADM, cluster, kubernetes
 from .run import run
 
 OF = cluster(3, 1)
@@ -143,7 +143,18 @@ def test_kubeadm_leaves_out_etcd_only_if_it_would_change_nothing(host, installed
 )
 def test_pods_that_the_new_kubelet_replaces_do_not_reach_the_health_gate(host, mirrors, passes):
     host.write("pods", '[{"kubernetes.io/config.hash":"aa"},{"kubernetes.io/config.hash":"bb"}]')
-    host.program("curl", "echo ok")
-    host.program("kubectl", f'if [ "$2" = --raw ]; then cat pods; else {mirrors}; fi')
+    host.program("curl", 'case "$*" in *:10250/pods) cat pods ;; *) echo ok ;; esac')
+    host.program("kubectl", f'if [ "$2" = --raw ]; then echo certificate has expired >&2; false; else {mirrors}; fi')
     (wait,) = KUBEADM.settle_upgrade(NODE, OF)
     assert (host.shell(wait.until) == 0) == passes
+
+
+@pytest.mark.parametrize(("asks", "curl", "passes"), [(True, 35, True), (True, 7, False), (True, 28, False), (False, 35, False)])
+def test_a_serving_certificate_that_awaits_approval_does_not_stop_an_upgrade(host, asks, curl, passes):
+    of = cluster(spec=kubernetes(kubelet={"serverTLSBootstrap": asks}))
+    host.program("curl", f'case "$*" in *:10250/*) exit {curl} ;; *) echo ok ;; esac')
+    host.program("kubectl")
+    steps = next(KUBEADM.upgrade(NODE, of, first=True))
+    (works,) = (step for step in steps if step.title == "wait until the kubelet works")
+    (mirrors,) = KUBEADM.settle_upgrade(NODE, of)
+    assert [host.shell(wait.until) == 0 for wait in (works, mirrors)] == [passes, passes]
