@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from sloth.terminal.named import sort_names, summarize_names
 
 MANY = 20  # up to so many lines that are alike are shown one by one
-_NUMBER = re.compile(r"\d+")
+_NUMBER = re.compile(r"(?P<version>\bv\d+\.[\w.+]+)|\d+")
 _WORD = re.compile(r"[\w-]+")
 _LONG_LIST = re.compile(rf"(?<![\w.-])[\w.-]+(?:, [\w.-]+){{{MANY},}}")
 _OWN_COLUMNS = ("name", "address", "mesh", "pods", "port")  # differ for each node
@@ -30,9 +30,9 @@ def group_alike(items: Sequence[T], key: Callable[[T], Hashable]) -> list[list[T
 
 
 def generalize(text: str, names: Iterable[str]) -> str:
-    """Return the text without these names and without numbers, such as addresses and seconds."""
+    """Return the text without these names and without numbers, such as addresses and seconds. Versions stay."""
     own = set(names)
-    return _NUMBER.sub("", _WORD.sub(lambda word: "" if word[0] in own else word[0], text))
+    return _NUMBER.sub(r"\g<version>", _WORD.sub(lambda word: "" if word[0] in own else word[0], text))
 
 
 def fold_nodes(rows: Sequence[Row]) -> list[Row]:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import dataclass, field
 
 from sloth.model.event import Event
 from sloth.model.words import pluralize
-from sloth.terminal.alike import MANY
+from sloth.terminal.alike import MANY, generalize
 from sloth.terminal.named import sort_names, summarize_names
 
 
@@ -90,24 +91,36 @@ class Phase:
     machines: dict[str, list[str]] = field(default_factory=dict)  # what providers reported, by node
     changed: set[str] = field(default_factory=set)  # names of nodes
     predicted: bool = False
-    failed: dict[str, int] = field(default_factory=dict)  # node -> how many had failed before it
+    causes: Counter[str] = field(default_factory=Counter)  # of failed nodes
+    unlisted: set[str] = field(default_factory=set)  # failed nodes without a line of their own
+
+    def count_failure(self, event: Event) -> None:
+        """Count the event if it tells why a node failed."""
+        if cause := self._find_cause(event):
+            self.causes[cause] += 1
+            if event.kind == "script-finished" and self.is_repetition(event):
+                self.unlisted.add(event.node)
 
     def is_repetition(self, event: Event) -> bool:
-        """Whether the event only tells of one more failed node, after many. `describe_unlisted` counts these."""
-        if event.kind == "script-finished" and not event.ok:
-            return self.failed.get(event.node, 0) >= MANY
+        """Whether the event, just counted, only tells of one more node that failed as many before it."""
+        return self.causes[self._find_cause(event)] > MANY
+
+    def _find_cause(self, event: Event) -> str:
+        """Return what the event says about a failed node, without its name; empty for other events."""
+        if event.kind not in ("script-finished", "warning"):
+            return ""
         node = event.node or event.title.partition(": ")[0]
-        return event.kind == "warning" and self.failed.get(node, 0) >= MANY
+        work = self.nodes.get(node)
+        if work is None or work.ok:
+            return ""
+        return generalize(event.title if event.kind == "warning" else f"failed at: {work.last}", [node])
 
     def describe_unlisted(self) -> str:
         """Name the failed nodes that got no line of their own; empty if there are none."""
-        names = [name for name in self.nodes if self.failed.get(name, 0) >= MANY]
-        return f"also failed: {summarize_names(sort_names(names))}" if names else ""
+        return f"also failed: {summarize_names(sort_names(list(self.unlisted)))}" if self.unlisted else ""
 
     def fold(self, event: Event) -> None:
         """Process one event of this phase."""
-        if event.kind == "script-finished" and not event.ok:
-            self.failed.setdefault(event.node, len(self.failed))
         if event.kind in ("machine", "progress"):
             self._item(event)
         elif event.node:
@@ -156,6 +169,7 @@ class Progress:
             return self.running.pop(key)
         if not event.kind.startswith(("phase-", "run-")) and event.kind not in ("note", "warning", "failure"):
             phase.fold(event)
+        phase.count_failure(event)
         return phase
 
 

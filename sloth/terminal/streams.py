@@ -32,7 +32,12 @@ class _NodeLine(NamedTuple):
     mark: str
     node: str
     text: str
-    seconds: float
+    seconds: float = 0.0
+    changes: int = 0
+
+    @property
+    def likeness(self) -> tuple[str, int]:
+        return generalize(self.text, [self.node]), self.changes
 
 
 class PlainView:
@@ -102,7 +107,7 @@ class PlainView:
     def _list_nodes(self, phase: Phase) -> None:
         """Print one line for each node, or for many that are alike."""
         lines = list(self._describe_nodes(phase))
-        for group in group_alike(lines, lambda line: line.node if self._debug else generalize(line.text, [line.node])):
+        for group in group_alike(lines, lambda line: line.node if self._debug else line.likeness):
             slowest = max(group, key=lambda line: line.seconds)
             names = summarize_names(sort_names([line.node for line in group]))
             example = f", such as {slowest.node}" if len(group) > 1 else ""
@@ -120,9 +125,9 @@ class PlainView:
                 changed = node in phase.changed and not work.predicted  # what would change is in the plan itself
                 seconds = work.at - work.began
                 if facts or changed or seconds >= _WORTH:
-                    yield _NodeLine(f"{self._good} ", node, ", ".join([_describe(work), *facts]), seconds)
+                    yield _NodeLine(f"{self._good} ", node, ", ".join([_describe(work), *facts]), seconds, work.changes)
             elif facts:
-                yield _NodeLine("", node, ", ".join(facts), 0.0)
+                yield _NodeLine("", node, ", ".join(facts))
 
     def _say(self, event: Event) -> None:
         mark = {"warning": "warning: ", "failure": f"{self._bad} ", "note": "  "}[event.kind]

@@ -8,7 +8,7 @@ from sloth.errors import ConnectError, ManyErrors
 from sloth.model.options import Options
 from sloth.operations.health.table import show_findings, show_problems
 from sloth.operations.upgrade.table import show_upgrade_plan
-from sloth.terminal.alike import MANY, fold_nodes, shorten_lists
+from sloth.terminal.alike import MANY, fold_findings, fold_nodes, shorten_lists
 from sloth.terminal.error_panel import render
 from sloth.terminal.streams import PlainView
 from tests.unit.terminal.test_views import console, event, feed, rich, shown, whole_script
@@ -86,3 +86,29 @@ def test_the_plan_of_an_upgrade_is_short():
     assert len(text.splitlines()) < 20
     assert "work-1 is silent (and 999 more like it)" in text
     assert "997 more nodes in 997 batches" in text
+
+
+def test_another_cause_is_shown_after_many_failures():
+    events = [event("phase-started"), *(each for name in NAMES[:50] for each in whole_script(name, ok=False))]
+    events += [event(kind, node="work-51", title="third", ok=False) for kind in ("step-finished", "script-finished")]
+    events += [event("warning", title=f"{name}: does not answer") for name in NAMES[:49]]
+    events += [event("warning", title="work-50: its host key has changed"), event("phase-finished")]
+    plain = io.StringIO()
+    feed(PlainView(plain), *events)
+    for text in (plain.getvalue(), shown(feed(rich(), *events))):
+        assert "failed at: third" in text
+        assert "work-50: its host key has changed" in text
+        assert text.count("does not answer") == MANY
+
+
+def test_a_node_with_more_changes_keeps_its_line():
+    events = [each for name in [*NAMES[:30] * 2, "work-30"] for each in whole_script(name)]
+    plain = io.StringIO()
+    feed(PlainView(plain), event("phase-started"), *events, event("phase-finished"))
+    assert "work-1 … work-29 (29 nodes)" in plain.getvalue()
+    assert "work-30: 0.0 s, 3 changes" in plain.getvalue()
+
+
+def test_a_node_with_another_version_keeps_its_finding():
+    rows = [finding(name, "runs v1.35.9" if name == "work-7" else "runs v1.37.1") for name in NAMES]
+    assert [row["summary"] for row in fold_findings(rows)] == ["runs v1.37.1", "runs v1.35.9"]
