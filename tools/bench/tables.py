@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from tools.bench.mesh_rows import MESH_ROWS
+from tools.bench.scale_rows import tabulate_scale
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "docs/benchmarks/results.json"
@@ -325,6 +326,7 @@ _RENDERERS: dict[str, Callable[[Results], str]] = {
     "ask": _render_ask,
     "virtual-ip": _render_virtual_ip,
     "mesh": _render_mesh,
+    "scale": lambda results: _render_table(results, *tabulate_scale(results["scale"]["result"])),
     "first-run": _render_first_run,
 }
 
