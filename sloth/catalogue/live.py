@@ -34,7 +34,8 @@ if TYPE_CHECKING:
     from sloth.kube.applying.redact_secrets import Seal
 
 PATIENCE, INSISTING = 45.0, 300.0  # seconds that addons may take to become ready
-_EVERY = 1.0  # seconds between two looks for a kind
+_EVERY = 1.0  # seconds between two looks for a kind, or at an object
+_SOON = 0.25  # seconds between two looks at an addon that was applied earlier, and is about to be ready
 _SLOW = ("kube/not-healthy", "kube/not-so", "addons/not-ready")  # of `client.wait`, and of probes
 Wanted = Sequence[Installation | ExternalInstallation]
 _Wait = Callable[[Installation | ExternalInstallation, Sequence["Entry"]], None]
@@ -156,7 +157,8 @@ class Installer:
         for addon in wanted:
             if addon.spec.wait is None:
                 seconds = stretched(addon.spec.timeout) or self._seconds
-                waits += [partial(await_object, entry, seconds, client) for entry in entries[addon.name]]
+                every = _EVERY if self.applied[addon.name].changes else _SOON
+                waits += [partial(await_object, entry, seconds, client, every=every) for entry in entries[addon.name]]
                 waits += [partial(await_probe, addon.name, probe, seconds, client) for probe in _list_probes(addon)]
         for error in outcomes(waits, KubernetesError):
             if isinstance(error, KubernetesError):

@@ -38,13 +38,13 @@ def await_all_kinds(addon: str, entries: Sequence[Entry], seconds: float, client
         raise KubernetesError(error.code, f"{addon}: {error.summary}", detail=error.detail, hint=error.hint) from error
 
 
-def await_object(entry: Entry, seconds: float, client: Client, *, any_kind: bool = False) -> None:
+def await_object(entry: Entry, seconds: float, client: Client, *, any_kind: bool = False, every: float = _EVERY) -> None:
     """Raises KubernetesError."""
     if entry.resource == "batch/v1/Job" and _await_expiring_job(entry, seconds, client):
         return
     condition = _CONDITIONS.get(entry.kind, "")
     if any_kind or condition or entry.kind in _SETTLING:
-        client.wait(entry.resource, entry.name, entry.namespace or None, until=condition, seconds=seconds)
+        client.wait(entry.resource, entry.name, entry.namespace or None, until=condition, seconds=seconds, every=every)
 
 
 def _await_expiring_job(entry: Entry, seconds: float, client: Client) -> bool:
