@@ -15,7 +15,7 @@ from sloth.api import SHELL_FACTOR, Artifact, Cluster, Do, Node, Put, Script, St
 from . import etcd
 from .config import init_text
 from .kubelet import restart_kubelet
-from .layout import API_ANSWERS, CONFIG, PATCHES, QUICK
+from .layout import ADMIN, API_ANSWERS, CONFIG, PATCHES, QUICK, WHY
 from .static_pods import hurry_kubelet
 
 UPGRADED = "/etc/sloth/kubeadm/upgraded"  # the version that `kubeadm upgrade` has brought this node to
@@ -78,6 +78,7 @@ def _server(node: Node, cluster: Cluster, *, first: bool) -> list[Step]:
         *(config if first else []),
         *restart_kubelet(node, cluster, unless=_done(cluster.version)),
         _renew_etcd_certificates(cluster.version),
+        *([_ready_again(node)] if first else []),
         _kubeadm(f"kubeadm upgrade {verb}{flags}", cluster.version, server=True),
         *([_dns(cluster)] if own_dns else []),
     ]
@@ -87,6 +88,16 @@ def _worker(node: Node, cluster: Cluster) -> Do:
     ignored = ",".join(node.machine.profile.ignore_preflight)
     flags = f" --ignore-preflight-errors={ignored}" if ignored else ""
     return _kubeadm(f"kubeadm upgrade node{flags}", cluster.version)
+
+
+def _ready_again(node: Node) -> Wait:
+    """Wait out a restarted kubelet's first report, which can be NotReady: `kubeadm upgrade apply` looks only once."""
+    return Wait(
+        title=f"wait until {node.name} is Ready",
+        until=f"sleep 1 && kubectl wait node/{node.name} --for=condition=Ready --timeout=20s {ADMIN.flags} >/dev/null",
+        diagnose=WHY,
+        hint="sloth status",
+    )
 
 
 def _renew_etcd_certificates(version: str) -> Do:
