@@ -156,7 +156,7 @@ RESUMED = (*FLOWS, *paths(OPERATIONS, "backup nodes recover upgrade"))
 
 # The gate's part of larger folders: the shortest test with the real program, and the guards against loss and wrong access.
 KUBE_GUARDS = (
-    *modules("kube", "contract safety release with"),
+    *modules("kube", "contract safety release with node_watch"),
     *modules("kube/applying", "immutable saved_plan"),
     *modules("kube/addons", "chart_guards charts_against_helm changes no_secret_shown"),
     *modules("kube/workloads", "backup_hold delete drain losses"),
