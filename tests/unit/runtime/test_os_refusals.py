@@ -55,9 +55,9 @@ def test_a_log_that_cannot_be_begun_or_continued_ends_nothing(tmp_path):
     (tmp_path / "file").touch()
     log = LogFile(tmp_path / "file" / "run.log")
     assert str(tmp_path / "file") in log.trouble
-    log._write(0, "text")
+    log._write("text\n")
     log.close()
     full = LogFile(Path("/dev/full"))
-    full._write(0, "text")
+    full._write("text\n")
     full.close()
     assert full.trouble == "the log /dev/full is incomplete: No space left on device"
