@@ -10,6 +10,7 @@ from sloth.certificates.kubelets import RenewKubelets
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError, UsageError
 from sloth.model.cluster import Cluster
+from sloth.model.facts import Facts
 from sloth.model.phase import Each, PhaseRun
 
 
@@ -49,9 +50,14 @@ def refuse_silent(cluster: Cluster, what: str, *, detail: str, then: str) -> Non
         )
 
 
+def is_server_down(fact: Facts) -> bool:
+    """Whether the node has reported that its API server or etcd does not answer."""
+    return "down" in (fact.get("kube.api"), fact.get("kube.etcd"))
+
+
 def _well(cluster: Cluster, name: str) -> bool:
     fact = cluster.fact(name)
-    return fact.get("kube.state") == "joined" and "down" not in (fact.get("kube.api"), fact.get("kube.etcd"))
+    return fact.get("kube.state") == "joined" and not is_server_down(fact)
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,7 @@ from sloth.certificates.renew import RenewCertificates
 from sloth.contracts.lifecycle import RotatesTokens
 from sloth.model.phase import Phase
 from sloth.operations.certificates.phase_authorities import CrossSign, MakeAuthority, RotateAuthorities
+from sloth.operations.certificates.phase_await_servers import AwaitServers
 from sloth.operations.certificates.phase_rotate import RevokeTokens, RotateMeshKey, RotateSshKey
 from sloth.operations.certificates.phase_secrets_key import RotateOwnKeys
 from sloth.operations.certificates.phase_tokens import RotateTokens
@@ -23,15 +24,19 @@ def _inspect_phases(tools: Tools) -> list[Phase]:
     return [Survey(), Connect(tools.login_for, rotate=False), Inspect(tools.distribution)]
 
 
+def _before_restarts(tools: Tools) -> list[Phase]:
+    return [*_inspect_phases(tools), AwaitServers(Inspect(tools.distribution))]
+
+
 def leaves(tools: Tools) -> list[Phase]:
     """Renew all certificates except authorities, and the administrator's kubeconfig."""
-    return [*_inspect_phases(tools), RenewCertificates(tools.distribution), ReadKubeconfig(tools.distribution)]
+    return [*_before_restarts(tools), RenewCertificates(tools.distribution), ReadKubeconfig(tools.distribution)]
 
 
 def authorities(tools: Tools, make: MakeAuthority, sign: CrossSign) -> list[Phase]:
     """Replace the certificate authorities. The record's kubeconfig trusts both as soon as all nodes do."""
     return [
-        *_inspect_phases(tools),
+        *_before_restarts(tools),
         RotateAuthorities(tools.distribution, make, sign, until="trust", title="Trust new certificate authorities"),
         ReadKubeconfig(tools.distribution),
         RotateAuthorities(tools.distribution, make, sign),
@@ -43,7 +48,7 @@ def join_tokens(tools: Tools) -> list[Phase]:
     """Revoke all join tokens."""
     kept = isinstance(tools.distribution, RotatesTokens)
     change = RotateTokens(tools.distribution, tools.make_seed) if kept else RevokeTokens(tools.distribution)
-    return [*_inspect_phases(tools), change]
+    return [*(_before_restarts(tools) if kept else _inspect_phases(tools)), change]
 
 
 def mesh_keys(tools: Tools, nodes: Sequence[str]) -> list[Phase]:
@@ -62,7 +67,7 @@ def ssh_key(tools: Tools) -> list[Phase]:
 def encryption_key(tools: Tools) -> list[Phase]:
     """Replace the key for Secrets at rest, or continue an interrupted rotation."""
     return [
-        *_inspect_phases(tools),
+        *_before_restarts(tools),
         RotateOwnKeys(tools.distribution),
         EncryptionKey(tools.distribution, tools.make_seed, renew=True),
         EncryptSecrets(tools.distribution),

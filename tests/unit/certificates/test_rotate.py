@@ -13,6 +13,7 @@ from sloth.model.node import Login
 from sloth.model.phase import Each, UpdateRecord, UseLogins
 from sloth.model.record import Record
 from sloth.model.secret import Secret
+from sloth.operations.certificates.phase_await_servers import AwaitServers
 from sloth.operations.certificates.phase_rotate import RevokeTokens, RotateMeshKey, RotateSshKey
 from sloth.phases.kubeconfig import ReadKubeconfig
 from tests.unit.phases import orders
@@ -235,3 +236,18 @@ def test_the_real_text_changes_one_line_of_authorized_keys(tmp_path, last):
         assert shell(step.unless) == 0
     assert file.stat().st_mode & 0o777 == 0o600
     assert [path.name for path in folder.iterdir()] == ["authorized_keys"]
+
+
+@pytest.mark.parametrize(("down_for", "inspections"), [(0, 0), (1, 1), (3, 3), (9, 3)])
+def test_a_server_that_an_interrupted_run_has_stopped_gets_time_but_no_pass(down_for, inspections):
+    states = [servers(cp_2="down")] * down_for + [servers()]
+    seen = []
+
+    class Inspect:
+        def run(self, cluster):
+            seen.append(cluster)
+            yield from ()
+            return states[len(seen)]
+
+    end = Player().play(AwaitServers(Inspect()), states[0])
+    assert len(seen) == inspections and end.facts == states[inspections].facts

@@ -1,0 +1,30 @@
+"""Phase: give a control plane time to come back, because an interrupted rotation may have just stopped it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from sloth.certificates.renew import is_server_down
+from sloth.model.cluster import Cluster
+from sloth.model.phase import Phase, PhaseRun
+from sloth.phases.rolling.turn import pause_on
+
+_PAUSES = (5, 10, 15)  # seconds
+
+
+@dataclass(frozen=True)
+class AwaitServers:
+    """Repeats the inspection while an API server or etcd is down. The rotation's own guard judges the last one."""
+
+    inspect: Phase
+    title: str = "Wait for the control plane"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        """Asks nothing if all are up."""
+        for seconds in _PAUSES:
+            down = [node for node in cluster.control_plane if is_server_down(cluster.fact(node.name))]
+            if not down:
+                break
+            yield from pause_on(down[0], seconds)
+            cluster = yield from self.inspect.run(cluster)
+        return cluster
