@@ -7,7 +7,10 @@ shown=$(kubectl get pods -n kube-system @NAMES@ @QUICK@ \
 for pod in $shown; do
   case $has in
     *"\"kubernetes.io/config.hash\":\"${pod#*=}\""*) ;;
-    *) echo "the kubelet has not replaced ${pod%=*} yet" >&2; exit 1 ;;
+    *) # If the API server was away at its first try, the kubelet looks again after 60 to 90 s, or when the mirror pod changes.
+      kubectl annotate pod -n kube-system "${pod%=*}" --overwrite "sloth.dev/outdated=$(date +%s)" @QUICK@ >/dev/null 2>&1
+      echo "the kubelet has not replaced ${pod%=*} yet" >&2
+      exit 1 ;;
   esac
 done
 [ -n "$shown" ]

@@ -147,6 +147,8 @@ def test_pods_that_the_new_kubelet_replaces_do_not_reach_the_health_gate(host, m
     host.program("kubectl", f'if [ "$2" = --raw ]; then echo certificate has expired >&2; false; else {mirrors}; fi')
     (wait,) = KUBEADM.settle_upgrade(NODE, OF)
     assert (host.shell(wait.until) == 0) == passes
+    outdated = {"echo etcd=aa api=old": ["api"], "echo etcd=": ["etcd"]}.get(mirrors, [])
+    assert [call.split()[5] for call in host.calls("kubectl annotate")] == outdated
 
 
 @pytest.mark.parametrize(("asks", "curl", "passes"), [(True, 35, True), (True, 7, False), (True, 28, False), (False, 35, False)])
