@@ -12,6 +12,7 @@ from sloth.api import SHELL_FACTOR, Cluster, Do, Node, Put, Step
 
 from .layout import PATCHES
 from .leaving import ETCD
+from .static_pods import PODS
 
 # Without it, a stopping API server refuses new connections but waits for its watches, until it is killed 30 s later.
 API_FLAGS = {"shutdown-watch-termination-grace-period": "3s"}
@@ -28,7 +29,6 @@ _BELOW_ONE_CPU = (
     "[ $1 -gt 0 ] && [ $1 -lt $2 ]) 2>/dev/null"
 )
 _LEARNERS = 2  # with four at once on two cores, their API servers give up waiting
-_PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
 
 def quick(cluster: Cluster) -> bool:
@@ -84,7 +84,7 @@ def patches(node: Node, cluster: Cluster) -> list[Step]:
     """Patches for kubeadm's manifests."""
     # CoreDNS becomes unready after 30 s of failures, as with the default period of 10 s.
     dns = {"name": "coredns", "readinessProbe": {"periodSeconds": 1, "failureThreshold": 30}}
-    own = {pod: {"name": pod, "startupProbe": _PROBE, **_threads(pod, node, cluster)} for pod in _PODS}
+    own = {pod: {"name": pod, "startupProbe": _PROBE, **_threads(pod, node, cluster)} for pod in PODS}
     specs = {
         # One pod at first: two would both land on the first node. Settling adds the others once there are other nodes.
         "corednsdeployment": {"replicas": 1, "template": {"spec": {"containers": [dns]}}},
