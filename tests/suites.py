@@ -280,6 +280,7 @@ SUITES = (
     # Each test takes minutes and needs the earlier ones.
     on_nodes("vm/ssh", "long", 48, modules("vm", "ssh_host"), options=("--exitfirst",), builds=4),
     Suite("vm/mesh", "long", 38, modules("vm", "mesh"), builds=4),
+    Suite("vm/grow", "long", 2, modules("vm", "grow"), builds=1),
     on_nodes("vm/laptop", "long", 45, modules("vm", "laptop"), options=("--exitfirst",), builds=4),
 
     Suite("long/every-kill", "long", 4, KILLS, options=BY_TEST, env=EVERY_MOMENT, workers=2, in_memory=True),
