@@ -30,6 +30,7 @@ os.environ["SLOTH_VERSION_CHECK"] = "off"
 
 # Without credentials, the clouds' libraries would ask this machine's metadata service.
 os.environ.update(AWS_EC2_METADATA_DISABLED="true", NO_GCE_CHECK="true")
+os.environ["LINODE_CONFIG"] = os.devnull  # not the developer's own login
 
 # The command tree is the same for every call; building it takes 35 ms.
 typer.testing._get_command = cache(typer.testing._get_command)

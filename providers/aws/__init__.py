@@ -20,6 +20,7 @@ from sloth.api import (
     Sizing,
     SlothError,
     SystemDisk,
+    replace_aws_profile,
 )
 
 from . import ecr
@@ -86,8 +87,9 @@ class Aws(Cloud):
     )
 
     def environment(self, spec: ClusterSpec) -> Mapping[str, Secret | str]:
-        """Region, and the login that spec or shell chooses. Raises CredentialsError for a part of a key."""
-        return {"AWS_REGION": self.home(spec), **super().environment(spec)}
+        """Region, and the login that spec or shell chooses. Raises CredentialsError for a part of a key, or a refused role."""
+        region = self.home(spec)
+        return {"AWS_REGION": region, **replace_aws_profile(super().environment(spec), region)}
 
     def list_faults(self, spec: ClusterSpec) -> Sequence[tuple[str, str, str]]:
         """Add the spec's profile to hints for the AWS CLI, which would else use the shell's login."""

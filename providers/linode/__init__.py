@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Mapping, Sequence
 
 from sloth.api import Abilities, Cloud, ClusterSpec, ConfigError, Credential, Limits, PoolSpec, Sdk, Secret, Sizing, SlothError
+
+from .login import Profile, read_profile
 
 _VARIABLE = "LINODE_TOKEN"
 _LABEL = 64  # characters of a Linode's label; tags hold 50, of which `sloth:cluster:` and `sloth:node:` take 14 and 11
@@ -57,7 +60,17 @@ class Linode(Cloud):
     def environment(self, spec: ClusterSpec) -> Mapping[str, Secret | str]:
         """The token, and the beta API for load balancers in a VPC."""
         beta = {"LINODE_API_VERSION": "v4beta"} if spec.kubernetes.load_balancer == "provider" else {}
-        return {**super().environment(spec), **beta}
+        profile = self._find_profile(spec)
+        return {**(profile.variables if profile else super().environment(spec)), **beta}
+
+    def name_login(self, spec: ClusterSpec) -> str:
+        """Name the token's field, variable or profile."""
+        profile = self._find_profile(spec)
+        return profile.title if profile else super().name_login(spec)
+
+    def _find_profile(self, spec: ClusterSpec) -> Profile | None:
+        has_token = self.options(spec).get("token") or os.environ.get(_VARIABLE, "").strip()
+        return None if has_token else read_profile()
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
         """Check names for labels and tags."""

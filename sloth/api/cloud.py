@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from sloth.clouds.user_data import host_key
+from sloth.contracts.aws_roles import replace_aws_profile
 from sloth.contracts.aws_session import open_aws_session
 from sloth.contracts.cloud import Abilities, Cloud, Sdk, Shared
 from sloth.contracts.cloud_limits import Limits
@@ -76,5 +77,6 @@ __all__ = [
     "log_in",
     "number",
     "open_aws_session",
+    "replace_aws_profile",
     "user_data",
 ]

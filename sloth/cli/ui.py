@@ -12,6 +12,7 @@ from typer.main import get_group
 
 from sloth.cli.ui_extra import require_extra
 from sloth.model.options import Options, Outcome
+from sloth.model.user import PROCESS, User
 from sloth.runtime.command import Verb, verb
 
 
@@ -77,6 +78,7 @@ def register(app: typer.Typer) -> None:
         from sloth.cli.ui_start import start
         from sloth.web.serve import TeamSettings
 
+        PROCESS.user = User()  # a request must not wait for an answer in the server's terminal
         team = TeamSettings(listen, url, not no_tls, certificate, key, tuple(share or ()), oidc)
         start(options, team, demo=demo, port=port, browser=browser, read_only=read_only)
         return Outcome("")

@@ -71,6 +71,15 @@ class User:
         return ""
 
 
+class _Process:
+    """Holds who answers for logins that all operations of this process share, such as an MFA session."""
+
+    user = User()
+
+
+PROCESS = _Process()
+
+
 class AcceptingUser(User):
     """A user whose flag answers every question with yes. `hear` gets each question; all else goes to `user`."""
 

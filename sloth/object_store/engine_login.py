@@ -14,8 +14,9 @@ import tempfile
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
-from urllib.parse import parse_qs, urlencode, urlsplit
+from urllib.parse import parse_qsl, urlencode, urlsplit
 
+from sloth.contracts.aws_roles import assume_role, find_profile, read_aws_file, read_region
 from sloth.model.secret import Secret
 
 _PROFILE = "sloth-state"
@@ -32,40 +33,45 @@ def keep_shell_login(url: str, login: Mapping[str, Secret | str]) -> tuple[str, 
     """Return the state's address and further variables for an engine that has the cloud's `login` in its environment."""
     texts = {name: value.reveal() if isinstance(value, Secret) else value for name, value in login.items()}
     is_replaced = any(texts[name] != os.environ.get(name, "").strip() for name in _CHOOSING if name in texts)
-    query = urlsplit(url).query
-    if not is_replaced or "profile" in parse_qs(query):
+    query = dict(parse_qsl(urlsplit(url).query))
+    chosen = query.get("profile") or os.environ.get("AWS_PROFILE") or find_profile(os.environ.get)
+    session = assume_role(chosen, query.get("region"), only_mfa=not is_replaced)
+    if session:
+        key = {field: session[name].reveal() for field, name in _KEY.items()}
+        profile, variables = _add_key_profile(key, read_region(chosen))
+    elif is_replaced and "profile" not in query:
+        profile, variables = _describe_shell_login()
+    else:
         return url, {}
-    profile, variables = _describe_shell_login()
-    return f"{url}{'&' if query else '?'}{urlencode({'profile': profile})}", variables
+    return f"{url.partition('?')[0]}?{urlencode({**query, 'profile': profile})}", variables
 
 
 def _describe_shell_login() -> tuple[str, dict[str, Secret | str]]:
     """Return a profile that stands for the shell's login, and the variables that it needs."""
     if named := os.environ.get("AWS_PROFILE"):
         return named, {}
-    config = _read("AWS_CONFIG_FILE", "~/.aws/config")
-    variables: dict[str, Secret | str] = {}
-    settings: dict[str, str] = {}  # without any, it is the role of the container or machine
     if os.environ.get("AWS_ACCESS_KEY_ID"):
-        variables["SLOTH_STATE_KEY"] = Secret(json.dumps({"Version": 1, **_exported(_KEY)}))
-        settings = {"credential_process": "printenv SLOTH_STATE_KEY"}  # so the key is in no file
-    elif os.environ.get("AWS_WEB_IDENTITY_TOKEN_FILE"):
-        settings = _exported(_ROLE)
-    elif re.search(rb"(?m)^\s*\[(profile )?default]", config + _read("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials")):
+        return _add_key_profile(_exported(_KEY))
+    if os.environ.get("AWS_WEB_IDENTITY_TOKEN_FILE"):
+        return _PROFILE, _add_profile(_exported(_ROLE))
+    files = read_aws_file("AWS_CONFIG_FILE") + read_aws_file("AWS_SHARED_CREDENTIALS_FILE")
+    if re.search(rb"(?m)^\s*\[(profile )?default]", files):
         return "default", {}
-    section = "\n".join([f"[profile {_PROFILE}]", *(f"{key} = {value}" for key, value in settings.items()), ""])
-    return _PROFILE, {**variables, "AWS_CONFIG_FILE": _write_until_exit(config + section.encode())}
+    return _PROFILE, _add_profile({})  # the role of the container or machine
+
+
+def _add_key_profile(key: Mapping[str, str], region: str = "") -> tuple[str, dict[str, Secret | str]]:
+    settings = {"credential_process": "printenv SLOTH_STATE_KEY", "region": region}  # so the key is in no file
+    return _PROFILE, {"SLOTH_STATE_KEY": Secret(json.dumps({"Version": 1, **key})), **_add_profile(settings)}
+
+
+def _add_profile(settings: Mapping[str, str]) -> dict[str, Secret | str]:
+    section = "\n".join([f"[profile {_PROFILE}]", *(f"{key} = {value}" for key, value in settings.items() if value), ""])
+    return {"AWS_CONFIG_FILE": _write_until_exit(read_aws_file("AWS_CONFIG_FILE") + section.encode())}
 
 
 def _exported(names: Mapping[str, str]) -> dict[str, str]:
     return {key: os.environ[name].strip() for key, name in names.items() if os.environ.get(name)}
-
-
-def _read(variable: str, usual: str) -> bytes:
-    try:
-        return Path(os.environ.get(variable) or usual).expanduser().read_bytes() + b"\n"
-    except OSError:
-        return b""
 
 
 @cache

@@ -16,6 +16,7 @@ from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from sloth.contracts.aws_roles import find_mfa_key
 from sloth.errors import SlothError, StateError
 from sloth.install_hints import extra_hint
 from sloth.object_store.google_login import google_login
@@ -344,7 +345,7 @@ def _session(address: StateUrl) -> Any:
             "state/no-boto3", f"reading the AWS profile {profile} needs boto3", where=address.at(""), hint=extra_hint("awskms")
         ) from error
     try:
-        return boto3.Session(profile_name=profile)
+        return boto3.Session(profile_name=profile, **find_mfa_key(profile, address.params.get("region")))
     except BotoCoreError as error:
         raise StateError(
             "state/denied",

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Literal
 
 from sloth.model.options import Options
-from sloth.model.user import CONFIRMED, SHOWN_LOSSES, User, digest_question
+from sloth.model.user import CONFIRMED, PROCESS, SHOWN_LOSSES, User, digest_question
 from sloth.model.words import printable
 
 if TYPE_CHECKING:
@@ -23,10 +23,11 @@ def say(text: str) -> None:
 
 
 def with_terminal(options: Options) -> Options:
-    """Return the options with the user of this process's standard streams."""
+    """Return the options with the user of this process's standard streams, who then also answers for its logins."""
     if SHOWN_LOSSES in os.environ:
         options = replace(options, shown_losses=frozenset(os.environ[SHOWN_LOSSES].split()))
-    return replace(options, user=TerminalUser(options))
+    PROCESS.user = TerminalUser(options)
+    return replace(options, user=PROCESS.user)
 
 
 class TerminalUser(User):

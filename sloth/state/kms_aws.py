@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
+from sloth.contracts.aws_roles import find_mfa_key
 from sloth.errors import CredentialsError
 from sloth.install_hints import extra_hint
 from sloth.model.secret import Secret
@@ -56,7 +57,8 @@ class AwsKms:
                 "credentials/no-boto3", "the library for AWS KMS is not installed", hint=extra_hint("awskms")
             ) from error
         try:
-            session = boto3.Session(profile_name=self._params.get("profile"), region_name=self._params.get("region"))
+            profile, region = self._params.get("profile"), self._params.get("region")
+            session = boto3.Session(profile_name=profile, region_name=region, **find_mfa_key(profile, region))
             answer: dict[str, Any] = getattr(session.client("kms"), what)(**values)
         except ClientError as error:
             if what == "decrypt" and error.response.get("Error", {}).get("Code") in _NOT_OURS:
