@@ -28,6 +28,7 @@ from sloth.backup.names import (
     taken_at,
 )
 from sloth.backup.newest import require_unambiguous
+from sloth.backup.originals import choose_originals
 from sloth.backup.pins import find_replaced_files, is_replaced, pin
 from sloth.backup.place import Place
 from sloth.backup.record import Keys, dated_in_future, has_backups, keyring, other_place, passed_over, place_used, proof
@@ -185,6 +186,9 @@ def read_row(place: Place, name: str, keys: Sequence[Keys], files: Mapping[str, 
     """Judge one backup. Raises StateError: a place that does not answer says nothing about its backups."""
     inherit_once(place, cluster_of(name), keys, files)
     try:
+        earlier = choose_originals(place, name, keys, files)
+        if earlier:
+            files = {**files, **{file: version.size for file, version in earlier.items()}}
         text = place.read(name + MANIFEST) if keys else b""
         if is_replaced(place, name, text, keys):
             problem = f"the manifest of {name} was replaced after it was stored"
@@ -198,7 +202,8 @@ def read_row(place: Place, name: str, keys: Sequence[Keys], files: Mapping[str, 
     except StateError as error:
         place.sizes()
         return Row(name, taken_at(name), problem=error.summary)
-    row = replace(judge(place, manifest, files, replaced), is_replaced=bool(replaced))
+    notes = tuple(f"{file} was replaced; sloth reads its version {version.id}" for file, version in earlier.items())
+    row = replace(judge(place, manifest, files, replaced), is_replaced=bool(replaced or earlier), earlier_versions=notes)
     return mark_superseded(row, lineages or Lineages())
 
 
@@ -361,6 +366,7 @@ def remove(place: Place, name: str) -> None:
     for file in volumes:
         place.delete(file)
     place.seen.put("manifest", name, "")
+    place.seen.put("untouched", name, "")
     for file in (name + MANIFEST, name + ARCHIVE, *volumes):
         place.seen.put("sound", file, "")
 
@@ -379,10 +385,21 @@ def remove_unfinished(place: Place, cluster: str, *, scheduled: bool = False) ->
 def prepare_sending(options: Options, spec: ClusterSpec, record: Record, *, rehearse: bool) -> Sending:
     """Find how nodes upload, and mark a folder for them if this machine can. Raises UsageError, CredentialsError."""
     sending = upload_settings(spec)
-    if not sending.curl and not rehearse:
+    if sending.curl:
+        return replace(sending, list_risks=lambda: _list_risks(options, spec))
+    if not rehearse:
         with suppress(StateError):  # the nodes say whether they see the folder
             mark_mounted(place_of(options, spec), spec.name, record)
     return sending
+
+
+def _list_risks(options: Options, spec: ClusterSpec) -> list[str]:
+    from sloth.backup.protection import list_risks
+
+    try:
+        return list_risks(place_of(options, spec), spec.backup)
+    except SlothError as error:
+        return [f"cannot tell whether the bucket protects backups: {error.summary}"]
 
 
 def upload_settings(spec: ClusterSpec) -> Sending:

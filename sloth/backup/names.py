@@ -6,6 +6,7 @@ import calendar
 import re
 import time
 from collections.abc import Collection, Iterable
+from functools import lru_cache
 
 ARCHIVE = ".tar.gz.cms"  # the sealed archive
 MANIFEST = ".json"  # what is in it, signed; written last: a backup without it does not exist
@@ -25,7 +26,16 @@ def name_of(cluster: str, taken: float) -> str:
 def cluster_of(name: str) -> str:
     """Cluster of a backup; "" if the name is invalid."""
     found = _NAME.match(name)
-    return found["cluster"] if found else ""
+    return found["cluster"] if found and _is_time(found["stamp"]) else ""
+
+
+@lru_cache(maxsize=1 << 14)
+def _is_time(stamp: str) -> bool:
+    try:
+        time.strptime(stamp, _STAMP)
+    except ValueError:
+        return False
+    return True
 
 
 def taken_at(name: str) -> int:

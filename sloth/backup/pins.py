@@ -49,17 +49,21 @@ def is_replaced(place: Place, name: str, text: bytes, ring: Sequence[Keys]) -> b
     return bool(text and expected - {digest_manifest(text)})
 
 
+def list_files(manifest: Manifest) -> list[tuple[str, int, str, str]]:
+    """List name, size, SHA-256 and title of the archive and of each volume."""
+    expected = [(manifest.name + ARCHIVE, manifest.archive_size, manifest.archive_sha256, f"the archive of {manifest.name}")]
+    return expected + [(copy.file, copy.size, copy.sha256, f"the copy of {copy.title}") for copy in manifest.volumes]
+
+
 def find_replaced_files(place: Place, manifest: Manifest, files: Mapping[str, int]) -> dict[str, str]:
     """Map the files that were written again, and no longer fit the manifest, to that problem. Raises StateError."""
-    expected = [(manifest.name + ARCHIVE, manifest.archive_size, manifest.archive_sha256, f"the archive of {manifest.name}")]
-    expected += [(copy.file, copy.size, copy.sha256, f"the copy of {copy.title}") for copy in manifest.volumes]
     found = {}
-    for file, size, sha256, title in expected:
+    for file, size, sha256, title in list_files(manifest):
         if file not in files:
             continue
         version = place.version(file)
         may_fit = files[file] == size and place.seen.get("unsound", file) != version
-        if not _has_changed(place, file) or (may_fit and _digest_file(place, file) == sha256):
+        if not _has_changed(place, file) or (may_fit and digest_file(place, file) == sha256):
             place.seen.put("sound", file, version)
         else:
             place.seen.put("unsound", file, version)
@@ -79,8 +83,9 @@ def _has_changed(place: Place, file: str) -> bool:
     return bool(known) and known != place.version(file)
 
 
-def _digest_file(place: Place, file: str) -> str:
+def digest_file(place: Place, file: str, version: str = "") -> str:
+    """Download a file, and return its SHA-256. Raises StateError."""
     digest = hashlib.sha256()
-    for piece in place.pieces(file):
+    for piece in place.pieces(file, version):
         digest.update(piece)
     return digest.hexdigest()

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Protocol
 
 from sloth.backup.seen import Seen
+from sloth.object_store.version import Version
 
 
 class Place(Protocol):
@@ -19,6 +20,13 @@ class Place(Protocol):
     @property
     def seen(self) -> Seen:
         """What was seen here before."""
+
+    @property
+    def may_have_versions(self) -> bool:
+        """Whether `list_versions` is worth asking."""
+
+    def list_versions(self, start: str) -> Mapping[str, Sequence[Version]]:
+        """Map the files whose names begin so to their versions, oldest first; none if the place does not tell."""
 
     def version(self, name: str) -> str:
         """A text that changes when a listed file is written again; "" if it is not known."""
@@ -41,8 +49,8 @@ class Place(Protocol):
     def store(self, name: str, source: Path) -> None:
         """A large file."""
 
-    def pieces(self, name: str) -> Iterator[bytes]:
-        """Yield a large file in chunks."""
+    def pieces(self, name: str, version: str = "") -> Iterator[bytes]:
+        """Yield a large file in chunks; with the ID of a listed `version`, that one."""
 
     def delete(self, name: str) -> None:
         """Remove a file if it exists."""

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth.backup.seen import Seen
+from sloth.errors import StateError
 from sloth.files.durable import explain_read_errors, explain_write_errors, replace_file, sync_folder
 from sloth.files.folders import folder_exists, private
 from sloth.files.presence import is_file
+from sloth.object_store.version import Version
 
 if TYPE_CHECKING:
     from sloth.object_store.store import ObjectStore
@@ -28,6 +30,7 @@ class FolderPlace:
     def __init__(self, folder: Path, *, own: bool = False) -> None:
         self.folder = folder
         self.own = own
+        self.may_have_versions = False
         self.seen = Seen()
 
     @property
@@ -45,6 +48,9 @@ class FolderPlace:
                 return {}
             found = [entry for entry in self.folder.iterdir() if is_file(entry) and not entry.name.startswith(".")]
             return {entry.name: entry.stat().st_size for entry in found}
+
+    def list_versions(self, start: str) -> Mapping[str, Sequence[Version]]:
+        return {}
 
     def version(self, name: str) -> str:
         """The time of the last change. Unlike that of the content, nobody can set it back."""
@@ -88,7 +94,7 @@ class FolderPlace:
             finally:
                 aside.unlink(missing_ok=True)
 
-    def pieces(self, name: str) -> Iterator[bytes]:
+    def pieces(self, name: str, version: str = "") -> Iterator[bytes]:
         """Yield a large file in chunks."""
         with explain_write_errors(self.folder), (self.folder / name).open("rb") as stream:
             while piece := stream.read(_PIECE):
@@ -100,11 +106,13 @@ class FolderPlace:
 
 
 class BucketPlace:
-    """A folder in a bucket. Objects appear only when they are complete."""
+    """A folder in a bucket. Objects appear only when they are complete. The versions of `seen.earlier` stand for their files."""
 
     def __init__(self, store: ObjectStore) -> None:
         self._store = store
         self._versions: dict[str, str] = {}
+        self.versioning = store.find_versioning()
+        self.may_have_versions = self.versioning is not None
         self.seen = Seen()
 
     @property
@@ -120,16 +128,28 @@ class BucketPlace:
         """Sizes of the objects directly in the folder."""
         listed = self._store.describe("")
         self._versions = {name: tag for name, (_, tag) in listed.items()}
-        return {name: size for name, (size, _) in listed.items()}
+        earlier = self.seen.earlier
+        return {name: earlier[name].size if name in earlier else size for name, (size, _) in listed.items()}
+
+    def list_versions(self, start: str) -> Mapping[str, Sequence[Version]]:
+        """List them if store and key allow it. A restore of the current files must not depend on that."""
+        try:
+            return self.versioning.list_versions(start) if self.versioning else {}
+        except StateError:
+            self.may_have_versions = False
+            return {}
 
     def version(self, name: str) -> str:
         """The ETag of the last listing."""
-        return self._versions.get(name, "")
+        earlier = self.seen.earlier.get(name)
+        return earlier.tag if earlier else self._versions.get(name, "")
 
     def read(self, name: str) -> bytes:
-        return self._store.read(name)
+        return b"".join(self.pieces(name)) if name in self.seen.earlier else self._store.read(name)
 
     def head(self, name: str, count: int) -> bytes:
+        if name in self.seen.earlier:
+            return next(self.pieces(name), b"")[:count]
         return self._store.read_start(name, count)
 
     def write(self, name: str, data: bytes) -> None:
@@ -139,9 +159,10 @@ class BucketPlace:
         """Store a large object, in parts if the store supports it."""
         self._store.upload(name, source)
 
-    def pieces(self, name: str) -> Iterator[bytes]:
+    def pieces(self, name: str, version: str = "") -> Iterator[bytes]:
         """Yield a large object in chunks."""
-        return self._store.pieces(name)
+        earlier = self.seen.earlier.get(name)
+        return self._store.pieces(name, version or (earlier.id if earlier else ""))
 
     def delete(self, name: str) -> None:
         self._store.delete(name)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import io
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from sloth.backup.catalogue import nearest
@@ -18,6 +18,7 @@ from sloth.backup.record import dated_in_future, keyring, unfinished_restore
 from sloth.backup.retention import keep, later_than_dated
 from sloth.backup.selection import matches
 from sloth.backup.state import Row, StoredCopy, good_copies
+from sloth.model.calendar import runs_before
 from sloth.model.record import Record
 
 
@@ -53,10 +54,14 @@ def plan_pruning(
     revisions = {row.name: row.manifest.revision for row in rows if row.manifest}
     misdated |= later_than_dated(_times([row for row in dated if row.manifest]), revisions)
 
+    # A rule of the bucket may let an earlier version expire any day, so it stays and takes the place of nothing.
+    replaced = {row.name for row in dated if row.earlier_versions}
+    dated = [row for row in dated if row.name not in replaced]
+
     # What is damaged is not deleted unseen, and what is not whole takes the place of nothing that is.
     sound = [row for row in dated if row.state != "damaged"]
     whole = [row for row in sound if row.state == "whole"]
-    kept = misdated | {row.name for row in dated if row.state == "damaged"}
+    kept = misdated | replaced | {row.name for row in dated if row.state == "damaged"}
     kept |= keep(_times(sound), [row.name for row in sound if row.verified], policy)
     kept |= keep(_times(whole), [], policy)
     manifests = [row.manifest for row in rows if row.manifest]
@@ -85,6 +90,22 @@ def plan_pruning(
     return Pruning(
         kept=sorted(kept), going=sorted(going), misdated=sorted(misdated), last_copies=last_copies, relied_on=relied_on
     )
+
+
+def spare_scheduled_runs(plan: Pruning, rows: Sequence[Row], policy: Mapping[str, int], schedule: str, now: float) -> Pruning:
+    """Apply the policy to the runs of the schedule too, and keep every backup from such a run until the next.
+
+    A node can sign any number of backups with any time, but it cannot add runs.
+    """
+    if not schedule or not plan.going:
+        return plan
+    rows = [row for row in rows if not row.superseded and row.state != "damaged"]
+    run_of = {row.name: max(runs_before(schedule, min(row.taken, now), 1), default=0) for row in rows}
+    spared: set[str] = set()
+    for counted in (rows, [row for row in rows if row.state == "whole"]):
+        runs = keep({str(run_of[row.name]): run_of[row.name] for row in counted}, [], policy)
+        spared.update(row.name for row in counted if str(run_of[row.name]) in runs)
+    return replace(plan, kept=sorted({*plan.kept, *spared}), going=[name for name in plan.going if name not in spared])
 
 
 def find_damage(place: Place, file: StoredFile, record: Record) -> str:

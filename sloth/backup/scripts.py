@@ -8,7 +8,7 @@ cluster's certificate. Nodes use `openssl cms` of OpenSSL 3.0 or newer (openssl-
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cache
 from importlib.resources import files
@@ -103,3 +103,4 @@ class Sending:
 
     program: str
     curl: Secret | None = None  # configuration of curl with the credentials; none for a folder
+    list_risks: Callable[[], Sequence[str]] = tuple  # of giving nodes the key; it asks the bucket

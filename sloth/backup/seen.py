@@ -16,9 +16,11 @@ from typing import Literal
 
 from sloth.files.durable import replace_file
 from sloth.files.folders import private
+from sloth.object_store.version import Version
 
 # manifest: backup -> pin; note: file -> text; sound, unsound: file -> its version; inventory: fingerprint of a key -> `yes`
-Kind = Literal["manifest", "note", "sound", "unsound", "inventory"]
+# untouched: backup -> digest of its ETags when all files were originals; digest: `FILE ETAG` of an overwritten file -> SHA-256
+Kind = Literal["manifest", "note", "sound", "unsound", "inventory", "untouched", "digest"]
 _SPARE_LINES = 1000  # outdated ones, before the file is written again
 
 
@@ -30,6 +32,7 @@ class Seen:
         self._saves = saves
         self.inherited: dict[tuple[Kind, str], str] | None = None  # from the inventory at the place; None = not read yet
         self.reported: dict[str, set[str]] = {}  # backup -> digests of the manifest that nodes say they have sent
+        self.earlier: dict[str, Version] = {}  # overwritten file -> its original, which this run reads instead
 
     def get(self, kind: Kind, name: str) -> str:
         """Return the value, or ""."""

@@ -50,10 +50,11 @@ put() { create "$1" "${1##*/}"; }
 probe() {
   headers=$(call "$1" "${1##*/}" -D - || echo "failed $code")
   version=$(printf '%s\n' "$headers" | tr -d '\r' | sed -n 's/^x-amz-version-id: *//Ip')
-  # R2 has no versioning, whatever it answers.
-  case $url in *.r2.cloudflarestorage.com/*) version='' ;; esac
+  # R2 has no versioning, whatever it answers. Its bucket locks refuse with 409 (ObjectLockedByBucketPolicy).
+  locked=403
+  case $url in *.r2.cloudflarestorage.com/*) version='' locked=409 ;; esac
   case $headers in
-  *'failed 403') echo refused ;;
+  *'failed 403' | *"failed $locked") echo refused ;;
   *'failed '???) echo unknown ;;
   *) if [ "${version:-null}" = null ]; then echo open; else echo versioned; fi ;;
   esac

@@ -68,6 +68,7 @@ class Row:
     size: int = 0  # bytes of its files, if its manifest cannot tell
     is_replaced: bool = False  # one of its files is another than sloth has seen, or than a node has sent
     is_named: bool = False  # the user asked for this one
+    earlier_versions: tuple[str, ...] = ()  # a sentence for each replaced file whose original the bucket still has
 
     @property
     def state(self) -> State:
@@ -135,7 +136,11 @@ class Row:
             "state": self.shown_state,
             "reasons": self.reasons,
             "superseded": bool(self.superseded),
-            "notes": [*filter(None, [self.superseded]), *(note for stored in self.copies for note in stored.notes)],
+            "notes": [
+                *filter(None, [self.superseded]),
+                *self.earlier_versions,
+                *(note for stored in self.copies for note in stored.notes),
+            ],
         }
 
 

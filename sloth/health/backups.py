@@ -7,6 +7,7 @@ from typing import Any
 
 from sloth.backup.due import UNSCHEDULED_DAYS, due_time
 from sloth.backup.last_drill import last_drill
+from sloth.backup.protection import EXPLAIN, SHARED_KEY, describe_open_bucket
 from sloth.backup.recent import summarize
 from sloth.backup.record import dated_in_future, has_backups, installed_schedule, place_used
 from sloth.backup.scripts import LIST_SENT, PROTECTION
@@ -106,9 +107,17 @@ def check_trust(view: View) -> Iterator[Finding]:
 def check_protection(view: View) -> Iterator[Finding]:
     """Name a bucket in which a node can destroy backups, as the node with the newest upload has found."""
     newest = max((text for _, text in view.spoken("backup.protection")), default="")
-    if newest.endswith(":open") and installed_schedule(view.record)[1] == view.spec.backup.to:
-        summary = "the key of the nodes can overwrite backups, and the bucket keeps no old versions"
-        yield warning(AREA, "", summary, "sloth explain backup-unprotected", code="backup-unprotected")
+    backup, found = view.spec.backup, newest.partition(":")[2]
+    if installed_schedule(view.record)[1] != backup.to:
+        return
+    if found == "open":
+        summary, hint = describe_open_bucket(backup)
+        yield warning(AREA, "", summary, hint, code="backup-unprotected")
+    elif found == "unknown":
+        summary = "the nodes could not find out whether their key can overwrite backups"
+        yield warning(AREA, "", summary, EXPLAIN, code="backup-unprotected")
+    elif found == "versioned" and not backup.node_access_key:
+        yield warning(AREA, "", SHARED_KEY, EXPLAIN, code="backup-unprotected")
 
 
 def check_location(view: View) -> Iterator[Finding]:

@@ -23,8 +23,10 @@ from sloth.object_store.google_login import google_login
 from sloth.object_store.url import StateUrl, account_of
 
 if TYPE_CHECKING:
-    from obstore import GetResult
+    from obstore import GetOptions, GetResult
     from obstore.store import ObjectStore as Bucket
+
+    from sloth.object_store.versioning import Versioning
 
 T = TypeVar("T")
 _RETRIES = 3
@@ -62,6 +64,14 @@ class ObjectStore:
     def at(self, path: str) -> str:
         """URL of the object, for messages."""
         return self._address.at(path)
+
+    def find_versioning(self) -> Versioning | None:
+        """Return the access to earlier versions, which sloth has only for S3."""
+        from obstore.store import S3Store
+
+        from sloth.object_store.versioning import Versioning
+
+        return Versioning(self._bucket, self._address) if isinstance(self._bucket, S3Store) else None
 
     def get(self, path: str) -> Found | None:
         import obstore
@@ -139,12 +149,13 @@ class ObjectStore:
         with self._explained(path):
             return bytes(_interruptibly(lambda: obstore.get_range(self._bucket, path, start=0, end=count)))
 
-    def pieces(self, path: str) -> Iterator[bytes]:
-        """Yield the object's content in chunks. Raises an error if it does not exist."""
+    def pieces(self, path: str, version: str = "") -> Iterator[bytes]:
+        """Yield the content of the object, or of that version, in chunks. Raises an error if it does not exist."""
         import obstore
 
+        options: GetOptions = {"version": version} if version else {}
         with self._explained(path):
-            stream = iter(_interruptibly(lambda: obstore.get(self._bucket, path)).stream(min_chunk_size=_PIECE))
+            stream = iter(_interruptibly(lambda: obstore.get(self._bucket, path, options=options)).stream(min_chunk_size=_PIECE))
             while (piece := _interruptibly(lambda: next(stream, None))) is not None:
                 yield bytes(piece)
 

@@ -60,6 +60,9 @@ class BackupSchedule:
             cluster = yield from BackupKeys(make_keys).run(cluster)
         steps = {node.name: self._plan(node, cluster, sending) for node in cluster.answering}
         scripts = {name: once(planned) for name, planned in steps.items() if planned}
+        if sending and any(node.name in scripts for node in cluster.control_plane):
+            for risk in sending.list_risks():
+                yield Say(text=risk, warning=True)
         if scripts and self.uninspected:  # nobody knows yet which workers answer
             cluster, scripts = yield from ask_answering(cluster, self.title, scripts)
         elif scripts:

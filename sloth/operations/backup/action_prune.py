@@ -141,6 +141,7 @@ def describe_pruning(place: Place, cluster: str, rows: Sequence[Row], plan: Prun
     lines += [f"{name} stays for the last good copy of {', '.join(ids)}" for name, ids in plan.last_copies.items()]
     lines += [f"{row.name} is {row.shown_state}: {row.reasons[0]}" for row in rows if row.reasons and row.name not in plan.going]
     lines += [f"{row.name} stays, and is {row.superseded}" for row in rows if row.superseded]
+    lines += [f"{row.name} stays, because files of it were replaced" for row in rows if row.earlier_versions]
     return Outcome("BackupPrune", data=data, text="\n".join(lines))
 
 
@@ -167,7 +168,12 @@ def plan_with_reading(
             if remember:
                 note_damage(place, file.name, problem)
             judged = judge(place, file.manifest, place.sizes(), found)
-            rows = [judged if row.name == judged.name else row for row in rows]
+            rows = [
+                replace(judged, is_replaced=row.is_replaced, earlier_versions=row.earlier_versions)
+                if row.name == judged.name
+                else row
+                for row in rows
+            ]
 
 
 def _list_lost(rows: Sequence[Row], plan: Pruning) -> list[str]:

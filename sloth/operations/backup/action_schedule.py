@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 from sloth.backup.catalogue import mark_mounted, place_of, policy_for_nodes, upload_settings
+from sloth.backup.protection import enable_versioning
 from sloth.backup.record import with_place
 from sloth.backup.selection import scheduled_volumes
 from sloth.cluster.imported import settle_import
@@ -24,6 +25,19 @@ def print_policy(options: Options) -> Outcome:
     refuse_managed(spec, "backup")
     policy = policy_for_nodes(spec)
     return Outcome("BackupPolicy", data={"cluster": spec.name, "policy": policy}, text=json.dumps(policy, indent=2))
+
+
+def turn_on_versioning(options: Options) -> Outcome:
+    """Make the bucket keep what nodes overwrite. Raises SlothError."""
+    spec = known_spec(options).spec
+    refuse_managed(spec, "backup")
+    place = place_of(options, spec)
+    enable_versioning(place)
+    lines = [
+        f"versioning is on for the whole bucket of {place.address}; `sloth status` knows after the next scheduled backup",
+        "deleted and overwritten files take space until a lifecycle rule of the bucket lets their versions expire",
+    ]
+    return Outcome("BackupVersioning", data={"cluster": spec.name, "place": place.address}, text="\n".join(lines))
 
 
 def schedule_backups(options: Options) -> Outcome:

@@ -51,7 +51,7 @@ def verify_backup(options: Options, name: str) -> Outcome:
     same = f"revision {manifest.revision}, hash {manifest.hash} and {manifest.keys} keys are unchanged"
     if manifest.volumes:
         same += f", and {pluralize(len(manifest.volumes), 'volume')} can be read"
-    warnings = tuple(f"it is {row.state}: {reason}" for reason in row.reasons)
+    warnings = tuple(f"it is {row.state}: {reason}" for reason in row.reasons) + row.earlier_versions
     text = "\n".join([f"{manifest.name} can be restored: {same} ({seconds} s)", *warnings])
     return Outcome("BackupVerified", data=data, text=text, warnings=warnings)
 

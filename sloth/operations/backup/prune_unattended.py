@@ -10,7 +10,8 @@ from sloth.backup.agreed_keep import agreed_policy, is_imported_keep
 from sloth.backup.catalogue import place_of
 from sloth.backup.inventory import describe_vanished
 from sloth.backup.place import Place
-from sloth.backup.record import dated_in_future, is_unchecked_import, unfinished_restore, with_inventory_at
+from sloth.backup.pruning import spare_scheduled_runs
+from sloth.backup.record import dated_in_future, installed_schedule, is_unchecked_import, unfinished_restore, with_inventory_at
 from sloth.backup.retention import policy_of
 from sloth.backup.state import Row
 from sloth.config.load import Loaded
@@ -38,12 +39,13 @@ def prune_unattended(options: Options, loaded: Loaded, *, dry_run: bool = False)
     inventory = open_inventory(place, record, wanted, sent.words)
     rows, plan = plan_with_reading(place, record, policy, remember=not dry_run)
     vanished = inventory.find_vanished()
-    troubles = [row.damage[0] for row in rows if row.is_replaced]
+    troubles = [(row.damage or row.earlier_versions)[0] for row in rows if row.is_replaced]
     troubles += [*inventory.describe_loss(), *filter(None, [sent.problem])]
     if is_imported_keep(record, wanted):
         troubles.append(f"{IMPORTED_KEEP}: sloth backup prune --trust-import")
     if plan.going:
         _refuse_doubts([*_list_doubts(record, rows, vanished), *troubles], place)
+    plan = spare_scheduled_runs(plan, rows, policy, installed_schedule(record)[0], time.time())
     if plan.going and not dry_run:
         state.lock("backup-prune")
         try:

@@ -90,6 +90,12 @@ def test_node_finds_out_what_protects_its_backups(send, bucket, aws):
     assert probe() == b"refused"
 
 
+@pytest.mark.parametrize(("folder", "found"), [("a.r2.cloudflarestorage.com/shop", b"refused"), ("shop", b"unknown")])
+def test_conflict_is_a_lock_only_at_r2(send, aws, folder, found):
+    aws.faults.append(lambda *_: "locked")
+    assert send(f"s3://{BUCKET}/{folder}?endpoint={aws.url}", b"a", "--probe", NAME).stdout.strip() == found
+
+
 @pytest.mark.parametrize(("query", "effects"), [("region=eu-west-1", ["Allow", "Deny"]), ("endpoint=https://a.test", ["Allow"])])
 def test_policy_covers_what_nodes_send_and_nothing_else(query, effects):
     statements = policy_for_nodes(make_spec(f"s3://b/deep?{query}"))["Statement"]

@@ -72,11 +72,14 @@ class Shop:
         fields |= {"sealed_for": key or fingerprint(keys().certificate), "volume_scope": "spec" if with_claim else ""}
         fields |= {"revision": revision, "archive_sha256": ZEROS}
         for file in (name + ARCHIVE, *(each["file"] for each in copies)):
-            (self.place.folder / file).write_bytes(bytes(500))
-        (self.place.folder / (name + MANIFEST)).write_bytes(sign(json.dumps(fields).encode() + b"\n", keys().signing_key))
+            self.write(file, bytes(500))
+        self.write(name + MANIFEST, sign(json.dumps(fields).encode() + b"\n", keys().signing_key))
         digest = digest_manifest(self.place.read(name + MANIFEST))
         self.facts["backup.sent"] += f" {name} {name}:{digest}" if is_sent and not key else ""
         return name
+
+    def write(self, file, content):
+        (self.place.folder / file).write_bytes(content)
 
     def lose(self, name):
         for file in self.place.folder.glob(f"{name}*"):
@@ -163,6 +166,8 @@ def test_claim_needs_a_recent_copy_unless_it_cannot_have_one(shop):
         (lambda shop: shop.lose(shop.store(5)), "vanished"),
         (lambda shop: shop.lose("shop-"), "vanished"),
         (lambda shop: shop.facts.update({"backup.protection": "shop-1:open"}), "unprotected"),
+        (lambda shop: shop.facts.update({"backup.protection": "shop-1:unknown"}), "unprotected"),
+        (lambda shop: shop.facts.update({"backup.protection": "shop-1:versioned"}), "unprotected"),  # with this machine's key
         (lambda shop: shop.place.write("shop-0.lineage", b"noise"), "ambiguous"),
     ],
 )
@@ -297,14 +302,14 @@ def test_pruned_backups_have_not_vanished_even_if_keep_grows(shop):
     ],
 )
 def test_lowered_keep_waits_for_a_person(shop, policies, kept):
-    for days in range(5):
+    for days in range(1, 6):
         shop.store(days)
     for policy in [*policies, policies[-1]]:
         shop.apply(**policy)
     assert "was lowered" in shop.prune().warnings[0]
     assert shop.count() == kept
     action_prune.prune_backups(shop.options, yes=True, dry_run=False)
-    shop.store(-0.001)
+    shop.store(0)
     assert (shop.prune().warnings, shop.count()) == ((), 1)
 
 
@@ -422,7 +427,7 @@ def test_lost_inventory_stops_pruning_until_a_person_prunes(shop, text, is_other
 
 def test_imported_keep_deletes_nothing_until_it_is_confirmed_or_changed(shop):
     shop.apply(last=1)
-    for days in range(4):
+    for days in range(1, 5):
         shop.store(days)
     shop.record = with_imported_keep(shop.record)
     assert "--trust-import" in shop.prune_by_hand(dry_run=True).text
@@ -433,5 +438,5 @@ def test_imported_keep_deletes_nothing_until_it_is_confirmed_or_changed(shop):
         shop.backup = replace(shop.backup, keep=KeepSpec(last=last))
         shop.prune_by_hand(**how)
         assert shop.count() == last
-    shop.store(-0.001)
+    shop.store(0)
     assert shop.prune().data["deleted"]

@@ -308,6 +308,14 @@ SENT = "c-20231114T221321Z"
 TIMER = f"active active\nlast 1700000000\nnext 1700021600\nresult success\nsent 1700000001 {SENT}\nsaid {SENT}\n"
 
 
+def test_risks_are_said_before_a_node_gets_the_key():
+    start = three()
+    start = replace(start, spec=replace(start.spec, backup=BackupSpec(to="s3://b", schedule="@daily")))
+    sending = Sending("send it", Secret("key-of-a-bucket"), lambda: ["the bucket is open"])
+    first = next(BackupSchedule(Toy(), lambda: sending).run(start))
+    assert (first.text, first.warning) == ("the bucket is open", True)
+
+
 def test_every_control_plane_node_gets_the_timer_and_tells_of_it():
     start = three()
     driver = Driver(start.record, lambda _node, step: TIMER if step.title == "read the timer's state" else "")

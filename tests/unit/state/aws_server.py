@@ -88,6 +88,9 @@ class AwsServer:
             if fault == "refused":
                 start("403 Forbidden", [("Content-Type", "application/xml")])
                 return [b"<Error><Code>AccessDenied</Code><Message>no</Message></Error>"]
+            if fault == "locked":  # a bucket lock of R2, with the status that its users report
+                start("409 Conflict", [("Content-Type", "application/xml")])
+                return [b"<Error><Code>ObjectLockedByBucketPolicy</Code></Error>"]
             if fault == "archived":  # docs.aws.amazon.com, S3 API, GetObject: the object is in Glacier or another archive tier
                 start("403 Forbidden", [("Content-Type", "application/xml")])
                 said = "The operation is not valid for the object's storage class"

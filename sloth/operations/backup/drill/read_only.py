@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from sloth.backup.place import Place
 from sloth.backup.seen import Seen
 from sloth.errors import StateError
+from sloth.object_store.version import Version
 
 
 @dataclass(frozen=True)
@@ -25,6 +26,13 @@ class ReadOnlyPlace:
     def seen(self) -> Seen:
         return self._place.seen
 
+    @property
+    def may_have_versions(self) -> bool:
+        return self._place.may_have_versions
+
+    def list_versions(self, start: str) -> Mapping[str, Sequence[Version]]:
+        return self._place.list_versions(start)
+
     def version(self, name: str) -> str:
         return self._place.version(name)
 
@@ -40,8 +48,8 @@ class ReadOnlyPlace:
     def head(self, name: str, count: int) -> bytes:
         return self._place.head(name, count)
 
-    def pieces(self, name: str) -> Iterator[bytes]:
-        return self._place.pieces(name)
+    def pieces(self, name: str, version: str = "") -> Iterator[bytes]:
+        return self._place.pieces(name, version)
 
     def write(self, name: str, data: bytes) -> None:
         raise self._refuse(name)

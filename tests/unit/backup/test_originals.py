@@ -1,0 +1,159 @@
+"""Whatever a node writes, the genuine backups stay readable in a bucket with versions, and outlast unattended pruning."""
+
+from dataclasses import replace
+
+import pytest
+
+from sloth.backup.catalogue import catalogue, choose, place_of, prepare_sending, read_row
+from sloth.backup.names import ARCHIVE, MANIFEST, volume_file
+from sloth.backup.protection import enable_versioning
+from sloth.backup.record import keyring, with_scheduled
+from sloth.errors import SlothError
+from sloth.object_store.versioning import sign_request
+from sloth.operations.backup.drill.read_only import ReadOnlyPlace
+from tests.unit.backup import test_protection
+from tests.unit.backup.test_protection import DAY
+from tests.unit.state.aws_server import BUCKET
+
+shop = test_protection.shop
+
+
+@pytest.fixture
+def address(aws):
+    return f"s3://{BUCKET}/deep/shop?endpoint={aws.url}"
+
+
+@pytest.fixture
+def unversioned(shop, address):
+    access, secret = {"env": "AWS_ACCESS_KEY_ID"}, {"env": "AWS_SECRET_ACCESS_KEY"}
+    shop.backup = replace(shop.backup, to=address, node_access_key=access, node_secret_key=secret)
+    shop.record = with_scheduled(shop.record, "@daily", address)
+    shop.place = place_of(shop.options, shop.spec)
+    shop.write = shop.place.write
+    return shop
+
+
+@pytest.fixture
+def versioned(unversioned):
+    enable_versioning(unversioned.place)
+    return unversioned
+
+
+def read_files(shop, name):
+    """Read a backup as a new run of a drill does."""
+    place = ReadOnlyPlace(place_of(shop.options, shop.spec))
+    assert choose(place, "shop", shop.record, name).name == name
+    assert {row.state for row in catalogue(place, "shop", shop.record)} == {"whole"}
+    return {file: b"".join(place.pieces(file)) for file in (name + MANIFEST, name + ARCHIVE, volume_file(name, 1))}
+
+
+@pytest.mark.parametrize("witness", ["this machine", "the inventory", "nobody", "a lying node"])
+def test_overwritten_backup_is_read_as_it_was_and_reported_until_it_is_copied_back(versioned, witness):
+    name = versioned.store(0, is_sent=False)
+    originals = read_files(versioned, name)
+    if witness == "the inventory":
+        versioned.note()
+    if witness != "this machine":
+        versioned.change_machine()
+    versioned.store(0, revision=2, is_sent=witness == "a lying node")
+    versioned.write(name + ARCHIVE, b"short")
+    versioned.write(volume_file(name, 1), b"x" * 500)
+    for _ in range(2):
+        assert "replaced" in versioned.find_codes()
+        assert read_files(versioned, name) == originals
+    versioned.facts["backup.sent"] = ""
+    for file, content in originals.items():
+        versioned.write(file, content)
+    assert versioned.find_codes() == {"only-here"}
+
+
+def test_backup_from_before_versioning_is_protected_too(unversioned):
+    name = unversioned.store(0)
+    originals = read_files(unversioned, name)
+    enable_versioning(unversioned.place)
+    for file in originals:
+        unversioned.write(file, b"")
+    assert read_files(unversioned, name) == originals
+
+
+def test_pin_counts_more_than_an_older_version(versioned):
+    name = versioned.store(0, revision=2, is_sent=False)
+    versioned.store(0)
+    versioned.place.may_have_versions = False
+    catalogue(versioned.place, "shop", versioned.record)
+    assert choose(place_of(versioned.options, versioned.spec), "shop", versioned.record, name).revision == 1
+
+
+def test_replaced_backup_stays_and_displaces_none(versioned):
+    versioned.apply(last=1)
+    names = [versioned.store(days) for days in (3, 2, 1, 0)]
+    for name in (names[0], names[3]):
+        versioned.write(name + ARCHIVE, b"noise")
+    with pytest.raises(SlothError, match="was replaced"):
+        versioned.prune()
+    assert versioned.prune_by_hand().data["deleted"] == [names[1]]
+    assert read_files(versioned, names[0])[names[0] + ARCHIVE] == bytes(500)
+
+
+def test_key_that_may_not_list_versions_reads_the_current_files(versioned, aws):
+    name = versioned.store(0)
+    files = versioned.place.sizes()
+    aws.faults.append(lambda _, path: "refused" if path == f"/{BUCKET}" else None)
+    assert read_row(versioned.place, name, keyring(versioned.record), files).state == "whole"
+    assert not versioned.place.may_have_versions
+
+
+def test_open_bucket_is_announced_until_versioning_is_on(unversioned):
+    def list_risks():
+        return prepare_sending(unversioned.options, unversioned.spec, unversioned.record, rehearse=False).list_risks()
+
+    for _ in range(2):
+        assert list_risks()[0].endswith(": sloth backup schedule --enable-versioning")
+    enable_versioning(unversioned.place)
+    assert list_risks() == []
+
+
+def test_refusal_of_the_store_is_an_error_and_a_risk(unversioned, aws):
+    aws.faults.append(lambda *_: "refused")
+    with pytest.raises(SlothError, match="HTTP 403"):
+        enable_versioning(unversioned.place)
+    assert "HTTP 403" in prepare_sending(unversioned.options, unversioned.spec, unversioned.record, rehearse=True).list_risks()[0]
+
+
+def test_folder_has_no_versioning(shop):
+    with pytest.raises(SlothError, match="no S3 bucket"):
+        enable_versioning(shop.place)
+
+
+def test_signature_is_that_of_botocore():
+    from botocore.auth import S3SigV4Auth
+    from botocore.awsrequest import AWSRequest
+    from botocore.credentials import Credentials
+
+    url = "http://127.0.0.1:9/b?prefix=a%20b%2F&versions="
+    headers = sign_request("PUT", url, b"body", "eu", {"access_key_id": "id", "secret_access_key": "secret", "token": "token"})
+    ours = headers.pop("authorization")
+    request = AWSRequest("PUT", url, headers, b"body")
+    request.context["timestamp"] = headers["x-amz-date"]
+    signer = S3SigV4Auth(Credentials("id", "secret", "token"), "s3", "eu")
+    assert ours.endswith(signer.signature(signer.string_to_sign(request, signer.canonical_request(request)), request))
+
+
+@pytest.mark.parametrize("keep", [{"last": 3}, {"daily": 3}, {"last": 2, "daily": 3, "weekly": 2}])
+def test_flood_of_false_backups_displaces_no_scheduled_one(shop, keep):
+    shop.now = shop.now // DAY * DAY - DAY / 2
+    shop.apply(**keep)
+    genuine = {shop.store(days) for days in range(10)}
+    kept = set(shop.prune_by_hand(dry_run=True).data["kept"])
+    for days in range(10):
+        for shift in (0.1, -0.1, -0.2, -0.3):
+            shop.store(days + shift)
+    assert genuine <= set(shop.prune_by_hand(dry_run=True).data["deleted"])
+    assert genuine & set(shop.prune().data["kept"]) == kept
+
+
+def test_name_with_an_impossible_date_is_no_backup(shop):
+    name = shop.store(0)
+    shop.write("shop-99999999T999999Z" + MANIFEST, b"noise")
+    assert shop.find_codes() == set()
+    assert read_files(shop, name)
