@@ -1,6 +1,6 @@
 """Write samples of everything that a release stores, and lists of its public interface. README.md shows how to run it.
 
-It runs in a checkout of that release, so its imports are those of c0d45f4c: leave them when modules move. Toy machines
+It runs in a checkout of that release, so its imports are those of 298cea16: leave them when modules move. Toy machines
 and a fake API server are that release's own too: no network, no real secret.
 """
 
@@ -32,6 +32,7 @@ from sloth.cli.kube.lookup import load
 from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app
 from tests.kube.world import world as small_cluster
+from tests.search.volumes.shop import Shop
 from tests.unit.app.restore_flow import standing
 
 PASSPHRASE = "sample-passphrase-ü"
@@ -171,6 +172,21 @@ def other_records(out: Path) -> None:
             (out / name).mkdir(parents=True)
             must("state", "export", str(out / name / "record.json"), "--reveal-secrets", "--yes")
             shutil.copy(world.spec, out / name)
+
+
+def after_a_restore(out: Path) -> None:
+    """Keep what outlives the laptop: an export from before a restore, and the backups with their lineage and inventory."""
+    with Shop() as shop:
+        (shop.home / "passphrase").write_text(PASSPHRASE, "utf-8")
+        shop.provision("orders", "work-2")
+        shop.write("orders")
+        first = shop.ask("backup create --volumes")["name"]
+        export = shop.export()
+        must("backup", "restore", first, "--yes")
+        shutil.rmtree(out, ignore_errors=True)
+        shutil.copytree(shop.place, out / "place")
+        shutil.copy(export, out / "export.sloth")
+        shutil.copy(shop.world.spec, out)
 
 
 def logins(place: Path) -> None:
@@ -333,6 +349,7 @@ def main(out: Path) -> None:
     (out / "programs.md").write_text(programs(), "utf-8")
     shutil.rmtree(out / "records", ignore_errors=True)
     other_records(out / "records")
+    after_a_restore(out / "recovery")
     place = cluster(out, patch)
     under_a_passphrase(place)
     in_a_cluster(place, patch)
