@@ -73,7 +73,9 @@ def read_disk(answer: str) -> Disk | None:
     for line in lines:
         state, _, path = line.partition(" ")
         paths[state].append(path)
-    return Disk(present=paths["present"], empty=paths["empty"], missing=paths["missing"], listed=paths["listed"])
+    return Disk(
+        present=paths["present"], empty=paths["empty"], missing=paths["missing"], listed=paths["listed"], marks=paths["mark"]
+    )
 
 
 def ask_for_size(path: str) -> Ask:

@@ -12,6 +12,7 @@ from typing import Any
 
 from sloth.backup.record import installed_schedule
 from sloth.catalogue.choice import chosen
+from sloth.cluster.claims.after_loss import mark_kept_folders
 from sloth.cluster.consent import ask_once, check_protections, compare_addons, list_addon_losses, rehearse_drains
 from sloth.cluster.falling_silent import run_past_silence
 from sloth.cluster.imported import check_import, drop_import_mark
@@ -190,6 +191,8 @@ def _run(
         lost += cluster.lost_volumes
         lost += lost_earlier(context, before, {volume.name for volume in lost} | cluster.kept_volumes)
         after = restore_lost(context, [volume for volume in lost if volume.name not in cluster.kept_volumes])
+        if cluster.kept_volumes:
+            mark_kept_folders(context)
         data = _build_data(context, cluster, before)
     rows = [
         {"node": x.name, "role": x.role, "provider": x.lease.provider, "address": x.machine.address, "mesh": x.mesh_address}

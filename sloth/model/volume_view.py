@@ -24,6 +24,7 @@ class Disk:
     empty: Collection[str] = ()
     missing: Collection[str] = ()
     listed: Sequence[str] = ()  # all folders with content in those of provisioners
+    marks: Sequence[str] = ()  # lines that say which claim has got a folder
 
 
 @dataclass(frozen=True)

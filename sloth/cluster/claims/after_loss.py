@@ -26,6 +26,20 @@ def restore_noted_claims(context: RunContext) -> list[ClaimResult]:
         return []
 
 
+def mark_kept_folders(context: RunContext) -> None:
+    """Write the marks again that went with the machines of `nodes replace --keep-volumes`. A failure is a warning."""
+    from sloth.cluster.claims.marks import RenewMarks
+    from sloth.phases.looks import connect_phases
+
+    try:
+        context.attempt([*connect_phases(context.tools), RenewMarks()], context.cluster(as_recorded=True))
+    except Interrupted:
+        raise
+    except (SlothError, ManyErrors) as error:
+        problem = flat([error])[0].summary
+        context.warn(f"the nodes have not noted the folders of claims: {problem}; a backup does: sloth backup create --volumes")
+
+
 def _restore(context: RunContext) -> list[ClaimResult]:
     from sloth.cluster.claims.copies import read_copies
     from sloth.cluster.claims.request import Wanted

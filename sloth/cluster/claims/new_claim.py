@@ -15,6 +15,7 @@ from functools import partial
 from typing import Any
 
 from sloth.backup.volumes import ask_for_size
+from sloth.cluster.claims.marks import mark_folder
 from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.model.cluster import Cluster
@@ -80,6 +81,7 @@ class CreateClaim:
             yield from self.fill()
         sizes = yield Each(title=f"measure {self.path}", scripts={self.node: run_step(ask_for_size(self.path))})
         gibibytes = max(1, math.ceil(int(sizes[self.node].out or 0) / 2**20))
+        yield from mark_folder(self.node, self.path, self.claim)
         yield order(title=f"create claim {self.claim}", work=partial(self._create, gibibytes))
         return cluster
 

@@ -16,6 +16,7 @@ from sloth.backup.claim_notes import LossNote, list_loss_notes, without_loss_not
 from sloth.backup.disk_notes import with_strays
 from sloth.backup.volumes import DecryptedCopy, ask_for_room
 from sloth.cluster.claims.copies import Choice, Copies, measure_unpacked
+from sloth.cluster.claims.marks import mark_folder
 from sloth.cluster.claims.new_claim import CreateClaim, name_volume
 from sloth.cluster.claims.objects import Objects, read_objects
 from sloth.cluster.claims.placement import Placement, Room
@@ -146,6 +147,7 @@ class _Restorer:
             return result
         work = partial(_finish_in_place, volume, self.request.copies.annotate(choice, volume), waits)
         aside = yield from self._unpack(choice, archive, volume)
+        yield from _mark_if_continuing(volume, choice)
         yield self._order(f"restart the pods of {volume.title}", work)
         return replace(result, aside=aside)
 
@@ -165,6 +167,7 @@ class _Restorer:
             return result
         annotations = self.request.copies.annotate(choice, volume)
         aside = yield from self._unpack(choice, archive, volume)
+        yield from _mark_if_continuing(volume, choice)
         if view.has_machine:
             yield from self._update(partial(with_strays, folders=[stray_folder(left, old.path)]))
         item = self.objects.volumes[old.name]
@@ -286,6 +289,12 @@ class _Restorer:
             homes={claim: each.nodes[0] for claim, each in local.items() if len(each.nodes) == 1 and each.nodes[0] in staying},
             other_volumes=others,
         )
+
+
+def _mark_if_continuing(volume: Volume, choice: Choice) -> Work[None]:
+    """Mark a folder with the data of another volume. A restore finds the folders of the same volume by their names."""
+    if volume.bound and (volume.continues or choice.stored.copy.volume != volume.name):
+        yield from mark_folder(volume.nodes[0], volume.path, volume.claim)
 
 
 def _named(name: str) -> Volume:

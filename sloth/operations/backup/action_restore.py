@@ -136,12 +136,12 @@ def _refuse_two_sources(name: str, survivor: str) -> None:
 
 
 def _search_folders(volumes: RestoreVolumes, *, has_api: bool, allowed: bool) -> list[Phase]:
-    """Return the phase that finds the claims' folders, if the backups have any."""
+    """Return the phase that finds the claims' folders, unless the API has told all that matters."""
     trails, is_dry = volumes.list_trails(), volumes.context.options.dry_run is not None
-    if volumes.manifest is None or not trails or (is_dry and has_api):
+    if volumes.manifest is None or (has_api and (is_dry or not trails)):
         return []
     command = "" if allowed else f"sloth backup restore {volumes.manifest.name}"
-    return [FindLiveFolders(trails, has_api, command, is_dry)]
+    return [FindLiveFolders(trails, volumes.manifest.taken, has_api, command, is_dry)]
 
 
 def _rehearse(context: RunContext, place: Place, manifest: Manifest | None, request: Restoring, search: Sequence[Phase]) -> None:

@@ -1,9 +1,9 @@
-"""Finds the folders that claims use without asking the API: by their names on the nodes, and by when they were written."""
+"""Finds the folders that claims use without asking the API: by the nodes' marks, their names, and their last writes."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Generator, Mapping, Sequence
+from collections.abc import Callable, Collection, Generator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import PurePosixPath
@@ -12,17 +12,20 @@ from typing import Any
 
 from sloth.backup.disk_notes import list_claims_before, list_noted_strays, with_claims_before
 from sloth.backup.volumes import ask_for_folders, read_disk
+from sloth.cluster.claims.marks import Mark, read_marks
 from sloth.cluster.claims.new_claim import name_volume
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
-from sloth.model.step import Ask, run_step, run_steps
+from sloth.model.step import Ask, Result, run_step, run_steps
 from sloth.model.volume import Volume, VolumeCopy, split_moved_folder
 from sloth.model.volume_view import Disk
-from sloth.model.words import format_moment
+from sloth.model.words import format_moment, name_some
+from sloth.node_setup.disks import volume_roots
 
 _CREATED_BY_SLOTH = re.compile(r"pvc-[0-9a-f]{8}-[0-9a-f]{4}-5[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}")  # see `name_volume`
+_NO_VOLUMES = (".old", ".unpacking", "/lost+found")  # endings; a user rules a folder out with the first
 _TURNS = 8  # restores of one copy into new volumes, while the earlier ones still exist
 
 
@@ -80,11 +83,34 @@ def list_trails(expected: Sequence[VolumeCopy], copies: Sequence[VolumeCopy]) ->
     return trails
 
 
+@dataclass(frozen=True, kw_only=True)
+class _Survey:
+    """What the nodes and the record tell of folders."""
+
+    disks: Mapping[str, Disk]
+    folders: set[Folder]
+    marks: Mapping[Folder, Mark]  # those that are newer than the snapshot
+    strays: set[Folder]
+    staying: set[str]  # nodes of the spec
+    unread: Sequence[str]  # of those: members that do not answer
+    surviving: set[str]  # nodes that answer, and have their former disk
+
+    def list_candidates(self, trail: Trail) -> set[Folder]:
+        """List the folders that a claim may use. A mark counts more than a name."""
+        named = {each for each in self.folders if trail.leads_to(each) and (each not in self.marks or each == trail.origin)}
+        return named | {each for each, mark in self.marks.items() if mark.claim == trail.copy.claim}
+
+    def find_marked(self, claim: str) -> Folder | None:
+        """Return the folder that the claim has got last."""
+        return max((each for each, mark in self.marks.items() if mark.claim == claim), key=self.marks.__getitem__, default=None)
+
+
 @dataclass
 class FindLiveFolders:
     """Note the folder that each claim uses, before the restore changes any data. What the API has said counts more."""
 
     trails: Sequence[Trail]
+    taken: int  # Unix seconds, of the snapshot
     has_api: bool  # it has said where the claims are
     command: str = ""  # that restores despite doubts; "" if the user has agreed
     is_dry: bool = False
@@ -95,30 +121,29 @@ class FindLiveFolders:
         """Raises KubernetesError if a claim may get older data than a node has."""
         settled = {volume.claim for volume in list_claims_before(cluster.record)} if self.has_api else set()
         trails = [trail for trail in self.trails if trail.copy.claim not in settled]
-        if not trails:
+        if self.has_api and not trails:
             return cluster
         self.doubts = []
-        disks = yield from _read_disks(cluster, trails)
-        folders = {Folder(node, path) for node, disk in disks.items() for path in (*disk.present, *disk.listed)}
-        candidates = [{each for each in folders if trail.leads_to(each)} for trail in trails]
+        survey = yield from _survey_nodes(cluster, trails, self.taken)
+        candidates = [survey.list_candidates(trail) for trail in trails]
         written = yield from _read_last_writes(
             {each for trail, own in zip(trails, candidates, strict=True) if own != {trail.origin} for each in own}
         )
-        strays = {Folder(each.nodes[0], each.path) for each in list_noted_strays(cluster.record, cluster.record.nodes)}
-        unclaimed = [each for each in sorted(folders - strays) if _is_created(each.path) and not self._has_trail(each)]
-        staying = {lease.name for lease in cluster.plan.leases}
-        unread = sorted(name for name in staying - disks.keys() if cluster.record.node(name).joined)
-        found = []
+        unexplained = [] if self.has_api else (yield from self._list_unexplained(survey))
+        uncopied = {mark.claim for mark in survey.marks.values()} - settled - {trail.copy.claim for trail in trails}
+        found = [_describe_marked(claim, folder) for claim in sorted(uncopied) if (folder := survey.find_marked(claim))]
         for trail, own in zip(trails, candidates, strict=True):
-            live = self._choose(trail, own, written, strays, staying)
-            if live and live != trail.origin:
+            live = self._choose(trail, own, written, survey)
+            if live and live == survey.find_marked(trail.copy.claim):
+                found.append(_describe_marked(trail.copy.claim, live))
+            elif live and live != trail.origin:
                 found.append(_describe(trail, live))
-            home = live or _find_unseen_home(trail, disks, unread)
-            if trail.is_expected and (home is None or home in strays):
-                # `sloth volumes adopt` may have given the claim a folder that a restore had set aside.
-                aside = [each for each in sorted(folders) if trail.has_set_aside(each)]
-                self._doubt_elsewhere(trail, unread, [*unclaimed, *aside])
+            if trail.is_expected:
+                self._doubt_shared(trail, live)
+                self._doubt_elsewhere(trail, live, survey, unexplained)
         yield from self._raise_doubts()
+        for text in () if self.has_api else _describe_blind_spots(survey, unexplained, has_volumes=bool(trails)):
+            yield Say(text=text, warning=True)
         if not found or self.is_dry:
             return cluster
         return replace(cluster, record=(yield UpdateRecord(change=partial(with_claims_before, volumes=found))))
@@ -126,34 +151,56 @@ class FindLiveFolders:
     def _has_trail(self, folder: Folder) -> bool:
         return any(trail.leads_to(folder) for trail in self.trails)
 
-    def _choose(
-        self, trail: Trail, own: set[Folder], written: Mapping[Folder, float], strays: set[Folder], staying: Collection[str]
-    ) -> Folder | None:
+    def _list_unexplained(self, survey: _Survey) -> Generator[Order, Any, list[Folder]]:
+        """List the folders of no known claim that were written since the snapshot. Earlier releases adopted without a mark."""
+        unknown = [each for each in survey.folders if each not in survey.marks and not self._has_trail(each)]
+        folders = [each for each in unknown if not each.path.endswith(_NO_VOLUMES)]
+        answers = yield from _ask_about(folders, partial(_ask_for_write_since, self.taken))
+        return sorted(each for each, answer in answers.items() if answer.out or answer.exit)
+
+    def _choose(self, trail: Trail, own: set[Folder], written: Mapping[Folder, float], survey: _Survey) -> Folder | None:
         """Return the folder that was written last; None if the claim has none with newer data than its copy."""
         if own <= {trail.origin}:
             return next(iter(own), None)
+        marked, strays = survey.find_marked(trail.copy.claim), survey.strays
         # Names cannot tell the order once a claim has returned to a node.
-        left = (own & strays) | {each for each in own - strays if trail.has_left(each, own - strays)}
+        left_by_name = {each for each in own - strays if trail.has_left(each, own - strays)}
+        left = own - {marked} if marked else (own & strays) | left_by_name
         since = trail.copy.taken if trail.is_expected else 0
-        fresh = sorted(each for each in own if written[each] >= since)
+        fresh = sorted(each for each in own if written[each] >= since or each == marked)
         if not fresh:
             return trail.origin if trail.origin in own else None
         last = max(fresh, key=lambda each: (written[each], each not in left, each == trail.origin))
-        if last in left or (last != trail.origin and last.node not in staying):
+        if last in left or (last != trail.origin and last.node not in survey.staying):
             why = "that it has left" if last in left else "on a node that the spec lacks"
             self.doubts.append(f"{trail.copy.title}: the newest data is in a folder {why}")
             self.doubts += [f"  {each}, written {format_moment(int(written[each]))}" for each in sorted(own)]
         return max(set(fresh) - left, key=lambda each: (written[each], each == trail.origin), default=None)
 
-    def _doubt_elsewhere(self, trail: Trail, unread: Sequence[str], unclaimed: Sequence[Folder]) -> None:
+    def _doubt_shared(self, trail: Trail, live: Folder | None) -> None:
+        """Name the claim that has the folder in the backup. Two claims never get one folder."""
+        for other in self.trails:
+            if other.is_expected and other.origin == live != trail.origin:
+                self.doubts.append(f"{trail.copy.title} has {live}, which goes back to {other.copy.title}")
+
+    def _doubt_elsewhere(self, trail: Trail, live: Folder | None, survey: _Survey, unexplained: Sequence[Folder]) -> None:
         """Name the places that may have the data of a claim which is not known to be anywhere else."""
         origin = trail.origin
-        for node in unread:
+        home = live or _find_unseen_home(trail, survey.disks, survey.unread)
+        if home and home not in survey.strays:
+            return
+        for node in survey.unread:
             if node != origin.node:
                 self.doubts.append(f"{trail.copy.title} may have moved to {node}, which does not answer")
-        for folder in unclaimed:
-            if PurePosixPath(folder.path).parent == PurePosixPath(origin.path).parent:
-                self.doubts.append(f"{trail.copy.title} may have got {folder}")
+        if home in survey.marks:
+            return
+        beside = {each for each in survey.folders if PurePosixPath(each.path).parent == PurePosixPath(origin.path).parent}
+        suspects = {each for each in beside - survey.strays if _is_created(each.path) and not self._has_trail(each)}
+        suspects |= {each for each in beside if trail.has_set_aside(each) and not each.path.endswith(_NO_VOLUMES)}
+        # A lost disk explains why the folder is gone. Otherwise the claim was deleted, as it is before `volumes adopt`.
+        if origin.node in survey.surviving:
+            suspects.update(unexplained)
+        self.doubts += [f"{trail.copy.title} may have got {folder}" for folder in sorted(suspects - survey.marks.keys())]
 
     def _raise_doubts(self) -> Generator[Order, Any, None]:
         if self.has_api or not self.doubts:
@@ -165,6 +212,18 @@ class FindLiveFolders:
             raise KubernetesError("backup/unknown-folder", summary, detail="\n".join(detail), hint=hint)
         for text in (summary, *self.doubts):
             yield Say(text=text, warning=True)
+
+
+def _describe_blind_spots(survey: _Survey, unexplained: Sequence[Folder], *, has_volumes: bool) -> list[str]:
+    """Name where a claim may have newer data, although nothing says so. Claims without a copy look the same."""
+    setback = "since the backup goes back to its earlier folder"
+    lines = []
+    if unexplained:
+        folders = name_some([str(folder) for folder in unexplained])
+        lines.append(f"cannot tell which claims use {folders}: one that has got such a folder {setback}")
+    if survey.unread and (has_volumes or survey.folders):
+        lines.append(f"cannot search {name_some(survey.unread)}: a claim that has got a folder there {setback}")
+    return lines
 
 
 def _find_unseen_home(trail: Trail, disks: Mapping[str, Disk], unread: Collection[str]) -> Folder | None:
@@ -187,8 +246,29 @@ def _describe(trail: Trail, live: Folder) -> Volume:
     return replace(volume, name=PurePosixPath(name).name, continues=True)
 
 
+def _describe_marked(claim: str, live: Folder) -> Volume:
+    name = PurePosixPath(live.path).name
+    return Volume(name=name, nodes=(live.node,), claim=claim, bound=True, path=live.path, provisioned=True, continues=True)
+
+
+def _survey_nodes(cluster: Cluster, trails: Sequence[Trail], taken: int) -> Generator[Order, Any, _Survey]:
+    """Ask the nodes. A mark from before the snapshot is left out: the snapshot knows what became of that claim."""
+    disks = yield from _read_disks(cluster, trails)
+    marks = {Folder(node, path): mark for node, disk in disks.items() for path, mark in read_marks(disk).items()}
+    staying = {lease.name for lease in cluster.plan.leases}
+    return _Survey(
+        disks=disks,
+        folders={Folder(node, path) for node, disk in disks.items() for path in (*disk.present, *disk.listed)},
+        marks={folder: mark for folder, mark in marks.items() if mark.time >= taken},
+        strays={Folder(each.nodes[0], each.path) for each in list_noted_strays(cluster.record, cluster.record.nodes)},
+        staying=staying,
+        unread=sorted(name for name in staying - disks.keys() if cluster.record.node(name).joined),
+        surviving={name for name in disks if cluster.fact(name).get("kube.state") == "joined"},
+    )
+
+
 def _read_disks(cluster: Cluster, trails: Sequence[Trail]) -> Generator[Order, Any, dict[str, Disk]]:
-    roots = sorted({str(PurePosixPath(trail.copy.path).parent) for trail in trails} - {"/"})
+    roots = sorted({*volume_roots(cluster.spec), *(str(PurePosixPath(trail.copy.path).parent) for trail in trails)} - {"/"})
     scripts = {
         node.name: run_step(ask_for_folders([trail.origin.path for trail in trails if trail.copy.node == node.name], roots))
         for node in cluster.answering
@@ -199,12 +279,23 @@ def _read_disks(cluster: Cluster, trails: Sequence[Trail]) -> Generator[Order, A
 
 def _read_last_writes(folders: Collection[Folder]) -> Generator[Order, Any, dict[Folder, float]]:
     """Return the Unix time of the last change in each folder. Unpacking a copy keeps the times of its files."""
+    answers = yield from _ask_about(folders, _ask_for_last_write)
+    return {each: float(answer.out) for each, answer in answers.items()}
+
+
+def _ask_about(folders: Collection[Folder], ask: Callable[[str], Ask]) -> Generator[Order, Any, dict[Folder, Result]]:
     by_node = {node: sorted(each for each in folders if each.node == node) for node in sorted({each.node for each in folders})}
     if not by_node:
         return {}
-    scripts = {node: run_steps([_ask_for_last_write(each.path) for each in own]) for node, own in by_node.items()}
+    scripts = {node: run_steps([ask(each.path) for each in own]) for node, own in by_node.items()}
     answers = yield Each(title="find the last writes", scripts=scripts)
-    return {each: float(answer.out) for node, own in by_node.items() for each, answer in zip(own, answers[node], strict=True)}
+    return {each: answer for node, own in by_node.items() for each, answer in zip(own, answers[node], strict=True)}
+
+
+def _ask_for_write_since(moment: int, path: str) -> Ask:
+    """Prints something if the folder has changed since. It gives up on a huge one, which must not hold up the restore."""
+    run = join(["timeout", "20", "find", f"{path}/.", "-newermt", f"@{moment}", "-printf", "yes", "-quit"])
+    return Ask(title=f"look at {path}", run=run, check=False, timeout=60.0)
 
 
 def _ask_for_last_write(path: str) -> Ask:

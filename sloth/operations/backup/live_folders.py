@@ -43,14 +43,21 @@ def describe_setbacks(live: Loss, manifest: Manifest | None, cluster: Cluster) -
     if manifest is None:
         return []
     if live.error and manifest.volumes:
-        return [f"Kubernetes does not answer: a claim that has got a new, empty volume since the backup {_EARLIER_DATA}"]
+        return [
+            f"Kubernetes does not answer: a claim that has got a new, empty volume since the backup {_EARLIER_DATA}",
+            "so may a claim that an earlier release of sloth has given another folder",
+        ]
     copies = {copy.id: copy for copy in manifest.volumes}
     staying = {lease.name for lease in cluster.plan.leases}
+    owners = {(copy.node, copy.path): copy for copy in manifest.volumes}
     lines = []
     for volume in live.volumes:
         copy = copies.get(volume.id)
+        owner = owners.get((volume.nodes[0], volume.path))
         if volume.nodes[0] not in staying:
             lines.append(f"{volume.title} is on {volume.nodes[0]}, which the spec lacks: it gets older data, if a backup has any")
+        elif owner and owner.id != volume.id:
+            lines.append(f"{volume.title} loses {volume.path}, which goes back to {owner.title}")
         elif volume.continues:
             continue
         elif copy and copy.volume != volume.name:

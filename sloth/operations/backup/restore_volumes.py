@@ -15,6 +15,7 @@ from sloth.backup.place import Place
 from sloth.backup.selection import HELD_REPLICAS
 from sloth.backup.volumes import DecryptedCopy, ask_for_folders, read_disk
 from sloth.cluster.claims.copies import Choice, Copies, read_copies_at
+from sloth.cluster.claims.marks import RenewMarks
 from sloth.cluster.claims.phase import RestoreClaims, describe_restore
 from sloth.cluster.claims.request import ClaimResult, Wanted
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, StepError, UsageError, flat
@@ -129,6 +130,8 @@ class RestoreVolumes:
             self._attempt(found, "cannot tell which volumes have their data")
         if found.views:  # only workloads with volumes are ever stopped
             self._attempt(_NameStopped(self.warnings), "cannot tell whether a backup had stopped workloads")
+        if found.views and not keep.problem:
+            self._attempt(RenewMarks(), "the nodes have not noted the folders of claims")
         filled = {copy.volume for copy in (*self.restored, *self.present)} | cluster.kept_volumes
         views = [self._doubt_new_disk(view) for view in found.views if view.waiting or view.volume.name not in filled]
         record = with_strays(without_machines_before(self.context.record), [view.volume for view in views])
@@ -138,11 +141,7 @@ class RestoreVolumes:
         for view in without_data:
             no_copy = "" if view.backup or view.waiting else "; no backup has a copy"
             warnings.append(f"{view.volume.title} has no data: {view.details}{no_copy}")
-        strays = {view.volume.name for view in views if view.volume.is_stray}
-        for volume in live:
-            if (folder := f"{volume.nodes[0]}:{volume.path}") in strays:
-                command = join(["sloth", "volumes", "adopt", folder, f"{volume.claim}-newer"])
-                warnings.append(f"{volume.title} does not have its data from before the restore; to reach that: {command}")
+        warnings += _describe_taken_folders(live, found.views)
         warnings += [f"{node}: its volumes could not be checked" for node in found.silent]
         lines = [f"restored {result}" for result in self.results if result.is_restored]
         lines += [f"{volume.title} keeps its data in {volume.path} on {volume.nodes[0]}" for volume in keep.kept]
@@ -239,6 +238,21 @@ class RestoreVolumes:
             raise
         except (SlothError, ManyErrors) as error:
             self.warnings.append(f"{failure}: {flat([error])[0].summary}")
+
+
+def _describe_taken_folders(live: Sequence[Volume], views: Sequence[VolumeView]) -> list[str]:
+    """Name the claims whose folder from before the restore is now stray, or of another volume."""
+    holders = {(view.volume.nodes, view.volume.path): view.volume for view in views}
+    lines = []
+    for volume in live:
+        holder = holders.get((volume.nodes, volume.path))
+        loss = f"{volume.title} does not have its data from before the restore"
+        if holder and holder.is_stray:
+            command = join(["sloth", "volumes", "adopt", holder.name, f"{volume.claim}-newer"])
+            lines.append(f"{loss}; to reach that: {command}")
+        elif holder and holder.id != volume.id:
+            lines.append(f"{loss}: that is in {holder}")
+    return lines
 
 
 @dataclass(frozen=True)

@@ -24,6 +24,7 @@ from sloth import registry
 from sloth.backup.record import keys_of, with_keys
 from sloth.backup.scripts import RESTORE, RUN, SPOOL
 from sloth.cli.main import app
+from sloth.cluster.claims.marks import MARKS
 from sloth.errors import ConnectError, Interrupted
 from sloth.kube import Client
 from sloth.model.step import Result
@@ -110,6 +111,11 @@ class Shop(ExitStack):
 
     def disk(self, node):
         return self.world.host(node).directory
+
+    def forget_marks(self):
+        """Leave the nodes as a release does that marks no folders."""
+        for node in self.world.living():
+            (self.disk(node) / Path(MARKS).name).unlink(missing_ok=True)
 
     def has_api(self):
         return any(host.has(restore_flow.API) for host in self.world.living().values())
@@ -208,7 +214,7 @@ class Shop(ExitStack):
             (r"sh -c '# Prints a process of each container .*", lambda *_: ""),
             (r".*authorized_keys.*", lambda *_: ""),
             (rf"test .* -- {RESTORE}/volume.tar.gz .* sha256sum .*", lambda *_: 1),  # a plan asks whether the upload is there
-            (rf".*({re.escape(str(self.root))}|{RUN}/kept).*", self._shell),
+            (rf".*({re.escape(str(self.root))}|{RUN}/kept|{MARKS}).*", self._shell),
         ]
 
     def _tick(self, title):

@@ -231,6 +231,7 @@ def adopt_what_was_set_aside(shop):
     shop.api.delete("pv", shop.api.get("pvc", "orders")["spec"]["volumeName"])
     shop.api.delete("pvc", "orders")
     assert shop.run(f"volumes adopt work-2:{shop.root / aside.name} default/orders").exit_code == 0
+    shop.forget_marks()
 
 
 @pytest.mark.parametrize(

@@ -315,6 +315,7 @@ HANDLERS = [
     (r"for path in .*; do \[ ! -f .*", _yes),
     (r": \w+", _yes),
     (r"sh -c '# Prints the state of each path .*", lambda *_: "end"),
+    (r"mkdir .* >>/var/lib/sloth/backup/claims && sync .*", _yes),
     (r"toy restart", _yes),
     (r"toy install", lambda host, _: host.write("/usr/bin/toy", "program")),
     (r"toy found", _found),
