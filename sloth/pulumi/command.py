@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING
 
 from sloth import tracing
 from sloth.errors import Interrupted
+from sloth.pulumi.private_servers import name_sockets
 
 if TYPE_CHECKING:
     from pulumi.automation import CommandResult
@@ -61,7 +62,7 @@ class Command:
         from pulumi.automation.errors import create_command_error
 
         _keep_calls_local()
-        words = [self.command, "--non-interactive", *args]
+        words = [self.command, "--non-interactive", *name_sockets(args)]
         # Ctrl-C is raised in the main thread: begun in another one, the process is known to whoever ends it, whenever that comes.
         with tracing.span(" ".join(["pulumi", *args[:1]])), ThreadPoolExecutor(1) as pool:
             begun = pool.submit(self._begun, words, cwd, {**self._environment, **additional_env})

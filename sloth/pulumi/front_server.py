@@ -1,6 +1,7 @@
 """The front as a process: the engine starts it in place of a cloud's plugin, and it starts that plugin.
 
-Calls about direct resources are answered here. All others are passed on byte for byte.
+Calls about direct resources are answered here. All others are passed on byte for byte. The engine dials only ports, so
+each call is checked for its user.
 """
 
 from __future__ import annotations
@@ -21,12 +22,14 @@ import grpc
 from sloth import registry
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud_api import DirectResource
+from sloth.pulumi.callers import is_own_caller
 from sloth.pulumi.direct_calls import CALLS
 from sloth.pulumi.front import ATTACHED, BEHIND, CLOUD, PLUGIN
 from sloth.pulumi.plugin_api import PluginApi
 
 _THREADS = 128  # more than the engine's parallel operations, so that a cancellation gets through
 _LOOK = 0.2  # seconds between checks whether the engine and the plugin still run
+_REFUSAL = "sloth answers only its own user; /proc/net/tcp (macOS: lsof) does not list this connection as theirs"
 _OPTIONS = (
     ("grpc.max_receive_message_length", 400 << 20),  # the engine's own limit
     ("grpc.max_metadata_size", 16 << 20),  # the error about a half-created resource carries its properties
@@ -38,7 +41,8 @@ _OPTIONS = (
 class Router:
     """Answers the engine's calls. It is a `grpc.GenericRpcHandler`."""
 
-    def __init__(self, plugin: grpc.Channel, direct: Mapping[str, DirectResource]) -> None:
+    def __init__(self, plugin: grpc.Channel, direct: Mapping[str, DirectResource], port: int) -> None:
+        self._port = port
         self._plugin = plugin
         self._direct = direct
 
@@ -49,6 +53,8 @@ class Router:
         return grpc.unary_unary_rpc_method_handler(partial(self._answer, details.method))
 
     def _answer(self, method: str, request: bytes, context: Any) -> bytes:
+        if not is_own_caller(context.peer(), self._port):
+            context.abort(grpc.StatusCode.PERMISSION_DENIED, _REFUSAL)
         try:
             own = self._find_own_call(method, request)
             answer: bytes = own().SerializeToString() if own else self._plugin.unary_unary(method)(request)
@@ -78,9 +84,9 @@ def main() -> None:
     direct = cloud.direct_resources(PluginApi())
     port, plugin = _start_plugin()
     try:
-        router = Router(grpc.insecure_channel(f"127.0.0.1:{port}", _OPTIONS), direct)
-        server = grpc.server(ThreadPoolExecutor(_THREADS), handlers=[router], options=_OPTIONS)
+        server = grpc.server(ThreadPoolExecutor(_THREADS), options=_OPTIONS)
         own_port = server.add_insecure_port("127.0.0.1:0")
+        server.add_generic_rpc_handlers([Router(grpc.insecure_channel(f"127.0.0.1:{port}", _OPTIONS), direct, own_port)])
         server.start()
         os.write(1, b"%d\n" % own_port)
         while os.getppid() == engine != 1 and (plugin is None or plugin.poll() is None):

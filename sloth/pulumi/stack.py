@@ -25,6 +25,7 @@ from sloth.pulumi.events import SECRET_KEY, Emit, Progress, Report, name_of
 from sloth.pulumi.faults import says_absent, translate
 from sloth.pulumi.holders import Holders
 from sloth.pulumi.plugins import version
+from sloth.pulumi.private_servers import serve_privately
 from sloth.pulumi.refusals import keeping_refusal
 from sloth.pulumi.spans import ResourceSpans
 from sloth.pulumi.supervise import Pulse
@@ -331,7 +332,7 @@ class EngineStack:
         """Run one operation: create a missing stack (or raise _NoStack), and remove a dead run's lock."""
         holders = self._holders()
         while True:
-            with tracing.span(f"stack {self.name}", {"cloud.provider": self.engine.cloud}):
+            with tracing.span(f"stack {self.name}", {"cloud.provider": self.engine.cloud}), serve_privately():
                 report, failure = self._attempt(act)
             if failure is None:
                 return report
@@ -431,8 +432,7 @@ def _stack(engine: Engine, name: str) -> _Stack:
 
     class Lean(Stack):
         def __init__(self, name: str, workspace: LocalWorkspace) -> None:
-            self.name = name
-            self.workspace = workspace
+            self.name, self.workspace = name, workspace
 
         def outputs(self) -> dict[str, Any]:
             return {}
