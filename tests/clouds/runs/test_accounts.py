@@ -2,9 +2,16 @@
 
 from __future__ import annotations
 
+import os
+from unittest.mock import Mock, patch
+
 import pytest
 
+from sloth.contracts.aws_roles import assume_role
+from sloth.files.paths import cache_dir
+from sloth.model.user import PROCESS
 from tests.clouds.runs.bed import NAME, bed
+from tests.providers import aws_logins
 from tests.unit.state.aws_server import BUCKET, serving
 
 SPEC = f"""apiVersion: sloth.dev/v1
@@ -64,3 +71,19 @@ def test_the_engine_opens_a_bucket_with_the_shell_s_key_as_sloth_does(user):
         assert {text.split("Credential=")[1].partition("/")[0] for text in store.authorizations} == {"of-shell"}
         assert any("/engine/.pulumi/stacks/" in path for method, path in store.requests if method == "PUT")
     assert list(user.folder.rglob("sloth-aws-*")) == []
+
+
+def test_an_mfa_session_from_a_terminal_serves_cloud_and_bucket_of_a_run_without_one(user):
+    with serving() as store, aws_logins.serve() as sts:
+        store.reset()
+        config = user.folder / "aws-config"
+        config.write_text(f"{config.read_text()}{aws_logins.MFA}")  # the profile is its own source
+        shell = {"HOME": str(user.folder), "AWS_ENDPOINT_URL_STS": f"http://127.0.0.1:{sts.server_port}", "AWS_PROFILE": "prod"}
+        shell["SLOTH_CACHE_DIR"] = str(cache_dir())
+        typing = Mock(ask_secret=lambda _: aws_logins.CODE)
+        with patch.dict(os.environ, shell, AWS_CONFIG_FILE=str(config), clear=True), patch.object(PROCESS, "user", typing):
+            assume_role("prod", "eu-central-1")
+        user.run("up", SLOTH_STATE=f"s3://{BUCKET}/team?endpoint={store.url}", SLOTH_PASSPHRASE="of the team", **shell)
+        assert {text.split("Credential=")[1].partition("/")[0] for text in store.authorizations} == {"of-role"}
+        assert any("/engine/.pulumi/stacks/" in path for method, path in store.requests if method == "PUT")
+        assert sts.assumers == ["of-profile"]
