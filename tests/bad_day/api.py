@@ -6,7 +6,7 @@ import json
 import re
 from types import SimpleNamespace
 
-from sloth.errors import ConnectError
+from sloth.errors import ConnectError, KubernetesError
 from sloth.kube import Client
 from sloth.testing.kube import FakeKube
 from tests.bad_day import toy
@@ -91,6 +91,10 @@ class Api:
             self._world.waits = waits
             host = self._world.host(endpoint.login.node)
             running = [each for name, each in self._world.living().items() if name not in self._world.off]
-            assert toy.healthy(host) or not any(map(toy.healthy, running)), f"{host.name} has old data"
+            served = {toy.data_of(each) for each in running if toy.healthy(each)}
+            if served and not toy.healthy(host):
+                assert toy.data_of(host) in served, f"{host.name} has old data"
+                # A restore was killed after it had cut this member off, and before it changed data. Reads need a quorum.
+                raise KubernetesError("kubernetes/no-server", "etcdserver: request timed out", hint="sloth status")
             return host
         raise failures[0]
