@@ -35,7 +35,7 @@ class LocalProvider(Provider):
             "provider": {
                 "type": "object",
                 "additionalProperties": False,
-                "properties": {"network": network, "ports": published.SCHEMA, "isolated": isolation.SCHEMA},
+                "properties": {"network": network, "ports": published.SCHEMA, **isolation.SCHEMA},
             },
             "pool": {"type": "object", "additionalProperties": False, "properties": {**limits.SCHEMA, "mounts": mounts.SCHEMA}},
         }

@@ -45,7 +45,7 @@ def forward(
 
 def _refresh(docker: Docker, own: Container, wanted: str) -> None:
     """Update the targets of an existing load balancer; open connections to the others continue."""
-    if _present(docker, own) != wanted:
+    if read_config(docker, own) != wanted:
         _put(docker, own.id, wanted)
         if own.state == "running":
             docker.call("kill", "--signal", "USR2", own.id)
@@ -55,7 +55,7 @@ def _refresh(docker: Docker, own: Container, wanted: str) -> None:
         docker.call("start", own.id)
 
 
-def _present(docker: Docker, own: Container) -> str:
+def read_config(docker: Docker, own: Container) -> str:
     done = docker.attempt("cp", f"{own.id}:/{_CONFIG}", "-")
     if done.returncode != 0:  # a run was killed between creating it and its first start
         return ""

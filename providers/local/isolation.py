@@ -6,28 +6,40 @@ The node has Docker's network `none`. Its SSH and API listen on sockets in a vol
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Iterator, Mapping, Sequence
 from importlib.resources import files
 from ipaddress import IPv4Address
+from pathlib import Path
 from typing import Any
 
 from sloth.api import ClusterSpec, ConfigError, MachinesError
 
 from . import labels
 from .docker import Docker
+from .haproxy import read_config
 from .labels import Container, container_name
 from .network import ensure, network_name
 from .seed import archive
 
 SCHEMA: Mapping[str, Any] = {
-    "type": "boolean",
-    "description": "The cluster's only node has no network: it reaches nothing, and only its SSH and API can be reached.",
-    "examples": [True],
+    "isolated": {
+        "type": "boolean",
+        "description": "The cluster's only node has no network: it reaches nothing, and only its SSH and API can be reached.",
+        "examples": [True],
+    },
+    "entryCertificate": {
+        "type": "string",
+        "pattern": "^/",
+        "description": "With `isolated`: absolute path of a PEM file with the certificate and key that the API's port demands.",
+        "examples": ["/etc/sloth/entry.pem"],
+    },
 }
 _ENTRY = "entry"
 _ENTRY_HOST = 5  # its address on the cluster's network
 _SOCKETS = "/var/lib/sloth-entry"
 _CONFIG = "etc/haproxy/sloth.cfg"
+_CERTIFICATE = "etc/haproxy/entry.pem"
 _UNITS = "etc/systemd/system"
 # Kubernetes needs an address and a default route. Both ends of this cable are in the node.
 _NETWORK_UNIT = """[Unit]
@@ -60,6 +72,8 @@ def is_isolated(spec: ClusterSpec) -> bool:
 def check(spec: ClusterSpec) -> Iterator[ConfigError]:
     """Refuse what needs a network."""
     if not is_isolated(spec):
+        if spec.providers.get("local", {}).get("entryCertificate"):
+            yield _refuse_certificate("`entryCertificate` needs `isolated`")
         return
     conflicts = {
         "more than one node": sum(pool.most for pool in spec.pools) > 1,
@@ -100,16 +114,38 @@ def open_entry(docker: Docker, spec: ClusterSpec, node: Container, have: Sequenc
         raise _not_isolated(node, f"Docker has connected it to {node.networks}")
     address = str(ensure(docker, spec)[_ENTRY_HOST])
     entry = next((container for container in have if container.balancer == _ENTRY), None)
-    if entry is None or entry.state != "running":
+    wanted = _build_entry_files(spec)
+    if entry is None or entry.state != "running" or read_config(docker, entry) != wanted[_CONFIG]:
         if entry:
             docker.call("rm", "--force", entry.id)
         created = docker.call("create", *_entry_arguments(spec, node, address))
-        docker.call("cp", "-", f"{created}:/", stdin=archive({_CONFIG: (_template("isolated.cfg"), 0o644)}))
+        docker.call("cp", "-", f"{created}:/", stdin=archive({path: (text, 0o644) for path, text in wanted.items()}))
         docker.call("start", created)
     script = _template("isolated-check.sh").encode()
     found = docker.call("exec", "--interactive", node.id, "sh", "-s", address, stdin=script, timeout=300)
     if found != "isolated":
         raise _not_isolated(node, found or "the check printed nothing")
+
+
+def _build_entry_files(spec: ClusterSpec) -> dict[str, str]:
+    """Map the paths in the entry container to their contents. Raises ConfigError."""
+    template = _template("isolated.cfg")
+    path = spec.providers.get("local", {}).get("entryCertificate")
+    if not path:
+        return {_CONFIG: template.format(client_tls="", node_tls="")}
+    try:
+        pem = Path(path).read_text(encoding="ascii", errors="replace")
+    except OSError as error:
+        raise _refuse_certificate(f"cannot read {path}: {error.strerror}") from error
+    digest = hashlib.sha256(pem.encode()).hexdigest()  # so that another certificate changes the configuration
+    client_tls = f" ssl crt /{_CERTIFICATE} ca-file /{_CERTIFICATE} verify required # {digest}"
+    # Only the node can listen on the socket, so its certificate would prove nothing more.
+    return {_CONFIG: template.format(client_tls=client_tls, node_tls=" ssl verify none"), _CERTIFICATE: pem}
+
+
+def _refuse_certificate(summary: str) -> ConfigError:
+    where = "spec.providers.local.entryCertificate"
+    return ConfigError("local/isolated-option", summary, where=where, hint="sloth explain local/isolated-option")
 
 
 def _entry_arguments(spec: ClusterSpec, node: Container, address: str) -> list[str]:

@@ -14,8 +14,9 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 _LIFETIME = timedelta(days=825)  # Apple's systems trust none that lasts longer
 
 
-def create_self_signed(common_name: str, names: Sequence[str]) -> tuple[bytes, bytes]:
-    """Return a certificate for these host names and addresses, and its key, as PEM."""
+def create_self_signed(common_name: str, names: Sequence[str], *, mutual: bool = False) -> tuple[bytes, bytes]:
+    """Return a certificate for these host names and addresses, and its key, as PEM. With `mutual`, clients may show it too."""
+    usages = [ExtendedKeyUsageOID.SERVER_AUTH, *([ExtendedKeyUsageOID.CLIENT_AUTH] if mutual else [])]
     signer = ec.generate_private_key(ec.SECP256R1())
     start = datetime.now(UTC) - timedelta(hours=1)
     subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, common_name)])
@@ -25,7 +26,7 @@ def create_self_signed(common_name: str, names: Sequence[str]) -> tuple[bytes, b
         .not_valid_after(start + _LIFETIME)
         .add_extension(x509.SubjectAlternativeName([to_general_name(name) for name in names]), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
+        .add_extension(x509.ExtendedKeyUsage(usages), critical=False)
         .sign(signer, hashes.SHA256())
     )
     pem = serialization.Encoding.PEM

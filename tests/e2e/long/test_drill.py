@@ -1,6 +1,7 @@
 """`sloth backup drill` on real nodes: the data comes back into a copy that reaches nothing, and nothing else changes."""
 
 import json
+import re
 import socket
 import subprocess
 import tarfile
@@ -12,6 +13,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+import yaml
 
 from tests.e2e.cluster import SLOTH, Bed, docker, kubectl_path
 from tests.e2e.two_nodes.test_volumes import STORE
@@ -127,6 +129,23 @@ def test_data_comes_back_and_the_rest_is_named(shop, drilled):
     assert drilled.kubectl("get", "secret", "login", "-o", "go-template={{.data.password | base64decode}}") == "opened"
 
 
+def test_only_the_kubeconfig_of_the_drill_reaches_the_api(bed, drilled):
+    kept = drilled.data["kubeconfig"]
+    assert "login" in bed.sloth("kube", "get", "secrets", "--kubeconfig", kept).stdout
+    assert (
+        ROWS in bed.sloth("kube", "exec", "--kubeconfig", kept, "deployment/orders", "--", "busybox", "cat", "/data/rows").stdout
+    )
+    document = yaml.safe_load(Path(kept).read_text())
+    administrator = yaml.safe_load(bed.kubectl("config", "view", "--raw"))["users"][0]["user"]
+    other = bed.folder / "other-kubeconfig"
+    for login in (administrator, {"token": document["users"][0]["user"]["token"]}):
+        document["users"][0]["user"] = login
+        other.write_text(json.dumps(document))
+        with pytest.raises(subprocess.CalledProcessError) as refusal:
+            drilled.kubectl("get", "--raw", "/api/v1/secrets", "--kubeconfig", str(other))
+        assert re.search("remote error: tls|connection reset|broken pipe|EOF", refusal.value.stderr), refusal.value.stderr
+
+
 def test_copy_reaches_neither_this_machine_nor_the_cluster(bed, drilled):
     """The real cluster's node reaches the same listeners, so the probe is known to work."""
     bed.sloth("start")
@@ -159,7 +178,7 @@ def test_copy_reaches_neither_this_machine_nor_the_cluster(bed, drilled):
 def test_kubeconfig_of_the_copy_does_not_open_the_cluster(bed, drilled):
     server = bed.kubectl("config", "view", "-o", "jsonpath={.clusters[0].cluster.server}")
     with pytest.raises(subprocess.CalledProcessError) as refusal:
-        drilled.kubectl("get", "--raw", "/api", "--server", server)
+        drilled.kubectl("get", "--raw", "/api", "--server", server, "--insecure-skip-tls-verify")
     assert "must be logged in" in refusal.value.stderr
 
 

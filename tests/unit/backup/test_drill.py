@@ -51,12 +51,12 @@ def test_copy_is_one_isolated_node_and_knows_nothing_outside(tmp_path, distribut
             {"name": "db", "role": "worker", "count": 40, "labels": {"disk": "fast"}, "taints": ["db:NoSchedule"]},
         ],
     }
-    document = copy_document("drill-0", load_spec(tmp_path, "shop", spec), 4096)
+    document = copy_document("drill-0", load_spec(tmp_path, "shop", spec), 4096, tmp_path / "entry.pem")
     assert OUTSIDE not in json.dumps(document)
     copy = load_spec(tmp_path, "drill-0", document["spec"]).spec
     [pool] = copy.pools
     assert (pool.count, pool.provider, pool.taints, pool.labels) == (1, "local", (), {"disk": "fast", "a": "b"})
-    assert copy.providers == {"local": {"isolated": True}}
+    assert copy.providers == {"local": {"isolated": True, "entryCertificate": str(tmp_path / "entry.pem")}}
     assert (copy.backup.to, copy.backup.schedule, copy.mesh.links, copy.protect) == ("", "", (), False)
     assert (copy.kubernetes.distribution, copy.network.services) == (distribution, "10.44.0.0/16")
     assert copy.kubernetes.args["apiServer"] == {"service-node-port-range": "80-32767"}

@@ -13,6 +13,7 @@ from pathlib import Path
 from sloth import registry
 from sloth.backup.manifest import Manifest
 from sloth.backup.record import keyring, with_keyring
+from sloth.certificates.self_signed import create_self_signed
 from sloth.config.load import Loaded, from_document
 from sloth.contracts.provider import Machines, MakesMachines
 from sloth.errors import MachinesError, StateError
@@ -57,6 +58,11 @@ class CopyCluster:
         return self.folder / "kubeconfig"
 
     @property
+    def certificate(self) -> Path:
+        """With its key. The API's port demands it, because the copy accepts logins that production has revoked since."""
+        return self.folder / "entry.pem"
+
+    @property
     def log(self) -> Path:
         return self.home / "drill.log"
 
@@ -80,10 +86,11 @@ class CopyCluster:
 
     def prepare(self, options: Options, source: Loaded, record: Record) -> None:
         """Write the copy's spec, pins and record. That has only what opens the backups, as after `sloth down`."""
-        document = copy_document(self.name, source, choose_memory() >> 20)
+        document = copy_document(self.name, source, choose_memory() >> 20, self.certificate)
         pins = lock_path(source)
         with explain_write_errors(self.folder):
             replace_file(private(self.folder) / "sloth.yaml", yaml_text(document).encode())
+            replace_file(self.certificate, b"".join(create_self_signed(self.name, ["127.0.0.1"], mutual=True)))
             if pins and pins.is_file():
                 replace_file(self.folder / LOCK, pins.read_bytes())
         seed = with_keyring(Record(cluster=self.name, components=record.components), keyring(record))

@@ -6,6 +6,7 @@ Fields are taken by name. So none that reaches outside, such as backups, DNS, li
 from __future__ import annotations
 
 import secrets
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from sloth.model.spec import ClusterSpec
@@ -27,10 +28,11 @@ def minimal_document(name: str) -> dict[str, Any]:
     return {"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": name}, "spec": spec}
 
 
-def copy_document(name: str, source: Loaded, mebibytes: int) -> dict[str, Any]:
-    """Return the spec of a copy of `source` that may use so much memory."""
+def copy_document(name: str, source: Loaded, mebibytes: int, certificate: Path) -> dict[str, Any]:
+    """Return the spec of a copy of `source` that may use so much memory, and admits only clients with that certificate."""
     spec = source.spec
     document = minimal_document(name)
+    document["spec"]["providers"][PROVIDER]["entryCertificate"] = str(certificate)
     document["spec"]["pools"][0] |= {"memory": f"{mebibytes}Mi", "labels": _merge_labels(spec)}
     document["spec"] |= {
         "kubernetes": _kubernetes(source),

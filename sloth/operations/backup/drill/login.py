@@ -6,12 +6,13 @@ and an API server accepts it only while it has that account (kubernetes.io, "Man
 
 from __future__ import annotations
 
+from base64 import b64encode
 from dataclasses import dataclass
 from pathlib import Path
 
 import yaml
 
-from sloth.files.durable import explain_write_errors, replace_file
+from sloth.files.durable import explain_read_errors, explain_write_errors, replace_file
 from sloth.files.yaml_text import yaml_text
 from sloth.kube import ApiError, Client
 from sloth.kube.wire import JSON, Request, dumps
@@ -30,6 +31,7 @@ class WriteKubeconfig:
     """Without a token there is no file: a webhook that does not run in the copy may refuse the account."""
 
     path: Path
+    certificate: Path  # both ends of a connection to the published port show it
     title: str = "Kubeconfig of the copy"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -42,7 +44,13 @@ class WriteKubeconfig:
             yield Say(text=f"the copy gets no kubeconfig: {error.summary}", warning=True)
             return cluster
         document = yaml.safe_load(cluster.record.kubeconfig.reveal())
-        document["users"] = [{"name": user["name"], "user": {"token": token.reveal()}} for user in document["users"]]
+        with explain_read_errors(self.certificate):
+            pem = self.certificate.read_bytes()
+        start = pem.rindex(b"-----BEGIN")  # of the key, which follows the certificate
+        certificate, key = (b64encode(part).decode() for part in (pem[:start], pem[start:]))
+        [server], [user] = document["clusters"], document["users"]
+        server["cluster"] = {"server": server["cluster"]["server"], "certificate-authority-data": certificate}
+        user["user"] = {"token": token.reveal(), "client-certificate-data": certificate, "client-key-data": key}
         with explain_write_errors(self.path.parent):
             replace_file(self.path, yaml_text(document).encode())
         return cluster

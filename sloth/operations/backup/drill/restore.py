@@ -42,7 +42,7 @@ def drill_copy(
         result.architecture = cluster.architecture(result.node)
         connect, claims = connect_phases(context.tools), ListClaims()
         if keep:
-            context.run([*connect, WriteKubeconfig(copy.kubeconfig)], context.cluster(as_recorded=True))
+            context.run([*connect, WriteKubeconfig(copy.kubeconfig, copy.certificate)], context.cluster(as_recorded=True))
         volumes.report(cluster)
         result.restore_seconds = round(context.elapsed, 1)
         objects = f"{pluralize(manifest.keys, 'key')} of etcd, on Kubernetes {cluster.version}"
