@@ -29,11 +29,12 @@ from sloth.backup.names import (
 )
 from sloth.backup.newest import require_unambiguous
 from sloth.backup.originals import choose_originals
-from sloth.backup.pins import find_replaced_files, is_replaced, pin
+from sloth.backup.pins import digest_manifest, find_read_pin, find_replaced_files, is_replaced, pin, unpin
 from sloth.backup.place import Place
 from sloth.backup.record import Keys, dated_in_future, has_backups, keyring, other_place, passed_over, place_used, proof
 from sloth.backup.retention import DAY
 from sloth.backup.scripts import Sending, send_to_folder, send_to_s3
+from sloth.backup.seal import is_sealed_manifest
 from sloth.backup.seen import Seen, locate_seen
 from sloth.backup.state import Row as Row  # noqa: PLC0414
 from sloth.backup.state import judge
@@ -54,13 +55,15 @@ if TYPE_CHECKING:
 
 def place_of(options: Options, spec: ClusterSpec) -> Place:
     """Storage configured in the spec. Raises UsageError, CredentialsError, StateError."""
-    from sloth.backup.places import FolderPlace, place_at
+    from sloth.backup.places import BucketPlace, FolderPlace, place_at
 
     root, backup = data_dir(options.state_dir), spec.backup
     if backup.to:
         place = place_at(_address(backup), _credentials(backup.access_key, backup.secret_key))
     else:
         place = FolderPlace(root / "backups" / spec.name, own=True)
+    if isinstance(place, BucketPlace):
+        place.warn = options.user.warn
     place.seen = Seen(locate_seen(root, spec.name, place.address), saves=options.dry_run is None)
     return place
 
@@ -194,16 +197,21 @@ def read_row(place: Place, name: str, keys: Sequence[Keys], files: Mapping[str, 
             problem = f"the manifest of {name} was replaced after it was stored"
             return Row(name, taken_at(name), problem=problem, is_replaced=True, size=_add_sizes(name, files))
         manifest = check_manifest(text, name, keys, place.address)
+        if place.seen.lacks_versions and not find_read_pin(place, name, keys):
+            place.seen.put("unchecked", name, digest_manifest(text))
         pin(place, manifest, text)
         replaced = find_replaced_files(place, manifest, files)
     except KubernetesError as error:
         lacks_key = error.code in ("backup/no-key", "backup/other-key")
         return Row(name, taken_at(name), problem=error.summary, lacks_key=lacks_key, size=_add_sizes(name, files))
     except StateError as error:
+        if error.code == "backup/versioning":  # else a restore would pass over this backup
+            raise
         place.sizes()
         return Row(name, taken_at(name), problem=error.summary)
     notes = tuple(f"{file} was replaced; sloth reads its version {version.id}" for file, version in earlier.items())
     row = replace(judge(place, manifest, files, replaced), is_replaced=bool(replaced or earlier), earlier_versions=notes)
+    row = replace(row, is_manual=is_sealed_manifest(text, name, keys))
     return mark_superseded(row, lineages or Lineages())
 
 
@@ -365,10 +373,7 @@ def remove(place: Place, name: str) -> None:
     volumes = [file for file in place.names() if backup_of_volume(file) == name]
     for file in volumes:
         place.delete(file)
-    place.seen.put("manifest", name, "")
-    place.seen.put("untouched", name, "")
-    for file in (name + MANIFEST, name + ARCHIVE, *volumes):
-        place.seen.put("sound", file, "")
+    unpin(place, name, volumes)
 
 
 def remove_unfinished(place: Place, cluster: str, *, scheduled: bool = False) -> None:

@@ -105,6 +105,7 @@ class Inventory:
             manifests={name: manifest for name, manifest in manifests.items() if manifest},
             verified={row.name: row.verified for row in notable if row.verified},
             pins={name: pins[name] for name in sorted(names) if name in pins},
+            unchecked={name: digest for name, digest in self._place.seen.list_all("unchecked").items() if name in names},
             notes=self._place.seen.list_all("note"),
             was_lost=self._is_lost and not acknowledge,
             is_sealed=True,

@@ -27,6 +27,7 @@ class Stored:
     manifests: Mapping[str, Manifest] = field(default_factory=dict)  # of those whose contents matter to `prune`
     verified: Mapping[str, int] = field(default_factory=dict)
     pins: Mapping[str, str] = field(default_factory=dict)  # see sloth.backup.pins
+    unchecked: Mapping[str, str] = field(default_factory=dict)  # see sloth.backup.seen
     notes: Mapping[str, str] = field(default_factory=dict)  # of restores: file -> text
     was_lost: bool = False  # an earlier inventory was deleted or overwritten, and no person has pruned since
     is_sealed: bool = False
@@ -38,6 +39,7 @@ def read_inventory(place: Place, cluster: str, ring: Sequence[Keys], files: Coll
     stored = _parse(place.read(file), file, ring) if file in files else Stored()
     inherited: dict[tuple[Kind, str], str] = {("manifest", name): pin for name, pin in stored.pins.items()}
     inherited.update({("note", name): text for name, text in stored.notes.items()})
+    inherited.update({("unchecked", name): digest for name, digest in stored.unchecked.items()})
     place.seen.inherited = inherited
     return stored
 
@@ -70,6 +72,6 @@ def _parse(text: bytes, file: str, ring: Sequence[Keys]) -> Stored:
         if not is_sealed(values, file, ring):
             return stored
         trusted = {key: values[key] for key in ("until", "dismissed", "pins", "notes", "was_lost")}
-        return replace(stored, is_sealed=True, **trusted)
+        return replace(stored, is_sealed=True, unchecked=values.get("unchecked", {}), **trusted)
     except (ValueError, KeyError, TypeError, AttributeError):
         return Stored()

@@ -7,11 +7,11 @@ It has the digests of the other files.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import MANIFEST
-from sloth.backup.pins import digest_file, digest_manifest, find_pin, list_files, pin
+from sloth.backup.pins import digest_file, digest_manifest, find_read_pin, list_files, pin
 from sloth.backup.place import Place
 from sloth.backup.record import Keys
 from sloth.backup.trusted import check_manifest
@@ -54,13 +54,12 @@ def _choose_files(place: Place, name: str, ring: Sequence[Keys], history: Mappin
 
 def _choose_manifest(place: Place, name: str, ring: Sequence[Keys], versions: Sequence[Version]) -> Manifest | None:
     file, current = name + MANIFEST, versions[-1]
-    # A pin that rests only on a node's word counts less than the order of the versions.
-    was_read = place.seen.get("sound", file) or ("manifest", name) in (place.seen.inherited or {})
-    pinned = find_pin(place, name, ring) if was_read else ""
-    for version in versions:
-        if version.size > _LARGEST_MANIFEST:
-            continue
-        text = b"".join(place.pieces(file, "" if version.tag == current.tag else version.id))
+    pinned = find_read_pin(place, name, ring)
+    is_unchecked = pinned and pinned == place.seen.get("unchecked", name)
+    # Such a pin yields to earlier versions. If its own has expired, only later ones are left.
+    if is_unchecked and any(digest_manifest(text) == pinned for _, text in _read_manifests(place, file, versions)):
+        pinned = ""
+    for version, text in _read_manifests(place, file, versions):
         if pinned and digest_manifest(text) != pinned:
             continue
         try:
@@ -72,6 +71,12 @@ def _choose_manifest(place: Place, name: str, ring: Sequence[Keys], versions: Se
         pin(place, manifest, text)
         return manifest
     return None
+
+
+def _read_manifests(place: Place, file: str, versions: Sequence[Version]) -> Iterator[tuple[Version, bytes]]:
+    for version in versions:
+        if version.size <= _LARGEST_MANIFEST:
+            yield version, b"".join(place.pieces(file, "" if version.tag == versions[-1].tag else version.id))
 
 
 def _choose_file(place: Place, file: str, size: int, sha256: str, versions: Sequence[Version]) -> bool:

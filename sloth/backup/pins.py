@@ -27,10 +27,25 @@ def find_pin(place: Place, name: str, ring: Sequence[Keys]) -> str:
     return digest if digest and any(fingerprint(keys.certificate) == sealed_for for keys in ring) else ""
 
 
+def find_read_pin(place: Place, name: str, ring: Sequence[Keys]) -> str:
+    """Return the pinned digest, or "" if it rests only on a node's word."""
+    was_read = place.seen.get("sound", name + MANIFEST) or ("manifest", name) in (place.seen.inherited or {})
+    return find_pin(place, name, ring) if was_read else ""
+
+
 def pin(place: Place, manifest: Manifest, text: bytes) -> None:
     """Remember a trusted manifest as it is stored."""
     place.seen.put("manifest", manifest.name, f"{digest_manifest(text)} {manifest.sealed_for}")
     place.seen.put("sound", manifest.name + MANIFEST, place.version(manifest.name + MANIFEST))
+
+
+def unpin(place: Place, name: str, volumes: Iterable[str]) -> None:
+    """Forget a deleted backup, with the files of its volumes."""
+    place.seen.put("manifest", name, "")
+    place.seen.put("untouched", name, "")
+    place.seen.put("unchecked", name, "")
+    for file in (name + MANIFEST, name + ARCHIVE, *volumes):
+        place.seen.put("sound", file, "")
 
 
 def pin_sent(place: Place, sent: Iterable[str], ring: Sequence[Keys]) -> None:

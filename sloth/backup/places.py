@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -113,6 +113,7 @@ class BucketPlace:
         self._versions: dict[str, str] = {}
         self.versioning = store.find_versioning()
         self.may_have_versions = self.versioning is not None
+        self.warn: Callable[[str], None] = lambda _text: None
         self.seen = Seen()
 
     @property
@@ -132,12 +133,20 @@ class BucketPlace:
         return {name: earlier[name].size if name in earlier else size for name, (size, _) in listed.items()}
 
     def list_versions(self, start: str) -> Mapping[str, Sequence[Version]]:
-        """List them if store and key allow it. A restore of the current files must not depend on that."""
+        """List them. Raises StoreOutage. A refusal only warns: a key that can read the current files must restore them."""
+        from sloth.object_store.versioning import NoVersioning, StoreOutage
+
         try:
             return self.versioning.list_versions(start) if self.versioning else {}
-        except StateError:
-            self.may_have_versions = False
-            return {}
+        except StoreOutage:
+            raise
+        except NoVersioning:
+            pass
+        except StateError as error:
+            self.seen.lacks_versions = True
+            self.warn(f"{error.summary}; an overwritten backup may pass for the original: {error.hint}")
+        self.may_have_versions = False
+        return {}
 
     def version(self, name: str) -> str:
         """The ETag of the last listing."""

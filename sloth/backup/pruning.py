@@ -14,7 +14,7 @@ from sloth.backup.keys import fingerprint
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE
 from sloth.backup.place import Place
-from sloth.backup.record import dated_in_future, keyring, unfinished_restore
+from sloth.backup.record import dated_in_future, installed_schedule, keyring, unfinished_restore
 from sloth.backup.retention import keep, later_than_dated
 from sloth.backup.selection import matches
 from sloth.backup.state import Row, StoredCopy, good_copies
@@ -41,6 +41,7 @@ class Pruning:
     misdated: Sequence[str]
     last_copies: Mapping[str, Sequence[str]]  # backup that stays only for them -> IDs of volumes
     relied_on: Sequence[StoredFile]  # what takes the place of the files that go
+    spared: Sequence[str] = ()  # kept only by `spare_displaced`
 
 
 def plan_pruning(
@@ -92,20 +93,32 @@ def plan_pruning(
     )
 
 
-def spare_scheduled_runs(plan: Pruning, rows: Sequence[Row], policy: Mapping[str, int], schedule: str, now: float) -> Pruning:
-    """Apply the policy to the runs of the schedule too, and keep every backup from such a run until the next.
+def spare_displaced(
+    plan: Pruning, rows: Sequence[Row], record: Record, policy: Mapping[str, int], now: float, *, forget: Sequence[str] = ()
+) -> Pruning:
+    """Also keep what a flood of backups may have displaced, for runs in which nobody reads the list.
 
-    A node can sign any number of backups with any time, but it cannot add runs.
+    A node can sign any number of backups with any time, but it can add neither manual ones nor runs of the schedule.
     """
-    if not schedule or not plan.going:
+    if not plan.going:
         return plan
+    spared = set(plan_pruning([row for row in rows if row.is_manual], record, policy, now, forget).kept)
+    spared |= _keep_scheduled_runs(rows, policy, installed_schedule(record)[0], now)
+    spared &= set(plan.going)
+    return replace(plan, kept=sorted({*plan.kept, *spared}), going=sorted(set(plan.going) - spared), spared=sorted(spared))
+
+
+def _keep_scheduled_runs(rows: Sequence[Row], policy: Mapping[str, int], schedule: str, now: float) -> set[str]:
+    """Apply the policy to the runs of the schedule, and keep all that nodes have stored from such a run until the next."""
+    if not schedule:
+        return set()
     rows = [row for row in rows if not row.superseded and row.state != "damaged"]
     run_of = {row.name: max(runs_before(schedule, min(row.taken, now), 1), default=0) for row in rows}
     spared: set[str] = set()
     for counted in (rows, [row for row in rows if row.state == "whole"]):
         runs = keep({str(run_of[row.name]): run_of[row.name] for row in counted}, [], policy)
-        spared.update(row.name for row in counted if str(run_of[row.name]) in runs)
-    return replace(plan, kept=sorted({*plan.kept, *spared}), going=[name for name in plan.going if name not in spared])
+        spared.update(row.name for row in counted if str(run_of[row.name]) in runs and not row.is_manual)
+    return spared
 
 
 def find_damage(place: Place, file: StoredFile, record: Record) -> str:

@@ -7,6 +7,9 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from sloth.backup.keys import sign
+from sloth.backup.manifest import split
+from sloth.backup.names import MANIFEST
 from sloth.backup.record import Keys
 
 _FIELD = "seal"
@@ -22,6 +25,18 @@ def is_sealed(values: Mapping[str, Any], file: str, ring: Sequence[Keys]) -> boo
     rest = {name: value for name, value in values.items() if name != _FIELD}
     found = json.dumps(values.get(_FIELD))
     return any(hmac.compare_digest(found, json.dumps(_compute(rest, file, keys))) for keys in ring)
+
+
+def seal_manifest(text: bytes, name: str, keys: Keys) -> bytes:
+    """Mark a trusted manifest as stored by a command, and sign it again."""
+    values = json.loads(split(text).line)
+    values.pop(_FIELD, None)  # a node could spoil the seal with one of its own
+    return sign(json.dumps(with_seal(values, name + MANIFEST, keys)).encode() + b"\n", keys.signing_key)
+
+
+def is_sealed_manifest(text: bytes, name: str, ring: Sequence[Keys]) -> bool:
+    """Tell whether a command has stored this trusted manifest, and not a node."""
+    return is_sealed(json.loads(split(text).line), name + MANIFEST, ring)
 
 
 def _compute(values: Mapping[str, Any], file: str, keys: Keys) -> str:

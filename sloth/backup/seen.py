@@ -20,7 +20,8 @@ from sloth.object_store.version import Version
 
 # manifest: backup -> pin; note: file -> text; sound, unsound: file -> its version; inventory: fingerprint of a key -> `yes`
 # untouched: backup -> digest of its ETags when all files were originals; digest: `FILE ETAG` of an overwritten file -> SHA-256
-Kind = Literal["manifest", "note", "sound", "unsound", "inventory", "untouched", "digest"]
+# unchecked: backup -> digest that was pinned while the bucket refused to list versions
+Kind = Literal["manifest", "note", "sound", "unsound", "inventory", "untouched", "digest", "unchecked"]
 _SPARE_LINES = 1000  # outdated ones, before the file is written again
 
 
@@ -33,6 +34,7 @@ class Seen:
         self.inherited: dict[tuple[Kind, str], str] | None = None  # from the inventory at the place; None = not read yet
         self.reported: dict[str, set[str]] = {}  # backup -> digests of the manifest that nodes say they have sent
         self.earlier: dict[str, Version] = {}  # overwritten file -> its original, which this run reads instead
+        self.lacks_versions = False  # the bucket has refused this run their list
 
     def get(self, kind: Kind, name: str) -> str:
         """Return the value, or ""."""

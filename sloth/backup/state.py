@@ -67,6 +67,7 @@ class Row:
     lacks_key: bool = False  # the record cannot open it, which says nothing about its files
     size: int = 0  # bytes of its files, if its manifest cannot tell
     is_replaced: bool = False  # one of its files is another than sloth has seen, or than a node has sent
+    is_manual: bool = False  # a command has stored it, which no node can pretend
     is_named: bool = False  # the user asked for this one
     earlier_versions: tuple[str, ...] = ()  # a sentence for each replaced file whose original the bucket still has
 

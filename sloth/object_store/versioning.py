@@ -9,6 +9,7 @@ import base64
 import hashlib
 import hmac
 import os
+import ssl
 import time
 from collections.abc import Mapping
 from http.client import HTTPException
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
     from obstore.store import S3Store
 
 _RULES = Rules(timeout=8, plain_http=True)  # an endpoint is plain only if the user wrote it so
+_PAUSES = (0.2, 1.0)  # seconds before further attempts
 _ENDPOINT_VARIABLES = ("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT")
 _KEY_VARIABLES = {
     "access_key_id": "AWS_ACCESS_KEY_ID",
@@ -34,6 +36,14 @@ _KEY_VARIABLES = {
 }
 _ENABLE = b"""<VersioningConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">
 <Status>Enabled</Status></VersioningConfiguration>"""
+
+
+class StoreOutage(StateError):
+    """The store failed or did not answer, which may pass."""
+
+
+class NoVersioning(StateError):
+    """The store does not know the request."""
 
 
 class Versioning:
@@ -75,6 +85,14 @@ class Versioning:
             query |= markers
 
     def _ask(self, query: Mapping[str, str], body: bytes = b"") -> ElementTree.Element:
+        for pause in _PAUSES:
+            try:
+                return self._ask_once(query, body)
+            except StoreOutage:
+                time.sleep(pause)
+        return self._ask_once(query, body)
+
+    def _ask_once(self, query: Mapping[str, str], body: bytes) -> ElementTree.Element:
         region = self._bucket.config.get("region") or _read_first("AWS_REGION", "AWS_DEFAULT_REGION") or "us-east-1"
         endpoint = self._address.params.get("endpoint") or _read_first(*_ENDPOINT_VARIABLES)
         endpoint = endpoint.rstrip("/") or f"https://s3.{region}.amazonaws.com"
@@ -86,9 +104,11 @@ class Versioning:
                 return ElementTree.fromstring(answer.read() or b"<Empty/>")  # noqa: S314  expat limits entities
         except HTTPError as error:
             error.close()
-            raise self._explain(f"the store answered with HTTP {error.code}") from error
+            raise self._explain(f"the store answered with HTTP {error.code}", _classify_status(error.code)) from error
         except (OSError, HTTPException, ElementTree.ParseError) as error:
-            raise self._explain(str(error)) from error
+            # obstore has settings of its own for TLS, so it may read a bucket that is never trusted here.
+            is_untrusted = isinstance(getattr(error, "reason", None), ssl.SSLCertVerificationError)
+            raise self._explain(str(error), StateError if is_untrusted else StoreOutage) from error
         except ValueError:  # its text may quote a header
             raise self._explain("the endpoint or the key is malformed") from None
 
@@ -104,9 +124,15 @@ class Versioning:
             raise self._explain("that needs an access key or a profile")
         return key
 
-    def _explain(self, reason: str) -> StateError:
+    def _explain(self, reason: str, kind: type[StateError] = StateError) -> StateError:
         summary = f"cannot use the versioning of bucket {self._address.bucket}: {reason}"
-        return StateError("backup/versioning", summary, where=self._address.at(""), hint="sloth explain backup/versioning")
+        return kind("backup/versioning", summary, where=self._address.at(""), hint="sloth explain backup/versioning")
+
+
+def _classify_status(status: int) -> type[StateError]:
+    if status in (405, 501):
+        return NoVersioning
+    return StoreOutage if status >= 500 or status in (408, 429) else StateError
 
 
 def sign_request(method: str, url: str, body: bytes, region: str, key: Mapping[str, Any]) -> dict[str, str]:

@@ -13,7 +13,7 @@ from sloth.backup.inventory import Inventory, describe_vanished
 from sloth.backup.newest import require_unambiguous
 from sloth.backup.pins import pin_sent
 from sloth.backup.place import Place
-from sloth.backup.pruning import Pruning, find_damage, plan_pruning
+from sloth.backup.pruning import Pruning, find_damage, plan_pruning, spare_displaced
 from sloth.backup.record import keyring
 from sloth.backup.retention import policy_of
 from sloth.backup.state import Row, good_copies, judge, note_damage
@@ -23,7 +23,7 @@ from sloth.errors import StateError
 from sloth.managed.refusals import refuse_managed
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
-from sloth.model.words import pluralize
+from sloth.model.words import name_some, pluralize
 from sloth.operations.backup.phase_sent import ask_for_sent
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.spec import known_spec, state_of
@@ -32,9 +32,9 @@ IMPORTED_KEEP = "spec.backup.keep is that of an imported export, and a later spe
 
 
 def prune_backups(
-    options: Options, *, yes: bool, dry_run: bool, forget: Sequence[str] = (), trust_import: bool = False
+    options: Options, *, yes: bool, dry_run: bool, forget: Sequence[str] = (), trust_import: bool = False, spare: bool = False
 ) -> Outcome:
-    """Delete the backups that retention does not keep. Raises SlothError."""
+    """Delete the backups that retention does not keep; with `spare`, none that a flood may have displaced. Raises SlothError."""
     loaded = known_spec(options)
     spec = loaded.spec
     refuse_managed(spec, "backup")
@@ -47,6 +47,8 @@ def prune_backups(
     sent = ask_for_sent(options, loaded, record)
     inventory = open_inventory(place, record, policy, sent.words)
     rows, plan = plan_with_reading(place, record, policy, forget, remember=not dry_run)
+    if spare:
+        plan = spare_displaced(plan, rows, record, policy, time.time(), forget=forget)
     losses = [*describe_vanished(inventory.find_vanished()), *inventory.describe_loss()]
     warnings = (*losses, *filter(None, [sent.problem]))
     is_unconfirmed = is_imported_keep(record, policy) and not trust_import
@@ -136,6 +138,10 @@ def describe_pruning(place: Place, cluster: str, rows: Sequence[Row], plan: Prun
         lines.append(f"{verb}: {', '.join(plan.going)}")
     if plan.misdated:
         lines.append(f"kept because their time is not reliable: {', '.join(plan.misdated)}")
+    if plan.spared:
+        lines.append(
+            f"kept in case newer backups are false: {name_some(plan.spared)}; to be asked about them: sloth backup prune"
+        )
     if lost:
         lines.append(f"{verb}: {loss}")
     lines += [f"{name} stays for the last good copy of {', '.join(ids)}" for name, ids in plan.last_copies.items()]

@@ -47,4 +47,5 @@ def register(group: typer.Typer) -> None:
         if unattended:
             return prune_unattended(options, known_spec(options), dry_run=dry_run)
         options = accept_losses(options) if yes or allow_data_loss else options
-        return prune_backups(options, yes=False, dry_run=dry_run, forget=forget or (), trust_import=trust_import)
+        spare = yes and not allow_data_loss
+        return prune_backups(options, yes=False, dry_run=dry_run, forget=forget or (), trust_import=trust_import, spare=spare)

@@ -9,11 +9,13 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sloth.backup.catalogue import mark, read_trusted_manifest
+from sloth.backup.keys import fingerprint
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE, MANIFEST
 from sloth.backup.pins import pin
 from sloth.backup.place import Place
 from sloth.backup.record import keyring, with_last, with_place
+from sloth.backup.seal import seal_manifest
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import KeepsSecretKeys
 from sloth.errors import KubernetesError
@@ -49,8 +51,10 @@ def download_archive(context: RunContext, cluster: Cluster, made: CreatedBackup,
 def store_manifest(context: RunContext, made: CreatedBackup, place: Place) -> Manifest:
     """From now on the backup exists. Raises SlothError."""
     manifest = _trusted(context, made, place)
-    place.write(made.name + MANIFEST, made.manifest)
-    pin(place, manifest, made.manifest)
+    keys = next(keys for keys in keyring(context.record) if fingerprint(keys.certificate) == manifest.sealed_for)
+    text = seal_manifest(made.manifest, made.name, keys)
+    place.write(made.name + MANIFEST, text)
+    pin(place, manifest, text)
     context.record = context.adapters.state.save(
         with_place(
             with_last(context.record, manifest.name, manifest.taken, partial=bool(manifest.volume_problems)), place.address

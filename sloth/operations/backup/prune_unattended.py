@@ -10,8 +10,8 @@ from sloth.backup.agreed_keep import agreed_policy, is_imported_keep
 from sloth.backup.catalogue import place_of
 from sloth.backup.inventory import describe_vanished
 from sloth.backup.place import Place
-from sloth.backup.pruning import spare_scheduled_runs
-from sloth.backup.record import dated_in_future, installed_schedule, is_unchecked_import, unfinished_restore, with_inventory_at
+from sloth.backup.pruning import spare_displaced
+from sloth.backup.record import dated_in_future, is_unchecked_import, unfinished_restore, with_inventory_at
 from sloth.backup.retention import policy_of
 from sloth.backup.state import Row
 from sloth.config.load import Loaded
@@ -45,7 +45,7 @@ def prune_unattended(options: Options, loaded: Loaded, *, dry_run: bool = False)
         troubles.append(f"{IMPORTED_KEEP}: sloth backup prune --trust-import")
     if plan.going:
         _refuse_doubts([*_list_doubts(record, rows, vanished), *troubles], place)
-    plan = spare_scheduled_runs(plan, rows, policy, installed_schedule(record)[0], time.time())
+    plan = spare_displaced(plan, rows, record, policy, time.time())
     if plan.going and not dry_run:
         state.lock("backup-prune")
         try:

@@ -143,6 +143,20 @@ def test_backup_of_a_namesake_is_never_pruned_or_called_damaged(shop, world, dat
     assert len(data("backup list")["backups"]) == 2
 
 
+def test_backups_of_a_node_displace_a_manual_one_only_with_consent(shop, data, sloth):
+    shop.configure(keep={"last": 1})
+    data("up")
+    older, manual, false = (data("backup create")["name"] for _ in range(3))
+    genuine, forged = (json.loads((shop.place / f"{name}.json").read_bytes().splitlines()[0]) for name in (manual, false))
+    line = json.dumps({**forged, "seal": genuine["seal"]}).encode() + b"\n"
+    (shop.place / f"{false}.json").write_bytes(sign(line, keys().signing_key))
+    (shop.place / "shop.inventory").unlink()
+    shop.change_machine()
+    assert data("backup prune --yes")["deleted"] == [older]
+    assert f"false: {manual}" in sloth("backup", "prune", "--unattended").stdout
+    assert data("backup prune --allow-data-loss")["deleted"] == [manual]
+
+
 def test_new_backups_do_not_hide_a_vanished_copy(shop, data, sloth):
     shop.configure(keep={"last": 1})
     data("up")

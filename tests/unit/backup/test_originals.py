@@ -1,13 +1,14 @@
 """Whatever a node writes, the genuine backups stay readable in a bucket with versions, and outlast unattended pruning."""
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
-from sloth.backup.catalogue import catalogue, choose, place_of, prepare_sending, read_row
+from sloth.backup.catalogue import catalogue, choose, place_of, prepare_sending
 from sloth.backup.names import ARCHIVE, MANIFEST, volume_file
 from sloth.backup.protection import enable_versioning
-from sloth.backup.record import keyring, with_scheduled
+from sloth.backup.record import with_scheduled
 from sloth.errors import SlothError
 from sloth.object_store.versioning import sign_request
 from sloth.operations.backup.drill.read_only import ReadOnlyPlace
@@ -37,6 +38,10 @@ def unversioned(shop, address):
 def versioned(unversioned):
     enable_versioning(unversioned.place)
     return unversioned
+
+
+def choose_newest(shop):
+    return choose(place_of(shop.options, shop.spec), "shop", shop.record, "")
 
 
 def read_files(shop, name):
@@ -95,12 +100,37 @@ def test_replaced_backup_stays_and_displaces_none(versioned):
     assert read_files(versioned, names[0])[names[0] + ARCHIVE] == bytes(500)
 
 
-def test_key_that_may_not_list_versions_reads_the_current_files(versioned, aws):
-    name = versioned.store(0)
-    files = versioned.place.sizes()
-    aws.faults.append(lambda _, path: "refused" if path == f"/{BUCKET}" else None)
-    assert read_row(versioned.place, name, keyring(versioned.record), files).state == "whole"
-    assert not versioned.place.may_have_versions
+@pytest.mark.parametrize("is_inherited", [False, True])
+def test_refused_list_of_versions_warns_and_its_pin_yields_to_the_original(versioned, aws, monkeypatch, is_inherited):
+    versioned.options = replace(versioned.options, user=Mock())
+    for days, revision in ((1, 1), (0, 1), (0, 2)):
+        versioned.store(days, revision=revision)
+    monkeypatch.setattr(aws, "versions_status", "403 Forbidden")
+    assert choose_newest(versioned).revision == 2
+    [warning] = versioned.options.user.warn.call_args_list
+    assert "HTTP 403" in warning.args[0]
+    if is_inherited:
+        versioned.note()
+        versioned.change_machine()
+    aws.versions_status = ""
+    assert [choose_newest(versioned).revision for _ in range(2)] == [1, 1]
+
+
+def test_outage_of_the_versions_stops_the_run_and_pins_nothing(versioned, aws, monkeypatch):
+    versioned.store(0)
+    versioned.store(0, revision=2)
+    monkeypatch.setattr(aws, "versions_status", "503 Slow Down")
+    with pytest.raises(SlothError, match="HTTP 503"):
+        choose_newest(versioned)
+    aws.versions_status = ""
+    assert choose_newest(versioned).revision == 1
+
+
+def test_store_without_versions_is_read_without_a_warning(unversioned, aws, monkeypatch):
+    unversioned.options = replace(unversioned.options, user=Mock())
+    monkeypatch.setattr(aws, "versions_status", "501 Not Implemented")
+    assert unversioned.store(0) == choose_newest(unversioned).name
+    unversioned.options.user.warn.assert_not_called()
 
 
 def test_open_bucket_is_announced_until_versioning_is_on(unversioned):
@@ -149,6 +179,7 @@ def test_flood_of_false_backups_displaces_no_scheduled_one(shop, keep):
         for shift in (0.1, -0.1, -0.2, -0.3):
             shop.store(days + shift)
     assert genuine <= set(shop.prune_by_hand(dry_run=True).data["deleted"])
+    assert genuine & set(shop.prune_by_hand(dry_run=True, spare=True).data["kept"]) == kept
     assert genuine & set(shop.prune().data["kept"]) == kept
 
 

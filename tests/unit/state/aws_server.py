@@ -30,6 +30,7 @@ class AwsServer:
         self._app = DomainDispatcherApplication(create_backend_app)
         self._lock = threading.Lock()
         self.faults: list[Callable[[str, str], str | None]] = []
+        self.versions_status = ""  # with which ListObjectVersions fails
         self.ceph = False
         self.has_conditions = True
         self.requests: list[tuple[str, str]] = []
@@ -88,6 +89,9 @@ class AwsServer:
             if fault == "refused":
                 start("403 Forbidden", [("Content-Type", "application/xml")])
                 return [b"<Error><Code>AccessDenied</Code><Message>no</Message></Error>"]
+            if self.versions_status and "versions=" in environ.get("QUERY_STRING", ""):
+                start(self.versions_status, [("Content-Type", "application/xml")])
+                return [b"<Error/>"]
             if fault == "locked":  # a bucket lock of R2, with the status that its users report
                 start("409 Conflict", [("Content-Type", "application/xml")])
                 return [b"<Error><Code>ObjectLockedByBucketPolicy</Code></Error>"]
