@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from sloth.model.cluster import Cluster
-from sloth.model.node import Machine, Node
+from sloth.model.node import Lease, Machine, Node
 from sloth.model.phase import PhaseRun, SurveyMachines, Together
 from sloth.phases.machines import node_of
 
@@ -28,6 +28,12 @@ class Survey:
         )
         stopped = frozenset(name for name, machine in machines.items() if not machine.running)
         return replace(cluster, nodes=nodes, stopped=stopped)
+
+
+def list_left_out(cluster: Cluster) -> list[Lease]:
+    """List the members that `Survey` has left out, because their machine is stopped or gone."""
+    found = {node.name for node in cluster.nodes}
+    return [lease for lease in cluster.record.leases if lease.name not in found and cluster.record.node(lease.name).joined]
 
 
 def providers(cluster: Cluster) -> list[str]:

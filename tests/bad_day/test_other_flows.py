@@ -67,3 +67,11 @@ def test_the_hint_after_a_rollback_does_not_undo_it(world):
     world.bring_back()
     world.must(f"{error['hint'].removeprefix('sloth ')} --yes")
     assert [data["text"] for data in world.api.contents().values() if "text" in (data or ())] == ["hello"]
+
+
+def test_exec_names_a_stopped_node_that_it_would_have_chosen(copy_world):
+    with copy_world() as world:
+        world.machines.stop("work-1")
+        assert "left out: work-1" in world.sloth("nodes exec -- true").output
+        assert "work-1" not in world.sloth("nodes exec --role control-plane -- true").output
+        assert "work-1" not in world.sloth("nodes exec --node work-2 -- true").output

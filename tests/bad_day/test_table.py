@@ -156,6 +156,9 @@ def check_reading(world, row, situation, answer, twin):
         check_hint(world, answer, "")
         answer = type_in(world, row.line)
     assert answer.kind == twin.answer.kind, answer.text
+    away, _ = SITUATIONS[situation]
+    if away in twin.answer.text:
+        assert away in answer.text, "it leaves the node out without a word"
     if situation == "only nodes reach it":
         assert (answer.exit, world.waits.total()) == (twin.answer.exit, 0), answer.text
 

@@ -76,3 +76,13 @@ def test_check_fails_with_the_cause(up, monkeypatch, sloth, envelope):
     assert document["data"]["pairs"][0] == {"nodes": ["cp-1", "work-1"], "result": "small", "largest": 1216, "relay": None}
     shown = sloth("mesh", "check")
     assert shown.exit_code == 13 and "only up to 1216 bytes" in shown.stdout and "packets of 1216 bytes arrive" in shown.stderr
+
+
+@pytest.mark.parametrize("words", [(), ("cp-1",)])
+def test_check_fails_while_a_machine_is_stopped(up, envelope, words):
+    up.machines.stop("work-1")
+    code, document = envelope("mesh", "check", *words)
+    results = {tuple(row["nodes"]): row["result"] for row in document["data"]["pairs"]}
+    assert (code, [each["summary"] for each in document["errors"]]) == (13, ["work-1: its machine does not run"])
+    assert results["cp-1", "work-2"] == "ok"
+    assert ("cp-1", "work-1") in results

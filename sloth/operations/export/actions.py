@@ -5,21 +5,22 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from sloth.model.node import Login
+from sloth.model.node import Lease, Login
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.operations.export import formats
 from sloth.operations.export.formats import Cluster
 from sloth.operations.export.ssh_folder import write
-from sloth.phases.survey import Survey
+from sloth.phases.survey import Survey, list_left_out
 from sloth.runtime.api_access import connection_in
 from sloth.runtime.context import run_context
+from sloth.runtime.left_out import warn_of_left_out
 from sloth.runtime.spec import known_spec
 
 
 def export_cluster(options: Options, form: str, keys: Path | None = None, port: int = 9100) -> Outcome:
     """Describe the cluster for another tool. Raises SlothError."""
-    cluster = _find_nodes(options)
+    cluster, left_out = _find_nodes(options)
     ssh = write(keys.expanduser().absolute(), cluster) if keys else None
     text = {
         "ssh-config": lambda: formats.ssh_config(cluster, ssh),
@@ -27,17 +28,17 @@ def export_cluster(options: Options, form: str, keys: Path | None = None, port: 
         "prometheus": lambda: formats.prometheus(cluster, port),
         "terraform": lambda: formats.terraform(cluster),
     }[form]()
-    return Outcome("Export", data={"format": form, "text": text}, text=text)
+    return Outcome("Export", data={"format": form, "text": text}, text=text, warnings=warn_of_left_out(options, left_out))
 
 
-def _find_nodes(options: Options) -> Cluster:
-    """The running nodes, as their providers report them. Raises SlothError."""
+def _find_nodes(options: Options) -> tuple[Cluster, list[Lease]]:
+    """Return the running nodes, as their providers report them, and the other members. Raises SlothError."""
     with run_context(options, known_spec(options), "export", lock=False, quiet=True) as context:
         found = context.run([Survey()], context.cluster(as_recorded=True))
         logins = ((node, _as_ssh_reaches(context.login(node, None if node.machine.address else found))) for node in found.nodes)
         nodes = tuple((node, login) for node, login in logins if login.address)
         server, authority = _api(context.record)
-        return Cluster(found.spec.name, nodes, context.record.kubernetes_version, server, authority)
+        return Cluster(found.spec.name, nodes, context.record.kubernetes_version, server, authority), list_left_out(found)
 
 
 def _as_ssh_reaches(login: Login) -> Login:

@@ -14,6 +14,7 @@ from sloth.model.kept_image import KeptImage
 from sloth.model.options import Options, Outcome
 from sloth.model.phase import Phase, PhaseRun
 from sloth.phases.looks import connect_phases
+from sloth.phases.survey import list_left_out
 from sloth.phases.tools import Tools
 from sloth.runtime.confirmation import is_accepted
 from sloth.runtime.context import run_context
@@ -21,6 +22,7 @@ from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.images.archive import archive, full_name
 from sloth.runtime.images.phases import List, Load, Remove
 from sloth.runtime.kept_images import KeptImages
+from sloth.runtime.left_out import warn_of_left_out
 from sloth.runtime.silent_ending import name_silent
 from sloth.runtime.spec import data_root, known_spec
 
@@ -67,7 +69,8 @@ def list_images(options: Options) -> Outcome:
     rows = [{"image": name, "nodes": nodes} for name, nodes in sorted(found.items())]
     lines = [f"{row['image']}: {', '.join(row['nodes'])}" for row in rows]
     data: dict[str, Any] = {"cluster": cluster.spec.name, "images": rows}
-    outcome = Outcome("Images", data=data, text="\n".join(lines) or f"{cluster.spec.name}: no loaded images")
+    warnings = warn_of_left_out(options, list_left_out(cluster))
+    outcome = Outcome("Images", data=data, text="\n".join(lines) or f"{cluster.spec.name}: no loaded images", warnings=warnings)
     running = {name: error for name, error in cluster.silent.items() if name not in cluster.stopped}
     return name_silent(outcome, replace(cluster, silent=running))
 

@@ -21,6 +21,8 @@ from sloth.model.phase import Each, Order, PhaseRun, Say
 from sloth.model.step import Ask, Script, run_step
 from sloth.phases.mesh import view_of
 from sloth.phases.mesh_check import Reports, failing, pair_error, try_peers
+from sloth.phases.silence import stopped_error
+from sloth.phases.survey import list_left_out
 from sloth.phases.tailnet import is_on_tailnet
 from sloth.phases.tailnet_check import raise_faults, try_tailnet_peers
 
@@ -80,18 +82,24 @@ class CheckPairs:
                 hint="sloth nodes list",
             )
         peers = {name: names if self.node in ("", name) else [self.node] for name in names}
-        wanted = [pair for pair in combinations(sorted(names), 2) if not self.node or self.node in pair]
-        if is_on_tailnet(cluster):
-            self.on_checked((yield from _check_tailnet(cluster, peers, wanted)))
-            return cluster
-        scripts = {name: try_peers(name, set(each) - {name}, len(names), asks=True) for name, each in peers.items()}
-        answers = yield Each(title=self.title, scripts=scripts, gather=True)
-        reports = {name: answer for name, answer in answers.items() if isinstance(answer, Report)}
-        view, failed = view_of(cluster), set(failing(reports))
-        # A node without a report has an error of its own. The cause of its pairs would be a guess, and blame the firewall.
-        errors = [pair_error(view, reports, *pair) for pair in wanted if pair in failed and reports.keys() >= set(pair)]
-        self.on_checked(Checked([_row(reports, *pair) for pair in wanted], [*_errors(answers), *errors]))
+        down = {lease.name: stopped_error(lease.name) for lease in list_left_out(cluster)}
+        wanted = [pair for pair in combinations(sorted([*names, *down]), 2) if not self.node or self.node in pair]
+        check = _check_tailnet if is_on_tailnet(cluster) else _check_wireguard
+        checked = yield from check(cluster, peers, wanted)
+        self.on_checked(Checked(checked.rows, [*_errors(down), *checked.errors]))
         return cluster
+
+
+def _check_wireguard(
+    cluster: Cluster, peers: Mapping[str, list[str]], wanted: Sequence[tuple[str, str]]
+) -> Generator[Order, Any, Checked]:
+    scripts = {name: try_peers(name, set(each) - {name}, len(peers), asks=True) for name, each in peers.items()}
+    answers = yield Each(title=CheckPairs.title, scripts=scripts, gather=True)
+    reports = {name: answer for name, answer in answers.items() if isinstance(answer, Report)}
+    view, failed = view_of(cluster), set(failing(reports))
+    # A node without a report has an error of its own. The cause of its pairs would be a guess, and blame the firewall.
+    errors = [pair_error(view, reports, *pair) for pair in wanted if pair in failed and reports.keys() >= set(pair)]
+    return Checked([_row(reports, *pair) for pair in wanted], [*_errors(answers), *errors])
 
 
 def _check_tailnet(

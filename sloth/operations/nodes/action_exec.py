@@ -7,12 +7,14 @@ from typing import Any
 
 from sloth.errors import UsageError
 from sloth.model.cluster import Cluster
-from sloth.model.node import Node
+from sloth.model.node import Lease, Node
 from sloth.model.options import Options, Outcome
 from sloth.phases.looks import connect_phases
 from sloth.phases.run_command import CommandResult, RunCommand
 from sloth.phases.server import require_running
+from sloth.phases.survey import list_left_out
 from sloth.runtime.context import run_context
+from sloth.runtime.left_out import warn_of_left_out
 from sloth.runtime.spec import known_spec
 
 
@@ -26,17 +28,23 @@ def run_everywhere(
     rows = [_row(said) for said in phase.said]
     worst = max((said.exit for said in phase.said), default=0)
     data = {"cluster": cluster.spec.name, "nodes": rows, "worst": worst}
-    return Outcome("NodesExec", data=data, exit=worst)
+    role, pools, names = chosen
+    left_out = [] if names else [lease for lease in list_left_out(cluster) if _matches(lease, role, pools)]
+    return Outcome("NodesExec", data=data, exit=worst, warnings=warn_of_left_out(options, left_out))
 
 
 def choose(cluster: Cluster, role: str, pools: Sequence[str], names: Sequence[str]) -> list[Node]:
     """Running nodes that match all filters. Raises UsageError if one of `names` is not running, or none matches."""
     require_pools(cluster, pools)
     among = require_running(cluster, names) if names else list(cluster.nodes)
-    fit = [node for node in among if (not role or node.role == role) and (not pools or node.lease.pool in pools)]
+    fit = [node for node in among if _matches(node.lease, role, pools)]
     if not fit:
         raise UsageError("usage/no-node", f"no running node of {cluster.spec.name} matches", hint="sloth nodes list")
     return fit
+
+
+def _matches(lease: Lease, role: str, pools: Sequence[str]) -> bool:
+    return (not role or lease.role == role) and (not pools or lease.pool in pools)
 
 
 def require_pools(cluster: Cluster, pools: Sequence[str]) -> None:

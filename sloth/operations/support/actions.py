@@ -22,6 +22,7 @@ from sloth.operations.support.redact import learn_references, redact_spec, redac
 from sloth.phases.health_probe import HealthProbe, view_of
 from sloth.phases.looks import connect_phases
 from sloth.phases.run_command import CommandResult, RunCommand
+from sloth.phases.survey import list_left_out
 from sloth.runtime.context import run_context
 from sloth.runtime.health_view import complete_view
 from sloth.runtime.spec import data_root, known_spec
@@ -79,6 +80,7 @@ def _ask_nodes(
         trouble = f"no node was asked: {error}"
     else:
         silent = [said.node for said in phase.said if said.error]
+        silent += [lease.name for lease in list_left_out(cluster)]
         trouble = f"not reached: {', '.join(silent)}" if silent else ""
     if trouble:
         options.user.notify(trouble)
