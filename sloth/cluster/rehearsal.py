@@ -101,7 +101,7 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = (), *, r
         context.record = cluster.record  # without what the rehearsal predicted
         recreated = [change.node for change in plan.machines if change.kind == SERVER and change.action in ("create", "replace")]
         strays = find_loss(context, [lease.name for lease in cluster.plan.remove]).strays
-        plan = replace(plan, volumes=[*after.lost_volumes, *strays, *find_loss(context, recreated).volumes])
+        plan = replace(plan, volumes=[*after.lost_volumes, *strays, *find_loss(context, recreated).of_machines])
         copied = with_copies(context, Loss(volumes=plan.volumes)).copied
         plan = replace(plan, copies={view.volume.name: view.backup_details for view in copied})
         new = {*recreated, *(lease.name for lease in cluster.plan.leases if not cluster.record.node(lease.name).joined)}

@@ -23,11 +23,11 @@ from sloth.model.volume import Volume, reset_command
 from sloth.model.volume_view import Sources, VolumeView, advise, describe_predecessor
 from sloth.model.words import format_moment
 from sloth.phases.looks import connect_phases, find_server_phases
-from sloth.phases.pool_volumes import describe_pool_volumes
+from sloth.phases.pool_volumes import describe_pool_volumes, is_on_pool_volume
 from sloth.phases.survey import Survey
 from sloth.phases.unfinished import find_waiting_copies
 from sloth.phases.volume_guard import COPIES_RETURN, FindVolumes, refuse_loss, refuse_unseen, unknown_volumes, unsearched
-from sloth.runtime.volume_views import FoundCopies, find_backup_copies, search_backups
+from sloth.runtime.volume_views import FoundCopies, find_backup_copies, search_backups, view_volumes
 
 if TYPE_CHECKING:
     from sloth.cluster.claims.request import ClaimResult
@@ -55,6 +55,11 @@ class Loss:
     @property
     def strays(self) -> list[Volume]:
         return [volume for volume in self.volumes if volume.is_stray]
+
+    @property
+    def of_machines(self) -> list[Volume]:
+        """The volumes that are lost even if the nodes stay, and get new machines."""
+        return [volume for volume in self.volumes if not volume.on_pool_disk]
 
     @property
     def text(self) -> str:
@@ -199,7 +204,17 @@ def lost_earlier(context: RunContext, before: Record, known: Collection[str]) ->
     if loss.error:
         context.adapters.emit(Event(kind="warning", title=loss.error.summary))
     start = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - context.elapsed))  # later ones are on the new disk
-    return [volume for volume in loss.volumes if volume.created <= start and volume.name not in known and not volume.is_stray]
+    earlier = [volume for volume in loss.volumes if volume.created <= start and volume.name not in known and not volume.is_stray]
+    return _without_survivors(context, earlier)
+
+
+def _without_survivors(context: RunContext, volumes: list[Volume]) -> list[Volume]:
+    """Leave out what has come back with a pool's volume. Only the node can tell: that volume may be new too."""
+    on_pools = {volume.name for volume in volumes if is_on_pool_volume(volume, context.record)}
+    if not on_pools:
+        return volumes
+    present = {view.volume.name for view in view_volumes(context, copies=()).views if view.state == "present"}
+    return [volume for volume in volumes if volume.name not in on_pools & present]
 
 
 @dataclass(frozen=True)

@@ -27,7 +27,7 @@ from sloth.model.volume_view import Sources, VolumeView
 from sloth.model.words import pluralize
 from sloth.phases.drain import with_kubeconfig
 from sloth.phases.local_volumes import list_on_disks, list_volumes
-from sloth.phases.pool_volumes import PoolVolumes, list_pool_volumes, list_used_by_pods
+from sloth.phases.pool_volumes import PoolVolumes, is_on_pool_volume, list_pool_volumes, list_used_by_pods
 from sloth.phases.server import api_servers, working_server
 from sloth.phases.unfinished import find_replacement, find_waiting_copies
 from sloth.phases.volume_views import OnDisks, find_left_behind, look_at_disks
@@ -125,7 +125,13 @@ def find_volumes(
     sources = Sources(machines=set(names) - gone, waiting=find_waiting_copies(cluster.spec, cluster.record))
     # While its machine exists, a volume may be newer than its copy.
     at_risk = [view for view in map(sources.view, volumes) if view.has_machine or not view.waiting]
-    return [replace(view.volume, gone=not view.has_machine) for view in at_risk]
+    return [view.volume if view.has_machine else _judge_without_machine(view.volume, cluster) for view in at_risk]
+
+
+def _judge_without_machine(volume: Volume, cluster: Cluster) -> Volume:
+    if is_on_pool_volume(volume, cluster.record):
+        return replace(volume, on_pool_disk=True)
+    return replace(volume, gone=True)
 
 
 def _pool_disks(names: Collection[str], cluster: Cluster) -> Generator[Order, Any, list[cloud.Found]]:

@@ -115,7 +115,7 @@ def _find_loss(context: RunContext, problems: Sequence[Problem]) -> Loss:
     """List what these repairs lose. The API may answer only after the first of them; the guard then stops at any volume."""
     loss = find_loss(context, _losing_disks(context, problems))
     removed = _list_removed(context, problems)  # only these lose the disks of their pools
-    loss = with_pool_volumes(loss, context.record, removed)
+    loss = with_pool_volumes(replace(loss, volumes=loss.of_machines), context.record, removed)
     if loss.error or not removed:
         return loss
     disks = [volume for volume in find_loss(context, removed, disks=True).volumes if volume.on_pool_disk]
