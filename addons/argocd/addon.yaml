@@ -2,6 +2,7 @@ name: argocd
 summary: Keeps the cluster equal to Git repositories, with a web interface
 stage: apps
 namespace: argocd
+tested: run
 provides: [gitops]
 versions:
   - {version: v3.6.6, kubernetes: ["1.34", "1.37"]}

@@ -3,8 +3,8 @@ summary: Azure managed disks for PersistentVolumeClaims
 stage: storage
 namespace: azure-csi
 tested: rendered
-versions:
-  - {version: v1.34.5, kubernetes: ["1.35", "1.36"]}
+versions:  # upstream names only a minimum: kubernetes-sigs/azuredisk-csi-driver, README.md
+  - {version: v1.34.5, kubernetes: ["1.35", "1.37"]}
 images:
   - {name: azure-csi, ref: "mcr.microsoft.com/oss/v2/kubernetes-csi/azuredisk-csi:{version}"}
   - {name: sig-storage-provisioner, ref: "registry.k8s.io/sig-storage/csi-provisioner:{version}", version: v6.2.0}

@@ -2,8 +2,9 @@ name: cert-manager
 summary: TLS certificates for Ingresses and pods, issued and renewed automatically
 stage: platform
 namespace: cert-manager
+tested: rendered
 provides: [certificates]
-versions:
+versions:  # upstream lists each minor: cert-manager/website, content/docs/releases/README.md
   - {version: v1.21.3, kubernetes: ["1.33", "1.36"], from: v1.20.0}
   - {version: v1.20.2, kubernetes: ["1.32", "1.35"], from: v1.19.0}
 images:

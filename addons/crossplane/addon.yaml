@@ -3,8 +3,8 @@ summary: Resources at clouds as Kubernetes objects
 stage: platform
 namespace: crossplane-system
 tested: rendered
-versions:
-  - {version: v2.3.4, kubernetes: ["1.33", "1.36"]}
+versions:  # upstream names every maintained Kubernetes: crossplane/docs, content/v2.3
+  - {version: v2.3.4, kubernetes: ["1.33", "1.37"]}
 images:
   - {name: crossplane, ref: "xpkg.crossplane.io/crossplane/crossplane:{version}"}
 untainted: ["*"]

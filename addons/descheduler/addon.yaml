@@ -3,7 +3,7 @@ summary: Moves pods away from full nodes, so that the scheduler can place them a
 stage: platform
 tested: rendered
 provides: [descheduling]
-versions:
+versions:  # upstream lists each minor: kubernetes-sigs/descheduler, README.md
   - {version: v0.36.0, kubernetes: ["1.34", "1.36"]}
 images:
   - {name: descheduler, ref: "registry.k8s.io/descheduler/descheduler:{version}"}

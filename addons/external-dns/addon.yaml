@@ -2,10 +2,11 @@ name: external-dns
 summary: DNS records for the host names of Ingresses and Services
 stage: platform
 namespace: external-dns
+tested: run
 provides: [names]
-versions:
-  - {version: v0.24.0, kubernetes: ["1.33", "1.36"]}
-  - {version: v0.22.0, kubernetes: ["1.33", "1.36"]}
+versions:  # upstream names only a minimum: kubernetes-sigs/external-dns, README.md
+  - {version: v0.24.0, kubernetes: ["1.33", "1.37"]}
+  - {version: v0.22.0, kubernetes: ["1.33", "1.37"]}
 images:
   - {name: external-dns, ref: "registry.k8s.io/external-dns/external-dns:{version}"}
 values:

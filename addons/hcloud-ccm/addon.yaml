@@ -4,7 +4,7 @@ stage: cloud
 namespace: hcloud-ccm
 tested: rendered
 provides: [load-balancer]
-versions:
+versions:  # upstream lists each minor: the docs of hetznercloud/hcloud-cloud-controller-manager
   - {version: v1.35.0, kubernetes: ["1.33", "1.36"]}
 images:
   - {name: hcloud-ccm, ref: "docker.io/hetznercloud/hcloud-cloud-controller-manager:{version}"}

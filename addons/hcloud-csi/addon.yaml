@@ -3,7 +3,7 @@ summary: Hetzner Cloud volumes for PersistentVolumeClaims
 stage: storage
 namespace: hcloud-csi
 tested: rendered
-versions:
+versions:  # upstream lists each minor: the docs of hetznercloud/csi-driver
   - {version: v2.22.1, kubernetes: ["1.35", "1.36"]}
 images:
   - {name: hcloud-csi, ref: "docker.io/hetznercloud/hcloud-csi-driver:{version}"}

@@ -2,10 +2,11 @@ name: headscale
 summary: Your own coordination server and relay for Tailscale clients
 stage: apps
 namespace: headscale
+tested: run
 provides: [tailnet]
-versions:
-  - {version: v0.29.2, kubernetes: ["1.33", "1.36"], from: v0.29.1}
-  - {version: v0.29.1, kubernetes: ["1.33", "1.36"]}
+versions:  # it does not use the Kubernetes API, so the range is that of sloth's manifests
+  - {version: v0.29.2, kubernetes: ["1.33", "1.37"], from: v0.29.1}
+  - {version: v0.29.1, kubernetes: ["1.33", "1.37"]}
 images:
   - {name: headscale, ref: "ghcr.io/juanfont/headscale:{version}"}
 untainted: ["*"]

@@ -1,6 +1,7 @@
 name: local-path
 summary: Volumes on the disk of the node that runs the pod
 stage: storage
+tested: run
 provides: [storage]
 default: [kubeadm]
 versions:

@@ -4,8 +4,8 @@ stage: storage
 namespace: longhorn-system
 tested: rendered
 provides: [storage]
-versions:
-  - {version: v1.12.1, kubernetes: ["1.33", "1.36"]}
+versions:  # upstream names only a minimum, and tests up to 1.36: longhorn/website, content/docs/1.12.1
+  - {version: v1.12.1, kubernetes: ["1.33", "1.37"]}
 host:
   packages: {iscsiadm: open-iscsi, mount.nfs: nfs-common, cryptsetup: cryptsetup-bin, dmsetup: dmsetup}
   services: [iscsid]

@@ -4,9 +4,9 @@ stage: cloud
 namespace: metallb-system
 tested: rendered
 provides: [load-balancer]
-versions:
-  - {version: v0.16.2, kubernetes: ["1.33", "1.36"]}
-  - {version: v0.16.1, kubernetes: ["1.33", "1.36"]}
+versions:  # upstream names only a minimum: metallb/metallb, website/content/_index.md
+  - {version: v0.16.2, kubernetes: ["1.33", "1.37"]}
+  - {version: v0.16.1, kubernetes: ["1.33", "1.37"]}
 images:
   - {name: metallb-controller, ref: "quay.io/metallb/controller:{version}"}
   - {name: metallb-speaker, ref: "quay.io/metallb/speaker:{version}"}

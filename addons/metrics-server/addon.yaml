@@ -1,6 +1,7 @@
 name: metrics-server
 summary: CPU and memory use of nodes and pods, for `sloth kube top` and autoscaling
 stage: platform
+tested: run
 provides: [metrics]
 default: [kubeadm]
 versions:

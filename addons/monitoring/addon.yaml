@@ -2,6 +2,7 @@ name: monitoring
 summary: Prometheus, Alertmanager, alert rules and dashboards for nodes, mesh, etcd and workloads
 stage: apps
 namespace: monitoring
+tested: run
 provides: [monitoring]
 versions:
   - {version: v3.16.0, kubernetes: ["1.33", "1.36"]}

@@ -1,6 +1,7 @@
 name: network-policy
 summary: Enforces NetworkPolicies, which decide what pods may connect to
 stage: network
+tested: run
 provides: [network-policy]
 default: [kubeadm, rke2]
 versions:

@@ -3,7 +3,7 @@ summary: Reports kernel faults and read-only disks as conditions and events of n
 stage: platform
 tested: rendered
 provides: [node-problems]
-versions:
-  - {version: v1.36.0, kubernetes: ["1.35", "1.36"]}
+versions:  # upstream names every maintained Kubernetes: kubernetes/node-problem-detector, README.md
+  - {version: v1.36.0, kubernetes: ["1.35", "1.37"]}
 images:
   - {name: node-problem-detector, ref: "registry.k8s.io/node-problem-detector/node-problem-detector:{version}"}

@@ -4,8 +4,8 @@ stage: storage
 namespace: openebs
 tested: rendered
 provides: [storage]
-versions:
-  - {version: 4.4.0, kubernetes: ["1.33", "1.36"]}
+versions:  # upstream names only a minimum: openebs/dynamic-localpv-provisioner, docs/quickstart.md (read at 4.0)
+  - {version: 4.4.0, kubernetes: ["1.33", "1.37"]}
 images:
   - {name: openebs-provisioner, ref: "docker.io/openebs/provisioner-localpv:{version}"}
   - {name: openebs-helper, ref: "docker.io/openebs/linux-utils:{version}", version: 4.3.0}

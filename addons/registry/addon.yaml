@@ -2,10 +2,11 @@ name: registry
 summary: A private image registry that every node reaches as localhost:5000
 stage: apps
 namespace: registry
+tested: run
 provides: [registry]
-versions:
-  - {version: v3.1.3, kubernetes: ["1.33", "1.36"]}
-  - {version: v3.1.2, kubernetes: ["1.33", "1.36"]}
+versions:  # it does not use the Kubernetes API, so the range is that of sloth's manifests
+  - {version: v3.1.3, kubernetes: ["1.33", "1.37"]}
+  - {version: v3.1.2, kubernetes: ["1.33", "1.37"]}
 images:
   - {name: registry, ref: "ghcr.io/distribution/distribution:{number}"}
   - {name: registry-proxy, ref: "docker.io/library/haproxy:{version}", version: 3.0.26-alpine, earlier: [3.0.8-alpine]}

@@ -1,10 +1,11 @@
 name: sealed-secrets
 summary: Encrypted Secrets that can be stored in Git
 stage: platform
+tested: rendered
 provides: [sealed-secrets]
-versions:
-  - {version: v0.40.0, kubernetes: ["1.33", "1.36"]}
-  - {version: v0.39.0, kubernetes: ["1.33", "1.36"]}
+versions:  # upstream names every maintained Kubernetes: bitnami-labs/sealed-secrets, README.md
+  - {version: v0.40.0, kubernetes: ["1.33", "1.37"]}
+  - {version: v0.39.0, kubernetes: ["1.33", "1.37"]}
 images:
   - {name: sealed-secrets-controller, ref: "docker.io/bitnami/sealed-secrets-controller:{number}"}
 untainted: ["*"]

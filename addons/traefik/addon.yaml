@@ -1,6 +1,7 @@
 name: traefik
 summary: Leads HTTP and TLS from outside to Services, as Ingresses and Gateways say
 stage: platform
+tested: run
 provides: [ingress, gateway]
 versions:
   - {version: v3.7.15, kubernetes: ["1.33", "1.37"]}

@@ -2,10 +2,11 @@ name: velero
 summary: Backups of Kubernetes objects and volumes in an S3 bucket
 stage: apps
 namespace: velero
+tested: run
 provides: [backup]
-versions:
-  - {version: v1.18.3, kubernetes: ["1.33", "1.36"]}
-  - {version: v1.18.1, kubernetes: ["1.33", "1.36"]}
+versions:  # upstream names only a minimum, and tests up to 1.35: vmware-tanzu/velero, README.md
+  - {version: v1.18.3, kubernetes: ["1.33", "1.37"]}
+  - {version: v1.18.1, kubernetes: ["1.33", "1.37"]}
 images:
   - {name: velero, ref: "docker.io/velero/velero:{version}"}
   - {name: velero-plugin-for-aws, ref: "docker.io/velero/velero-plugin-for-aws:{version}", version: v1.14.3}

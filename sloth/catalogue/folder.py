@@ -53,7 +53,7 @@ class Addon:
     stage: str
     releases: tuple[Release, ...]  # newest first
     namespace: str = "kube-system"
-    tested: str = "run"  # or `rendered`
+    tested: str = "unknown"  # or `run`, or `rendered`
     provides: tuple[str, ...] = ()  # capabilities, such as `metrics`
     requires: tuple[str, ...] = ()  # capabilities that must be there first
     included: Mapping[str, str] = field(default_factory=dict)  # for users' addons: distribution -> its component

@@ -7,15 +7,15 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from sloth.catalogue.folder import Addon, catalogue
+from sloth.model.addon_plan import TESTED
 from sloth.model.artifact import Need
 from sloth.model.bundled import BUNDLED
 
 _NOTE = "<!-- Generated from addons/* by `make docs`: change those files, not this page. -->\n"
 _USAGE = """How to use them: [guide](../guide/addons.md). `sloth addons show NAME` prints an addon's versions and values.
-CI [skips the tests of some](../test-coverage.md#upstreams-manifests-and-charts), whose files it cannot download:
-for those, "run" means only that a test exists.
+"Run" means that a test suite has used the addon on nodes, built from source and
+[not always in its newest version](../test-coverage.md#upstreams-manifests-and-charts).
 """
-_TESTED = {"run": "run", "rendered": "rendered, not run"}
 
 
 def markdown() -> str:
@@ -35,7 +35,7 @@ def declarations(addon: Addon) -> str:
 
 
 def _tested(addon: Addon) -> str:
-    return _TESTED.get(addon.tested, addon.tested)
+    return TESTED.get(addon.tested, addon.tested)
 
 
 def _artifacts(addon: Addon) -> Iterator[str]:

@@ -27,7 +27,7 @@ def preview_addons(cluster: Cluster, before: Cluster, fetcher: Fetcher, warn: Ca
             action = "change" if addon.name in before.record.addons else "create"
             predict = partial(_predict_external, warn=warn) if addon.spec.external else _predict_own
             plan = predict(plan, addon, cluster, fetcher, action)
-        found += [plan] if plan else []
+        found += [replace(plan, tested=addon.addon.tested)] if plan else []
     return found
 
 

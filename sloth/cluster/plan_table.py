@@ -13,7 +13,7 @@ from rich.text import Text
 
 from sloth.catalogue.folder import UNVERSIONED
 from sloth.hints import for_shell, with_options
-from sloth.model.addon_plan import AddonPlan, ObjectChange
+from sloth.model.addon_plan import AddonPlan, ObjectChange, describe_tested
 from sloth.model.options import Options
 from sloth.model.outage import Outages
 from sloth.model.plan import SERVER, MachineChange
@@ -61,6 +61,7 @@ def show_plan(data: UpPlan, console: Console, *, full: bool = False, up: str = "
     else:
         print_table(console, _table(found), shrink="WHAT")
         console.print()
+        _show_tested(data, console)
         console.print(Text.assemble((in_short(data.summary), "bold"), (_guesses(data), "dim")), soft_wrap=True)
     _show_accounts(data, console)
     if data.later:
@@ -81,6 +82,11 @@ def show_plan(data: UpPlan, console: Console, *, full: bool = False, up: str = "
     if data.saved:
         console.print(Text(f"saved in {data.saved.file}, {data.saved.digest}"), soft_wrap=True)
         console.print(Text(f"next: {up} {quote(data.saved.file)}{flag}"), soft_wrap=True)
+
+
+def _show_tested(data: UpPlan, console: Console) -> None:
+    for text in describe_tested({addon.name: addon.tested for addon in data.addons}):
+        console.print(Text(text), soft_wrap=True)
 
 
 def _show_accounts(data: UpPlan, console: Console) -> None:

@@ -12,6 +12,7 @@ from typing import Any
 from sloth.cluster.plan_table import in_short, sections
 from sloth.cluster.volume_loss import Aftermath
 from sloth.errors import ManyErrors, SlothError
+from sloth.model.addon_plan import describe_tested
 from sloth.model.redaction import redact
 from sloth.model.up_plan import ManagedPlan, UpPlan
 from sloth.model.words import name_some, pluralize
@@ -35,6 +36,7 @@ def plan_lines(data: UpPlan) -> list[str]:
     found = sections(data)
     managed = data.managed or ManagedPlan()
     in_addons = [f"{addon.name}: {loss.text}" for addon in data.addons for loss in addon.losses]
+    in_addons += describe_tested({addon.name: addon.tested for addon in data.addons})
     notes = [
         line for text in (*map(str, data.accounts), *in_addons, *managed.losses, *managed.notes) for line in ("", plain(text))
     ]

@@ -218,6 +218,7 @@ def _read_addon(row: Mapping[str, Any]) -> AddonPlan:
         name=row["name"],
         version=row["version"],
         digest=row["digest"],
+        tested=row.get("tested", "unknown"),
         secrets_digest=row["secrets_digest"],
         predicted=row["predicted"],
         objects=tuple(_read_object(change) for change in row["objects"]),

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 Needs = Literal["", "yes", "lose-volumes"]  # the option that allows a loss; a confirmation is as good as `--yes`
+TESTED = {"run": "run", "rendered": "rendered, not run"}  # `tested` of an addon.yaml, as plans and docs write it
 _PAST = {
     "create": "created",
     "change": "changed",
@@ -82,6 +83,7 @@ class AddonPlan:
     secrets_digest: str = ""  # of its secret references' values, if `digest` does not cover them
     predicted: bool = False  # there was no API to compare with
     losses: tuple[AddonLoss, ...] = ()
+    tested: str = "unknown"  # as in its addon.yaml
 
     @property
     def changes(self) -> list[ObjectChange]:
@@ -92,6 +94,7 @@ class AddonPlan:
         return {
             "name": self.name,
             "version": self.version,
+            "tested": self.tested,
             "digest": self.digest,
             "secrets_digest": self.secrets_digest,
             "predicted": self.predicted,
@@ -102,6 +105,16 @@ class AddonPlan:
     def as_result(self) -> dict[str, Any]:
         """As in the result of a run."""
         return {"name": self.name, "version": self.version, "objects": [each.as_dict() for each in self.changes]}
+
+
+def describe_tested(tested: Mapping[str, str]) -> list[str]:
+    """Return a line for the addons that have run under sloth, and one for those that have not. `tested` is by addon."""
+    lines = []
+    for word, text in TESTED.items():
+        names = [name for name in tested if tested[name] == word]
+        if names:
+            lines.append(f"{text} in sloth's tests: {', '.join(names)}")
+    return lines
 
 
 def result_lines(result: Mapping[str, Any]) -> list[str]:

@@ -17,8 +17,8 @@ Open an issue with the entry that you take. The [tour](tour.md) shows you around
 
 ## Run an addon on real nodes
 
-Tests only check that the API server accepts these addons. Write a test like `tests/e2e/long/addons/test_registry.py` that
-uses one for its purpose, then remove `tested: rendered` from its `addon.yaml`. You need Docker, but no cloud account.
+No test has started the pods of these addons. Write a test like `tests/e2e/long/addons/test_registry.py` that
+uses one for its purpose, then set `tested: run` in its `addon.yaml`. You need Docker, but no cloud account.
 
 {addons}
 

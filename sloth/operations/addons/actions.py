@@ -65,9 +65,12 @@ def _row(each: Addon, loaded: Loaded | None, record: Record | None) -> dict[str,
         state = f"not for {distribution}"
     else:
         state = "in the spec, not installed" if wanted else "not installed"
+    spec = loaded.spec if loaded else ClusterSpec(name="demo")
+    release = each.release(spec.kubernetes.version) or each.releases[0]
     return {
         "name": each.name,
-        "version": each.releases[0].version,
+        "version": release.version,
+        "tested": each.tested,
         "installed": installed,
         "state": state,
         "summary": each.summary,
@@ -134,6 +137,7 @@ def plan_addons(options: Options, names: Sequence[str]) -> Outcome:
         "cluster": loaded.spec.name,
         "changes": [row for plan in plans for row in _changes(plan)],
         "patches": _patches(addon_specs),
+        "tested": {addon_spec.name: addon_of(addon_spec).tested for addon_spec in addon_specs},
         "losses": [{"addon": plan.name, **loss.as_dict()} for plan in plans for loss in plan.losses],
     }
     data["not_compared"] = [each.name for each in plans if each.predicted]

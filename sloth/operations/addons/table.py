@@ -8,6 +8,7 @@ from typing import Any
 from rich.table import Table
 from rich.text import Text
 
+from sloth.model.addon_plan import describe_tested
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options
 from sloth.model.words import pluralize
@@ -19,10 +20,11 @@ _ACTIONS = {"create": "green", "change": "yellow", "recreate": "red", "delete": 
 def addons(data: dict[str, Any], options: Options) -> None:
     """Output of `list`."""
     table = Table(box=None, pad_edge=False, header_style="bold")
-    for column in ("name", "version", "state", "summary"):
+    for column in ("name", "version", "tested", "state", "summary"):
         table.add_column(column.upper(), no_wrap=True)
     for row in data["addons"]:
-        table.add_row(row["name"], row["version"], Text(row["state"], style="green" if row["installed"] else ""), row["summary"])
+        state = Text(row["state"], style="green" if row["installed"] else "")
+        table.add_row(row["name"], row["version"], row["tested"], state, row["summary"])
     print_table(stdout(options), table, shrink="SUMMARY")
 
 
@@ -50,7 +52,7 @@ def addon(data: dict[str, Any], options: Options) -> None:
     """Output of `show`."""
     console = stdout(options)
     console.print(f"{data['name']}: {data['summary']}", soft_wrap=True)
-    for key in ("state", "provides", "requires", "versions", "images", "files"):
+    for key in ("state", "tested", "provides", "requires", "versions", "images", "files"):
         text = ", ".join(data[key]) if isinstance(data[key], list) else data[key]
         if text:
             console.print(f"  {key}: {text}", soft_wrap=True)
@@ -88,5 +90,8 @@ def changes(data: dict[str, Any], options: Options) -> None:
         needs = f" (needs {'--yes' if loss['needs'] == 'yes' else ALLOW_DATA_LOSS})" if loss["needs"] else ""
         console.print(Text(f"{loss['addon']}: {loss['text']}{needs}", style="bold red" if needs else ""), soft_wrap=True)
     _patches(data, options)
+    changing = {row["addon"] for row in rows} | set(data["not_compared"])
+    for text in describe_tested({name: word for name, word in data["tested"].items() if name in changing}):
+        console.print(Text(text), soft_wrap=True)
     rest = f"; not compared: {', '.join(data['not_compared'])}" if data["not_compared"] else ""
     console.print((f"{pluralize(len(rows), 'object')} to change" if rows else "nothing to change") + rest)

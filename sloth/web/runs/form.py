@@ -56,6 +56,7 @@ class AddonChoice(BaseModel):
     name: str
     summary: str
     default: list[str]
+    tested: str
 
 
 class ServiceChoice(BaseModel):
@@ -118,7 +119,10 @@ def list_choices() -> Choices:
         providers=providers,
         distributions=list(registry.names("distributions")),
         services=[_offer_service(each) for each in services().values()],
-        addons=[AddonChoice(name=each.name, summary=each.summary, default=list(each.default)) for each in catalogue()],
+        addons=[
+            AddonChoice(name=each.name, summary=each.summary, default=list(each.default), tested=each.tested)
+            for each in catalogue()
+        ],
     )
 
 

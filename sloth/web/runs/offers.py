@@ -49,6 +49,7 @@ class AddonOffer(BaseModel):
     installed: str
     newer: str
     state: str
+    tested: str
 
 
 class UpgradeOffer(BaseModel):

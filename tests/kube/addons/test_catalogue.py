@@ -23,11 +23,16 @@ from sloth.files.yaml_text import yaml_text
 from sloth.model.artifact import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec
 from tests.kube.addons.contract import assert_untainted_images_tolerate_nothing
+from tests.suites import SUITES
 
 ROOT = Path(__file__).resolve().parents[3]
 GOLDEN = ROOT / "tests" / "golden" / "addons"
 ADDONS = registry.names("addons")
-OURS = [name for name in ADDONS if addon(name).tested == "run"]  # others: test_upstream.py
+# The suite that runs an addon on nodes: the one with its name, or one that it shares.
+SUITE_OF = {name: suite.name for name in ADDONS for suite in SUITES if suite.name in (f"long/addon-{name}", f"vm/{name}")}
+SUITE_OF |= {"local-path": "cluster", "metrics-server": "long/hardening"}
+SKIPPED = ("cert-manager", "flux", "sealed-secrets")  # their suites need files that not every machine has
+OURS = [name for name in ADDONS if addon(name).tested == "run" or name in SKIPPED]  # others: test_upstream.py
 SERVED = re.compile(r"[a-z]+(\.authorization)?\.k8s\.io")  # groups that every API server has
 SCHEMA = json.loads(files("sloth.catalogue").joinpath("addon.schema.json").read_text())
 
@@ -85,6 +90,13 @@ def test_addon_yaml_matches_the_schema(name):
     assert given["name"] == name
     Draft202012Validator.check_schema(given.get("values", {}))
     assert [error.message for error in Draft202012Validator(given.get("values", {})).iter_errors(addon(name).defaults())] == []
+
+
+@pytest.mark.parametrize("name", ADDONS)
+def test_it_says_whether_it_has_run_and_only_with_a_suite(name):
+    assert addon(name).tested in ("run", "rendered"), "set `tested` in its addon.yaml"
+    if addon(name).tested == "run":
+        assert SUITE_OF.get(name) in [suite.name for suite in SUITES], "name its suite in SUITE_OF"
 
 
 @pytest.mark.parametrize("name", OURS)

@@ -21,7 +21,7 @@ from sloth.phases.pod_security import name_refused
 from tests.e2e.cluster import eventually
 from tests.kube.addons.contract import installation
 from tests.kube.addons.helm import helm
-from tests.kube.addons.test_catalogue import newest
+from tests.kube.addons.test_catalogue import OURS, newest
 from tests.kube.addons.test_upstream import VALUES
 from tests.kube.addons.toy import AddonWorld, only_hello
 from tests.kube.real import MINORS, RealKube
@@ -235,8 +235,8 @@ def test_audit_log_is_rotated_and_bounded(server, client):
 @pytest.mark.parametrize("name", registry.names("addons"))
 def test_pods_of_the_addon_are_admitted(name, client, tmp_path):
     values = {"image": "sloth.test/sloth:1"} if name == "sloth-ui" else VALUES.get(name, {})
-    chosen, objects = newest(name, **values)
-    if chosen.addon.tested != "run" or all(each["kind"] not in WORKLOADS for each in objects):
+    _, objects = newest(name, **values)
+    if name not in OURS or all(each["kind"] not in WORKLOADS for each in objects):
         # The others take only custom kinds from upstream.
         objects = installation(name, MINORS[0], tmp_path, values)[0].objects(client)
     assert [each for each in objects if each["kind"] in WORKLOADS]

@@ -176,6 +176,24 @@ def test_the_plan_warns_of_an_addon_above_its_range(world, hello):
     assert "hello v1.2.0 is untested" in show_plan(world.options).warnings[0]
 
 
+@pytest.mark.parametrize(("word", "said"), [("run", "run"), ("rendered", "rendered, not run"), ("unknown", "")])
+def test_lists_and_plans_say_whether_an_addon_has_run(world, hello, capsys, word, said):
+    if said:
+        declaration = hello / "addon.yaml"
+        declaration.write_text(f"{declaration.read_text()}tested: {word}\n")
+    world.write(control=1, workers=1)
+    up(world)
+    world.addons("[hello]")
+    listed, plan, addons_plan = list_addons(world.options), show_plan(world.options), plan_addons(world.options, [])
+    assert listed.data["addons"][0]["tested"] == plan.data["addons"][0]["tested"] == addons_plan.data["tested"]["hello"] == word
+    listed.show(world.options)
+    assert word in capsys.readouterr().out.split()
+    for outcome in (plan, addons_plan):
+        outcome.show(world.options)
+        lines = [line for line in capsys.readouterr().out.splitlines() if "sloth's tests" in line]
+        assert lines == ([f"{said} in sloth's tests: hello"] if said else [])
+
+
 def test_an_unknown_reference_is_named_with_its_line(world, hello):
     (hello / "manifests" / "all.yaml").write_text(
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {a: '${values.x}'}\n"

@@ -3,20 +3,38 @@
 from dataclasses import replace
 
 import pytest
+import yaml
 
 from sloth.catalogue import folder
 from sloth.catalogue.choice import chosen, with_defaults
 from sloth.catalogue.folder import addon, catalogue
 from sloth.catalogue.notices import addon_warnings
+from sloth.config.templates import first_spec, templates
 from sloth.errors import ConfigError
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
 from sloth.model.versions import minor_text
 from tests.version_data import OWN
 
+# No statement of their projects is known that covers the default Kubernetes. Only these may warn.
+BEHIND = """calico cert-manager cilium descheduler digitalocean-ccm digitalocean-csi envoy-gateway external-secrets gatekeeper
+    gcp-csi hcloud-ccm hcloud-csi kube-vip kured kyverno monitoring opentelemetry"""
+
 
 def spec_with(name, version=""):
     return ClusterSpec(name="demo", addons=(AddonSpec(name=name, version=version),))
+
+
+@pytest.mark.parametrize("template", templates())
+def test_in_every_template_an_addon_is_the_newest_that_fits_and_warns_only_if_upstream_is_behind(template):
+    spec = yaml.safe_load(first_spec("demo", template))["spec"]
+    version = spec.get("kubernetes", {}).get("version", ClusterSpec(name="demo").kubernetes.version)
+    pinned = {entry["name"]: entry.get("version", "") for entry in spec.get("addons", ()) if isinstance(entry, dict)}
+    for declared in catalogue():
+        [found] = chosen(spec_with(declared.name, pinned.get(declared.name, "")), version)
+        usable = [release.version for release in declared.usable_releases(version)]
+        assert found.release.version == max(usable, key=lambda text: [*map(int, text.lstrip("v").split("."))])
+        assert declared.name in BEHIND.split() or not declared.untested_warning(found.release, version)
 
 
 @pytest.mark.parametrize("minor", range(29, 41))

@@ -7,10 +7,10 @@ import { RecentRuns } from "../runs/list.js"
 import { RunButton } from "../runs/start.js"
 import { html } from "../vendor/ui.js"
 
-/** @typedef {{name: string, summary: string, version: string, installed: string, newer: string, state: string}} Addon */
+/** @typedef {{name: string, summary: string, version: string, installed: string, newer: string, state: string, tested: string}} Addon */
 
 /** @param {{cluster: string, allowed: boolean, addon: Addon}} props */
-function Card({ cluster, allowed, addon: { name, summary, version, installed, newer, state } }) {
+function Card({ cluster, allowed, addon: { name, summary, version, installed, newer, state, tested } }) {
   /** @param {string} verb @param {string} label @param {object} [values] */
   const button = (verb, label, values) =>
     allowed &&
@@ -20,6 +20,7 @@ function Card({ cluster, allowed, addon: { name, summary, version, installed, ne
   return html`<li class="card">
     <h3>${name} <span class="soft">${installed || version}</span></h3>
     <p class="soft">${markCode(summary)}</p>
+    <p class="soft">In sloth's tests: ${tested}</p>
     ${(odd || state.startsWith("included")) && html`<${Status} tone=${odd ? "warning" : "good"}>${state}<//>`}
     <div class="actions">
       ${newer && button("upgrade", `Upgrade to ${newer}`, { to: newer })}

@@ -55,14 +55,14 @@ export function Fields({ form, choices, prices, disabled, onChange }) {
     const service = findService({ distribution }, choices)
     return [distribution, service ? `${distribution}: ${service.about} runs the control plane` : distribution]
   }
-  /** @param {{name: string, summary: string, default: string[]}} addon */
-  function drawAddon({ name, summary, default: defaults }) {
+  /** @param {{name: string, summary: string, tested: string, default: string[]}} addon */
+  function drawAddon({ name, summary, tested, default: defaults }) {
     const always = defaults.includes(form.distribution)
     const others = form.addons.filter((/** @type {string} */ each) => each !== name)
     const checked = others.length < form.addons.length
     return html`<label class="run-check"><input type="checkbox" checked=${always || checked} disabled=${always}
       onChange=${() => onChange({ ...form, addons: checked ? others : [...others, name] })} />
-      <span>${name} <span class="soft">${markCode(summary)}</span></span></label>`
+      <span>${name} <span class="soft">${markCode(summary)}. In sloth's tests: ${tested}</span></span></label>`
   }
   /** @param {any} size @returns {Option} */
   const describeSize = ({ name, cpus, memory, price }) => [
