@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pulumi_aws as aws
 
-from sloth.api import Listed, NamePlan
+from sloth.api import Listed, NamePlan, owning
 
 
 def records(plan: NamePlan) -> None:
@@ -14,7 +14,8 @@ def records(plan: NamePlan) -> None:
     zone = aws.route53.get_zone(name=plan.zone).zone_id
     for entry in plan.entries():
         about = {"type": entry.type, "ttl": plan.ttl, "records": [*entry.values]}
-        aws.route53.Record(entry.part, zone_id=zone, name=entry.name, **about)
+        record = aws.route53.Record(entry.part, zone_id=zone, name=entry.name, **about)
+        owning(record, needed=["aliases"])  # it would take the place of the addresses
 
 
 def listed(plan: NamePlan) -> Iterator[Listed]:

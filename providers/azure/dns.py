@@ -6,7 +6,7 @@ from typing import Any
 
 from pulumi_azure import dns
 
-from sloth.api import CLUSTER_TAG, NamePlan
+from sloth.api import CLUSTER_TAG, NamePlan, owning
 
 _CLASSES: dict[str, Any] = {"A": dns.ARecord, "AAAA": dns.AaaaRecord, "CNAME": dns.CNameRecord, "TXT": dns.TxtRecord}
 
@@ -18,4 +18,5 @@ def records(plan: NamePlan) -> None:
     for entry in plan.entries():
         special: Any = {"TXT": {"records": [{"value": value} for value in entry.values]}, "CNAME": {"record": entry.values[0]}}
         content = special.get(entry.type, {"records": [*entry.values]})
-        _CLASSES[entry.type](entry.part, name=entry.label, ttl=plan.ttl, **there, **content)
+        record = _CLASSES[entry.type](entry.part, name=entry.label, ttl=plan.ttl, **there, **content)
+        owning(record, needed=["targetResourceId"])  # it would take the place of the addresses

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pulumi_gcp import dns
 
-from sloth.api import Listed, NamePlan
+from sloth.api import Listed, NamePlan, owning
 
 
 def records(plan: NamePlan) -> None:
@@ -14,7 +14,8 @@ def records(plan: NamePlan) -> None:
     zone = _zone(plan)
     for entry in plan.entries():
         about = {"type": entry.type, "ttl": plan.ttl, "rrdatas": [*entry.written]}
-        dns.RecordSet(entry.part, managed_zone=zone, name=f"{entry.name}.", **about)
+        record = dns.RecordSet(entry.part, managed_zone=zone, name=f"{entry.name}.", **about)
+        owning(record, needed=["routingPolicy"])  # it would take the place of the addresses
 
 
 def listed(plan: NamePlan) -> Iterator[Listed]:

@@ -99,11 +99,14 @@ class OctoDns:
         from octodns.record import Record
 
         desired = self._read_existing(provider, plan)
+        settings = {}
         for record in [each for each in desired.records if _is_ours(each, plan)]:
+            settings[record._type] = _kept_settings(record)
             desired.remove_record(record)
         for entry in entries:
             values = {"value": entry.written[0]} if entry.type == "CNAME" else {"values": list(entry.values)}
-            record = Record.new(desired, entry.label.strip("@"), {"type": entry.type, "ttl": plan.ttl, **values})
+            fields = {"type": entry.type, "ttl": plan.ttl, "octodns": settings.get(entry.type, {}), **values}
+            record = Record.new(desired, entry.label.strip("@"), fields)
             desired.add_record(record, lenient=True)
         provider.strict_supports = False  # what it cannot write of others' records is not ours to report
         changes = provider.plan(desired)
@@ -160,6 +163,16 @@ def _entries(plan: NamePlan) -> list[Entry]:
             hint="give the control-plane hosts by their IP addresses",
         )
     return plan.entries()
+
+
+def _kept_settings(record: Any) -> dict[str, Any]:
+    """Return what others have set on a record at its service, such as a comment."""
+    settings = dict(record.octodns)
+    if "cloudflare" in settings:  # its proxy does not pass the API's port, and the spec declares the TTL
+        settings["cloudflare"] = {
+            key: value for key, value in settings["cloudflare"].items() if key not in ("proxied", "auto-ttl")
+        }
+    return settings
 
 
 def _delegated(zone: Any, plan: NamePlan) -> str:

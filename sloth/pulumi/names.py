@@ -8,7 +8,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, replace
 
 from sloth.contracts.cloud import Cloud
@@ -17,11 +17,15 @@ from sloth.model.cloud import CLUSTER_TAG
 from sloth.model.event import Event
 from sloth.model.names import PARTS, Listed, NamePlan
 from sloth.pulumi import notes
+from sloth.pulumi.additions import Added
 from sloth.pulumi.events import Report
 from sloth.pulumi.import_delete import import_and_destroy
+from sloth.pulumi.keeping import keeping
+from sloth.pulumi.mentions import mention_kept
 from sloth.pulumi.notes import Note
-from sloth.pulumi.program import Ids, strays, taking_over
+from sloth.pulumi.program import Adjustments, Ids, declaring, strays
 from sloth.pulumi.questions import ask
+from sloth.pulumi.refreshed import compare_refreshed
 from sloth.pulumi.stack import Engine, EngineStack
 from sloth.pulumi.vanished import destroy_remaining
 
@@ -48,7 +52,7 @@ class Names:
                 hint="sloth up",
             )
         note = notes.read(self.engine.work, self.stack.name)
-        if note is not None and note.digest == _digest(wanted, self.cloud) and not self.differs(wanted):
+        if note is not None and note.digest == _digest(wanted, self.cloud) and not self.differs(wanted, remember=True):
             return False
         notes.drop(self.engine.work, self.stack.name)
         if before is not None and self._was_handed_over(before):
@@ -61,13 +65,14 @@ class Names:
         notes.write(self.engine.work, self.stack.name, Note(digest=_digest(wanted, self.cloud)))
         return changed
 
-    def differs(self, wanted: NamePlan) -> bool:
-        """Whether the zone differs from the plan. Writes no state. Raises SlothError."""
-        report, listed = self._compare(wanted)
+    def differs(self, wanted: NamePlan, *, remember: bool = False) -> bool:
+        """Whether the zone differs from the plan. Writes no state. `remember`: as in `mention_kept`. Raises SlothError."""
+        report, others, listed = self._compare(wanted)
+        mention_kept(self.stack, self.cloud.name, others.kept, Added(), remember=remember)
         return bool(report.changes) or any(record.part not in report.kept for record in listed)
 
-    def _compare(self, wanted: NamePlan) -> tuple[Report, list[Listed]]:
-        """Preview against the cloud, and list the records at both names, in one run of the engine."""
+    def _compare(self, wanted: NamePlan) -> tuple[Report, Adjustments, list[Listed]]:
+        """Preview against the cloud, and list the records at both names in the same run of the engine."""
         listed: list[Listed] = []
 
         def run() -> None:
@@ -75,7 +80,8 @@ class Names:
                 listed[:] = _relevant(wanted, self.cloud.listed(wanted))
             self.cloud.records(wanted)
 
-        return self.stack.preview(run), listed
+        report, others = compare_refreshed(self.stack, run, self.cloud.drift_rules())
+        return report, others, listed
 
     def withdraw(self, known: NamePlan) -> None:
         """Delete the name, including records that have the marker but are not in the state. Raises SlothError."""
@@ -113,8 +119,8 @@ class Names:
     def _change(self, wanted: NamePlan, before: NamePlan | None) -> bool:
         ids: Mapping[tuple[str, str], str] = {}
         deleted = False
+        report, others, listed = self._compare(wanted)
         if self.cloud.lists_names():
-            report, listed = self._compare(wanted)
             new = {change.name for change in report.changes.values() if change.action == "create"}
             known = report.kept | {change.name for change in report.changes.values()} - new
             # Where a record is named after its value, an edited one is listed under another name.
@@ -127,8 +133,11 @@ class Names:
             deleted = any(record.part not in known | new for record in listed)
         if ids:
             self.engine.emit(Event(kind="note", title=f"{self.cloud.name}: importing the records of {wanted.host}"))
-            self.stack.up(self._program(wanted, ids))
-        done = self.stack.up(self._program(wanted))
+            self.stack.take_over(self.cloud, ids)
+            _, others, _ = self._compare(wanted)
+        mention_kept(self.stack, self.cloud.name, others.kept, Added(), remember=True)
+        with keeping(self.stack, others.kept):
+            done = self.stack.up(declaring(lambda: self.cloud.records(wanted), None, others))
         self.stack.forget_pending()  # an `up` that refreshes does not report them
         return bool(ids or deleted or done.changes)
 
@@ -155,14 +164,6 @@ class Names:
         if not self.cloud.lists_names():
             return []
         return ask(self.engine, lambda: _relevant(plan, self.cloud.listed(plan)))
-
-    def _program(self, plan: NamePlan, ids: Ids | None = None) -> Callable[[], None]:
-        def run() -> None:
-            if ids:
-                taking_over(ids)
-            self.cloud.records(plan)
-
-        return run
 
 
 def stack_name(cloud: str) -> str:

@@ -181,3 +181,19 @@ def test_a_provider_that_would_overwrite_a_zone_unread_is_refused(tmp_path):
     file.write_text(text)
     blind = OctoDns("octodns:octodns_bind.ZoneFileProvider", {"directory": str(tmp_path)})
     assert fail(lambda: blind.publish(NAME, None)).code == "dns/no-zone" and file.read_text() == text
+
+
+@only("cloudflare")
+def test_comments_and_tags_stay_and_the_proxy_goes(service, zone):
+    def addresses():
+        return [record for record in service.records.values() if record["name"] == NAME.host]
+
+    zone.publish(NAME, None)
+    for record in addresses():
+        record.update(comment="ask ops", tags=["team:ops"])
+    assert not zone.differs(NAME)
+    for record in addresses():
+        record.update(proxied=True, ttl=1)
+    assert zone.publish(replace(NAME, targets=("192.0.2.3",)), NAME)
+    [record] = addresses()
+    assert [record[key] for key in ("comment", "tags", "proxied", "ttl")] == ["ask ops", ["team:ops"], False, 60]

@@ -184,3 +184,27 @@ def test_without_an_address_nothing_is_published(desk):
 def test_a_zone_that_is_not_there_is_said(desk):
     error = failing(lambda: desk.publish(replace(PLAN, zone="example.org", host="api.example.org"), None))
     assert error.code == "cloud/not-found"
+
+
+SET_BY_OWNERS = {
+    "aws": {"healthCheckId": "check-1"},
+    "azure": {"tags": {"sloth:cluster": "shop", "owner": "ops"}},
+}
+
+
+@each(list(SET_BY_OWNERS))
+def test_what_owners_set_on_a_record_is_no_drift_and_stays(desk):
+    def record():
+        return next(item for item in desk.fake.items.values() if item.name == "api")
+
+    settings = SET_BY_OWNERS[desk.name]
+    desk.publish(PLAN, None)
+    desk.fake.edit(record(), **settings)
+    assert not desk.machines().differs(PLAN)
+    assert desk.publish(ELSEWHERE, PLAN)
+    if CLOUDS[desk.name].lists_names():
+        desk.lose_state()
+    assert desk.publish(PLAN, ELSEWHERE)
+    assert not desk.machines().differs(PLAN)
+    assert sorted(record()["records"]) == [*PLAN.targets]
+    assert {key: record()[key] for key in settings} == settings
