@@ -107,13 +107,17 @@ class TestEks(Kept):
 class TestAws(Kept):
     life = test_aws.TestLife
 
-    def test_a_further_group_and_the_tags_of_a_system_disk_stay(self, bed):
+    def test_a_further_group_the_tags_of_a_system_disk_and_draining_stay(self, bed):
         ec2 = bed.api.client("ec2")
         node, own = bed.api.find_named("work-1", "i-"), bed.api.find_named("nodes", "sg-")
         database = ec2.create_security_group(VpcId=own["VpcId"], GroupName="database", Description="database")["GroupId"]
         ec2.modify_instance_attribute(InstanceId=node["InstanceId"], Groups=[own["GroupId"], database])
         backup = {"Key": "Backup", "Value": "daily"}
         ec2.create_tags(Resources=[bed.api.find_named("work-1", "vol-")["VolumeId"]], Tags=[backup])
+        elb = bed.api.client("elbv2")
+        [targets] = [group["TargetGroupArn"] for group in elb.describe_target_groups()["TargetGroups"]]
+        draining = {"Key": "target_health_state.unhealthy.connection_termination.enabled", "Value": "false"}
+        elb.modify_target_group_attributes(TargetGroupArn=targets, Attributes=[draining])
         assert_no_drift(bed)
         ec2.modify_instance_attribute(InstanceId=node["InstanceId"], Groups=[database])
         bed.spec["providers"]["aws"]["disk"] = 60
@@ -122,6 +126,7 @@ class TestAws(Kept):
         disk = bed.api.find_named("work-1", "vol-")
         assert (groups, disk["Size"]) == ({own["GroupId"], database}, 60)
         assert backup in disk["Tags"]
+        assert draining in elb.describe_target_group_attributes(TargetGroupArn=targets)["Attributes"]
         assert "team" not in {tag["Key"] for tag in disk["Tags"]}
 
 

@@ -30,6 +30,12 @@ from tests.providers.stand_in import StandIn
 _KEY = "stand-in-key"
 _SECRET = "stand-in-secret"
 _VCPU_QUOTA = 512
+# source: Elastic Load Balancing API, TargetGroupAttribute. moto lacks these defaults, and the provider then sends zeros for them
+# with its next update of any other property.
+_TCP_TARGET_DEFAULTS = {
+    "target_health_state.unhealthy.connection_termination.enabled": "true",
+    "target_health_state.unhealthy.draining_interval_seconds": "0",
+}
 _INVENTORY = (  # service, method, the items in its answer, their id
     ("ec2", "describe_addresses", "Addresses", "AllocationId"),
     ("ec2", "describe_instances", "Reservations[].Instances[] | [?State.Name != 'terminated']", "InstanceId"),
@@ -151,6 +157,7 @@ class Aws(StandIn):
         assert response.status_code != 500, text
         if response.status_code == 200:
             self.ec2.complete(call, text)
+            _complete_target_groups()
         response.set_data(fix_answer(text))
         return response
 
@@ -179,3 +186,9 @@ class Aws(StandIn):
             response = self._ask_moto(request.method, request.url, headers, request.body)
         body = HTTPResponse(io.BytesIO(response.get_data()), preload_content=False)
         return AWSResponse(request.url, response.status_code, dict(response.headers), body)
+
+
+def _complete_target_groups() -> None:
+    for group in elbv2_backends[ACCOUNT][REGION].target_groups.values():
+        if group.protocol == "TCP":
+            group.attributes = _TCP_TARGET_DEFAULTS | group.attributes
