@@ -98,8 +98,7 @@ class TestEks(Kept):
         stranger = {"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": "arn:aws:iam::222222222222:root"}}
         opened = {**policy, "Statement": [*policy["Statement"], stranger]}
         iam.update_assume_role_policy(RoleName=name, PolicyDocument=json.dumps(opened))
-        with patch.object(bed.api, "allows", lambda right: True):  # the documented policy cannot edit a role's trust
-            assert "assumeRolePolicy of control-role" in bed.up().text
+        assert "assumeRolePolicy of control-role" in bed.up().text
         [statement] = iam.get_role(RoleName=name)["Role"]["AssumeRolePolicyDocument"]["Statement"]
         assert statement["Condition"] == policy["Statement"][0]["Condition"]
 
