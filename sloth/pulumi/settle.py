@@ -256,6 +256,15 @@ def guard(task: Task, report: Report) -> None:
         if change.token not in task.cloud.fluid
         and (change.action == "replace" or _wipes(task, change) or (change.action == "delete" and node in staying))
     ]
+    if bad and _drops_balancer(task, bad, report):
+        raise MachinesError(
+            "cloud/would-replace",
+            f"{task.cloud.name}: the API's load balancer would be deleted; nothing was changed",
+            detail="clients that use its address would lose the API\n"
+            "to do without it, delete it with its targets in the cloud's console, then `sloth up`",
+            where="spec.kubernetes.api.loadBalancer",
+            hint="set spec.kubernetes.api.loadBalancer back to `provider`",
+        )
     if bad:
         nodes = sorted({node for node, _ in bad})  # "" for what nodes share
         raise MachinesError(
@@ -265,6 +274,14 @@ def guard(task: Task, report: Report) -> None:
             where=nodes[-1],
             hint=_way_out(nodes),
         )
+
+
+def _drops_balancer(task: Task, bad: Sequence[tuple[str, Change]], report: Report) -> bool:
+    """Whether the refused changes are the targets of a load balancer that has left the spec. They are named after nodes."""
+    members = {server.name for server in task.plan.servers if server.role == "control-plane"}
+    are_targets = all(change.action == "delete" and node in members for node, change in bad)
+    deletes_shared = any(change.action == "delete" and not task.node_of(change.name) for change in report.changes.values())
+    return are_targets and deletes_shared and not task.plan.balance
 
 
 def _wipes(task: Task, change: Change) -> bool:

@@ -62,3 +62,17 @@ def test_locks_that_cannot_be_read_stop_a_removal_until_the_user_vouches(elsewhe
     assert (error.code, "SLOTH_NOTHING_IS_PROTECTED=1" in error.hint) == ("cloud/protection-unknown", True)
     monkeypatch.setenv("SLOTH_NOTHING_IS_PROTECTED", "1")
     assert world.machines().protected(["work-1"]) == []
+
+
+@pytest.mark.parametrize("cloud", ["aws", "hcloud"])
+def test_a_balancer_that_leaves_the_spec_costs_no_node(elsewhere, cloud):
+    world = begin(elsewhere, cloud, balancer=True)
+    world.up()
+    world.calls()
+    world.balancer = False
+    error = failing(world.up)
+    assert (error.code, error.where, world.calls()) == ("cloud/would-replace", "spec.kubernetes.api.loadBalancer", [])
+    assert "--replace" not in error.hint
+    world.fake.forget([item for item in world.fake.items.values() if ":lb/" in item.token or "LoadBalancer" in item.token])
+    world.up()
+    assert {method for method, _ in world.calls()} <= {"Update"}
