@@ -18,6 +18,8 @@ from sloth.api import (
     open_aws_session,
 )
 
+from .protected import PROTECTIONS
+
 # How descriptions of rules begin: those of aws-ccm for network balancers, and those of the AWS Load Balancer Controller.
 _CONTROLLER_MARKS = ("kubernetes.io/rule/nlb/", "elbv2.k8s.aws/")
 
@@ -152,4 +154,5 @@ RULES = DriftRules(
     entries=find_routes,
     attached=find_policies,
     additions=find_additions,
+    protections=PROTECTIONS,
 )

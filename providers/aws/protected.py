@@ -4,17 +4,39 @@ from __future__ import annotations
 
 from typing import Any
 
+from sloth.api import LiveResource
+
 
 def describe_instance_protection(ident: str, instance: Any) -> str:
     """Return "" for an instance without one. Stop protection also forbids termination (EC2 user guide, ec2-stop-protection)."""
-    start = f"aws ec2 modify-instance-attribute --region {instance.availability_zone[:-1]} --instance-id {ident}"
-    flags = {"termination": instance.disable_api_termination, "stop": instance.disable_api_stop}
-    return " && ".join(f"{start} --no-disable-api-{name}" for name, is_on in flags.items() if is_on)
+    return _lift_instance(
+        ident, instance.availability_zone, termination=instance.disable_api_termination, stop=instance.disable_api_stop
+    )
 
 
 def describe_balancer_protection(arn: str, balancer: Any) -> str:
     """Return "" for a load balancer without one, or one that was not found."""
-    if balancer is None or not balancer.enable_deletion_protection:
-        return ""
+    return _lift_balancer(arn) if balancer is not None and balancer.enable_deletion_protection else ""
+
+
+def _describe_live_instance(instance: LiveResource) -> str:
+    values = instance.properties
+    flags = {"termination": values.get("disableApiTermination"), "stop": values.get("disableApiStop")}
+    return _lift_instance(instance.id, values["availabilityZone"], **flags)
+
+
+def _describe_live_balancer(balancer: LiveResource) -> str:
+    return _lift_balancer(balancer.id) if balancer.properties.get("enableDeletionProtection") else ""
+
+
+def _lift_instance(ident: str, zone: str, **flags: object) -> str:
+    start = f"aws ec2 modify-instance-attribute --region {zone[:-1]} --instance-id {ident}"
+    return " && ".join(f"{start} --no-disable-api-{name}" for name, is_on in flags.items() if is_on)
+
+
+def _lift_balancer(arn: str) -> str:
     which = f"--region {arn.split(':')[3]} --load-balancer-arn {arn}"
     return f"aws elbv2 modify-load-balancer-attributes {which} --attributes Key=deletion_protection.enabled,Value=false"
+
+
+PROTECTIONS = {"aws:ec2/instance:Instance": _describe_live_instance, "aws:lb/loadBalancer:LoadBalancer": _describe_live_balancer}

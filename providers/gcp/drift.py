@@ -11,6 +11,7 @@ from sloth.api import CLUSTER_TAG, AddedRule, Addition, CloudReader, Corrections
 
 from .firewall import DENY
 from .metadata import find_added_keys
+from .protected import PROTECTIONS
 
 _FIREWALL = "gcp:compute/firewall:Firewall"
 _ROUTE = "gcp:compute/route:Route"
@@ -127,4 +128,5 @@ RULES = DriftRules(
     added_keys=find_added_keys,
     added_rules=find_added_rules,
     additions=find_additions,
+    protections=PROTECTIONS,
 )

@@ -12,6 +12,8 @@ from pulumi_gcp import cloudasset, compute, organizations
 
 from sloth.api import CLUSTER_TAG, Catalogue, Cloud, ClusterSpec, Found, Machine, Size, Wanted, answers, hardware, one, reached
 
+from .protected import describe_protection
+
 _KINDS: dict[str, tuple[Any, str, str]] = {  # collection in a path -> kind, type token, function
     "instances": ("server", "instance:Instance", "get_instance"),
     "disks": ("volume", "disk:Disk", "get_disk"),
@@ -57,9 +59,7 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
 
 
 def _protect(server: Found) -> Found:
-    _, project, _, zone, *_ = server.id.split("/")
-    lift = f"gcloud compute instances update {server.name} --no-deletion-protection --project {project} --zone {zone}"
-    return replace(server, protection=lift)
+    return replace(server, protection=describe_protection(server.id))
 
 
 def _cluster_id(item: Any, listed: str | None) -> str | None:

@@ -9,6 +9,8 @@ import pulumi_hcloud as hcloud
 
 from sloth.api import Addition, CloudReader, DriftRules, LiveStack, LiveValues
 
+from .protected import PROTECTIONS
+
 
 def list_detached() -> set[str]:
     """List the ids of volumes that no server has."""
@@ -59,4 +61,5 @@ RULES = DriftRules(
     question=list_detached,
     hidden=find_detached,
     additions=find_additions,
+    protections=PROTECTIONS,
 )

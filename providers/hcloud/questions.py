@@ -26,16 +26,9 @@ from sloth.api import (
 )
 
 from .program import LABELS
+from .protected import describe_protection
 
 _CLUSTER, _NODE = LABELS[CLUSTER_TAG], LABELS[NODE_TAG]
-# Kind -> its command in Hetzner's CLI.
-_PROTECTABLE = {
-    "server": "server",
-    "volume": "volume",
-    "address": "primary-ip",
-    "network": "network",
-    "load balancer": "load-balancer",
-}
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
@@ -84,16 +77,8 @@ def _found(cluster: str, kind: Any, token: str, item: Any, machine: Machine | No
         machine=machine,
         cluster_id=_cluster_id(item),
         external=not _is_ours(item, cluster),
-        protection=_describe_protection(kind, item),
+        protection=describe_protection(f"hcloud:index/{token}", item),
     )
-
-
-def _describe_protection(kind: str, item: Any) -> str:
-    """The plugin would lift the protection by itself (terraform-provider-hcloud, docs/index.md, "Delete Protection")."""
-    if kind not in _PROTECTABLE or not item.delete_protection:
-        return ""
-    levels = "delete rebuild" if kind == "server" else "delete"  # the API changes a server's two only together
-    return f"hcloud {_PROTECTABLE[kind]} disable-protection {int(item.id)} {levels}"
 
 
 def _balancer(cluster: str, item: Any, networks: set[int]) -> Found:

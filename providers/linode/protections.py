@@ -9,13 +9,13 @@ from sloth.api import CloudReader, Found
 
 from .drift import list_all
 
-_PATHS = {"server": "linode/instances", "volume": "volumes", "load balancer": "nodebalancers"}
+_PATHS = {"Instance": "linode/instances", "Volume": "volumes", "NodeBalancer": "nodebalancers"}
 
 
 def read_protected(items: Sequence[Found], reader: CloudReader) -> Iterator[Found]:
     """Yield the locked ones. Raises LookupError."""
     for kind, path in _PATHS.items():
-        wanted = {item.id: item for item in items if item.kind == kind}
+        wanted = {item.id: item for item in items if item.token.endswith(f":{kind}")}
         for row in list_all(reader, path, version="v4beta") if wanted else ():
             if row.get("locks") and (item := wanted.get(str(row["id"]))):
                 yield replace(item, protection=f"remove the lock of {item.name} in Linode's Cloud Manager")

@@ -116,6 +116,8 @@ class DriftRules:
     holder: str = ""
     # Tokens of resources that the plugin reports as deleted when it fails to read them.
     misread: frozenset[str] = frozenset()
+    # Token -> what gives `Found.protection` for a resource that has lost its tags, so that only the state knows it.
+    protections: Mapping[str, Callable[[LiveResource], str]] = field(default_factory=dict)
     entries: Callable[[LiveResource], Iterable[AddedEntry]] | None = None  # also for managed clusters
     # What resources list although the stack has no part for it; also for managed clusters. Parts still to create have no id.
     attached: Callable[[Sequence[LiveResource]], Iterable[Addition]] | None = None

@@ -20,7 +20,7 @@ from sloth.pulumi.events import name_of
 from sloth.pulumi.keeping import is_only_imported
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.stack import EngineStack
-from sloth.pulumi.unlisted import find_moved, find_unlisted
+from sloth.pulumi.unlisted import describe_stored, find_moved, find_unlisted
 
 
 @dataclass(kw_only=True)
@@ -33,6 +33,7 @@ class Inventory:
     stacks: Callable[[], Sequence[EngineStack]]
     deletion: Deletion = field(default_factory=Deletion)
     _listed: Sequence[Found] | None = None
+    _surveyed: frozenset[Key] = frozenset()  # of `_listed`, without what `verified` has added
     _state: list[dict[str, Any]] | None = None
     _checked: set[Key] = field(default_factory=set)
     _proven: set[Key] = field(default_factory=set)  # a deletion empties the state that proved them
@@ -96,6 +97,19 @@ class Inventory:
             item for item in self._mark_moved([*self.owners().ours, *self._unlisted()]) if item.kind == "volume" and item.node
         ]
 
+    def list_unmarked(self) -> list[Found]:
+        """List what the state has and the survey does not show as ours, as after a loss of tags. Some may be deleted already."""
+        resources = self._resources()
+        owners = self.owners()
+        if not owners.trusts_state:
+            return []
+        marked = self._surveyed.intersection(map(key_of, owners.ours))
+        disowned = {key_of(item): item for item in owners.others}
+        stored = describe_stored(resources, self._record(), self.cloud)
+        return [
+            replace(item, protection=disowned.get(key_of(item), item).protection) for item in stored if key_of(item) not in marked
+        ]
+
     def created(self) -> frozenset[Key]:
         """Return the resources in the engine's state."""
         return frozenset(map(_key_in_state, self._resources()))
@@ -125,6 +139,7 @@ class Inventory:
     def _list(self) -> Sequence[Found]:
         if self._listed is None:
             self._listed = [resolved for item in self.survey() for resolved in self._resolve(item)]
+            self._surveyed = frozenset(map(key_of, self._listed))
         return self._listed
 
     def _mark_moved(self, items: Sequence[Found]) -> list[Found]:

@@ -82,10 +82,14 @@ class CloudMachines(Machines):
     def protected(self, names: Sequence[str]) -> Sequence[Found]:
         """List the protected resources that `delete` would delete."""
         own = [item for item in self._find_resources() if item.node in names and not item.external]
-        return self.select_protected(own if self._recorded().keys() - set(names) else self._inventory.owners().deletable)
+        if self._recorded().keys() <= set(names):
+            return self.select_protected(self._inventory.owners().deletable)
+        unmarked = [item for item in self._inventory.list_unmarked() if item.node in names]
+        return find_protected(self.cloud, self.engine, own, unmarked)
 
     def select_protected(self, items: Sequence[Found]) -> Sequence[Found]:
-        return find_protected(self.cloud, self.engine, items)
+        """For a deletion of everything, so also those that have lost their tags."""
+        return find_protected(self.cloud, self.engine, items, self._inventory.list_unmarked())
 
     def measure(self, names: Sequence[str]) -> Mapping[str, Measured]:
         """Read how large these nodes' servers and disks are now."""

@@ -87,7 +87,9 @@ class EngineService:
         return self._inventory.verified()
 
     def select_protected(self, items: Sequence[Found]) -> Sequence[Found]:
-        return find_protected(self.cloud, self.engine(), items)
+        """Also the cluster itself if it has lost its tags: it would be left without its roles and network."""
+        unmarked = [item for item in self._inventory.list_unmarked() if item.token == self.service.cluster_type]
+        return find_protected(self.cloud, self.engine(), items, unmarked)
 
     def offer(self, wanted: Wanted) -> tuple[Catalogue, Mapping[str, str]]:
         cloud, spec = self.cloud, self.spec

@@ -3,25 +3,35 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from sloth.contracts.cloud import Cloud
 from sloth.errors import MachinesError
 from sloth.model.cloud import Found
+from sloth.model.cloud_drift import CloudReader, LiveResource
 from sloth.model.event import Event
+from sloth.model.ownership import key_of
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.stack import Engine
 
 UNPROTECTED = "SLOTH_NOTHING_IS_PROTECTED"  # set by a user whose credentials cannot read protections
 
 
-def find_protected(cloud: Cloud, engine: Engine, items: Sequence[Found]) -> list[Found]:
-    """Return those of the resources that are protected. Raises MachinesError if the cloud does not tell."""
-    surveyed = [item for item in items if item.protection]
-    if surveyed or not items:
+def find_protected(cloud: Cloud, engine: Engine, items: Sequence[Found], unmarked: Sequence[Found] = ()) -> list[Found]:
+    """Return those of the resources that are protected. Raises MachinesError if the cloud does not tell.
+
+    `unmarked`: further ones, from `Inventory.list_unmarked`.
+    """
+    surveyed = [item for item in (*items, *unmarked) if item.protection]
+    if surveyed or not (items or unmarked):
         return surveyed
+    reader = EngineReader(cloud, engine)
     try:
-        return list(cloud.read_protected(items, EngineReader(cloud, engine)))
+        read = list(_read_unmarked(cloud, unmarked, reader))
+        known = set(map(key_of, items))
+        candidates = [*items, *(item for item in read if key_of(item) not in known)]
+        return [item for item in read if item.protection] or list(cloud.read_protected(candidates, reader))
     except LookupError as error:
         summary = f"{cloud.name}: cannot tell whether the resources are protected against deletion"
         if os.environ.get(UNPROTECTED) != "1":
@@ -29,3 +39,15 @@ def find_protected(cloud: Cloud, engine: Engine, items: Sequence[Found]) -> list
             raise MachinesError("cloud/protection-unknown", summary, detail=str(error), hint=hint) from None
         engine.emit(Event(kind="warning", title=summary, detail=str(error)))
         return []
+
+
+def _read_unmarked(cloud: Cloud, unmarked: Sequence[Found], reader: CloudReader) -> Iterator[Found]:
+    """Add the protections that are properties, and leave out deleted servers, of which no API tells. Raises LookupError."""
+    rules = cloud.drift_rules().protections
+    tokens = {*rules, *cloud.sealed}
+    yield from (item for item in unmarked if item.token not in tokens)
+    for token in sorted(tokens):
+        by_id = {item.id: item for item in unmarked if item.token == token}
+        for ident, properties in reader.read(token, list(by_id)).items():
+            live = LiveResource(token=token, id=ident, properties=properties)
+            yield replace(by_id[ident], protection=rules[token](live) if token in rules else "")

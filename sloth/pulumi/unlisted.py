@@ -7,18 +7,19 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from sloth.model.cloud import FOREIGN_ID, Found
+from sloth.contracts.cloud import Cloud
+from sloth.model.cloud import FOREIGN_ID, Found, Kind
 from sloth.model.cloud_drift import CloudReader
 from sloth.model.identity import id_of
 from sloth.model.record import Record
 from sloth.pulumi import layout
 from sloth.pulumi.events import name_of
+from sloth.pulumi.task import node_of
 
 
 def find_unlisted(resources: Iterable[Mapping[str, Any]], record: Record, cloud: str, reader: CloudReader) -> Iterator[Found]:
     """Read servers and volumes among these of the state. A volume that has lost its name or tags is no longer the cluster's."""
-    servers = (layout.server(node, place, None) for node, place in record.placements(cloud).items())
-    nodes = {f"{server.name}-{volume.name}": server.name for server in servers for volume in server.volumes}
+    nodes = _map_volumes(record, cloud)
     nodes |= {node: node for node in record.placements(cloud) if record.node(node).host_keys}
     for resource in resources:
         part = name_of(resource["urn"])
@@ -36,6 +37,24 @@ def find_unlisted(resources: Iterable[Mapping[str, Any]], record: Record, cloud:
             continue
         is_intact = has_marks(resource.get("inputs"), live, name=item.name, cluster_id=id_of(record))
         yield item if is_intact else replace(item, cluster_id=FOREIGN_ID, external=True)
+
+
+def describe_stored(resources: Iterable[Mapping[str, Any]], record: Record, cloud: Cloud) -> Iterator[Found]:
+    """Describe the state's resources, except for parts of others, and for data volumes: without their tags, those stay."""
+    nodes = set(record.placements(cloud.name))
+    volumes = _map_volumes(record, cloud.name)
+    for resource in resources:
+        token, part = resource["type"], name_of(resource["urn"])
+        if token.startswith("pulumi:") or token in cloud.tagless or part in volumes:
+            continue
+        kind: Kind = "server" if token in cloud.sealed else "resource"
+        yield Found(kind=kind, id=resource["id"], name=f"{record.cluster}-{part}", node=node_of(part, nodes), token=token)
+
+
+def _map_volumes(record: Record, cloud: str) -> dict[str, str]:
+    """Map the logical names of data volumes to their nodes."""
+    servers = (layout.server(node, place, None) for node, place in record.placements(cloud).items())
+    return {f"{server.name}-{volume.name}": server.name for server in servers for volume in server.volumes}
 
 
 def find_moved(

@@ -54,6 +54,26 @@ def test_a_protection_holds_its_node_and_the_whole_cluster_also_without_record_a
     assert any(lift in item.protection for item in machines.select_protected(machines.owners().deletable))
 
 
+@pytest.mark.parametrize("cloud", PROTECTIONS)
+def test_a_protection_holds_also_what_has_lost_its_tags(elsewhere, cloud):
+    world = begin(elsewhere, cloud, balancer=True)
+    world.up()
+    parts = {item.name: item for item in world.fake.items.values()}
+    cases = {name: (change, lift) for name, change, lift in PROTECTIONS[cloud] if name in parts}
+    for name, (change, lift) in cases.items():
+        part = parts[name]
+        stripped = {key: type(part[key])() for key in ("tags", "tagsAll", "labels", "effectiveLabels") if part.get(key)}
+        assert stripped, name
+        world.fake.edit(part, **stripped, **change)
+        world.fake.catch_up()
+        machines = world.machines()
+        assert bool(machines.protected(["work-1"])) == (name == "work-1"), name
+        assert any(lift in item.protection for item in machines.select_protected(machines.owners().deletable)), name
+        world.fake.edit(part, **dict.fromkeys(change))
+    world.fake.forget([parts["work-1"]])
+    assert world.machines().protected(world.names) == []
+
+
 def test_locks_that_cannot_be_read_stop_a_removal_until_the_user_vouches(elsewhere, monkeypatch):
     world = begin(elsewhere, "linode")
     world.up()

@@ -1,0 +1,18 @@
+"""Says how an owner lifts the deletion protection of an instance."""
+
+from __future__ import annotations
+
+from sloth.api import LiveResource
+
+
+def describe_protection(path: str) -> str:
+    """Return the command for a protected instance."""
+    _, project, _, zone, _, name = path.split("/")
+    return f"gcloud compute instances update {name} --no-deletion-protection --project {project} --zone {zone}"
+
+
+def _describe_live(instance: LiveResource) -> str:
+    return describe_protection(instance.id) if instance.properties.get("deletionProtection") else ""
+
+
+PROTECTIONS = {"gcp:compute/instance:Instance": _describe_live}

@@ -1,0 +1,34 @@
+"""Says how an owner lifts a protection. The plugin would do so by itself (terraform-provider-hcloud, "Delete Protection")."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sloth.api import LiveResource
+
+# Token -> its command in Hetzner's CLI.
+_COMMANDS = {
+    "hcloud:index/server:Server": "server",
+    "hcloud:index/volume:Volume": "volume",
+    "hcloud:index/primaryIp:PrimaryIp": "primary-ip",
+    "hcloud:index/network:Network": "network",
+    "hcloud:index/loadBalancer:LoadBalancer": "load-balancer",
+}
+
+
+def describe_protection(token: str, item: Any) -> str:
+    """Return "" for an item of the survey that has none."""
+    return _lift(token, int(item.id)) if token in _COMMANDS and item.delete_protection else ""
+
+
+def _describe_live(resource: LiveResource) -> str:
+    return _lift(resource.token, int(resource.id)) if resource.properties.get("deleteProtection") else ""
+
+
+def _lift(token: str, ident: int) -> str:
+    command = _COMMANDS[token]
+    levels = "delete rebuild" if command == "server" else "delete"  # the API changes a server's two only together
+    return f"hcloud {command} disable-protection {ident} {levels}"
+
+
+PROTECTIONS = dict.fromkeys(_COMMANDS, _describe_live)
