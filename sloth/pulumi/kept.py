@@ -71,6 +71,8 @@ def examine(reading: Reading, key: str, marks: Marks, *, exact: bool = True) -> 
     declared, stored, live = values
     if declared is None and live is True and key.endswith("Protection"):
         stored = None  # sloth lifts none, and earlier releases have left those of others in the stored inputs
+    if _is_block(declared) and isinstance(stored, Mapping) and SECRET_KEY in stored:
+        stored = declared  # an import has sealed the block whole, with the keys of others: that shows no edit of the spec
     finding = Finding(is_declared=declared is not None, is_edited=not _is_same(declared, stored))
     walk = _Walk(marks, exact, is_document, finding)
     walk.visit((key,), declared, stored, live, reading.known.get(key))

@@ -35,6 +35,7 @@ class Kept:
 
     life: type[Life]
     at_least = 10  # properties that the stand-in holds
+    lost: tuple[str, ...]  # logical names of what is imported, with all that depends on it
 
     @pytest.fixture(scope="class")
     @classmethod
@@ -49,7 +50,7 @@ class Kept:
         with ExitStack() as stack:
             yield Reviving(bed, stack)
 
-    def test_finally_every_property_that_sloth_leaves_out_is_kept(self, bed, provider):
+    def test_finally_every_property_that_sloth_leaves_out_is_kept_also_by_an_import(self, bed, provider):
         items, marks = declare(self.life.name)
         needed = {item.token: marks[item.name].needed for item in items if item.name in marks}
         resources = {resource.token: resource for _, resource in sorted(bed.adapter.resources.items())}
@@ -59,15 +60,19 @@ class Kept:
         held = [console.describe(path) for console in consoles for path in console.held]
         print(f"the stand-in holds {len(held)}:", *held)
         print("refused:", *(text for console in consoles for text in console.refusals), sep="\n")
-        up_with_other_changes(bed, 2)
-        undone = [path for console in consoles for path in console.find_undone()]
-        plan = bed.sloth("plan").answer["data"]
-        assert (undone, plan["machines"], plan.get("drift", [])) == ([], [], []), bed.adapter.differences
         assert len(held) >= self.at_least
+        for number, lost in enumerate([(), self.lost], 2):
+            if lost:
+                bed.lose_state(*lost)
+            up_with_other_changes(bed, number)
+            undone = [path for console in consoles for path in console.find_undone()]
+            plan = bed.sloth("plan").answer["data"]
+            assert (undone, plan["machines"], plan.get("drift", [])) == ([], [], []), (lost, bed.adapter.differences)
 
 
 class TestEks(Kept):
     life = test_eks.TestLife
+    lost = life.lost
 
     def test_protections_and_the_values_and_versions_of_addons_stay(self, bed):
         live = bed.api.eks.items[test_eks.CLUSTER]
@@ -105,6 +110,7 @@ class TestEks(Kept):
 
 class TestAws(Kept):
     life = test_aws.TestLife
+    lost = (*life.lost, "api", "api-targets", "mark")
 
     def test_a_further_group_the_tags_of_a_system_disk_and_draining_stay(self, bed):
         ec2 = bed.api.client("ec2")
@@ -131,17 +137,20 @@ class TestAws(Kept):
 
 class TestAzure(Kept):
     life = test_azure.TestLife
+    lost = life.lost
     at_least = 30
 
 
 class TestAks(Kept):
     life = test_aks.TestLife
+    lost = life.lost
     at_least = 30
 
 
 class TestGcp(Kept):
     life = test_gcp.TestLife
     at_least = 50
+    lost = (*life.lost, "network", "api", "mark")
 
     def test_added_metadata_stays_and_is_drift_only_if_it_lets_somebody_in(self, bed):
         def items_of(node):
@@ -151,6 +160,8 @@ class TestGcp(Kept):
         for node, item in added.items():
             items_of(node).append(item)
         text = up_with_other_changes(bed, 1).text
+        bed.lose_state(*added)
+        bed.up()
         assert [node for node, item in added.items() if item in items_of(node)] == list(added)
         items_of("control-1").remove(added["control-1"])
         assert "keeping what was set at the cloud: metadata.enable-osconfig of work-1" in text
@@ -160,4 +171,5 @@ class TestGcp(Kept):
 
 class TestGke(Kept):
     life = test_gke.TestLife
+    lost = ("cluster",)
     at_least = 45

@@ -159,3 +159,9 @@ def test_what_is_kept_is_named_until_an_up_has_named_it_and_without_its_value(tm
     assert mention("db", remember=False) == mention("db") == ["groups of work-1, work-2", "route to the office"]
     assert mention("db") == []
     assert mention("db", "cache") == ["groups of work-1, work-2"]
+
+
+def test_a_block_that_an_import_has_sealed_is_not_written_over():
+    sealed = {"metadata": {SECRET_KEY: "masked"}}
+    report = preview({"metadata": {"enable-oslogin": "false"}}, sealed, sealed)
+    assert find_tolerated(report, Policy(protected=["it"], sealed=["metadata"])).covers(report.changes["it"])
