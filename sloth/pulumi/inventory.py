@@ -98,17 +98,19 @@ class Inventory:
         ]
 
     def list_unmarked(self) -> list[Found]:
-        """List what the state has and the survey does not show as ours, as after a loss of tags. Some may be deleted already."""
+        """List what the state has and the survey does not show as ours or as its node's. It has lost tags, or is deleted."""
         resources = self._resources()
         owners = self.owners()
         if not owners.trusts_state:
             return []
-        marked = self._surveyed.intersection(map(key_of, owners.ours))
-        disowned = {key_of(item): item for item in owners.others}
-        stored = describe_stored(resources, self._record(), self.cloud)
-        return [
-            replace(item, protection=disowned.get(key_of(item), item).protection) for item in stored if key_of(item) not in marked
+        nodes = {key_of(item): item.node for item in owners.ours if key_of(item) in self._surveyed}
+        listed = {key_of(item): item for item in self._list()}
+        unmarked = [
+            item for item in describe_stored(resources, self._record(), self.cloud) if nodes.get(key_of(item)) != item.node
         ]
+        # A data volume that no longer counts as ours is not deleted.
+        going = [item for item in unmarked if item.kind != "volume" or key_of(item) in nodes]
+        return [replace(item, protection=listed.get(key_of(item), item).protection) for item in going]
 
     def created(self) -> frozenset[Key]:
         """Return the resources in the engine's state."""

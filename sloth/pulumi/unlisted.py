@@ -40,14 +40,16 @@ def find_unlisted(resources: Iterable[Mapping[str, Any]], record: Record, cloud:
 
 
 def describe_stored(resources: Iterable[Mapping[str, Any]], record: Record, cloud: Cloud) -> Iterator[Found]:
-    """Describe the state's resources, except for parts of others, and for data volumes: without their tags, those stay."""
+    """Describe the state's resources, except for those that are only a part of another."""
     nodes = set(record.placements(cloud.name))
     volumes = _map_volumes(record, cloud.name)
     for resource in resources:
         token, part = resource["type"], name_of(resource["urn"])
-        if token.startswith("pulumi:") or token in cloud.tagless or part in volumes:
+        if token.startswith("pulumi:") or token in cloud.tagless:
             continue
         kind: Kind = "server" if token in cloud.sealed else "resource"
+        if part in volumes:
+            kind = "volume"
         yield Found(kind=kind, id=resource["id"], name=f"{record.cluster}-{part}", node=node_of(part, nodes), token=token)
 
 
