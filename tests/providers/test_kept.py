@@ -110,7 +110,7 @@ class TestEks(Kept):
 
 class TestAws(Kept):
     life = test_aws.TestLife
-    lost = (*life.lost, "api", "api-targets", "mark")
+    lost = (*life.lost, "mark")
 
     def test_a_further_group_the_tags_of_a_system_disk_and_draining_stay(self, bed):
         ec2 = bed.api.client("ec2")
