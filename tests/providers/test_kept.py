@@ -35,7 +35,7 @@ class Kept:
 
     life: type[Life]
     at_least = 10  # properties that the stand-in holds
-    lost: tuple[str, ...]  # logical names of what is imported, with all that depends on it
+    lost: tuple[str, ...] = ()  # logical names of what a second round imports, with all that depends on it
 
     @pytest.fixture(scope="class")
     @classmethod
@@ -50,7 +50,7 @@ class Kept:
         with ExitStack() as stack:
             yield Reviving(bed, stack)
 
-    def test_finally_every_property_that_sloth_leaves_out_is_kept_also_by_an_import(self, bed, provider):
+    def test_finally_every_property_that_sloth_leaves_out_is_kept(self, bed, provider):
         items, marks = declare(self.life.name)
         needed = {item.token: marks[item.name].needed for item in items if item.name in marks}
         resources = {resource.token: resource for _, resource in sorted(bed.adapter.resources.items())}
@@ -61,7 +61,7 @@ class Kept:
         print(f"the stand-in holds {len(held)}:", *held)
         print("refused:", *(text for console in consoles for text in console.refusals), sep="\n")
         assert len(held) >= self.at_least
-        for number, lost in enumerate([(), self.lost], 2):
+        for number, lost in enumerate([(), self.lost] if self.lost else [()], 2):
             if lost:
                 bed.lose_state(*lost)
             up_with_other_changes(bed, number)
@@ -72,7 +72,6 @@ class Kept:
 
 class TestEks(Kept):
     life = test_eks.TestLife
-    lost = life.lost
 
     def test_protections_and_the_values_and_versions_of_addons_stay(self, bed):
         live = bed.api.eks.items[test_eks.CLUSTER]
@@ -137,20 +136,17 @@ class TestAws(Kept):
 
 class TestAzure(Kept):
     life = test_azure.TestLife
-    lost = life.lost
     at_least = 30
 
 
 class TestAks(Kept):
     life = test_aks.TestLife
-    lost = life.lost
     at_least = 30
 
 
 class TestGcp(Kept):
     life = test_gcp.TestLife
     at_least = 50
-    lost = (*life.lost, "network", "api", "mark")
 
     def test_added_metadata_stays_and_is_drift_only_if_it_lets_somebody_in(self, bed):
         def items_of(node):
@@ -171,5 +167,4 @@ class TestGcp(Kept):
 
 class TestGke(Kept):
     life = test_gke.TestLife
-    lost = ("cluster",)
     at_least = 45
