@@ -13,7 +13,7 @@ from urllib.parse import urlencode, urlsplit
 
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError, CredentialsError, MachinesError
-from sloth.model.redaction import redact
+from sloth.model.secret import mask
 from sloth.net.requests import Rules, read_url
 from sloth.net.trust import create_private_tls_context
 from sloth.pulumi.faults import says_absent
@@ -39,8 +39,8 @@ class EngineReader(PluginApi):
         try:
             return self._read_all(token, ids)
         except (ConfigError, CredentialsError, MachinesError) as error:
-            # The detail is redacted, and a part of an id may be among the secrets, such as Google's project.
-            if not any(says_absent(error.detail, ident) for ident in (*ids, *map(redact, ids))):
+            # The detail is masked, and a part of an id may be among the secrets, such as Google's project.
+            if not any(says_absent(error.detail, ident) for ident in (*ids, *map(mask, ids))):
                 raise LookupError(f"{error.summary}: {error.detail}") from None
         if len(ids) == 1:
             return {}
