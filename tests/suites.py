@@ -308,7 +308,7 @@ SUITES = (
     long("links", 10),
     long("moving_in", 2),
     long("oidc", 3),
-    long("own_pod_network", 3),
+    long("own_pod_network", 5),
     long("playbooks", 28),
     long("emergencies", 10),
     long("virtual_ip", 10),

@@ -84,6 +84,7 @@ def restore(node: Node, cluster: Cluster, snapshot: str) -> Script[None]:
             hint="sloth backup restore",
         ),
         *_identify(node),
+        *_free_pod_cidr(node, cluster),
         member("restored"),
     ]
     yield from explained(steps, node.name)
@@ -91,17 +92,41 @@ def restore(node: Node, cluster: Cluster, snapshot: str) -> Script[None]:
 
 def _identify(node: Node) -> list[Step]:
     """Register the node again if the data knows it as another machine: `spec.providerID` cannot be changed."""
-    known, get = node.machine.provider_id, f"kubectl get node {node.name} {QUICK}"
-    recreate = Do(
-        title="register the node with the id of its new machine",
-        unless=f"id=$({get} -o jsonpath='{{.spec.providerID}}') && [ \"${{id:-{known}}}\" = {quote(known)} ]",
+    known = node.machine.provider_id
+    return [_register_again("register the node with the id of its new machine", node, "providerID", known)] if known else []
+
+
+def _free_pod_cidr(node: Node, cluster: Cluster) -> list[Step]:
+    """Register the node again if it had another pod CIDR at the backup. Only the pod network `mesh` ignores that field."""
+    cni = cluster.spec.network.cni
+    if cni == "mesh":
+        return []
+    steps: list[Step] = [_register_again("register the node without its former pod CIDR", node, "podCIDR", node.lease.pod_cidr)]
+    if cni == "cilium":
+        agent = f"-n kube-system -l k8s-app=cilium --field-selector spec.nodeName={node.name}"
+        steps.append(
+            Do(
+                title="restart Cilium, which may have read the former pod CIDR",
+                unless=f"kubectl get node {node.name} {QUICK} -o jsonpath='{{.spec.podCIDR}}' | grep -q .",
+                run=f"kubectl delete pods {agent} --wait=false {QUICK} >/dev/null",
+                hint="sloth backup restore",
+            )
+        )
+    return steps
+
+
+def _register_again(title: str, node: Node, field: str, wanted: str) -> Do:
+    """Recreate the Node if that immutable field of its spec has another value."""
+    get = f"kubectl get node {node.name} {QUICK}"
+    return Do(
+        title=title,
+        unless=f"id=$({get} -o jsonpath='{{.spec.{field}}}') && [ \"${{id:-{wanted}}}\" = {quote(wanted)} ]",
         run=f"kubectl delete node {node.name} {QUICK} >/dev/null && systemctl restart kubelet && "
         f"n=0; until {get} >/dev/null 2>&1; do n=$((n + 1)); [ $n -lt $((60 * {SHELL_FACTOR})) ] || exit 1; sleep 1; done; "
         f"kubeadm init phase mark-control-plane --config {CONFIG} >/dev/null",
         timeout=180.0,
         hint=f"sloth ssh {node.name} -- journalctl -u kubelet -n 50",
     )
-    return [recreate] if known else []
 
 
 def force_alone(node: Node, cluster: Cluster) -> Script[None]:

@@ -76,3 +76,15 @@ def test_an_addon_is_installed_before_nodes_are_ready_and_serves_later_nodes(bed
         bed.up()
     assert [node["spec"]["podCIDR"] for node in items(bed, "nodes")] == ["10.42.0.0/24", "10.42.1.0/24"]
     works(bed)
+    restores_with_another_pod_cidr(bed)
+
+
+def restores_with_another_pod_cidr(bed):
+    """A record that is made for a restore numbers the nodes from the start, so the backup's Node can have another range."""
+    node = items(bed, "nodes")[0]
+    node["spec"] |= {"podCIDR": "10.42.7.0/24", "podCIDRs": ["10.42.7.0/24"]}
+    bed.kubectl("replace", "--force", "-f", "-", stdin=json.dumps(node))
+    bed.sloth("backup", "create")
+    bed.sloth("backup", "restore", "--yes")
+    assert [node["spec"]["podCIDR"] for node in items(bed, "nodes")] == ["10.42.0.0/24", "10.42.1.0/24"]
+    eventually(lambda: works(bed), timeout=120, every=3)

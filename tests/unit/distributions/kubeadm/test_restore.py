@@ -59,6 +59,26 @@ def test_a_restored_node_on_a_new_machine_registers_again(tmp_path, restored, ag
     assert (["kubectl", "delete", "node"] in said and ["systemctl", "restart", "kubelet"] in said) is again
 
 
+@pytest.mark.parametrize(
+    ("cni", "restored", "deleted"),
+    [
+        ("cilium", "10.42.7.0/24", ["node", "pods"]),
+        ("calico", "10.42.7.0/24", ["node"]),
+        ("cilium", FIRST.lease.pod_cidr, []),
+        ("mesh", "10.42.7.0/24", []),
+    ],
+)
+def test_a_restored_node_with_another_pod_cidr_registers_again(tmp_path, cni, restored, deleted):
+    spec = replace(THREE.spec, network=replace(THREE.spec.network, cni=cni))
+    steps = [step for step in run(KUBEADM.restore(FIRST, replace(THREE, spec=spec), "/folder")).steps if "pod CIDR" in step.title]
+    tools = f"""systemctl() {{ :; }}; kubeadm() {{ :; }}
+    kubectl() {{ case $1 in delete) echo "$2" >>deleted ;; get) [ -s deleted ] || echo {restored} ;; esac; }}"""
+    (tmp_path / "deleted").touch()
+    for step in steps:
+        subprocess.run(["sh", "-c", f"{tools}; {{ {step.unless}; }} || {{ {step.run}; }}"], cwd=tmp_path, check=True)
+    assert (tmp_path / "deleted").read_text().split() == deleted
+
+
 def test_existing_hosts_have_no_id_to_compare():
     assert not [title for title in run(KUBEADM.restore(FIRST, THREE, "/folder")).titles if "new machine" in title]
 
