@@ -63,7 +63,13 @@ class Town(Site):
             host(
                 "sh -s up",
                 stdin=HOSTING.text(
-                    "pod-network.sh", SERVICES_INTACT="*", RESTART="", WAKE="", NODE_PODS=host.node.lease.pod_cidr, **values
+                    "pod-network.sh",
+                    SERVICES_INTACT="*",
+                    RESTART="",
+                    WAKE="",
+                    AFTER_CALICO="",
+                    NODE_PODS=host.node.lease.pod_cidr,
+                    **values,
                 ),
             )
             host.pod.put("/etc/resolv.conf", f"nameserver {self.net}.10\noptions timeout:9 attempts:1\n")

@@ -26,7 +26,7 @@ table ip sloth_pods {
 }
 NFT
   case "$(iptables -w -S FORWARD 2>/dev/null)" in
-  *'-P FORWARD DROP'*KUBE-ROUTER-FORWARD*) accept -s 2 && accept -d 2 ;;
+@AFTER_CALICO@  *'-P FORWARD DROP'*KUBE-ROUTER-FORWARD*) accept -s 2 && accept -d 2 ;;
   *'-P FORWARD DROP'*) accept -s 1 && accept -d 1 ;;
   esac
 }

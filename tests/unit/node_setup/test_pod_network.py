@@ -4,8 +4,10 @@ import subprocess
 
 import pytest
 
+from sloth.model.spec import NetworkSpec
 from sloth.node_setup.network import WAKE_KUBE_PROXY
 from sloth.node_setup.text import HOSTING
+from tests.unit.k3s_family.clusters import K3S, cluster, files
 
 POLICIES = "-A FORWARD -m comment --comment policies -j KUBE-ROUTER-FORWARD"
 
@@ -35,6 +37,7 @@ def test_pods_pass_a_closed_host_but_never_a_network_policy(tmp_path, rules, pla
         RESTART="",
         SERVICES_INTACT="*'ip kube-proxy'*",
         WAKE="",
+        AFTER_CALICO="",
     )
     subprocess.run(["sh", "-c", script, "pod-network", "up"], env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, check=True, timeout=20)
     found = tmp_path / "places"
@@ -48,3 +51,11 @@ def test_kube_proxy_loses_its_canary_only_with_its_rules(tmp_path, rules, is_wok
     program.chmod(0o755)
     subprocess.run(["sh", "-c", WAKE_KUBE_PROXY], env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, check=True, timeout=20)
     assert (tmp_path / "deleted").exists() == is_woken
+
+
+@pytest.mark.parametrize(("chains", "place"), [("", "1"), ("cali-FORWARD DOCKER", "2"), ("DOCKER-USER DOCKER cali-FORWARD", "4")])
+def test_pods_are_accepted_only_after_calicos_policies(tmp_path, chains, place):
+    (tmp_path / "rules").write_text("-P FORWARD DROP\n" + "".join(f"-A FORWARD -j {chain}\n" for chain in chains.split()))
+    tools = 'mkdir() { :; }; nft() { :; }; iptables() { case $2 in -S) cat rules ;; -C) false ;; -I) echo "$4" ;; esac; }\n'
+    script = files(K3S, cluster(K3S, spec={"network": NetworkSpec(cni="calico")}))["/usr/local/lib/sloth/pod-network"]
+    assert subprocess.check_output(["sh", "-c", tools + script, "-", "up"], cwd=tmp_path, text=True).split() == [place] * 2
