@@ -20,8 +20,9 @@ chart:
   routingMode: native
   ipv4NativeRoutingCIDR: ${cluster.pods}
   MTU: ${cluster.mtu}
-  enableIPv4Masquerade: false  # the unit sloth-pod-network does that
-  cni: {chainingMode: portmap}  # hostPort beside kube-proxy
+  enableIPv4Masquerade: false  # the unit sloth-pod-network does that; but see sloth/catalogue/networking.py
+  # Also without kube-proxy: Cilium serves host ports only where NodePorts listen, and ingress controllers need all addresses.
+  cni: {chainingMode: portmap}
   hubble: {enabled: false}  # the chart would generate new certificates in every run
   # Their metrics would listen on every address of a node, without authentication.
   envoy: {prometheus: {enabled: false}}

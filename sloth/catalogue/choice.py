@@ -18,7 +18,13 @@ from sloth.catalogue.external_dns import dns_facts, with_dns
 from sloth.catalogue.folder import CNI, STAGES, UNVERSIONED, Addon, Release, addon, addon_of, catalogue
 from sloth.catalogue.ingress import ingress_facts
 from sloth.catalogue.installation import ExternalInstallation, Installation, has_written_secrets
-from sloth.catalogue.networking import cilium_values, dns_cache_facts, without_unknown_redirect
+from sloth.catalogue.networking import (
+    cilium_values,
+    dns_cache_facts,
+    has_older_cilium,
+    new_cilium_values,
+    without_unknown_redirect,
+)
 from sloth.catalogue.own_images import find_own_images
 from sloth.catalogue.quota import with_critical_quotas
 from sloth.catalogue.render import Scope, filled, in_namespace, labelled, render, restarting, scope_of, with_images
@@ -60,6 +66,7 @@ class Chosen:
     oidc: OidcSpec | None = None
     dns: DnsSpec = field(default_factory=DnsSpec)
     implied: Mapping[str, Any] = field(default_factory=dict)  # values of its chart that follow from the rest of the spec
+    implied_if_new: Mapping[str, Any] = field(default_factory=dict)  # further ones, which an older Cilium does not get
     profile_policy: str = ""  # the NetworkPolicy with which the distribution may have closed namespaces
 
     @property
@@ -87,8 +94,9 @@ class Chosen:
         known["insecureKubelets"] = own and not verifies_kubelets(cluster.spec, cluster.record)
         policy = PROFILE_POLICY.get(cluster.spec.kubernetes.distribution, "")
         implied = cilium_values(cluster) if CNI in self.addon.provides else {}
+        if_new = new_cilium_values(cluster) if CNI in self.addon.provides else {}
         spec = with_one_default(self.spec, cluster.spec)
-        return replace(self, spec=spec, cluster=known, implied=implied, profile_policy=policy)
+        return replace(self, spec=spec, cluster=known, implied=implied, implied_if_new=if_new, profile_policy=policy)
 
     def _with_closed_namespaces(self, client: Client) -> Chosen:
         if not self.profile_policy:
@@ -139,6 +147,8 @@ class Chosen:
                 return render_upstream(spec, fetcher=fetcher, client=client, customized=customized, again=again, say=notes.append)
 
             live = self._with_closed_namespaces(client)
+            if self.implied_if_new and not has_older_cilium(client):
+                live = replace(live, implied=_merge_values(self.implied, self.implied_if_new))
             if self.name == DNS_CACHE:
                 live = replace(live, cluster=without_unknown_redirect(live.cluster, client, notes))
             return live.objects(delivery, key=key, secrets=True, chart=chart, reveal=fetcher.secret)

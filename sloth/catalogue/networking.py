@@ -11,6 +11,7 @@ from sloth.contracts.node_services import HasNodeBalancer
 from sloth.errors import SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.dns_cache import has_dns_cache
+from sloth.model.packet_filter import bypasses_filter
 from sloth.model.spec import ClusterSpec
 from sloth.node_setup.nodes import node_port_networks
 
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 _SERVICE = ("kube-dns", "dns", "dns-tcp")
 _SERVICES = {"rke2": ("rke2-coredns-rke2-coredns", "udp-53", "tcp-53")}
 _REDIRECT = "dnsCache.cilium"
+_DEFAULTS_ANNOTATION = "sloth.dev/defaults"
 
 
 def dns_cache_facts(spec: ClusterSpec, installed: Collection[str] = ()) -> dict[str, Any]:
@@ -77,3 +79,28 @@ def cilium_values(cluster: Cluster) -> dict[str, Any]:
     if isinstance(distribution, HasNodeBalancer):  # the Service `kubernetes` works only once Cilium does
         values |= {"k8sServiceHost": "127.0.0.1", "k8sServicePort": str(distribution.balancer_port())}
     return values
+
+
+def new_cilium_values(cluster: Cluster) -> dict[str, Any]:
+    """Return the further values for a Cilium that is installed today (decision 81); none for another pod network."""
+    spec = cluster.spec
+    if spec.network.cni != "cilium":
+        return {}
+    values: dict[str, Any] = {
+        "annotations": {_DEFAULTS_ANNOTATION: "2"},
+        # Otherwise it renames the host's other CNI configurations, such as Podman's.
+        "cni": {"exclusive": False},
+    }
+    if not bypasses_filter(spec):
+        return values
+    values["enableIPv4Masquerade"] = True  # eBPF host routing would skip sloth's masquerading
+    if spec.network.kube_proxy.enabled:
+        # The user's chart values have it serve NodePorts, by default also at public addresses.
+        values["nodePort"] = {"addresses": node_port_networks(cluster) or [spec.mesh.cidr]}
+    return values
+
+
+def has_older_cilium(client: Client) -> bool:
+    """Tell whether Cilium was installed without `new_cilium_values`. The mark is in the cluster, so backups have it too."""
+    agents = client.list("daemonsets", "kube-system", labels="k8s-app=cilium")
+    return any(_DEFAULTS_ANNOTATION not in (agent["metadata"].get("annotations") or {}) for agent in agents)
