@@ -196,6 +196,7 @@ def _mesh(given: Mapping[str, Any]) -> MeshSpec:
         port=given["port"],
         mtu=auto_mtu if given["mtu"] == "auto" else given["mtu"],
         relays=_relays(given["relays"]),
+        trusted=tuple(given.get("trusted", ())),
     )
 
 

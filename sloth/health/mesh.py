@@ -10,6 +10,7 @@ from typing import Any
 
 from sloth.health.finding import UP, critical, healthy, unknown, warning
 from sloth.health.tailnet import is_on_tailnet, tailnet, tailnet_pairs
+from sloth.health.trusted import check_trusted, describe_pod_way
 from sloth.health.view import View
 from sloth.mesh.survey import SAMPLE, find_new_address, lacks_address
 from sloth.mesh.ways import obstacle, relays_between, sends_keepalives
@@ -44,6 +45,7 @@ def mesh(view: View) -> Iterator[Finding]:
         yield from _pairs(view)
         yield from _check_keepalives(view)
         yield from _relays(view)
+        yield from check_trusted(view)
 
 
 def _node(view: View, name: str) -> Iterator[Finding]:
@@ -212,6 +214,7 @@ def all_pairs(view: View) -> Iterator[dict[str, Any]]:
             "mtu": int(narrow or path[0]) if narrow or path else None,
             "narrow": bool(narrow),
             "round_trip": float(path[1]) if path[1:] else None,
+            **describe_pod_way(view, one, other),
         }
 
 

@@ -156,6 +156,7 @@ class MeshSpec:
     port: int = 51820
     mtu: int = 0  # bytes; 0 = auto
     relays: tuple[str, ...] | None = None  # names of pools and nodes; None = auto
+    trusted: tuple[str, ...] = ()  # networks on which pods talk without the tunnel
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -38,6 +38,7 @@ mesh=/etc/wireguard/sloth/sloth-mesh.env
 [ -e $mesh ] || mesh=/etc/wireguard/sloth-mesh.env
 [ ! -e $mesh ] || sed -n 's/^MTU=/mesh.mtu=/p' $mesh
 [ ! -x /usr/local/lib/sloth/guests ] || /usr/local/lib/sloth/guests state
+[ ! -x /usr/local/sbin/sloth-mesh-trusted ] || /usr/local/sbin/sloth-mesh-trusted state
 [ ! -x /usr/local/sbin/sloth-tailnet ] || /usr/local/sbin/sloth-tailnet state
 [ ! -e /usr/local/lib/sloth/virtual-ip ] || sed -n 's/^address=/vip.installed=/p' /usr/local/lib/sloth/virtual-ip
 @STAMPS@

@@ -11,6 +11,7 @@ from sloth.backup.timer import remove_timer
 from sloth.contracts.delivery import FOLDER as ARTIFACTS
 from sloth.contracts.distribution import Distribution
 from sloth.mesh import host as mesh
+from sloth.mesh import trusted
 from sloth.mesh.layout import layout_of
 from sloth.mesh.tailscale import host as tailscale
 from sloth.model.cluster import Cluster
@@ -60,6 +61,8 @@ def mesh_notes(node: Node, cluster: Cluster) -> list[Step]:
     paths = (FOLDER, BEGUN, "/usr/local/lib/sloth", *OUTBOUND_FILES, *mesh.host_paths(layout_of(cluster.record)))
     if cluster.spec.mesh.kind == "tailscale":
         paths = (*paths, ARTIFACTS, *tailscale.HOST_PATHS)
+    if cluster.spec.mesh.trusted:
+        paths = (*paths, *trusted.HOST_PATHS)
     has_setup = not cluster.spec.host_setup(node.lease.pool).is_empty
     return note_steps("mesh", node, cluster, paths, [*([UNDO_ALL] if has_setup else []), *mesh_stop(cluster)])
 

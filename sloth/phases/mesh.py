@@ -37,6 +37,7 @@ from sloth.model.secret import Secret
 from sloth.model.step import Put, Script, Step, once, run_step, run_steps
 from sloth.phases.inventory import take_inventory
 from sloth.phases.mesh_check import announce_relayed, check, narrow_paths, require_connected
+from sloth.phases.mesh_trusted import update_trusted
 from sloth.phases.outbound import update_outbound
 from sloth.phases.private_address import repair_private_addresses
 from sloth.phases.stamp import digest, with_stamp
@@ -59,6 +60,7 @@ class Mesh:
     def run(self, cluster: Cluster) -> PhaseRun:
         yield from repair_private_addresses(cluster)
         if cluster.spec.mesh.kind == "tailscale":
+            cluster = yield from update_trusted(cluster, view_of(cluster))
             return (yield from join_tailnet(cluster))
         if any(fact.get("tailnet.mode") for fact in cluster.facts.values()):
             return (yield from leave_tailnet(cluster, self._wireguard))
@@ -69,6 +71,8 @@ class Mesh:
         cluster = with_mtu(cluster)
         cluster, made = yield from self.set_up(cluster)
         cluster = yield from _with_relays(cluster)
+        # Before the test of the tunnels: a pair that fails it must not keep a network trusted.
+        cluster = yield from update_trusted(cluster, view_of(cluster))
         return (yield from connect(cluster, cluster.answering, made))
 
     def set_up(self, cluster: Cluster) -> Generator[Order, Any, tuple[Cluster, frozenset[str]]]:

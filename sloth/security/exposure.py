@@ -105,6 +105,15 @@ def check_access(access: AccessSpec, answers: Mapping[str, NodeAnswer], *, ssh: 
             )
 
 
+def check_trusted(answers: Mapping[str, NodeAnswer]) -> Iterator[ScanFinding]:
+    """Name the networks that nodes trust. The nodes are asked, because the spec may be ahead of them."""
+    for network in sorted({answer.trusted for answer in answers.values() if answer.trusted}):
+        nodes = list_some(name for name, answer in answers.items() if answer.trusted == network)
+        detail = f"any machine there can read the traffic between the pods of {nodes}, and forge it past NetworkPolicies"
+        mend = "Remove it from `spec.mesh.trusted` and run `sloth up`, or add an exception if you control all its machines."
+        yield _finding("trusted-network", "medium", "Pods talk unencrypted on a network", network, (detail, mend))
+
+
 def check_services(services: Iterable[Object]) -> Iterator[ScanFinding]:
     """Services that are published outside the cluster."""
     for service in services:

@@ -38,6 +38,7 @@ class NodeAnswer:
     addresses: list[tuple[str, str]] = field(default_factory=list)  # interface, address
     firewall: list[str] = field(default_factory=list)  # lines of `nft list table`
     runc: str = ""
+    trusted: str = ""  # the network on which its pods talk without the tunnel
 
 
 def build_question(layout: CisLayout | None, unit: str, *, control_plane: bool) -> str:
@@ -73,6 +74,8 @@ def parse_answer(text: str) -> NodeAnswer:
             documents.append((rest, []))
         elif kind == "|" and documents:
             documents[-1][1].append(rest)
+        elif kind == "trusted":
+            answer.trusted = rest
         elif kind == "nft":
             answer.firewall.append(rest)
         else:

@@ -28,3 +28,11 @@ MESH_ROWS = {
     "size.digests": ("CPU at 1,000 nodes beside 100: `up` compares all nodes' peers", "{:.1f} times", "15"),
     "size.probe": ("health reads a node's handshakes", "{:.1f} times", "3"),
 }
+
+# What pods on a trusted network are compared with.
+TRUSTED_ROWS = {
+    "1gbit": "their hosts, on a link limited to 1 Gbit/s",
+    "10gbit": "the same at 10 Gbit/s",
+    "unlimited": "the same without a limit",
+    "routed": "pods with plain routes and no mesh, without a limit",
+}

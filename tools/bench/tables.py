@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from tools.bench.mesh_rows import MESH_ROWS
+from tools.bench.mesh_rows import MESH_ROWS, TRUSTED_ROWS
 from tools.bench.scale_rows import tabulate_scale
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -206,6 +206,17 @@ def _render_ask(results: Results) -> str:
     return _render_table(results, ["command", "time", "CPU", "memory"], rows)
 
 
+def _render_trusted(results: Results) -> str:
+    if "mesh-trusted" not in results:
+        return "Not measured yet."
+    figures = results["mesh-trusted"]["result"]
+    rows = [
+        ("mesh-trusted", [title, f"{figures[key]['megabits']:,} Mbit/s", f"{figures[key]['ratio']:.2f}", "0.90"])
+        for key, title in TRUSTED_ROWS.items()
+    ]
+    return _render_table(results, ["beside", "its rate", "the pods' share", "aim"], rows)
+
+
 def _render_mesh(results: Results) -> str:
     if "mesh" not in results:
         return "Not measured yet."
@@ -356,6 +367,7 @@ _RENDERERS: dict[str, Callable[[Results], str]] = {
     "virtual-ip": _render_virtual_ip,
     "operator-line": _render_operator_line,
     "mesh": _render_mesh,
+    "mesh-trusted": _render_trusted,
     "scale": lambda results: _render_table(results, *tabulate_scale(results["scale"]["result"])),
     "first-run": _render_first_run,
 }

@@ -7,6 +7,7 @@ from ipaddress import IPv4Network, IPv6Address, ip_address
 
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
+from sloth.config.rules.trusted import check_trusted_networks
 from sloth.model.spec import ClusterSpec
 
 
@@ -110,4 +111,4 @@ def missing_addresses(context: RuleContext) -> Iterator[Finding]:
                 )
 
 
-RULES: tuple[Rule, ...] = (relays, endpoints, private_addresses, missing_addresses)
+RULES: tuple[Rule, ...] = (relays, endpoints, private_addresses, missing_addresses, check_trusted_networks)

@@ -28,6 +28,7 @@ from sloth.node_setup.kube_proxy import has_kube_proxy_field
 from sloth.node_setup.outbound import apt_settings
 from sloth.phases.host_setup import compare, entries_of, has_setup
 from sloth.phases.mesh import is_mesh_current, list_setup_steps, view_of, with_mtu
+from sloth.phases.mesh_trusted import find_trusted_changes
 from sloth.phases.server import working_server
 from sloth.phases.survey import providers
 from sloth.phases.tailnet import find_drift
@@ -80,6 +81,8 @@ class MeshDrift:
                 self.report(Drifted(layer="mesh", node=node.name, what="its mesh key differs from the record"))
             elif not is_mesh_current(node, view, fact):
                 self.report(Drifted(layer="mesh", node=node.name, what="its peers differ from the record"))
+        for name in sorted(find_trusted_changes(cluster, view).keys() & scripts.keys()):
+            self.report(Drifted(layer="mesh", node=name, what="its trusted network differs from the spec"))
         yield from _compare(self.title, "mesh", scripts, self.report)
         return cluster
 

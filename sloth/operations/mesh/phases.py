@@ -9,7 +9,7 @@ from typing import Any
 
 from sloth.errors import ConnectError, SlothError, UsageError
 from sloth.health.mesh import PROBE
-from sloth.mesh import guests
+from sloth.mesh import guests, trusted
 from sloth.mesh.host import SCRIPT
 from sloth.mesh.probe import Report
 from sloth.mesh.survey import SURVEY
@@ -42,7 +42,8 @@ class AskPeers:
 
 def _ask() -> Script[Facts]:
     """The last line tells a node without a mesh from one that does not answer."""
-    states = "".join(f"test -x {script} && {script} state\n" for script in (SCRIPT, guests.SCRIPT, tailscale.SCRIPT))
+    scripts = (SCRIPT, guests.SCRIPT, tailscale.SCRIPT, trusted.SCRIPT)
+    states = "".join(f"test -x {script} && {script} state\n" for script in scripts)
     result = yield from run_step(Ask(title="ping the peers", run=f"{states}{PROBE}{SURVEY}echo asked=yes\n"))
     return Facts.parse(result.out)
 

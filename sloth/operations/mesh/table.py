@@ -9,7 +9,7 @@ from sloth.model.words import format_age
 
 _ALONE = "there is no pair of nodes"
 # The tables show these already.
-_IN_TABLES = ("not-read", "mesh-pair-silent", "mesh-path-narrow", "mesh-relayed")
+_IN_TABLES = ("not-read", "mesh-pair-silent", "mesh-path-narrow", "mesh-relayed", "mesh-lan-unused")
 
 
 def status(data: Mapping[str, Any]) -> str:
@@ -28,9 +28,16 @@ def status(data: Mapping[str, Any]) -> str:
     lines.append(f"relays: {', '.join(data['relays']) or 'none'}")
     if data["not_asked"]:
         lines.append(f"not asked: {', '.join(data['not_asked'])}")
+    lines += _list_neighbours(data["pairs"])
     lines += _list_links(data["links"])
     lines += _list_clients(data["clients"])
     return "\n".join([*lines, *_list_problems(data)])
+
+
+def _list_neighbours(pairs: Sequence[Mapping[str, Any]]) -> list[str]:
+    words = {"lan": "LAN, unencrypted", "tunnel": "tunnel"}
+    rows = [(*row["nodes"], words[row["pods"]], row["pods_why"] or "") for row in pairs if "pods" in row]
+    return _section(("NODE", "TRUSTED PEER", "PODS", "WHY"), rows)
 
 
 def _list_links(links: Sequence[Mapping[str, Any]]) -> list[str]:

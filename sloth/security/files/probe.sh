@@ -131,5 +131,6 @@ nft list tables 2>/dev/null | while read -r _ family name; do
     printf '%s\n' "$rules" | sed -E '/^\tchain KUBE-(POD-FW|NWPLCY|SVC|SEP|EXT)-/,/^\t}/d; s/ ?comment "[^"]*"//; s/^[[:space:]]*/nft /' ;;
   esac
 done
+sed -n 's/^NETWORK=/trusted /p' /etc/wireguard/sloth-trusted.env 2>/dev/null
 runc --version 2>/dev/null | sed -n 's/^runc version /runc /p'
 echo end

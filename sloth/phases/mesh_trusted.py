@@ -1,0 +1,50 @@
+"""The mesh phase's part for `spec.mesh.trusted`."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from sloth.mesh.trusted import HOST_PATHS, find_members, list_trusted_steps, remove_trusted
+from sloth.mesh.wireguard import MeshView
+from sloth.model.cluster import Cluster
+from sloth.model.facts import Facts
+from sloth.model.phase import Each, PhaseRun, Say
+from sloth.model.step import Step, once
+from sloth.model.words import name_some
+from sloth.phases.stamp import FOLDER, digest, with_stamp
+
+_STAMP = "mesh-trusted"
+
+
+def find_trusted_changes(cluster: Cluster, view: MeshView) -> dict[str, list[Step]]:
+    """Map each node whose neighbours are not those of the spec to its steps."""
+    members = find_members(view, cluster.spec.mesh.trusted)
+    changes: dict[str, list[Step]] = {}
+    for node in cluster.answering:
+        fact = cluster.fact(node.name)
+        steps = list_trusted_steps(node, view, members)
+        if steps and _is_outdated(fact, steps):
+            changes[node.name] = with_stamp(_STAMP, steps, HOST_PATHS)
+        elif not steps and fact.get("mesh.trusted"):
+            changes[node.name] = [remove_trusted(f"{FOLDER}/{_STAMP}")]
+    return changes
+
+
+def _is_outdated(fact: Facts, steps: list[Step]) -> bool:
+    """A node outside `--target` does not begin to trust a network, but follows its neighbours, as it follows its peers."""
+    if fact.get("mesh.trusted") != "running":
+        return not fact.is_untouched
+    return fact.get(f"stamp.{_STAMP}") != f"{digest(steps)} ok"
+
+
+def update_trusted(cluster: Cluster, view: MeshView) -> PhaseRun:
+    """Give nodes their neighbours, or take them away. The order does not matter: each pair agrees on its way by itself."""
+    changes = find_trusted_changes(cluster, view)
+    if not changes:
+        return cluster
+    new = [name for name in changes if not cluster.fact(name).get("mesh.trusted")]
+    if new:
+        text = f"{name_some(new)}: pods talk unencrypted on the trusted network, where any machine can read and forge packets"
+        yield Say(text=text, warning=True)
+    yield Each(title="update the trusted network", scripts={name: once(steps) for name, steps in changes.items()})
+    return replace(cluster, changed=cluster.changed | set(changes))
