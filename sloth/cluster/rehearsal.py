@@ -36,6 +36,7 @@ from sloth.model.up_plan import RestoredVolume, StoredSecret, UpPlan
 from sloth.model.words import pluralize
 from sloth.phases.harden import Harden
 from sloth.phases.mesh import Mesh
+from sloth.phases.mesh_trusted import UNENCRYPTED
 from sloth.phases.pod_security import REFUSED
 from sloth.phases.survey import providers
 from sloth.phases.tools import Tools
@@ -138,7 +139,7 @@ def _choose_warnings(by_phase: Mapping[str, Sequence[str]]) -> list[str]:
         text
         for phase, texts in by_phase.items()
         for text in texts
-        if phase == Harden.title or text.startswith((SERVER_WARNING, REFUSED))
+        if phase == Harden.title or text.startswith((SERVER_WARNING, REFUSED, UNENCRYPTED))
     ]
 
 

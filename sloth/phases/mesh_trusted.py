@@ -9,10 +9,11 @@ from sloth.mesh.wireguard import MeshView
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, PhaseRun, Say
-from sloth.model.step import Step, once
+from sloth.model.step import Put, Step, once
 from sloth.model.words import name_some
 from sloth.phases.stamp import FOLDER, digest, with_stamp
 
+UNENCRYPTED = "pods talk unencrypted on the trusted network, where any machine can read and forge their packets"
 _STAMP = "mesh-trusted"
 
 
@@ -42,9 +43,8 @@ def update_trusted(cluster: Cluster, view: MeshView) -> PhaseRun:
     changes = find_trusted_changes(cluster, view)
     if not changes:
         return cluster
-    new = [name for name in changes if not cluster.fact(name).get("mesh.trusted")]
-    if new:
-        text = f"{name_some(new)}: pods talk unencrypted on the trusted network, where any machine can read and forge packets"
-        yield Say(text=text, warning=True)
+    trusting = [name for name, steps in changes.items() if any(isinstance(step, Put) for step in steps)]
+    if trusting:
+        yield Say(text=f"{UNENCRYPTED}: {name_some(trusting)}", warning=True)
     yield Each(title="update the trusted network", scripts={name: once(steps) for name, steps in changes.items()})
     return replace(cluster, changed=cluster.changed | set(changes))

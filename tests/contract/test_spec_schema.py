@@ -260,6 +260,10 @@ ELSEWHERE = {  # a change that is valid by itself, where an example of the field
         for more in [{name: field["examples"][0] for name in path[3:]}]
     },
     ("spec", "network", "kubeProxy", "enabled"): {("spec", "network"): {"cni": "none", "kubeProxy": {"enabled": False}}},
+    ("spec", "mesh", "trusted"): {
+        ("spec", "mesh", "trusted"): ["192.0.2.0/24"],
+        ("spec", "pools", 0, "hosts"): [{"name": f"h{number}", "address": f"192.0.2.{number}"} for number in (1, 2, 3)],
+    },
     ("spec", "assistant", "share"): {("spec", "assistant", "share"): ["logs"]},
     ("spec", "kubernetes", "version"): {("spec", "kubernetes", "version"): registry.distribution("kubeadm").versions()[0]},
 }

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 import yaml
 
+from sloth.cluster.rehearsal import _choose_warnings
 from sloth.config.load import load
 from sloth.errors import ConfigError
 from sloth.health.mesh import all_pairs, mesh
@@ -15,7 +16,7 @@ from sloth.model.node import Machine, Node
 from sloth.model.plan import Plan
 from sloth.operations.mesh.table import status
 from sloth.phases.mesh import view_of
-from sloth.phases.mesh_trusted import find_trusted_changes
+from sloth.phases.mesh_trusted import find_trusted_changes, update_trusted
 from tests.unit.mesh.test_findings import look
 from tests.unit.mesh.test_links import EAST, record_of
 
@@ -48,7 +49,7 @@ def test_a_network_of_two_hosts_is_accepted(distribution):
         ([LAN, "192.168.77.0/25"], {}, "fewer than two"),
         ([LAN], {"kind": "tailscale", "pools": POOLS[:1]}, "on Tailscale"),
         *(([LAN], {"network": {"cni": cni}}, f"cni: {cni}") for cni in ("cilium", "calico", "none")),
-        ([LAN], {"pools": [{"name": "cp", "role": "control-plane", "provider": "hcloud", "count": 3}]}, "not for clouds"),
+        ([LAN], {"pools": [{"name": "cp", "role": "control-plane", "provider": "local", "count": 3}]}, "not for clouds"),
     ],
 )
 def test_a_network_without_effect_is_refused(trusted, fields, words):
@@ -57,14 +58,25 @@ def test_a_network_without_effect_is_refused(trusted, fields, words):
     assert caught.value.code == "config/mesh-trusted"
 
 
-def find_changes(trusted, facts):
+def build_cluster(trusted, facts):
     addresses = {"a": "192.168.77.11", "b": "192.168.77.12", "cloud": "192.168.77.13", "far": "192.168.78.11", "named": "rack"}
     spec = replace(EAST, mesh=replace(EAST.mesh, trusted=trusted))
     record = record_of(spec, *addresses)
     machines = {name: Machine(name=name, id=name, address=at, existing=name != "cloud") for name, at in addresses.items()}
     nodes = tuple(Node(lease=lease, machine=machines[lease.name]) for lease in record.leases)
-    cluster = Cluster(spec=spec, record=record, plan=Plan(leases=record.leases), nodes=nodes, facts=facts)
+    return Cluster(spec=spec, record=record, plan=Plan(leases=record.leases), nodes=nodes, facts=facts)
+
+
+def find_changes(trusted, facts):
+    cluster = build_cluster(trusted, facts)
     return find_trusted_changes(cluster, view_of(cluster))
+
+
+def test_the_plan_warns_of_unencrypted_traffic():
+    cluster = build_cluster((LAN,), {})
+    said = next(update_trusted(cluster, view_of(cluster)))
+    assert said.warning and "unencrypted" in said.text
+    assert _choose_warnings({"Mesh": [said.text]}) == [said.text]
 
 
 def test_only_existing_hosts_on_one_network_are_neighbours():
