@@ -2,7 +2,7 @@ name: flux
 summary: Keeps the cluster equal to manifests in a Git repository
 stage: apps
 namespace: flux-system
-tested: rendered
+tested: run
 provides: [gitops]
 versions:
   - {version: v1.10.3, kubernetes: ["1.34", "1.37"]}
