@@ -74,8 +74,8 @@ owed: setup ## run the long suites that the changes since main owe: make owed [L
 gate all $(GROUPS): prerequisites setup
 	$(BIN)/python -m tests.run $@
 
-accept: setup ## try a cluster's life on your own account: make accept PROVIDER=hcloud [DISTRIBUTION=k3s] [YES=1]
-	$(BIN)/python -m tools.accept $(if $(PROVIDER),--provider $(PROVIDER)) $(if $(DISTRIBUTION),--distribution $(DISTRIBUTION)) $(if $(filter 1,$(YES)),--yes)
+accept: setup ## try a cluster's life on your own account: make accept PROVIDER=hcloud [DISTRIBUTION=k3s] [ADDONS=cilium,flux] [YES=1]
+	$(BIN)/python -m tools.accept $(if $(PROVIDER),--provider $(PROVIDER)) $(if $(DISTRIBUTION),--distribution $(DISTRIBUTION)) $(if $(ADDONS),--addons "$(ADDONS)") $(if $(filter 1,$(YES)),--yes)
 
 quick: lint ## ruff, and the unit tests of what is not committed yet
 	$(BIN)/python -m tests.quick

@@ -119,7 +119,7 @@ PACKAGES = modules("packaging", "client_wheel flake imports micro_wheel release 
 KILLS = modules("unit/app", "kill kill_nodes recover_kill restore_kill update_kill upgrade_kill")
 OTHER_CLIENTS = ("tests/kube/official", "tests/kube/test_coming_from.py")
 NO_CONTAINERS = paths("tests/", "unit contract cli compat packaging kube web/api micro/unit assistant/unit")
-NO_CONTAINERS += (*modules("accept", "run"), *modules("providers", "namespace"))
+NO_CONTAINERS += (*modules("accept", "run addons"), *modules("providers", "namespace"))
 WEB_PROCESSES = modules("web/api", "command runs specs")
 # Nearly half of the unit tests' time: downloads, stand-in programs, whole commands on toy clusters.
 SLOW = (
@@ -263,7 +263,7 @@ SUITES = (
           needs=(*CLOUD, "aws-provider", "azure-provider", "gcp-provider"), workers=2, builds=1),
     real_provider("gcp", "gke", 8, "gcp_login gcp_existing"),
     real_provider("azure", "aks", 10, "azure_existing azure_login"),
-    on_nodes("accept", "long", 5, modules("accept", "local cloud"), needs=("docker", "pulumi")),
+    on_nodes("accept", "long", 8, modules("accept", "local cloud objects"), needs=("docker", "pulumi")),
     on_nodes("installs", "long", 16, ("tests/integrations/installs",), builds=2),
     Suite("other-clients", "long", 1, OTHER_CLIENTS, needs=("docker",), builds=1),
     Suite("assistant/model", "long", 1, ("tests/assistant/small_model",), builds=4),

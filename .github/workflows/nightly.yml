@@ -58,3 +58,61 @@ jobs:
         with:
           name: accept-${{ matrix.distribution }}
           path: build/accept/*.md
+
+  addons:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        addons:
+          - cilium
+          - calico
+          - openebs,flux
+          - metallb,traefik,cert-manager
+          - local-path,metrics-server,network-policy,node-local-dns
+          - kube-vip,envoy-gateway
+          - argocd,registry
+          - gatekeeper,sealed-secrets
+          - kyverno,external-secrets
+          - monitoring,opentelemetry
+          - descheduler
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/setup
+      - run: make install && .venv/bin/sloth doctor --fix --yes
+      - run: make accept PROVIDER=local ADDONS=${{ matrix.addons }} YES=1
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: accept-${{ matrix.addons }}
+          path: build/accept/*.md
+
+  # These need a kernel of their own. The machines cost money, so the repository must opt in: see docs/guide/accept.md.
+  addons-on-machines:
+    if: vars.ACCEPT_STATE != ''
+    runs-on: ubuntu-24.04
+    strategy:
+      fail-fast: false
+      max-parallel: 1
+      matrix:
+        addons:
+          - longhorn
+          - kured,node-problem-detector
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/setup
+      - run: make accept PROVIDER=hcloud ADDONS=${{ matrix.addons }} YES=1
+        env:
+          HCLOUD_TOKEN: ${{ secrets.ACCEPT_HCLOUD_TOKEN }}
+          SLOTH_STATE: ${{ vars.ACCEPT_STATE }}
+          SLOTH_PASSPHRASE: ${{ secrets.ACCEPT_PASSPHRASE }}
+          AWS_ACCESS_KEY_ID: ${{ secrets.ACCEPT_STATE_KEY_ID }}
+          AWS_SECRET_ACCESS_KEY: ${{ secrets.ACCEPT_STATE_KEY }}
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: accept-${{ matrix.addons }}
+          path: build/accept/*.md

@@ -13,7 +13,6 @@ import pytest
 from sloth import registry
 from sloth.config.load import from_document
 from tests.accept.reports import STEPS, list_steps, read_cluster_name, read_report
-from tools.accept import checks
 from tools.accept.run import main
 from tools.accept.spec import build_spec, describe_price
 
@@ -25,8 +24,8 @@ TOKEN = "k7Qw2Zr9Lm4Xv8Tb"
 @pytest.fixture(autouse=True)
 def quick(monkeypatch):
     monkeypatch.setenv("HCLOUD_TOKEN", TOKEN)
-    monkeypatch.setattr(checks, "_PAUSE", 0)
-    monkeypatch.setattr(checks, "_MAX_ATTEMPTS", 2)
+    monkeypatch.setattr("tools.accept.commands._PAUSE", 0)
+    monkeypatch.setattr("tools.accept.commands._ATTEMPTS_PER_MINUTE", 1)
 
 
 @pytest.fixture(autouse=True)

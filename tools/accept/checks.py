@@ -4,48 +4,80 @@ from __future__ import annotations
 
 import json
 import secrets
-import time
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 
 import yaml
 
-from tools.accept.commands import Failed, Sloth
-from tools.accept.spec import NODES
+from sloth.catalogue.folder import addon
+from sloth.files.yaml_text import yaml_text
+from tools.accept.addons import list_spare_addresses
+from tools.accept.commands import Failed, Sloth, retry
+from tools.accept.probes import AddonCheck
 
 _TIMEOUT = "--timeout=10m"
 _LOG_LINE = "accept has started"  # of workload.yaml
-_MAX_ATTEMPTS = 60
-_PAUSE = 5  # seconds between attempts
 
 
 class Checks:
     """The checks of one run. Each builds on the one before, returns what it saw, and raises Failed or Stopped."""
 
-    def __init__(self, sloth: Sloth) -> None:
+    def __init__(self, sloth: Sloth, addons: Sequence[str], upgrade_to: str) -> None:
+        self._document = yaml.safe_load((sloth.folder / "sloth.yaml").read_text("utf-8"))
+        self._pool = self._document["spec"]["pools"][-1]["name"]
+        self._nodes = ("control-1", f"{self._pool}-1", f"{self._pool}-2")
+        self._addons = {name: AddonCheck(sloth, name) for name in addons}
+        self._upgrade_to = upgrade_to
+        self._image = ""
         self._sloth = sloth
         self._content = secrets.token_hex(16)
         self._backup = ""
 
     def in_order(self) -> dict[str, Callable[[], str]]:
+        upgrade = {"upgrade": self._upgrade, **self._list_round(1, " after the upgrade")}
         return {
             "up": self._create_cluster,
             "pod with a volume": self._start_pod,
             "logs": self._read_logs,
             "one more node": self._add_node,
+            **self._list_round(0, ""),
+            **(upgrade if self._upgrade_to else {}),
+            # No round between these two: the restored cluster would not know its disks and load balancers.
             "backup": self._create_backup,
-            "restore": self._restore_backup,
+            "restore": self._restore_objects if "longhorn" in self._addons else self._restore_backup,
+            **self._list_round(2, " after the restore"),
         }
+
+    def _list_round(self, number: int, suffix: str) -> dict[str, Callable[[], str]]:
+        return {f"{name}{suffix}": partial(self._use_addon, check, number) for name, check in self._addons.items()}
+
+    def _use_addon(self, check: AddonCheck, number: int) -> str:
+        addresses = list_spare_addresses(self._document["spec"])
+        spare = addresses[number] if addresses else ""
+        return check.run({"image": self._image, "worker1": self._nodes[1], "worker2": self._nodes[2], "spare": spare})
+
+    def _upgrade(self) -> str:
+        file = self._sloth.folder / "sloth.yaml"
+        document = yaml.safe_load(file.read_text("utf-8"))  # `nodes add` has changed it
+        document["spec"]["kubernetes"]["version"] = self._upgrade_to
+        file.write_text(yaml_text(document), "utf-8")
+        self._sloth.run("upgrade", "apply", "--yes")
+        self._wait_for_nodes(self._nodes)
+        versions = self._sloth.kube("get", "nodes", "-o", "jsonpath={.items[*].status.nodeInfo.kubeletVersion}").split()
+        if not versions or not all(version.startswith(f"v{self._upgrade_to}.") for version in versions):
+            raise Failed(f"the kubelets run {versions}, not {self._upgrade_to}")
+        return f"all nodes run {versions[0]}"
 
     def _create_cluster(self) -> str:
         version = self._sloth.run("up", "--yes")["kubernetes"]
-        self._wait_for_nodes(NODES[:-1])
+        self._wait_for_nodes(self._nodes[:-1])
         return f"Kubernetes {version}"
 
     def _start_pod(self) -> str:
-        image = _retry(self._find_image)
+        self._image = retry(self._find_image)
         manifests = Path(__file__).with_name("workload.yaml").read_text("utf-8")
-        (self._sloth.folder / "workload.yaml").write_text(manifests.replace("IMAGE", image), "utf-8")
+        (self._sloth.folder / "workload.yaml").write_text(manifests.replace("IMAGE", self._image), "utf-8")
         self._sloth.kube("apply", "-f", "workload.yaml")
         self._sloth.kube("wait", "deployment/accept", _TIMEOUT)
         self._write_volume(self._content)
@@ -53,15 +85,15 @@ class Checks:
 
     def _read_logs(self) -> str:
         # The pod is on a worker, so with K3s and RKE2 this needs the agent's tunnel.
-        log = _retry(lambda: self._sloth.kube("logs", "deployment/accept"))
+        log = retry(lambda: self._sloth.kube("logs", "deployment/accept"))
         if _LOG_LINE not in log:
             raise Failed(f"the pod's log has {log!r}, not {_LOG_LINE!r}")
         return "the log of the pod on the worker has its first line"
 
     def _add_node(self) -> str:
-        self._sloth.run("nodes", "add", "work", "--yes")
-        self._wait_for_nodes(NODES)
-        return f"{NODES[-1]} is Ready"
+        self._sloth.run("nodes", "add", self._pool, "--yes")
+        self._wait_for_nodes(self._nodes)
+        return f"{self._nodes[-1]} is Ready"
 
     def _create_backup(self) -> str:
         self._backup = self._sloth.run("backup", "create", "--volumes")["name"]
@@ -75,15 +107,26 @@ class Checks:
         self._sloth.kube("delete", "-f", "workload.yaml", "--yes")
         self._sloth.kube("wait", f"pv/{volume}", "--for=delete", _TIMEOUT)
         self._sloth.run("backup", "restore", self._backup, "--yes")
-        self._wait_for_nodes(NODES)
+        self._wait_for_nodes(self._nodes)
         self._expect_in_volume(self._content)
         return "the deleted pod and claim are back, and the volume has the text"
+
+    def _restore_objects(self) -> str:
+        """Restore with the claim in place: backups have no data of Longhorn's volumes."""
+        self._sloth.kube("delete", "deployment/accept", "--yes")
+        self._sloth.run("backup", "restore", self._backup, "--yes")
+        self._wait_for_nodes(self._nodes)
+        self._expect_in_volume(self._content)
+        return "the deleted pod is back, and its volume still has the text"
 
     def _wait_for_nodes(self, names: Sequence[str]) -> None:
         self._sloth.kube("wait", "nodes", *names, "--for=condition=Ready", _TIMEOUT)
 
     def _find_image(self) -> str:
         """Return local-path's helper image: it has a shell, and nodes with a volume need it anyway."""
+        if all(entry["name"] != "local-path" for entry in self._document["spec"]["addons"]):
+            [image] = [image for image in addon("local-path").images if image["name"] == "busybox"]
+            return str(image["ref"].format_map(image))
         listed = json.loads(self._sloth.kube("get", "configmaps", "-n", "kube-system", "-o", "json"))
         for config_map in listed["items"]:
             manifest = config_map.get("data", {}).get("helperPod.yaml")
@@ -102,13 +145,4 @@ class Checks:
 
     def _run_in_pod(self, script: str) -> str:
         # After a restore, the API has the pod's status from the backup: Running, before the kubelet has started it.
-        return _retry(lambda: self._sloth.kube("exec", "deployment/accept", "--quiet", "--", "sh", "-c", script))
-
-
-def _retry(attempt: Callable[[], str]) -> str:
-    for _ in range(_MAX_ATTEMPTS - 1):
-        try:
-            return attempt()
-        except Failed:
-            time.sleep(_PAUSE)
-    return attempt()
+        return retry(lambda: self._sloth.kube("exec", "deployment/accept", "--quiet", "--", "sh", "-c", script))

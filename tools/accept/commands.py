@@ -7,7 +7,8 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
+import time
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryFile
@@ -17,6 +18,8 @@ from sloth.files.paths import cache_dir, data_dir
 from sloth.operations.support.redact import redact_text
 
 _EVIDENCE_LINES = 20
+_ATTEMPTS_PER_MINUTE = 12
+_PAUSE = 5  # seconds between attempts
 
 
 class Failed(Exception):
@@ -32,6 +35,16 @@ def say(text: str) -> None:
     # Ctrl-C also ends a `tee` that reads this, and the cluster must be deleted all the same.
     with suppress(OSError):
         print(redact_text(text), file=sys.stderr, flush=True)
+
+
+def retry(attempt: Callable[[], str], minutes: int = 5) -> str:
+    """Repeat an attempt that fails, with pauses that add up to `minutes`. Raises Failed, Stopped."""
+    for _ in range(minutes * _ATTEMPTS_PER_MINUTE - 1):
+        try:
+            return attempt()
+        except Failed:
+            time.sleep(_PAUSE)
+    return attempt()
 
 
 class Sloth:

@@ -20,6 +20,7 @@ from sloth.files.paths import data_dir
 from sloth.files.yaml_text import yaml_text
 from sloth.model.redaction import learn_secrets
 from sloth.operations.autoscaler.recorded import install_engine
+from tools.accept.addons import add_addons, find_upgrade, refuse_bundled
 from tools.accept.checks import Checks
 from tools.accept.commands import Failed, Sloth, Stopped, say
 from tools.accept.report import Report
@@ -38,6 +39,7 @@ def main(words: Sequence[str], program: Sequence[str] = (sys.executable, "-m", "
     file = arguments.reports / f"{arguments.provider}-{arguments.distribution}-{cluster}.md"
     try:
         report = _prepare(sloth, arguments)
+        checks = Checks(sloth, arguments.addons, find_upgrade(arguments.distribution)[1] if arguments.upgrade else "")
         if not arguments.yes:
             _confirm()
         report.write(file)  # so that a killed run leaves the command that deletes its cluster
@@ -48,7 +50,7 @@ def main(words: Sequence[str], program: Sequence[str] = (sys.executable, "-m", "
         return _abandon(sloth, "interrupted")
     say(f"If this process is killed, delete the cluster with: {report.delete_command}")
     with sloth.catch_signals():
-        for title, check in Checks(sloth).in_order().items():
+        for title, check in checks.in_order().items():
             if not report.record(title, check):
                 break
         _delete_cluster(sloth, report)
@@ -63,10 +65,19 @@ def _parse(words: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tools.accept", description=__doc__)
     parser.add_argument("--provider", required=True, help="a cloud, or local")
     parser.add_argument("--distribution", default="kubeadm", help="kubeadm (default), k3s or rke2")
+    parser.add_argument("--addons", type=_split_names, default=[], metavar="A,B", help="addons to install and use")
+    parser.add_argument("--upgrade", action=argparse.BooleanOptionalAction, help="start one minor lower; default with --addons")
     parser.add_argument("--yes", action="store_true", help="do not ask before machines are created")
     parser.add_argument("--settings", type=Path, metavar="FILE", help="YAML with spec.providers, spec.access or spec.artifacts")
     parser.add_argument("--reports", type=Path, metavar="FOLDER", default=Path("build/accept"), help="default: build/accept")
-    return parser.parse_args(words)
+    arguments = parser.parse_args(words)
+    if arguments.upgrade is None:
+        arguments.upgrade = bool(arguments.addons)
+    return arguments
+
+
+def _split_names(text: str) -> list[str]:
+    return list(dict.fromkeys(name.strip() for name in text.split(",")))
 
 
 def _prepare(sloth: Sloth, arguments: argparse.Namespace) -> Report:
@@ -75,10 +86,14 @@ def _prepare(sloth: Sloth, arguments: argparse.Namespace) -> Report:
     learn_secrets({name: value for name, value in os.environ.items() if name != "PWD"})
     settings = read_settings(arguments.settings) if arguments.settings else {}
     document = build_spec(sloth.cluster, arguments.provider, arguments.distribution, settings, sloth.folder)
+    add_addons(document, arguments.addons, arguments.provider)
+    if arguments.upgrade:
+        document["spec"]["kubernetes"]["version"] = find_upgrade(arguments.distribution)[0]
     sloth.folder.mkdir(mode=0o700, parents=True)
     spec_file = sloth.folder / "sloth.yaml"
     spec_file.write_text(yaml_text(document), "utf-8")
     loaded = load([spec_file])
+    refuse_bundled(loaded.spec, arguments.addons)
     provider = registry.provider(arguments.provider)
     if isinstance(provider, Cloud):
         provider.environment(loaded.spec)  # refuses missing credentials, and masks the others from now on
@@ -90,6 +105,7 @@ def _prepare(sloth: Sloth, arguments: argparse.Namespace) -> Report:
         "cluster": sloth.cluster,
         "provider": arguments.provider,
         "distribution": arguments.distribution,
+        "addons": ", ".join(arguments.addons) or "none checked",
         "sloth": __version__,
         "started": f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC",
         "price": describe_price(arguments.provider, document["spec"]["providers"][arguments.provider]),

@@ -73,7 +73,7 @@ def describe_price(provider: str, options: Mapping[str, Any]) -> str:
         return f"{machines}: billed, at an unknown price ({error})"
     total = len(NODES) * price
     hourly = f"about {total / _HOURS_PER_MONTH:.3f} {currency} an hour"
-    return f"{machines}: {hourly} ({total:.2f} a month), without tax, disks, addresses and traffic"
+    return f"{machines}: {hourly} ({total:.2f} a month), without tax, disks, load balancers, addresses and traffic"
 
 
 def _find_max_price(cloud: Cloud, sizes: list[str], locations: list[str]) -> tuple[float, str]:

@@ -1,0 +1,130 @@
+"""The checks of addons: their specs, their refusals, and that none passes without evidence."""
+
+import re
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+import yaml
+
+from sloth import registry
+from sloth.config.load import from_document
+from tests.accept.reports import list_steps
+from tests.accept.test_run import LOCAL, assert_deleted, assert_nothing_created, stand_in
+from tests.suites import ROOT
+from tools.accept.addons import ENTRIES, add_addons, find_upgrade, name_variable
+from tools.accept.commands import Failed
+from tools.accept.probes import USES, AddonCheck
+from tools.accept.run import main
+from tools.accept.spec import build_spec
+
+CHECKED = [name for name, entry in ENTRIES.items() if entry.use]
+FACTS = {"image": "busybox", "worker1": "work-1", "worker2": "work-2", "spare": ""}
+GIVEN = "abcdef01-0000-4000-8000-000000000000"
+
+
+@pytest.fixture(autouse=True)
+def impatient(monkeypatch):
+    monkeypatch.setattr("tools.accept.commands._ATTEMPTS_PER_MINUTE", 0)
+    monkeypatch.delenv("ADDON_TOKEN", raising=False)
+
+
+def load_with(names, provider):
+    document = build_spec("accept-01234567", provider, "kubeadm", {}, Path.cwd())
+    document["spec"]["kubernetes"]["version"] = find_upgrade("kubeadm")[0]
+    add_addons(document, names, provider)
+    return from_document(document).spec
+
+
+def check_with(name, kube):
+    return AddonCheck(SimpleNamespace(folder=Path(), kube=kube, run=kube), name)
+
+
+def test_every_addon_has_a_check_or_a_reason():
+    assert sorted(ENTRIES) == sorted(registry.names("addons"))
+    assert all(bool(entry.use) != bool(entry.refused) for entry in ENTRIES.values())
+    assert {ENTRIES[name].use for name in CHECKED} == {file.stem for file in USES.glob("*.yaml")}
+
+
+@pytest.mark.parametrize("name", CHECKED)
+def test_its_spec_is_valid(name, monkeypatch):
+    entry = ENTRIES[name]
+    for value in entry.asks:
+        monkeypatch.setenv(name_variable(value), "shop-project" if value == "project" else GIVEN)
+    provider = next(filter(entry.fits, ("local", "hcloud", entry.provider)))
+    assert name in [addon.name for addon in load_with([name], provider).addons]
+
+
+@pytest.mark.parametrize("name", CHECKED)
+def test_commands_that_merely_succeed_pass_no_check(name):
+    with pytest.raises(Failed, match="answered"):
+        check_with(name, lambda *_: "").run(FACTS)
+
+
+def test_only_the_policys_own_message_is_a_refusal_and_later_rounds_ask_for_it_again():
+    messages = {}
+
+    def kube(verb, *words):
+        if verb == "apply":
+            text = Path("addon.yaml").read_text()
+            messages[re.search(r"accept-kyverno-\d", text)[0]] = re.search("message: (.*)", text)[1]
+        if "forbidden" in words:
+            raise Failed(messages[words[1]])
+        return ""
+
+    check = check_with("kyverno", kube)
+    assert check.run(FACTS) == check.run(FACTS)
+    messages["accept-kyverno-1"] = "the webhook timed out"
+    with pytest.raises(Failed, match="timed out"):
+        check.run(FACTS)
+
+
+@pytest.mark.parametrize(
+    ("words", "reason"),
+    [
+        ("flux,velero", "velero has no check"),
+        ("fluks", "fluks"),
+        ("longhorn", "longhorn cannot be checked"),
+        ("metallb --provider hcloud", "metallb cannot be checked"),
+        ("hcloud-csi --provider hcloud", "set ADDON_TOKEN"),
+        ("traefik --distribution k3s", "traefik cannot be checked"),
+        ("metallb --distribution k3s", "metallb cannot be checked"),
+        ("cilium,network-policy", "network-policy"),
+    ],
+)
+def test_an_addon_that_cannot_be_checked_is_refused_by_name(words, reason, capsys):
+    assert main([*LOCAL, "--addons", *words.split()], stand_in({})) == 2
+    assert reason in capsys.readouterr().err
+    assert_nothing_created()
+
+
+@pytest.mark.parametrize(
+    ("fault", "failed"),
+    [
+        ({}, []),
+        ({"upgrade": ":"}, ["upgrade"]),
+        ({"backup restore": "touch broken"}, ["metrics-server after the restore"]),
+    ],
+)
+def test_an_addon_is_used_again_after_the_upgrade_and_the_restore(fault, failed):
+    install = r"""sed -n 's/.* version: .\([0-9.]*\).*/v\1.0/p' sloth.yaml >running"""
+    answers = {
+        "up ": install,
+        "upgrade": install,
+        "kube get": 'case "$*" in *kubeletVersion*) cat running; exit ;; esac',
+        "kube top": "test -e broken || echo web-1 1m 2Mi",
+    }
+    assert main([*LOCAL, "--addons", "metrics-server"], stand_in(answers | fault)) == len(failed)
+    assert list_steps("failed") == failed
+    assert ("metrics-server after the upgrade" in list_steps("passed")) == (failed != ["upgrade"])
+    assert_deleted()
+
+
+def test_the_night_checks_every_addon_that_is_not_of_one_cloud():
+    jobs = yaml.safe_load((ROOT / ".github/workflows/nightly.yml").read_text())["jobs"]
+    nightly = set()
+    for job, provider in (("addons", "local"), ("addons-on-machines", "hcloud")):
+        for names in jobs[job]["strategy"]["matrix"]["addons"]:
+            load_with(names.split(","), provider)
+            nightly.update(names.split(","))
+    assert nightly == {name for name in CHECKED if not ENTRIES[name].asks}

@@ -1,0 +1,100 @@
+"""Puts the addons of `--addons` into the run's spec, as addons.yaml says."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from ipaddress import IPv4Network
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from sloth import registry
+from sloth.catalogue.bundled import rivals_of
+from sloth.catalogue.folder import CNI, addon
+from sloth.model.spec import AddonSpec, ClusterSpec
+from sloth.model.versions import minor_text
+from tools.accept.commands import Failed
+
+_LOCAL_NETWORK = "172.30.255.0/24"  # fixed, because the spec names addresses of it before it exists
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A row of addons.yaml, which explains the fields."""
+
+    use: str = ""
+    refused: str = ""
+    provider: str = ""
+    storage_class: str = ""
+    values: Mapping[str, Any] = field(default_factory=dict)
+    asks: Sequence[str] = ()
+    named_pool: bool = False
+
+    def fits(self, provider: str) -> bool:
+        return provider != "local" if self.provider == "cloud" else self.provider in ("", provider)
+
+
+_ROWS = yaml.safe_load(Path(__file__).with_name("addons.yaml").read_text("utf-8"))
+ENTRIES = {name: Entry(**row) for name, row in _ROWS.items()}
+
+
+def add_addons(document: dict[str, Any], names: Sequence[str], provider: str) -> None:
+    """Add the addons to the spec. Raises Failed for one that this run cannot check."""
+    spec, cluster = document["spec"], document["metadata"]["name"]
+    if any("storage" in addon(name).provides for name in names):
+        spec["addons"] = []
+    for name in names:
+        entry = ENTRIES.get(name, Entry(refused="tools/accept/addons.yaml does not list it"))
+        if not entry.use:
+            raise Failed(f"{name} has no check: {entry.refused}")
+        if not entry.fits(provider):
+            raise Failed(f"{name} cannot be checked with the provider {provider}: it needs {entry.provider} machines")
+        values = {**entry.values, **{value: _read_value(name, value) for value in entry.asks}}
+        if entry.provider == "local":
+            spec["providers"]["local"].setdefault("network", _LOCAL_NETWORK)
+        if "addresses" in values:
+            values["addresses"] = [f"{address}/32" for address in list_spare_addresses(spec)]
+        if CNI in addon(name).provides:
+            spec["network"] = {"cni": name}
+        if entry.named_pool:
+            spec["pools"][-1]["name"] = f"{cluster}-w"
+        spec["addons"].append({"name": name, "values": values})
+
+
+def list_spare_addresses(spec: Mapping[str, Any]) -> list[str]:
+    """Return an address of the local nodes' network for each round. Nodes get the lowest ones. Raises Failed."""
+    network = spec["providers"].get("local", {}).get("network")
+    try:
+        return [str(IPv4Network(network)[place]) for place in (-2, -3, -4)] if network else []
+    except (ValueError, IndexError) as error:
+        raise Failed(f"spec.providers.local.network: {error}") from None
+
+
+def name_variable(value: str) -> str:
+    """Return `ADDON_CLIENT_ID` for `clientId`."""
+    return "ADDON_" + re.sub("(?=[A-Z])", "_", value).upper()
+
+
+def _read_value(name: str, value: str) -> str | dict[str, str]:
+    variable = name_variable(value)
+    if not os.environ.get(variable):
+        raise Failed(f"{name} needs its value `{value}`: set {variable}")
+    return {"env": variable} if value in addon(name).secrets() else os.environ[variable]
+
+
+def refuse_bundled(spec: ClusterSpec, names: Sequence[str]) -> None:
+    """Refuse an addon whose check the distribution's own component would pass. Raises Failed."""
+    for name in names:
+        if addon(name).included_in(spec) or list(rivals_of(AddonSpec(name=name), spec, spec.kubernetes.version)):
+            raise Failed(f"{name} cannot be checked on {spec.kubernetes.distribution}, which bundles the same: choose kubeadm")
+
+
+def find_upgrade(distribution: str) -> tuple[str, str]:
+    """Return the distribution's last two minors, the older one first."""
+    minors = {minor_text(version) for version in registry.distribution(distribution).versions()}
+    *_, older, newest = sorted(minors, key=lambda minor: int(minor.split(".")[1]))
+    return older, newest

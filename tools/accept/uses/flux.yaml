@@ -1,0 +1,33 @@
+proves: a Service from a public Git repository was created, and returns when it is deleted
+objects:
+  - apiVersion: source.toolkit.fluxcd.io/v1
+    kind: GitRepository
+    metadata: {name: example, namespace: $ns}
+    spec:
+      url: https://github.com/stefanprodan/podinfo
+      ref: {branch: master}
+      interval: 1m
+      ignore: "/kustomize/*\n!/kustomize/service.yaml\n"
+  - apiVersion: kustomize.toolkit.fluxcd.io/v1
+    kind: Kustomization
+    metadata: {name: example, namespace: $ns}
+    spec:
+      sourceRef: {kind: GitRepository, name: example}
+      path: ./kustomize
+      targetNamespace: $ns
+      serviceAccountName: default
+      interval: 1m
+      prune: true
+  # The repository is another project's, so it may create only Services.
+  - apiVersion: rbac.authorization.k8s.io/v1
+    kind: Role
+    metadata: {name: services, namespace: $ns}
+    rules: [{apiGroups: [""], resources: [services], verbs: ["*"]}]
+  - apiVersion: rbac.authorization.k8s.io/v1
+    kind: RoleBinding
+    metadata: {name: services, namespace: $ns}
+    roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: services}
+    subjects: [{kind: ServiceAccount, name: default, namespace: $ns}]
+lasting:
+  - {kube: delete service/podinfo --yes}
+  - {kube: get services -o name, expect: podinfo}
