@@ -304,6 +304,7 @@ SUITES = (
     long("drill", 8),
     long("disks", 20, builds=16),
     long("hardening", 9),
+    long("home", 25, builds=14),
     long("lan", 4),
     long("kills", 4),
     long("links", 10),

@@ -2,7 +2,7 @@ name: cert-manager
 summary: TLS certificates for Ingresses and pods, issued and renewed automatically
 stage: platform
 namespace: cert-manager
-tested: rendered
+tested: run
 provides: [certificates]
 versions:  # upstream lists each minor: cert-manager/website, content/docs/releases/README.md
   - {version: v1.21.3, kubernetes: ["1.33", "1.36"], from: v1.20.0}
@@ -58,6 +58,16 @@ values:
       description: Directory of the ACME server.
       pattern: ^https://[^\s]+$
       default: https://acme-v02.api.letsencrypt.org/directory
+    caBundle:
+      type: string
+      description: Authority of a private ACME server's own certificate, as a PEM file in base64 on one line.
+      pattern: ^(LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0t[A-Za-z0-9+/]+={0,2})?$  # the first line of a certificate, never of a key
+      default: ""
+    privateDomains:
+      type: array
+      description: Domains such as `home.arpa`. With them, there is a ClusterIssuer `private`, the cluster's own authority for names below them.
+      items: {type: string, pattern: "^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$"}
+      default: []
     ingressClass:
       type: string
       description: Class of the Ingresses through which names are proved.

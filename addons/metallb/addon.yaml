@@ -2,14 +2,24 @@ name: metallb
 summary: Addresses for Services of type LoadBalancer on your own machines
 stage: cloud
 namespace: metallb-system
-tested: rendered
+tested: run
 provides: [load-balancer]
 versions:  # upstream names only a minimum: metallb/metallb, website/content/_index.md
   - {version: v0.16.2, kubernetes: ["1.33", "1.37"]}
   - {version: v0.16.1, kubernetes: ["1.33", "1.37"]}
 images:
-  - {name: metallb-controller, ref: "quay.io/metallb/controller:{version}"}
-  - {name: metallb-speaker, ref: "quay.io/metallb/speaker:{version}"}
+  - name: metallb-controller
+    ref: quay.io/metallb/controller:{version}
+    path: /controller
+    source: metallb-{version}
+    package: go.universe.tf/metallb/controller
+    ldflags: -s -w
+  - name: metallb-speaker
+    ref: quay.io/metallb/speaker:{version}
+    path: /speaker
+    source: metallb-{version}
+    package: go.universe.tf/metallb/speaker
+    ldflags: -s -w
 files:
   - name: metallb-manifests
     url: https://raw.githubusercontent.com/metallb/metallb/{version}/config/manifests/metallb-native.yaml

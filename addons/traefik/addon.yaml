@@ -48,6 +48,10 @@ values:
       type: boolean
       description: Whether it gets a Service of type LoadBalancer, whose address Ingresses then have.
       default: false
+    externalTrafficPolicy:
+      enum: ["", Cluster, Local]
+      description: Policy of that Service. With `Local`, Traefik sees clients' addresses, and no node passes requests on to another's Traefik.
+      default: ""  # leaves the field to Kubernetes, or to whoever has set it
     address:
       type: string
       description: IP address or DNS name for the status of Ingresses and Gateways, such as that of a load balancer of yours.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from difflib import get_close_matches
 
+from sloth.catalogue.address_pool import taken_address_warning
 from sloth.catalogue.bundled import components_of, rivals_of, running_components
 from sloth.catalogue.choice import chosen
 from sloth.catalogue.folder import addon_of
@@ -35,6 +36,7 @@ def addon_warnings(spec: ClusterSpec, version: str) -> list[str]:
         warnings.append(_ignored_settings(addon_spec, spec, version))
         warnings += [_competition(addon_spec, rival, spec) for rival in rivals_of(addon_spec, spec, version)]
     warnings += [_unenforced(spec), _closed_kubelet_port(spec), closed_ingress_warning(spec)]
+    warnings.append(taken_address_warning(spec))
     return [text for text in warnings if text]
 
 

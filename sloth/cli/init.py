@@ -25,7 +25,7 @@ Template = Annotated[
     str | None,
     typer.Option(
         "--template",
-        help="Ask nothing; print an example: first, ha, ci, multi-cloud, edge, gpu, ssh, eks, gke or aks.",
+        help="Ask nothing; print an example: first, ha, ci, multi-cloud, edge, gpu, ssh, home, eks, gke or aks.",
         metavar="NAME",
     ),
 ]

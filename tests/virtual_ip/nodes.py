@@ -38,9 +38,9 @@ FAULTS = {
 class Nodes(Hosts):
     """This machine is the client: it has an address on the hosts' network."""
 
-    def prepare(self) -> None:
-        self.make(NAMES)
-        self.containers = {name: self.bed.container(name) for name in NAMES}
+    def prepare(self, names: Sequence[str] = NAMES) -> None:
+        self.make(names)
+        self.containers = {name: self.bed.container(name) for name in names}
         self.address = f"{self.addresses['a'].rpartition('.')[0]}.200"
         for name, container in self.containers.items():
             until(lambda name=name: self.inside(name, "systemctl is-system-running || true") in ("running", "degraded"))

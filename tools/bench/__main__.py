@@ -51,6 +51,7 @@ WITH_NODES = (
     "certificates",
     "swap",
     "virtual-ip",
+    "home",
     "downloads",
 )
 WITH_MIRROR = ("kube", "informer", "protobuf", "service-clients", "scale", *WITH_NODES)
@@ -95,6 +96,7 @@ def _load_groups(sloth: str, python: str) -> dict[str, Callable[[], Mapping[str,
         clusters,
         downloads,
         gateway,
+        home,
         informer,
         kube,
         mesh,
@@ -142,6 +144,7 @@ def _load_groups(sloth: str, python: str) -> dict[str, Callable[[], Mapping[str,
         "certificates": certificates.run,
         "swap": swap.run,
         "virtual-ip": virtual_ip.run,
+        "home": home.run,
         "downloads": downloads.run,
     }
 

@@ -225,6 +225,16 @@ def _render_mesh(results: Results) -> str:
     return _render_table(results, ["scene", "result", "aim"], rows)
 
 
+def _render_home(results: Results) -> str:
+    if "home" not in results:
+        return "Not measured yet."
+    result = results["home"]["result"]
+    seconds = result["link-cut"]
+    row = ["the announcing node's link goes down", f"{statistics.median(seconds):.1f} s", f"{max(seconds):.1f} s", "10 s"]
+    table = _render_table(results, ["fault", "served again, median", "worst", "aim"], [("home", row)])
+    return f"{table}\nRuns: {len(seconds)}. Load average: {result['load']:.0f}."
+
+
 def _render_virtual_ip(results: Results) -> str:
     if "virtual-ip" not in results:
         return "Not measured yet."
@@ -365,6 +375,7 @@ _RENDERERS: dict[str, Callable[[Results], str]] = {
     "ask": _render_ask,
     "swap": _render_swap,
     "virtual-ip": _render_virtual_ip,
+    "home": _render_home,
     "operator-line": _render_operator_line,
     "mesh": _render_mesh,
     "mesh-trusted": _render_trusted,

@@ -7,6 +7,7 @@ spec:
   acme:
     email: ${values.email}
     server: ${values.server}
+    caBundle: {sloth.dev/if: "${values.caBundle}", value: "${values.caBundle}"}
     privateKeySecretRef: {name: acme-account}
     solvers:
       - http01:
@@ -34,6 +35,7 @@ spec:
   acme:
     email: ${values.email}
     server: ${values.server}
+    caBundle: {sloth.dev/if: "${values.caBundle}", value: "${values.caBundle}"}
     privateKeySecretRef: {name: acme-dns-account}
     solvers:
       - dns01: ${values.dns}

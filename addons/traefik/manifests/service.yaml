@@ -7,6 +7,7 @@ metadata:
     sloth.dev/if: ${values.loadBalancer}
 spec:
   type: LoadBalancer
+  externalTrafficPolicy: {sloth.dev/if: "${values.externalTrafficPolicy}", value: "${values.externalTrafficPolicy}"}
   selector: {app: traefik}
   ports:
     - {name: web, port: 80, targetPort: web}

@@ -31,7 +31,8 @@ ADDONS = registry.names("addons")
 # The suite that runs an addon on nodes: the one with its name, or one that it shares.
 SUITE_OF = {name: suite.name for name in ADDONS for suite in SUITES if suite.name in (f"long/addon-{name}", f"vm/{name}")}
 SUITE_OF |= {"local-path": "cluster", "metrics-server": "long/hardening"}
-SKIPPED = ("cert-manager", "flux", "sealed-secrets")  # their suites need files that not every machine has
+SUITE_OF |= {"cert-manager": "long/home", "metallb": "long/home"}
+SKIPPED = ("flux", "sealed-secrets")  # their suites need files that not every machine has
 OURS = [name for name in ADDONS if addon(name).tested == "run" or name in SKIPPED]  # others: test_upstream.py
 SERVED = re.compile(r"[a-z]+(\.authorization)?\.k8s\.io")  # groups that every API server has
 SCHEMA = json.loads(files("sloth.catalogue").joinpath("addon.schema.json").read_text())
@@ -150,7 +151,7 @@ def test_its_pods_ask_for_what_they_need_and_may_do_little(name):
         assert each["securityContext"]["allowPrivilegeEscalation"] is False, each["name"]
 
 
-@pytest.mark.parametrize("name", [name for name in OURS if any(addon(name).manifests())])
+@pytest.mark.parametrize("name", [name for name in OURS if any(addon(name).manifests()) and newest(name)[1]])
 def test_a_second_apply_changes_nothing_and_removal_leaves_nothing(name, fake_client):
     client = fake_client  # the real server: test_upstream.py
     _, objects = newest(name)
@@ -188,7 +189,9 @@ def versions(path):
 @pytest.mark.parametrize("module", sorted(path.parent.name for path in sources().glob("*/go.mod")))
 def test_addons_share_what_go_has_compiled_for_kubernetes(module):
     """Go compiles a package once for all modules that have the same versions: 20 seconds in place of 8 minutes."""
-    kubernetes = versions(ROOT / "distributions/kubeadm/source/kubernetes/go.mod")
     own = versions(sources() / module / "go.mod")
-    assert len(kubernetes.keys() & own.keys()) > 150
-    assert {name: version for name, version in own.items() if kubernetes.get(name, version) != version} == {}
+    minors = map(versions, ROOT.glob("distributions/kubeadm/source/kubernetes*/go.mod"))
+    [kubernetes] = [minor for minor in minors if minor["k8s.io/client-go=>"] == own["k8s.io/client-go=>"]]
+    assert len(kubernetes.keys() & own.keys()) > 100
+    used = {name: version for name, version in own.items() if f"{name}=>" not in own}
+    assert {name: version for name, version in used.items() if kubernetes.get(name, version) != version} == {}

@@ -1,0 +1,1 @@
+"""The lab for the template `home`, which a test and a benchmark share."""

@@ -1,0 +1,48 @@
+"""A mirror with all that the template `home` needs, for machines that reach no image registry."""
+
+from dataclasses import replace
+from pathlib import Path
+
+from sloth import registry
+from sloth.artifacts.build_from_source.source import GoBuilder
+from sloth.artifacts.layout import Variant
+from sloth.artifacts.mirror import Mirror
+from sloth.artifacts.store import Store
+from sloth.catalogue.folder import addon
+from sloth.files.paths import cache_dir
+from sloth.model.artifact import Need
+from tests import release_files
+from tests.e2e.long.addons.images import IMAGES
+
+_SOURCES = Path(__file__).resolve().parents[2] / "distributions/kubeadm/source"
+_DEFINITIONS = (
+    *(f"cert-manager.io_{kind}.yaml" for kind in ("certificaterequests", "certificates", "clusterissuers", "issuers")),
+    *(f"acme.cert-manager.io_{kind}.yaml" for kind in ("challenges", "orders")),
+)
+# Name of a file -> path and members of an earlier patch release's, which is among the release files.
+_STAND_INS = {
+    "cert-manager-crds": ("cert-manager/cert-manager/v1.21.1/deploy/crds/", _DEFINITIONS),
+    "metallb-manifests": ("metallb/metallb/v0.16.1/config/manifests/metallb-native.yaml", ()),
+}
+
+
+def fill_mirror(folder: Path, versions: list[str]) -> None:
+    """Add the addons and these versions of Kubernetes. Skips the test if this machine cannot have the addons' files."""
+    mirror, store = Mirror(folder), Store(cache_dir())
+    needs = [need for found in map(addon, ("metallb", "cert-manager", "traefik")) for need in found.needs(found.releases[0])]
+    mirror.publish(release_files.fetch(map(_choose_file, needs)))
+    builder = GoBuilder(store, _SOURCES, lambda _event: None)
+    for wanted in (*map(registry.distribution("kubeadm").needs, versions), needs):
+        mirror.publish(builder.build([need for need in wanted if need.source]))
+    for variant in (Variant(need=need, origin="upstream") for need in needs if need.name in IMAGES):
+        with store.scratch() as scratch:
+            blob = store.adopt(IMAGES[variant.need.name](variant.version).write(variant.ref, scratch))
+        mirror.publish([(variant.artifact(sha256=blob.sha256, size=blob.size), blob)])
+
+
+def _choose_file(need: Need) -> Need:
+    """Return the need, with the address of its stand-in if the file itself cannot be had."""
+    if need.name not in _STAND_INS or release_files.available([need]):
+        return need
+    path, members = _STAND_INS[need.name]
+    return replace(need, url=f"{release_files.RAW}{path}", members=members, sha256="")
