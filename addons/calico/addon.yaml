@@ -3,7 +3,7 @@ summary: Pod network with Calico's network policies, routed over the mesh
 stage: network
 tested: rendered
 provides: [cni, network-policy]
-versions:
+versions:  # upstream lists each minor, and advises a newer Calico for a newer one: its page of requirements (read for older releases)
   - {version: v3.32.1, kubernetes: ["1.34", "1.36"]}
 images:
   - {name: calico-node, ref: "quay.io/calico/node:{version}"}

@@ -3,7 +3,7 @@ summary: Pod network and NetworkPolicies with eBPF, routed over the mesh
 stage: network
 tested: rendered
 provides: [cni, network-policy]
-versions:
+versions:  # upstream lists each minor, and guarantees no newer one: cilium/cilium, Documentation/network/kubernetes/compatibility.rst (read at 1.18)
   - {version: v1.20.5, kubernetes: ["1.33", "1.36"]}
 images:
   - {name: cilium, ref: "quay.io/cilium/cilium:{version}"}

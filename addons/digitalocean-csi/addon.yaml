@@ -3,8 +3,9 @@ summary: DigitalOcean volumes for PersistentVolumeClaims
 stage: storage
 namespace: digitalocean-csi
 tested: rendered
-versions:
-  - {version: v4.16.0, kubernetes: ["1.35", "1.36"]}
+versions:  # upstream names the oldest release for each minor: digitalocean/csi-digitalocean, README.md
+  - {version: v4.19.0, kubernetes: ["1.35", "1.37"]}
+  - {version: v4.16.0, kubernetes: ["1.35", "1.35"]}
 images:
   - {name: digitalocean-csi, ref: "docker.io/digitalocean/do-csi-plugin:{version}", architectures: [amd64]}
   - {name: sig-storage-provisioner, ref: "registry.k8s.io/sig-storage/csi-provisioner:{version}", version: v6.2.0}

@@ -4,7 +4,7 @@ stage: platform
 namespace: envoy-gateway-system
 tested: rendered
 provides: [gateway]
-versions:
+versions:  # upstream lists each minor: gateway.envoyproxy.io/news/releases/matrix (read at 1.7)
   - {version: v1.9.1, kubernetes: ["1.33", "1.36"]}
 images:
   - {name: envoy-gateway, ref: "docker.io/envoyproxy/gateway:{version}"}

@@ -4,7 +4,7 @@ stage: platform
 namespace: external-secrets
 tested: rendered
 provides: [external-secrets]
-versions:
+versions:  # upstream lists each minor: external-secrets/external-secrets, docs/introduction/stability-support.md (read at 2.3)
   - {version: v2.9.0, kubernetes: ["1.36", "1.36"]}
   - {version: v2.8.0, kubernetes: ["1.35", "1.36"]}
   # Its project tested it with 1.34 only. The wider range lets clusters that run it keep it until they upgrade.

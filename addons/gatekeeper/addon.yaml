@@ -4,9 +4,9 @@ stage: platform
 namespace: gatekeeper-system
 tested: rendered
 provides: [policies]
-versions:
-  - {version: v3.23.1, kubernetes: ["1.33", "1.36"]}
-  - {version: v3.23.0, kubernetes: ["1.33", "1.36"]}
+versions:  # upstream names every maintained Kubernetes: open-policy-agent/gatekeeper, website/versioned_docs/version-v3.23.x/install.md
+  - {version: v3.23.1, kubernetes: ["1.33", "1.37"]}
+  - {version: v3.23.0, kubernetes: ["1.33", "1.37"]}
 images:
   - {name: gatekeeper, ref: "docker.io/openpolicyagent/gatekeeper:{version}"}
 untainted: ["*"]

@@ -3,7 +3,7 @@ summary: Google Cloud persistent disks for PersistentVolumeClaims
 stage: storage
 namespace: gcp-csi
 tested: rendered
-versions:
+versions:  # upstream advises its latest release for the latest Kubernetes: kubernetes-sigs/gcp-compute-persistent-disk-csi-driver, README.md
   - {version: v1.26.0, kubernetes: ["1.35", "1.36"]}
 images:
   - {name: gcp-csi, ref: "registry.k8s.io/cloud-provider-gcp/gcp-compute-persistent-disk-csi-driver:{version}"}

@@ -3,7 +3,7 @@ summary: Announces addresses of Services of type LoadBalancer in the nodes' netw
 stage: cloud
 tested: rendered
 provides: [load-balancer]
-versions:
+versions:  # no range was found in kube-vip/website
   - {version: v1.2.3, kubernetes: ["1.33", "1.36"]}
 images:
   - {name: kube-vip, ref: "ghcr.io/kube-vip/kube-vip:{version}"}

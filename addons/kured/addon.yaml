@@ -3,8 +3,8 @@ summary: Drains and reboots workers, one at a time, when their updates ask for i
 stage: platform
 tested: rendered
 provides: [reboots]
-versions:
-  - {version: 1.23.0, kubernetes: ["1.35", "1.36"]}
+versions:  # upstream lists each minor: kubereboot/website, content/en/docs/installation.md
+  - {version: 1.23.0, kubernetes: ["1.35", "1.37"]}
 images:
   - {name: kured, ref: "ghcr.io/kubereboot/kured:{version}"}
 values:

@@ -4,7 +4,7 @@ stage: platform
 namespace: kyverno
 tested: rendered
 provides: [policies]
-versions:
+versions:  # upstream lists each minor; read in endoflife-date/endoflife.date, products/kyverno.md
   - {version: v1.19.1, kubernetes: ["1.33", "1.35"]}
   - {version: v1.19.0, kubernetes: ["1.33", "1.35"]}
 images:

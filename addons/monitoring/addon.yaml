@@ -4,7 +4,7 @@ stage: apps
 namespace: monitoring
 tested: run
 provides: [monitoring]
-versions:
+versions:  # kube-state-metrics v2.20.0 sets the limit: kubernetes/kube-state-metrics, README.md
   - {version: v3.16.0, kubernetes: ["1.33", "1.36"]}
   - {version: v3.15.1, kubernetes: ["1.33", "1.36"]}
 images:

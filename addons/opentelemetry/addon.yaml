@@ -4,8 +4,8 @@ stage: platform
 namespace: opentelemetry
 tested: rendered
 provides: [telemetry]
-versions:
-  - {version: 0.158.0, kubernetes: ["1.33", "1.36"]}
+versions:  # upstream names only a minimum: open-telemetry/opentelemetry-helm-charts, charts/opentelemetry-collector/README.md
+  - {version: 0.158.0, kubernetes: ["1.33", "1.37"]}
 images:
   - {name: opentelemetry-collector, ref: "ghcr.io/open-telemetry/opentelemetry-collector-releases/opentelemetry-collector-k8s:{version}"}
 untainted: ["*"]

@@ -225,7 +225,7 @@ spec:
       hostNetwork: true
       containers:
       - name: driver
-        image: docker.io/digitalocean/do-csi-plugin:v4.16.0
+        image: docker.io/digitalocean/do-csi-plugin:v4.19.0
         args:
         - --endpoint=unix:///csi/csi.sock
         - --token=$(DO_ACCESS_TOKEN)
@@ -344,7 +344,7 @@ spec:
         runAsUser: 0
       initContainers:
       - name: no-automount
-        image: docker.io/digitalocean/do-csi-plugin:v4.16.0
+        image: docker.io/digitalocean/do-csi-plugin:v4.19.0
         command:
         - rm
         - -f
@@ -364,7 +364,7 @@ spec:
           mountPath: /rules
       containers:
       - name: driver
-        image: docker.io/digitalocean/do-csi-plugin:v4.16.0
+        image: docker.io/digitalocean/do-csi-plugin:v4.19.0
         args:
         - --endpoint=unix:///csi/csi.sock
         resources:

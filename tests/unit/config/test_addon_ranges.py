@@ -17,8 +17,8 @@ from sloth.model.versions import minor_text
 from tests.version_data import OWN
 
 # No statement of their projects is known that covers the default Kubernetes. Only these may warn.
-BEHIND = """calico cert-manager cilium descheduler digitalocean-ccm digitalocean-csi envoy-gateway external-secrets gatekeeper
-    gcp-csi hcloud-ccm hcloud-csi kube-vip kured kyverno monitoring opentelemetry"""
+BEHIND = """calico cert-manager cilium descheduler digitalocean-ccm envoy-gateway external-secrets
+    gcp-csi hcloud-ccm hcloud-csi kube-vip kyverno monitoring"""
 
 
 def spec_with(name, version=""):
