@@ -77,12 +77,19 @@ jobs:
           - kyverno,external-secrets
           - monitoring,opentelemetry
           - descheduler
+          - crossplane
+          - headscale
+          - sloth-ui
+          - velero
     steps:
       - uses: actions/checkout@v4
         with: {persist-credentials: false}
       - uses: ./.github/actions/setup
       - run: make install && .venv/bin/sloth doctor --fix --yes
+      - if: matrix.addons == 'sloth-ui'
+        run: docker build --tag sloth-kubernetes:accept .
       - run: make accept PROVIDER=local ADDONS=${{ matrix.addons }} YES=1
+        env: {ADDON_IMAGE: "sloth-kubernetes:accept"}
       - if: always()
         uses: actions/upload-artifact@v4
         with:
@@ -104,7 +111,8 @@ jobs:
       - uses: actions/checkout@v4
         with: {persist-credentials: false}
       - uses: ./.github/actions/setup
-      - run: make accept PROVIDER=hcloud ADDONS=${{ matrix.addons }} YES=1
+      # The job's own time limit would kill the run before it deletes the machines.
+      - run: timeout --signal=INT 4h make accept PROVIDER=hcloud ADDONS=${{ matrix.addons }} YES=1
         env:
           HCLOUD_TOKEN: ${{ secrets.ACCEPT_HCLOUD_TOKEN }}
           SLOTH_STATE: ${{ vars.ACCEPT_STATE }}

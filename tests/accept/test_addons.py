@@ -1,6 +1,7 @@
 """The checks of addons: their specs, their refusals, and that none passes without evidence."""
 
 import re
+import signal
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -10,10 +11,10 @@ import yaml
 from sloth import registry
 from sloth.config.load import from_document
 from tests.accept.reports import list_steps
-from tests.accept.test_run import LOCAL, assert_deleted, assert_nothing_created, stand_in
+from tests.accept.test_run import LOCAL, assert_deleted, assert_nothing_created, commands, stand_in
 from tests.suites import ROOT
 from tools.accept.addons import ENTRIES, add_addons, find_upgrade, name_variable
-from tools.accept.commands import Failed
+from tools.accept.commands import Failed, Sloth, Stopped
 from tools.accept.probes import USES, AddonCheck
 from tools.accept.run import main
 from tools.accept.spec import build_spec
@@ -27,6 +28,7 @@ GIVEN = "abcdef01-0000-4000-8000-000000000000"
 def impatient(monkeypatch):
     monkeypatch.setattr("tools.accept.commands._ATTEMPTS_PER_MINUTE", 0)
     monkeypatch.delenv("ADDON_TOKEN", raising=False)
+    monkeypatch.delenv("ADDON_IMAGE", raising=False)
 
 
 def load_with(names, provider):
@@ -37,7 +39,7 @@ def load_with(names, provider):
 
 
 def check_with(name, kube):
-    return AddonCheck(SimpleNamespace(folder=Path(), kube=kube, run=kube), name)
+    return AddonCheck(SimpleNamespace(folder=Path(), kube=kube, run=kube, raise_if_stopped=lambda: None), name)
 
 
 def test_every_addon_has_a_check_or_a_reason():
@@ -82,7 +84,8 @@ def test_only_the_policys_own_message_is_a_refusal_and_later_rounds_ask_for_it_a
 @pytest.mark.parametrize(
     ("words", "reason"),
     [
-        ("flux,velero", "velero has no check"),
+        ("flux,external-dns", "external-dns has no check"),
+        ("sloth-ui", "set ADDON_IMAGE"),
         ("fluks", "fluks"),
         ("longhorn", "longhorn cannot be checked"),
         ("metallb --provider hcloud", "metallb cannot be checked"),
@@ -120,11 +123,65 @@ def test_an_addon_is_used_again_after_the_upgrade_and_the_restore(fault, failed)
     assert_deleted()
 
 
-def test_the_night_checks_every_addon_that_is_not_of_one_cloud():
+def test_ctrl_c_ends_the_wait_for_a_load_balancer(monkeypatch):
+    def press_ctrl_c(_host):
+        signal.raise_signal(signal.SIGINT)
+        raise Failed("timed out")
+
+    monkeypatch.setattr("tools.accept.commands._ATTEMPTS_PER_MINUTE", 1)
+    monkeypatch.setattr("tools.accept.commands._PAUSE", 0)
+    monkeypatch.setattr("tools.accept.probes._get_page", press_ctrl_c)
+    sloth = Sloth(stand_in({"kube get": "echo localhost; exit"}), Path(), "demo")
+    with sloth.catch_signals(), pytest.raises(Stopped):
+        AddonCheck(sloth, "hcloud-ccm").run(FACTS)
+
+
+@pytest.mark.parametrize(("code", "deleted"), [("down/no-api", True), ("down/no-record", False)])
+def test_only_crossplanes_refusal_of_a_silent_api_is_forced(code, deleted):
+    refuse = f"test -e $world/server && {{ fail | sed s,cloud/refused,{code},; exit 1; }}"
+    faults = {"kube": "fail", "down --yes --forget-backups --output": refuse}
+    assert main([*LOCAL, "--addons", "crossplane"], stand_in(faults)) == 1
+    assert Path("server").exists() != deleted
+
+
+def test_an_own_image_is_on_the_nodes_before_its_addon_is_installed(monkeypatch):
+    monkeypatch.setenv("ADDON_IMAGE", "sloth:1")
+    main([*LOCAL, "--addons", "sloth-ui"], stand_in({"up ": "grep -o sloth-ui sloth.yaml >>$world/commands"}))
+    up = "up --yes --output json"
+    assert commands()[1:5] == [up, "images load sloth:1 --output json", up, "sloth-ui"]
+
+
+def test_longhorn_needs_a_healthy_replica_on_each_worker():
+    def run(robustness, nodes):
+        def kube(_verb, *words):
+            text = re.search(r"echo (t\w+)", Path("addon.yaml").read_text())[1]
+            answers = {"volumeName}": "pvc-1", "robustness}": robustness, "nodeID}": nodes}
+            return answers.get(words[-1].rpartition(".")[2], f"web-{text}")
+
+        return check_with("longhorn", kube).run(FACTS)
+
+    assert "replica" in run("healthy", "work-2 work-1")
+    for answers in (("degraded", "work-1 work-2"), ("healthy", "work-1 work-1")):
+        with pytest.raises(Failed, match="answered"):
+            run(*answers)
+
+
+def test_headscales_key_reaches_the_clients_in_no_argument():
+    def kube(_verb, *words):
+        assert GIVEN not in str(words)
+        return f'{{"id": 1, "key": "{GIVEN}"}}'
+
+    with pytest.raises(Failed, match="ip -4"):
+        check_with("headscale", kube).run(FACTS)
+    assert yaml.safe_load(Path("addon.yaml").read_text())["stringData"] == {"key": GIVEN}
+
+
+def test_the_night_checks_every_addon_that_is_not_of_one_cloud(monkeypatch):
+    monkeypatch.setenv("ADDON_IMAGE", "sloth:1")
     jobs = yaml.safe_load((ROOT / ".github/workflows/nightly.yml").read_text())["jobs"]
     nightly = set()
     for job, provider in (("addons", "local"), ("addons-on-machines", "hcloud")):
         for names in jobs[job]["strategy"]["matrix"]["addons"]:
             load_with(names.split(","), provider)
             nightly.update(names.split(","))
-    assert nightly == {name for name in CHECKED if not ENTRIES[name].asks}
+    assert nightly == {name for name in CHECKED if ENTRIES[name].provider in ("", "local", "cloud")}

@@ -29,7 +29,7 @@ def find_definition(group, kind):
 @pytest.mark.parametrize("name", {ENTRIES[name].use: name for name in CHECKED}.values())
 def test_the_api_server_accepts_them(name, own_server):  # noqa: F811
     use, variables = read_use(name), {**FACTS, "ns": f"accept-{name}", "text": "t0123", "class": "any"}
-    later = [item for probe in use.get("probes", ()) for item in probe.get("apply", ())]
+    later = [item for probe in (*use.get("probes", ()), *use.get("lasting", ())) for item in probe.get("apply", ())]
     undefined = []
     with Client(own_server.connection) as client:
         client.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})

@@ -19,6 +19,7 @@ from sloth.model.spec import AddonSpec, ClusterSpec
 from sloth.model.versions import minor_text
 from tools.accept.commands import Failed
 
+_ANY_KEY = Path(__file__).resolve().with_name("any-key.txt")
 _LOCAL_NETWORK = "172.30.255.0/24"  # fixed, because the spec names addresses of it before it exists
 
 
@@ -32,6 +33,7 @@ class Entry:
     storage_class: str = ""
     values: Mapping[str, Any] = field(default_factory=dict)
     asks: Sequence[str] = ()
+    any_keys: Sequence[str] = ()
     named_pool: bool = False
 
     def fits(self, provider: str) -> bool:
@@ -54,6 +56,7 @@ def add_addons(document: dict[str, Any], names: Sequence[str], provider: str) ->
         if not entry.fits(provider):
             raise Failed(f"{name} cannot be checked with the provider {provider}: it needs {entry.provider} machines")
         values = {**entry.values, **{value: _read_value(name, value) for value in entry.asks}}
+        values |= {value: {"file": str(_ANY_KEY)} for value in entry.any_keys}
         if entry.provider == "local":
             spec["providers"]["local"].setdefault("network", _LOCAL_NETWORK)
         if "addresses" in values:

@@ -2,7 +2,8 @@
 #   use         its file in uses/, which README.md there explains; or `refused`: why it has none
 #   provider    where it can work: a provider, or any `cloud`
 #   values      for its entry in the spec; `addresses` gets spare ones of the nodes' network
-#   asks        values that the user gives in environment variables
+#   asks        values that the user gives in environment variables; an `image` is copied from this machine to the nodes
+#   any_keys    secret values that the check's own server does not verify
 #   named_pool  the workers' pool must begin with the cluster's name
 argocd: {use: argocd}
 autoscaler: {refused: it needs your own image of sloth and a bucket for the record}
@@ -13,7 +14,7 @@ azure-csi: {use: volume, provider: azure, asks: *azure, storage_class: azure-sta
 calico: {use: policy}
 cert-manager: {use: cert-manager}
 cilium: {use: policy}
-crossplane: {refused: its providers need an account}
+crossplane: {use: crossplane}
 descheduler: {use: descheduler}
 digitalocean-ccm: {use: address, provider: digitalocean, asks: [token]}
 digitalocean-csi: {use: volume, provider: digitalocean, asks: [token], storage_class: do-block-storage, values: {default: false}}
@@ -27,12 +28,12 @@ gcp-ccm: {use: address, provider: gcp, asks: [credentials, project], named_pool:
 gcp-csi: {use: volume, provider: gcp, asks: [credentials], storage_class: gcp-balanced, values: {default: false}}
 hcloud-ccm: {use: address, provider: hcloud, asks: [token]}
 hcloud-csi: {use: volume, provider: hcloud, asks: [token], storage_class: hcloud-volumes, values: {default: false}}
-headscale: {refused: its devices need a public name with a certificate}
+headscale: {use: headscale, values: {host: relay.headscale}}
 kube-vip: {use: address, provider: local}
 kured: {use: kured, provider: cloud, values: {start: "00:00", end: "23:59"}}
 kyverno: {use: kyverno}
 local-path: {use: volume, storage_class: local-path}
-longhorn: {use: volume, provider: cloud, storage_class: longhorn, values: {replicas: 2}}
+longhorn: {use: longhorn, provider: cloud, storage_class: longhorn, values: {replicas: 2}}
 metallb: {use: address, provider: local, values: {addresses: []}}
 metrics-server: {use: metrics-server}
 monitoring: {use: monitoring}
@@ -43,6 +44,6 @@ openebs: {use: volume, storage_class: openebs-hostpath}
 opentelemetry: {use: opentelemetry}
 registry: {use: registry}
 sealed-secrets: {use: sealed-secrets}
-sloth-ui: {refused: it needs your own image of sloth}
+sloth-ui: {use: sloth-ui, asks: [image], values: {users: [accept]}}
 traefik: {use: traefik}
-velero: {refused: it needs a bucket}
+velero: {use: velero, any_keys: [accessKey, secretKey], values: {bucket: accept, url: "http://moto.velero:5000", schedule: ""}}

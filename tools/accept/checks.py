@@ -24,7 +24,8 @@ class Checks:
     """The checks of one run. Each builds on the one before, returns what it saw, and raises Failed or Stopped."""
 
     def __init__(self, sloth: Sloth, addons: Sequence[str], upgrade_to: str) -> None:
-        self._document = yaml.safe_load((sloth.folder / "sloth.yaml").read_text("utf-8"))
+        self._spec_file = sloth.folder / "sloth.yaml"
+        self._document = yaml.safe_load(self._spec_file.read_text("utf-8"))
         self._pool = self._document["spec"]["pools"][-1]["name"]
         self._nodes = ("control-1", f"{self._pool}-1", f"{self._pool}-2")
         self._addons = {name: AddonCheck(sloth, name) for name in addons}
@@ -58,10 +59,9 @@ class Checks:
         return check.run({"image": self._image, "worker1": self._nodes[1], "worker2": self._nodes[2], "spare": spare})
 
     def _upgrade(self) -> str:
-        file = self._sloth.folder / "sloth.yaml"
-        document = yaml.safe_load(file.read_text("utf-8"))  # `nodes add` has changed it
+        document = yaml.safe_load(self._spec_file.read_text("utf-8"))  # `nodes add` has changed it
         document["spec"]["kubernetes"]["version"] = self._upgrade_to
-        file.write_text(yaml_text(document), "utf-8")
+        self._spec_file.write_text(yaml_text(document), "utf-8")
         self._sloth.run("upgrade", "apply", "--yes")
         self._wait_for_nodes(self._nodes)
         versions = self._sloth.kube("get", "nodes", "-o", "jsonpath={.items[*].status.nodeInfo.kubeletVersion}").split()
@@ -70,9 +70,22 @@ class Checks:
         return f"all nodes run {versions[0]}"
 
     def _create_cluster(self) -> str:
+        self._load_images()
         version = self._sloth.run("up", "--yes")["kubernetes"]
         self._wait_for_nodes(self._nodes[:-1])
         return f"Kubernetes {version}"
+
+    def _load_images(self) -> None:
+        """Copy the user's own images to a cluster without their addons, whose pods `up` would wait for in vain."""
+        spec = self._document["spec"]
+        waiting = [entry for entry in spec["addons"] if "image" in entry.get("values", {})]
+        if not waiting:
+            return
+        others = [entry for entry in spec["addons"] if entry not in waiting]
+        self._spec_file.write_text(yaml_text({**self._document, "spec": {**spec, "addons": others}}), "utf-8")
+        self._sloth.run("up", "--yes")
+        self._sloth.run("images", "load", *(entry["values"]["image"] for entry in waiting))
+        self._spec_file.write_text(yaml_text(self._document), "utf-8")
 
     def _start_pod(self) -> str:
         self._image = retry(self._find_image)

@@ -88,12 +88,13 @@ class Sloth:
         if self._process:
             self._process.send_signal(signal.SIGINT)
 
-    def _raise_if_stopped(self) -> None:
+    def raise_if_stopped(self) -> None:
+        """Raise Stopped after a signal, except during the deletion."""
         if self._stopped and not self.deleting:
             raise Stopped
 
     def _execute(self, words: Sequence[str]) -> str:
-        self._raise_if_stopped()
+        self.raise_if_stopped()
         environment = dict(os.environ)
         environment.pop("SLOTH_ALL_IS_GONE", None)  # the user said that of another cluster
         # The command runs in another folder, where relative paths would mean other places.
@@ -120,7 +121,7 @@ class Sloth:
                     say(f"    {line.rstrip()}")
             stdout.seek(0)
             output = stdout.read()
-        self._raise_if_stopped()
+        self.raise_if_stopped()
         if process.returncode:
             evidence = _describe_errors(output, "".join(log))
             raise Failed(f"sloth {' '.join(words)}: exit code {process.returncode}\n{evidence}")

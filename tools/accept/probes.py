@@ -27,8 +27,16 @@ USES = Path(__file__).with_name("uses")
 
 
 def read_use(name: str) -> dict[str, Any]:
-    use: dict[str, Any] = yaml.safe_load((USES / f"{ENTRIES[name].use}.yaml").read_text("utf-8"))
-    return use
+    """Read the check of an addon, with the check that it extends."""
+    use = _read_file(ENTRIES[name].use)
+    if "extends" not in use:
+        return use
+    base = _read_file(use["extends"])
+    return {**base, **use, "lasting": [*base["lasting"], *use["lasting"]]}
+
+
+def _read_file(stem: str) -> dict[str, Any]:
+    return dict(yaml.safe_load((USES / f"{stem}.yaml").read_text("utf-8")))
 
 
 def fill(value: Any, variables: Mapping[str, str]) -> Any:
@@ -78,15 +86,17 @@ class AddonCheck:
                 variables[probe["save"]] = output
 
     def _judge(self, probe: Mapping[str, Any], namespace: str) -> str:
+        self._sloth.raise_if_stopped()  # not every probe runs a command
         try:
-            output = self._act(probe, namespace).strip()
+            output = self._act(probe, probe.get("namespace", namespace)).strip()
         except Failed as error:
             if "refusal" in probe and probe["refusal"] in str(error):
                 return ""
             raise
-        if "refusal" in probe or not re.search(probe.get("expect", ""), output):
+        found = re.search(probe.get("expect", ""), output)
+        if "refusal" in probe or not found:
             raise Failed(f"{probe}\nanswered: {output!r}")
-        return output
+        return found[1] if found.groups() else output
 
     def _act(self, probe: Mapping[str, Any], namespace: str) -> str:
         match probe:
@@ -95,7 +105,7 @@ class AddonCheck:
                 return self._sloth.kube("apply", "-f", "addon.yaml")
             case {"kube": command}:
                 verb, *words = shlex.split(command)
-                return self._sloth.kube(verb, "-n", probe.get("namespace", namespace), *words)
+                return self._sloth.kube(verb, "-n", namespace, *words)
             case {"in": server, "run": script}:
                 return self._sloth.kube("exec", "-n", namespace, f"deployment/{server}", "--quiet", "--", "sh", "-c", script)
             case {"node": node, "run": script}:

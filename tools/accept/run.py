@@ -140,8 +140,8 @@ def _delete_cluster(sloth: Sloth, report: Report) -> None:
     sloth.deleting = True
     say("Deleting the cluster. Ctrl-C does not stop this.")
 
-    def delete() -> str:
-        data = sloth.run(*_DOWN)
+    def delete(*flags: str) -> str:
+        data = sloth.run(*_DOWN, *flags)
         if data["left"]:
             report.left = data["left"]
         return f"{len(data['deleted'])} deleted, {len(data['left'])} left"
@@ -156,6 +156,8 @@ def _delete_cluster(sloth: Sloth, report: Report) -> None:
 
     deleted = report.record("down", delete)
     if not deleted:
-        deleted = report.record("down, second attempt", delete)
+        # That refusal protects what Crossplane manages at clouds. This run gives it no provider.
+        flags = ["--force"] if "\ndown/no-api:" in report.steps[-1].evidence else []
+        deleted = report.record("down, second attempt", lambda: delete(*flags))
     if deleted and not report.left:
         report.record("last look", look_again)

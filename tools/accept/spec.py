@@ -15,7 +15,7 @@ from sloth.errors import SlothError
 from sloth.runtime.price_list import monthly_price, price_list
 from tools.accept.commands import Failed
 
-NODES = ("control-1", "work-1", "work-2")  # after one was added
+_NODE_COUNT = 3  # after one was added
 _HOURS_PER_MONTH = 730
 # Other fields can name what belongs to a real cluster, which the run would delete: its name, hosts, DNS record or backups.
 _SETTINGS = ("providers", "access", "artifacts")
@@ -63,15 +63,15 @@ def describe_price(provider: str, options: Mapping[str, Any]) -> str:
     """Say what the machines cost. Of several sizes and locations, the most expensive pair counts."""
     cloud = registry.provider(provider)
     if not isinstance(cloud, Cloud):
-        return f"{len(NODES)} containers on this machine: free"
+        return f"{_NODE_COUNT} containers on this machine: free"
     sizes = _as_list(options["size"])
     locations = _as_list(options["location"])
-    machines = f"{len(NODES)} x {' or '.join(sizes)} in {' or '.join(locations)}"
+    machines = f"{_NODE_COUNT} x {' or '.join(sizes)} in {' or '.join(locations)}"
     try:
         price, currency = _find_max_price(cloud, sizes, locations)
     except (SlothError, Failed) as error:
         return f"{machines}: billed, at an unknown price ({error})"
-    total = len(NODES) * price
+    total = _NODE_COUNT * price
     hourly = f"about {total / _HOURS_PER_MONTH:.3f} {currency} an hour"
     return f"{machines}: {hourly} ({total:.2f} a month), without tax, disks, load balancers, addresses and traffic"
 

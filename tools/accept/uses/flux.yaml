@@ -1,5 +1,10 @@
 proves: a Service from a public Git repository was created, and returns when it is deleted
 objects:
+  # Whatever the repository's Service becomes, it must not rent a load balancer or open a port.
+  - apiVersion: v1
+    kind: ResourceQuota
+    metadata: {name: inside, namespace: $ns}
+    spec: {hard: {services.loadbalancers: "0", services.nodeports: "0"}}
   - apiVersion: source.toolkit.fluxcd.io/v1
     kind: GitRepository
     metadata: {name: example, namespace: $ns}
