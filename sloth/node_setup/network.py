@@ -26,13 +26,6 @@ WAKE_KUBE_PROXY = (
     "  iptables -w -t nat -S PREROUTING 2>/dev/null | grep -q KUBE-SERVICES ||\n"
     "    iptables -w -t mangle -X KUBE-PROXY-CANARY 2>/dev/null\n"
 )
-# In mode iptables, Calico enforces NetworkPolicies in the chain cali-FORWARD, and moves it back to the top only every three
-# minutes (calico v3.32.1, felix/config/config_params.go). The listing begins with the policy: a rule's line is the next place.
-_AFTER_CALICO = (
-    "  *'-P FORWARD DROP'*cali-FORWARD*)\n"
-    "    place=$(iptables -w -S FORWARD | grep -n -m1 -e '-j cali-FORWARD' | cut -d: -f1)\n"
-    '    accept -s "$place" && accept -d "$place" ;;\n'
-)
 
 
 def mesh_mtu(cluster: Cluster) -> int:
@@ -85,7 +78,6 @@ def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR, *,
         # In mode iptables, kube-proxy itself notices a flush.
         SERVICES_INTACT="*'ip kube-proxy'*" if has_table else "*",
         WAKE=WAKE_KUBE_PROXY if wakes else "",
-        AFTER_CALICO=_AFTER_CALICO if network.cni == "calico" else "",
     )
     unit = Unit(name=POD_NETWORK_UNITS[0], reads=[_SCRIPT], binary="/usr/sbin/nft")
     dns = Unit(name=POD_NETWORK_UNITS[1], reads=[_DNS_SCRIPT], binary="/usr/bin/socat")

@@ -360,7 +360,6 @@ def test_host_ports_return_after_their_rules_were_flushed(lab):
         RESTART="",
         SERVICES_INTACT="*'ip kube-proxy'*",
         WAKE="",
-        AFTER_CALICO="",
     )
     # As the plugin portmap writes them (containernetworking/plugins, plugins/meta/portmap/README.md).
     rules = ["-N CNI-HOSTPORT-DNAT", "-N CNI-DN-1", "-A PREROUTING -m addrtype --dst-type LOCAL -j CNI-HOSTPORT-DNAT"]

@@ -67,7 +67,6 @@ class Town(Site):
                     SERVICES_INTACT="*",
                     RESTART="",
                     WAKE="",
-                    AFTER_CALICO="",
                     NODE_PODS=host.node.lease.pod_cidr,
                     **values,
                 ),

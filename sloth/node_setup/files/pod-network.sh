@@ -6,8 +6,21 @@ set -u
 pods=@PODS@
 seen=/run/sloth/rules # what other programs have written since the boot
 first_pause=120 max_pause=3600 # seconds between restarts for the same loss
-accept() { # $1 = -s or -d; $2 = its place: NetworkPolicies, which kube-router enforces in the first rule, come before it
-  iptables -w -C FORWARD "$1" "$pods" -j ACCEPT 2>/dev/null || iptables -w -I FORWARD "$2" "$1" "$pods" -j ACCEPT
+# Reads the chain FORWARD and prints the changes that it needs, as arguments of iptables. Pods are accepted only after the chains
+# that enforce NetworkPolicies, wherever Docker has pushed these. A rule moves without a gap: -D deletes the first of two.
+plan_forwarding() {
+  awk -v pods="$pods" '
+    function plan(side,   rule, line, early, is_placed) {
+      rule = side " " pods " -j ACCEPT"
+      for (line = 1; line <= count; line++)
+        if (rules[line] == "-A FORWARD " rule) { if (line < policies) early++; else is_placed = 1 }
+      if (is_closed && !is_placed) print "-I FORWARD", policies + 1, rule
+      while (early-- > 0) deletions = deletions "-D FORWARD " rule "\n"
+    }
+    /^-P FORWARD DROP/ { is_closed = 1 }
+    /^-A / { rules[++count] = $0 }
+    /-j (KUBE-ROUTER|cali)-FORWARD$/ { policies = count }
+    END { plan("-s"); plan("-d"); printf "%s", deletions }'
 }
 forget() {
   while iptables -w -D FORWARD "$1" "$pods" -j ACCEPT 2>/dev/null; do :; done
@@ -25,11 +38,10 @@ table ip sloth_pods {
   }
 }
 NFT
-  case "$(iptables -w -S FORWARD 2>/dev/null)" in
-@AFTER_CALICO@  *'-P FORWARD DROP'*KUBE-ROUTER-FORWARD*) accept -s 2 && accept -d 2 ;;
-  *'-P FORWARD DROP'*) accept -s 1 && accept -d 1 ;;
-  esac
+  iptables -w -S FORWARD 2>/dev/null | plan_forwarding | while read -r change; do iptables -w $change || exit; done
 }
+# Calico has a table of its own or, in mode iptables, a comment on each rule.
+has_calico() { case $tables$forward in *'ip calico'* | *'"cali:'*) ;; *) false ;; esac; }
 # Sets `lost` to what is missing, and `tables`, `forward` and `ports` to what is there.
 look() {
   lost='' tables=$(nft list tables) forward=$(iptables -w -S FORWARD 2>/dev/null)
@@ -37,11 +49,14 @@ look() {
   case $tables in *sloth_pods*) ;; *) lost=masquerading ;; esac
   case $tables in @SERVICES_INTACT@) ;; *) [ ! -e $seen.services ] || lost="$lost services" ;; esac
   case $forward in *KUBE-ROUTER-FORWARD*) ;; *) [ ! -e $seen.policies ] || lost="$lost policies" ;; esac
-  case $forward in *"-s $pods -j ACCEPT"*) ;; *'-P FORWARD DROP'*) lost="$lost forwarding" ;; esac
+  has_calico || [ ! -e $seen.calico ] || lost="$lost calico"
+  [ -z "$(printf '%s\n' "$forward" | plan_forwarding)" ] || lost="$lost forwarding"
   case $ports in *'-A PREROUTING'*) ;; *) [ ! -s $seen.ports ] || lost="$lost ports" ;; esac
 }
 # Restarts kube-proxy or kube-router, which would write their rules again only after up to an hour. Fails if it does not run.
 restart() {
+  # Calico's Felix would take three minutes. Its container starts it again (calico v3.32.1, node/filesystem/etc/service).
+  [ "$1" != felix ] || { pkill --ns 1 --nslist net -xf 'calico-node -felix|calico component felix'; return; }
 @RESTART@  pkill --ns 1 --nslist net -x "$1" # its pod uses the host's network, and the kubelet starts it again
 }
 # Has the program $2 write the rules $1 again. They count as lost until they are back; the pause between attempts doubles.
@@ -63,6 +78,8 @@ repair() {
   case $lost in *masquerading* | *forwarding*) up || return ;; esac
   case $lost in *services*) rewrite services kube-proxy ;; esac
   case $lost in *policies*) rewrite policies kube-router ;; esac
+  case $lost in *services*) ;; *calico*) rewrite calico felix ;; esac # to start, it needs the API's Service
+  ! has_calico || : >$seen.calico
   case $tables in *'ip kube-proxy'*) : >$seen.services ;; esac
   case $forward in *KUBE-ROUTER-FORWARD*) : >$seen.policies ;; esac
   case $lost:$ports in *ports:*) restore_ports ;; *'-A PREROUTING'*) printf '%s\n' "$ports" >$seen.ports ;; esac

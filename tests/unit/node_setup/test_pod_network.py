@@ -1,47 +1,68 @@
 """The script for pod traffic, with an `iptables` that prints the rules of the test and notes what it is told."""
 
 import subprocess
+from itertools import permutations
 
 import pytest
 
-from sloth.model.spec import NetworkSpec
 from sloth.node_setup.network import WAKE_KUBE_PROXY
-from sloth.node_setup.text import HOSTING
 from tests.unit.k3s_family.clusters import K3S, cluster, files
 
-POLICIES = "-A FORWARD -m comment --comment policies -j KUBE-ROUTER-FORWARD"
+ACCEPTS = ["-s 10.42.0.0/16 -j ACCEPT", "-d 10.42.0.0/16 -j ACCEPT"]
+TOOLS = """
+mkdir() { :; }
+nft() { [ "$1" != list ] || echo table ip sloth_pods; }
+iptables() { case $2 in -S) echo "$LISTING" ;; -I | -D) echo "$*" ;; esac; }
+"""
 
 
-@pytest.mark.parametrize(
-    ("rules", "places"),
-    [
-        (["-P FORWARD ACCEPT"], []),
-        (["-P FORWARD DROP"], ["1", "1"]),
-        (["-P FORWARD DROP", POLICIES, "-A FORWARD -j DOCKER"], ["2", "2"]),
-    ],
-)
-def test_pods_pass_a_closed_host_but_never_a_network_policy(tmp_path, rules, places):
-    (tmp_path / "rules").write_text("\n".join(rules))
-    (tmp_path / "iptables").write_text(
-        f'#!/bin/sh\ncase $2 in\n-S) cat {tmp_path}/rules ;;\n-C) exit 1 ;;\n-I) echo "$4" >>{tmp_path}/places ;;\nesac\n'
-    )
-    (tmp_path / "nft").write_text("#!/bin/sh\ncat >/dev/null\n")
-    for name in ("iptables", "nft"):
-        (tmp_path / name).chmod(0o755)
-    script = HOSTING.text(
-        "pod-network.sh",
-        PODS="10.42.0.0/16",
-        SERVICES="10.43.0.0/16",
-        MESH="10.90.0.0/16",
-        NODE_PODS="10.42.1.0/24",
-        RESTART="",
-        SERVICES_INTACT="*'ip kube-proxy'*",
-        WAKE="",
-        AFTER_CALICO="",
-    )
-    subprocess.run(["sh", "-c", script, "pod-network", "up"], env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, check=True, timeout=20)
-    found = tmp_path / "places"
-    assert (found.read_text().split() if found.exists() else []) == places
+@pytest.fixture
+def run(tmp_path):
+    """`run(VERB, POLICY, RULES)`: the lines that the script prints, with its changes of the chain FORWARD."""
+    script = TOOLS + files(K3S, cluster(K3S))["/usr/local/lib/sloth/pod-network"].replace("/run/sloth", str(tmp_path))
+
+    def run_script(verb, policy, rules):
+        listing = "\n".join([f"-P FORWARD {policy}", *(f"-A FORWARD {rule}" for rule in rules)])
+        env = {"PATH": "/usr/bin:/bin", "LISTING": listing}
+        return subprocess.check_output(["sh", "-c", script, "-", verb], env=env, text=True).splitlines()
+
+    return run_script
+
+
+def apply_change(change, rules):
+    """As iptables(8): places count from 1, and -D deletes the first match."""
+    _, action, _, rest = change.split(" ", 3)
+    if action == "-D":
+        rules.remove(rest)
+        return
+    place, rule = rest.split(" ", 1)
+    assert 1 <= int(place) <= len(rules) + 1
+    rules.insert(int(place) - 1, rule)
+
+
+@pytest.mark.parametrize("chain", ["KUBE-ROUTER-FORWARD", "cali-FORWARD"])
+@pytest.mark.parametrize("present", [[], ACCEPTS[:1], ACCEPTS])
+def test_pods_pass_a_closed_host_but_never_a_network_policy(run, chain, present):
+    policies = f'-m comment --comment "two words" -j {chain}'
+    for order in permutations([policies, "-j DOCKER-USER", *present]):
+        rules = [*order, "-j REJECT"]
+        changes = run("up", "DROP", rules)
+        assert run("state", "DROP", rules) == (["drift.rules=forwarding"] if changes else [])
+        for change in changes:
+            apply_change(change, rules)
+            assert set(order) <= set(rules), "pods are never cut off"
+        assert all(rules.index(policies) < rules.index(rule) < len(rules) - 1 for rule in ACCEPTS)
+        assert len(rules) == 5
+        assert run("up", "DROP", rules) == []
+
+
+def test_without_policies_pods_are_accepted_first(run):
+    assert run("up", "DROP", ["-j REJECT"]) == [f"-w -I FORWARD 1 {rule}" for rule in ACCEPTS]
+
+
+def test_an_open_host_gets_no_rule_and_loses_early_ones(run):
+    assert run("up", "ACCEPT", []) == []
+    assert run("up", "ACCEPT", [*ACCEPTS, "-j KUBE-ROUTER-FORWARD"]) == [f"-w -D FORWARD {rule}" for rule in ACCEPTS]
 
 
 @pytest.mark.parametrize(("rules", "is_woken"), [("-A PREROUTING -j KUBE-SERVICES", False), ("-P PREROUTING ACCEPT", True)])
@@ -51,11 +72,3 @@ def test_kube_proxy_loses_its_canary_only_with_its_rules(tmp_path, rules, is_wok
     program.chmod(0o755)
     subprocess.run(["sh", "-c", WAKE_KUBE_PROXY], env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, check=True, timeout=20)
     assert (tmp_path / "deleted").exists() == is_woken
-
-
-@pytest.mark.parametrize(("chains", "place"), [("", "1"), ("cali-FORWARD DOCKER", "2"), ("DOCKER-USER DOCKER cali-FORWARD", "4")])
-def test_pods_are_accepted_only_after_calicos_policies(tmp_path, chains, place):
-    (tmp_path / "rules").write_text("-P FORWARD DROP\n" + "".join(f"-A FORWARD -j {chain}\n" for chain in chains.split()))
-    tools = 'mkdir() { :; }; nft() { :; }; iptables() { case $2 in -S) cat rules ;; -C) false ;; -I) echo "$4" ;; esac; }\n'
-    script = files(K3S, cluster(K3S, spec={"network": NetworkSpec(cni="calico")}))["/usr/local/lib/sloth/pod-network"]
-    assert subprocess.check_output(["sh", "-c", tools + script, "-", "up"], cwd=tmp_path, text=True).split() == [place] * 2

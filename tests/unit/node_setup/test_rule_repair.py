@@ -7,8 +7,8 @@ import pytest
 from tests.unit.k3s_family.clusters import K3S, RKE2, cluster, files
 
 TOOLS = """
-nft() { echo table ip sloth_pods; echo table ip6 kube-proxy; [ ! -e services ] || echo table ip kube-proxy; }
-iptables() { [ ! -e policies ] || echo -A FORWARD -j KUBE-ROUTER-FORWARD; }
+nft() { cat tables; echo table ip sloth_pods; echo table ip6 kube-proxy; [ ! -e services ] || echo table ip kube-proxy; }
+iptables() { cat rules; [ ! -e policies ] || echo -A FORWARD -j KUBE-ROUTER-FORWARD; }
 pkill() { [ -e pods ] && echo "pkill $*" >>calls; }
 systemctl() { if [ "$1" = is-active ]; then cat unit; else echo "systemctl $*" >>calls; fi; }
 sleep() { exit; }
@@ -25,7 +25,7 @@ class Host:
             script = script.replace(prefix, "./")
         self.script = TOOLS + script.replace("systemd-run", "echo >>calls")
         self.folder = folder
-        for name in ("services", "policies", "calls", "unit", *(["pods"] if plugin is RKE2 else [])):
+        for name in ("services", "policies", "calls", "unit", "tables", "rules", *(["pods"] if plugin is RKE2 else [])):
             (folder / name).touch()
         self.watch(0)
 
@@ -80,4 +80,24 @@ def test_rules_of_a_program_that_was_turned_off_are_given_up(tmp_path):
     host.watch(5, 125)
     assert host.run("state") == "drift.rules=policies"
     assert host.watch(365) == []
+    assert host.run("state") == ""
+
+
+@pytest.mark.parametrize("plugin", [K3S, RKE2], ids=["k3s", "rke2"])
+@pytest.mark.parametrize(
+    ("listing", "line"), [("tables", "table ip calico"), ("rules", '-A FORWARD -m comment --comment "cali:a" -j cali-FORWARD')]
+)
+def test_calico_writes_its_rules_again_once_services_work(tmp_path, plugin, listing, line):
+    host = Host(tmp_path, plugin, 1)
+    (tmp_path / "pods").touch()
+    (tmp_path / listing).write_text(f"{line}\n")
+    assert host.watch(5) == []
+    (tmp_path / listing).write_text("")
+    host.lose("services")
+    assert "felix" not in str(host.watch(10))
+    (tmp_path / "services").touch()
+    _, call = host.watch(15, 20)
+    assert "calico-node -felix" in call
+    assert host.run("state") == "drift.rules=calico"
+    (tmp_path / listing).write_text(f"{line}\n")
     assert host.run("state") == ""
