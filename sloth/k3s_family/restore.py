@@ -22,7 +22,7 @@ from sloth.k3s_family.state import note_member, start, wait_working
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Ask, Do, Put, Script, Step, Wait, run_step
+from sloth.model.step import Ask, Do, Put, Retry, Script, Step, Wait, run_step
 from sloth.node_setup.admin import WHY
 
 SCRATCH_ETCD = "/usr/local/lib/sloth/etcd"  # upstream's server, for trying a backup out
@@ -64,6 +64,36 @@ def restore(node: Node, cluster: Cluster, snapshot: str, variant: K3sVariant) ->
         *_again(node, cluster, variant),
         note_member("restored", variant),
     ]
+    if cluster.spec.network.cni != "mesh":  # which ignores the Node's pod CIDR
+        yield from _free_pod_cidr(node, cluster.spec.network.cni, variant)
+
+
+def _free_pod_cidr(node: Node, cni: str, variant: K3sVariant) -> Script[None]:
+    """Register the node again if it had another pod CIDR at the backup: that field is immutable.
+
+    The Node is deleted in etcd. Through the API, its finalizer would try to remove the only member (k3s-io/k3s
+    pkg/etcd/member_controller.go, onRemove).
+    """
+    kubectl = f"kubectl {variant.admin.quick}"
+    retry = Retry(attempts=10, delay=3.0, reason="the API server has just started")
+    read = f"{kubectl} get node {node.name} -o jsonpath='{{.spec.podCIDR}}'"
+    restored = yield from run_step(Ask(title="read the restored pod CIDR", run=read, retry=retry))
+    if restored.out.strip() in ("", node.lease.pod_cidr):
+        return
+    yield Do(
+        title="delete the Node with the former pod CIDR",
+        run=f"etcdctl del /registry/minions/{node.name} {variant.etcd.flags(node.mesh_address)}",
+        retry=retry,
+        hint="sloth backup restore",
+    )
+    yield from revive(node, variant, cni)
+    if cni == "cilium":
+        yield Do(
+            title="restart Cilium, which may have read the former pod CIDR",
+            run=f"{kubectl} delete pods -n kube-system -l k8s-app=cilium --field-selector spec.nodeName={node.name} --wait=false",
+            retry=retry,
+            hint="sloth backup restore",
+        )
 
 
 def force_alone(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
