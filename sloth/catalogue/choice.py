@@ -22,6 +22,7 @@ from sloth.catalogue.networking import (
     cilium_values,
     dns_cache_facts,
     has_older_cilium,
+    list_older_cilium_warnings,
     new_cilium_values,
     without_unknown_redirect,
 )
@@ -138,6 +139,7 @@ class Chosen:
             return ExternalInstallation(spec=self.spec, version=version, fetcher=fetcher, key=key)
         customized = bool(self.spec.values.get("chart"))
         notes: list[str] = []
+        warnings: list[str] = []
 
         @cache
         def objects(client: Client, *, again: bool = False) -> Sequence[dict[str, Any]]:
@@ -149,6 +151,8 @@ class Chosen:
             live = self._with_closed_namespaces(client)
             if self.implied_if_new and not has_older_cilium(client):
                 live = replace(live, implied=_merge_values(self.implied, self.implied_if_new))
+            elif self.implied_if_new:
+                warnings[:] = list_older_cilium_warnings(self.implied_if_new, self.spec.values.get("chart", {}))
             if self.name == DNS_CACHE:
                 live = replace(live, cluster=without_unknown_redirect(live.cluster, client, notes))
             return live.objects(delivery, key=key, secrets=True, chart=chart, reveal=fetcher.secret)
@@ -159,6 +163,7 @@ class Chosen:
             again=partial(objects, again=True) if customized else None,
             values=self.spec.values.get("chart"),
             notes=notes,
+            warnings=warnings,
             spec=self.spec,
             version=version,
             probes=[*map(self.addon.probe, self.addon.ready)],

@@ -21,6 +21,7 @@ class Installation:
     name: str
     objects: Callable[[Client], Sequence[Object]]
     notes: Sequence[str] = ()  # what `objects` has left out, once it was called
+    warnings: Sequence[str] = ()  # like `notes`, but also said when nothing changes
     version: str = ""
     probes: Sequence[Mapping[str, Any]] = ()
     key: str = ""  # for digests; without it, `objects` may be random and get none

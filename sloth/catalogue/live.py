@@ -80,6 +80,8 @@ def _compare(wanted: Installation | ExternalInstallation, client: Client, say: S
     sent = keep_ignored(objects, wanted.spec.ignore, client)
     proposal = keep_data(plan_set(wanted.name, wanted.version, sent, client, say), client)
     refuse_foreign(wanted.name, proposal, client)
+    for text in wanted.warnings:
+        say(f"{wanted.name}: {text}")
     changing = any(each.action not in ("same", "keep") for each in proposal.changes)
     for text in (*wanted.notes, *name_unused_rules(objects, wanted.spec.ignore), *name_kept(proposal)) if changing else ():
         say(f"{wanted.name}: {text}")

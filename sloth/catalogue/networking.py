@@ -104,3 +104,12 @@ def has_older_cilium(client: Client) -> bool:
     """Tell whether Cilium was installed without `new_cilium_values`. The mark is in the cluster, so backups have it too."""
     agents = client.list("daemonsets", "kube-system", labels="k8s-app=cilium")
     return any(_DEFAULTS_ANNOTATION not in (agent["metadata"].get("annotations") or {}) for agent in agents)
+
+
+def list_older_cilium_warnings(withheld: Mapping[str, Any], chart: Mapping[str, Any]) -> list[str]:
+    """Name what stays open because an older Cilium does not get the `withheld` values. `chart` has the user's own."""
+    is_limited = (chart.get("nodePort") or {}).get("addresses") or "nodeport-addresses" in str(chart)  # the agent's own flag
+    if "nodePort" not in withheld or is_limited:
+        return []
+    networks = ", ".join(withheld["nodePort"]["addresses"])
+    return [f"NodePorts also listen at public addresses: add `nodePort: {{addresses: [{networks}]}}` to its value `chart`"]

@@ -7,6 +7,7 @@ import pytest
 
 from sloth.catalogue.choice import chosen
 from sloth.catalogue.folder import addon
+from sloth.catalogue.live import compare
 from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.manifests.external_addon import ExternalAddons
@@ -72,6 +73,24 @@ def test_an_older_cluster_keeps_its_values(chart_values, client, fields, record)
     values = chart_values(fields, record)
     assert (values["cni"], values["enableIPv4Masquerade"]) == ({"chainingMode": "portmap"}, False)
     assert not {"annotations", "nodePort"} & values.keys()
+
+
+@pytest.mark.parametrize(
+    ("annotations", "chart", "is_told"),
+    [
+        ({}, {"kubeProxyReplacement": True}, True),
+        ({}, {"kubeProxyReplacement": True, "nodePort": {"addresses": ["0.0.0.0/0"]}}, False),
+        ({}, {}, False),
+        ({"sloth.dev/defaults": "2"}, {"kubeProxyReplacement": True}, False),
+    ],
+)
+def test_public_node_ports_are_named_although_nothing_changes(client, tmp_path, annotations, chart, is_told):
+    install_agent(client, annotations)
+    cluster = cluster_of(tmp_path, KUBEADM, **BESIDE, addons=[{"name": "cilium", "values": {"chart": chart}}])
+    wanted = chosen(cluster.spec, "1.36")[0].at(cluster).installation(Delivery(), "key", ExternalAddons(None))
+    said = []
+    assert not compare([wanted], client, said.append)["cilium"].plan.objects
+    assert sum("nodePort: {addresses: [10.90.0.0/16]}" in text for text in said) == is_told
 
 
 def test_the_users_values_win(chart_values):
