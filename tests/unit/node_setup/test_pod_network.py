@@ -1,6 +1,8 @@
 """The script for pod traffic, with an `iptables` that prints the rules of the test and notes what it is told."""
 
+import re
 import subprocess
+from importlib.resources import files as package_files
 from itertools import permutations
 
 import pytest
@@ -72,3 +74,16 @@ def test_kube_proxy_loses_its_canary_only_with_its_rules(tmp_path, rules, is_wok
     program.chmod(0o755)
     subprocess.run(["sh", "-c", WAKE_KUBE_PROXY], env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, check=True, timeout=20)
     assert (tmp_path / "deleted").exists() == is_woken
+
+
+@pytest.mark.parametrize("chain", ["KUBE-ROUTER-FORWARD", "cali-FORWARD"])
+def test_clients_of_the_mesh_never_pass_a_network_policy_either(tmp_path, chain):
+    guests = package_files("sloth.templates").joinpath("mesh", "sloth-guests").read_text()
+    [function] = re.findall(r"(?ms)^forward_clients\(\) \{.*?^\}", guests)
+    script = f"{TOOLS}lines() {{ echo 10.91.0.0/24; }}\n{function}\nforward_clients"
+    rules = ["-j DOCKER-USER", f"-j {chain}", "-j REJECT"]
+    listing = "\n".join(["-P FORWARD DROP", *(f"-A FORWARD {rule}" for rule in rules)])
+    env = {"PATH": "/usr/bin:/bin", "LISTING": listing, "run": str(tmp_path)}
+    for change in subprocess.check_output(["sh", "-c", script], env=env, text=True).splitlines():
+        apply_change(change, rules)
+    assert [rule.split()[-1] for rule in rules] == ["DOCKER-USER", chain, "ACCEPT", "ACCEPT", "REJECT"]
