@@ -24,6 +24,32 @@ files:
   - name: metallb-manifests
     url: https://raw.githubusercontent.com/metallb/metallb/{version}/config/manifests/metallb-native.yaml
     sha256: {v0.16.1: bf25feebb7582ca7df845efd52ffbc2960d6cbf4cfc972f47fded9f788b67f0b}
+# Upstream's pods request nothing and must answer probes within a second, so a busy node starves and then restarts them.
+patches:
+  - kind: Deployment
+    name: controller
+    patch:
+      spec:
+        template:
+          spec:
+            priorityClassName: system-cluster-critical
+            containers:
+              - name: controller
+                resources: {requests: {cpu: 10m, memory: 32Mi}}
+                livenessProbe: {timeoutSeconds: 10, failureThreshold: 6}
+                readinessProbe: {timeoutSeconds: 5}
+  - kind: DaemonSet
+    name: speaker
+    patch:
+      spec:
+        template:
+          spec:
+            priorityClassName: system-node-critical
+            containers:
+              - name: speaker
+                resources: {requests: {cpu: 50m, memory: 32Mi}}
+                livenessProbe: {timeoutSeconds: 10, failureThreshold: 6}
+                readinessProbe: {timeoutSeconds: 5}
 values:
   type: object
   additionalProperties: false

@@ -52,9 +52,12 @@ spec:
             - {name: metrics, containerPort: 9402}
           readinessProbe:
             httpGet: {path: /healthz, port: health}
+            timeoutSeconds: 5
             periodSeconds: 2
           livenessProbe:
             httpGet: {path: /livez, port: health}
+            timeoutSeconds: 10
+            failureThreshold: 6
             initialDelaySeconds: 10
             periodSeconds: 10
           resources:

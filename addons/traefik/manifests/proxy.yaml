@@ -56,10 +56,13 @@ spec:
           readinessProbe:
             httpGet: {path: /ping, port: admin}
             periodSeconds: 2
+            timeoutSeconds: 5
           livenessProbe:
             httpGet: {path: /ping, port: admin}
             periodSeconds: 10
             initialDelaySeconds: 10
+            timeoutSeconds: 10  # a busy node must not lose its connections to a restart
+            failureThreshold: 6
           resources:
             requests: {cpu: 50m, memory: 64Mi}
           securityContext:

@@ -695,11 +695,14 @@ spec:
           httpGet:
             path: /healthz
             port: health
+          timeoutSeconds: 5
           periodSeconds: 2
         livenessProbe:
           httpGet:
             path: /livez
             port: health
+          timeoutSeconds: 10
+          failureThreshold: 6
           initialDelaySeconds: 10
           periodSeconds: 10
         resources:

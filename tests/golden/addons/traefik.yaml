@@ -179,12 +179,15 @@ spec:
             path: /ping
             port: admin
           periodSeconds: 2
+          timeoutSeconds: 5
         livenessProbe:
           httpGet:
             path: /ping
             port: admin
           periodSeconds: 10
           initialDelaySeconds: 10
+          timeoutSeconds: 10
+          failureThreshold: 6
         resources:
           requests:
             cpu: 50m
