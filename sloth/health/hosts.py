@@ -27,7 +27,8 @@ CLOCK_CRITICAL = 30.0
 # Prints `disk.MOUNT=SIZE FREE` (MiB) and `inodes.MOUNT=ALL FREE` for each file system that holds something of the cluster.
 PROBE = r"""set -- / /var
 for path in /var/lib/*containerd /var/lib/etcd /var/lib/kubelet /var/lib/rancher /opt/local-path-provisioner \
-  /var/lib/rancher/*/agent/containerd /var/lib/rancher/*/server/db/etcd /var/lib/rancher/*/storage; do
+  /var/lib/rancher/*/agent/containerd /var/lib/rancher/*/server/db/etcd /var/lib/rancher/*/storage \
+  /var/openebs/local /var/lib/longhorn; do
   [ ! -d "$path" ] || set -- "$@" "$path"
 done
 df -Pk "$@" 2>/dev/null | {

@@ -24,7 +24,7 @@ _ATTACH_TIME = 660.0  # seconds in which sloth-volumes.service expects a cloud's
 
 def volume_roots(spec: ClusterSpec) -> list[str]:
     """List the folders in which provisioners create volumes."""
-    paths = [addon.values.get("path") for addon in spec.addons if addon.name == "local-path"]
+    paths = [addon.values.get("path") for addon in spec.addons if addon.name in ("local-path", "openebs")]
     return [*_DEFAULT_ROOTS, *(str(PurePosixPath(path)) for path in paths if isinstance(path, str))]
 
 
