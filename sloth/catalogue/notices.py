@@ -10,6 +10,7 @@ from sloth.catalogue.bundled import components_of, rivals_of, running_components
 from sloth.catalogue.choice import chosen
 from sloth.catalogue.folder import addon_of
 from sloth.catalogue.ingress import closed_ingress_warning
+from sloth.catalogue.longhorn.copies import list_copy_warnings
 from sloth.errors import ConfigError
 from sloth.model.bundled import (
     BUNDLED,
@@ -37,6 +38,7 @@ def addon_warnings(spec: ClusterSpec, version: str) -> list[str]:
         warnings += [_competition(addon_spec, rival, spec) for rival in rivals_of(addon_spec, spec, version)]
     warnings += [_unenforced(spec), _closed_kubelet_port(spec), closed_ingress_warning(spec)]
     warnings.append(taken_address_warning(spec))
+    warnings += list_copy_warnings(spec)
     return [text for text in warnings if text]
 
 

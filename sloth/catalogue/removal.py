@@ -13,6 +13,8 @@ from sloth.catalogue.generated import SecretKey, find_volumes, list_values
 from sloth.catalogue.guard import keep_data, list_losses, name_kept, rate_loss
 from sloth.catalogue.helm_additions import find_helm_additions
 from sloth.catalogue.hooks import hooks_for, judge_replacements, name_hooks, run_hooks
+from sloth.catalogue.longhorn.state import ADDON as LONGHORN
+from sloth.catalogue.longhorn.uninstalling import delete_orphaned_budgets, refuse_volumes_in_use
 from sloth.catalogue.placement import defined_kinds
 from sloth.catalogue.releases import UNINSTALLED, Release, Releases
 from sloth.catalogue.render import LABEL
@@ -47,6 +49,8 @@ class Removal:
 
 def _plan_removal(name: str, kinds: Collection[str], stored: Sequence[Release], client: Client) -> Removal:
     """Find what goes and what stays. Raises UsageError for a kind that it does not have; ApiError."""
+    if name == LONGHORN:
+        refuse_volumes_in_use(client)
     proposal = client.manifests.plan(set_name=set_name(name), namespace=SPACE, prune=True)
     strays = find_helm_additions(stored, client)
     live = [*(change.live for change in proposal.changes if change.live), *strays]
@@ -172,6 +176,8 @@ def _delete_objects(name: str, kinds: Collection[str], plan: Proposal, client: C
     _delete_webhooks(services, client)
     client.manifests.apply(plan)
     _delete_webhooks(services, client)  # its pods may have registered them again
+    if name == LONGHORN:
+        delete_orphaned_budgets(client)
     for each in (*kept, set_name(name)):
         delete_object(client, "configmaps", each, SPACE)
 

@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from sloth.catalogue.longhorn.rebuilding import wait_for_replicas
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError, SlothError
 from sloth.model.cluster import Cluster
@@ -102,11 +103,25 @@ def empty(nodes: Mapping[str, Rules], why: str, then: str, client: Client, say: 
     from sloth.kube.threads import outcomes
 
     client.maintenance.wait_for_api()
+    _wait_for_storage(nodes, then, client, say)
     if why:
         _all_well(nodes, outcomes([partial(_hold, client, name, why) for name in nodes], SlothError), then)
     client.maintenance.wait_for_leaders()
     _all_well(nodes, outcomes([partial(_drained, client, name, how, say) for name, how in nodes.items()], SlothError), then)
     return True
+
+
+def _wait_for_storage(nodes: Mapping[str, Rules], then: str, client: Client, say: Callable[[str], None]) -> None:
+    """Let Longhorn rebuild first. A dead node has no copy to rebuild from."""
+    living = {name: how.seconds for name, how in nodes.items() if not how.dead}
+    if not living:
+        return
+    try:
+        wait_for_replicas(living, max(living.values()), client, say)
+    except KubernetesError as error:
+        if then:
+            error.hint = f"{error.hint}; then {then}"
+        raise
 
 
 def _hold(client: Client, name: str, why: str) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
+from sloth.catalogue.longhorn.state import find_holders, read_handle, read_replicas
 from sloth.model.cloud import Found
 from sloth.model.cluster import Cluster
 from sloth.model.ownership import is_retained
@@ -15,8 +16,6 @@ from sloth.phases.server import api_servers
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-
-_LONGHORN = "driver.longhorn.io"
 
 
 @dataclass(frozen=True)
@@ -46,7 +45,7 @@ def list_volumes(client: Client, recorded: Collection[str], *, disposable: bool 
         return []
     nodes: dict[str, Mapping[str, str]] = {name: {} for name in recorded}
     nodes |= {node["metadata"]["name"]: node["metadata"].get("labels", {}) for node in client.each("nodes")}
-    replicas = _longhorn_replicas(client) if any(map(_longhorn_name, items)) else []
+    replicas = read_replicas(client) if any(map(read_handle, items)) else {}
     ephemeral = set(_ephemeral_claims(client))
     found: list[Volume] = []
     for item in items:
@@ -55,8 +54,8 @@ def list_volumes(client: Client, recorded: Collection[str], *, disposable: bool 
             volume = replace(volume, disposable=True)
         if volume is None or (volume.disposable and not disposable):
             continue
-        if name := _longhorn_name(item):
-            holders = _replica_nodes([each for each in replicas if each.get("volumeName") == name], nodes)
+        if name := read_handle(item):
+            holders = find_holders(replicas.get(name, ()), nodes)
         else:
             holders = tuple(sorted(node for node, labels in nodes.items() if fits_node(item["spec"], node, labels)))
             # A kubelet can give itself the host name label of another node, but not its name.
@@ -82,7 +81,7 @@ def list_on_disks(client: Client, disks: Sequence[Found]) -> list[Volume]:
 
 def is_on_nodes(item: Mapping[str, Any]) -> bool:
     """Whether that PersistentVolume keeps its data on the disks of nodes."""
-    return is_local(item["spec"]) or bool(_longhorn_name(item))
+    return is_local(item["spec"]) or bool(read_handle(item))
 
 
 def _ephemeral_claims(client: Client) -> Iterator[str]:
@@ -96,30 +95,3 @@ def _ephemeral_claims(client: Client) -> Iterator[str]:
 def _pod_nodes(client: Client, claim: str) -> list[str]:
     pods = client.each("pods", claim.partition("/")[0])
     return sorted({pod["spec"]["nodeName"] for pod in pods if claim in claims_of(pod) and pod["spec"].get("nodeName")})
-
-
-def _longhorn_name(item: Mapping[str, Any]) -> str:
-    csi = item["spec"].get("csi", {})
-    return str(csi["volumeHandle"]) if csi.get("driver") == _LONGHORN else ""
-
-
-def _longhorn_replicas(client: Client) -> list[Mapping[str, Any]]:
-    """Their specs; none if Longhorn was uninstalled, which deletes the data."""
-    from sloth.kube import ApiError
-    from sloth.kube.resource import Resource
-
-    kind = Resource("longhorn.io", "v1beta2", "replicas", "Replica", namespaced=True)
-    try:
-        return [replica["spec"] for replica in client.each(kind, "*")]
-    except ApiError as error:
-        if error.status != 404:
-            raise
-        return []
-
-
-def _replica_nodes(replicas: Sequence[Mapping[str, Any]], nodes: Collection[str]) -> tuple[str, ...]:
-    """Nodes with a complete copy, else with any. `healthyAt` is empty during a rebuild (Longhorn's CRD replicas.longhorn.io)."""
-    placed = [each for each in replicas if each.get("nodeID") in nodes]
-    complete = [each for each in placed if each.get("healthyAt") and not each.get("failedAt")]
-    salvageable = [each for each in placed if each.get("healthyAt")]
-    return tuple(sorted({each["nodeID"] for each in complete or salvageable or placed}))

@@ -19,6 +19,7 @@ from sloth.model.words import name_some
 from sloth.phases.clean import clean_left
 from sloth.phases.drain import drain_if_alive, with_kubeconfig
 from sloth.phases.leave_check import mark_leaving
+from sloth.phases.longhorn import leave_longhorn
 from sloth.phases.plan import list_leaving
 from sloth.phases.protection import guard_protected
 from sloth.phases.quorum import guard
@@ -65,6 +66,8 @@ class RemoveNodes:
             yield DeleteMachines(provider=lease.provider, names=(lease.name,))
             if not lease.ordinal:  # an existing host
                 yield from clean_left(self.distribution, self.login_for, lease, cluster)
+            if server:
+                yield from leave_longhorn(self.distribution, server, lease.name, cluster)
             record = yield UpdateRecord(change=methodcaller("without_node", lease.name))
             cluster = replace(_without(cluster, [lease.name]), record=record, changed=cluster.changed | {lease.name})
         yield from name_deleted_devices(cluster, leases)

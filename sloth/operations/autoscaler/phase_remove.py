@@ -14,6 +14,7 @@ from sloth.model.phase import DeleteMachines, Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.operations.autoscaler.phase_look import autoscaled_nodes, refuse_gaps
 from sloth.phases.drain import drain_if_alive
+from sloth.phases.longhorn import leave_longhorn
 from sloth.phases.protection import guard_protected
 from sloth.phases.server import server_of
 from sloth.phases.volume_guard import guard_volumes
@@ -56,5 +57,7 @@ class Remove:
         for name in names:
             yield Each(title=f"remove {name}", scripts={server.name: self.distribution.evict(server, name, cluster)})
         yield DeleteMachines(provider=provider, names=tuple(names))
+        for name in names:
+            yield from leave_longhorn(self.distribution, server, name, cluster)
         record = yield UpdateRecord(change=partial(reduce, Record.without_node, names))
         return replace(cluster, record=record, nodes=tuple(node for node in cluster.nodes if node.name not in names))

@@ -36,6 +36,7 @@ from sloth.operations.backup.fetch import download_backup, open_backup, secret_k
 from sloth.operations.backup.flow import create, restore, restore_addons, survivor
 from sloth.operations.backup.folder_search import FindLiveFolders
 from sloth.operations.backup.live_folders import describe_setbacks, find_live_claims
+from sloth.operations.backup.longhorn import check_longhorn
 from sloth.operations.backup.phase_create import CreatedBackup
 from sloth.operations.backup.phase_etcd_version import NewerRelease
 from sloth.operations.backup.phase_lineage import noting_lineage
@@ -78,6 +79,7 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
         flaws += _describe_version_change(context, manifest)
         live = Loss() if under_way else find_live_claims(context, manifest)
         flaws += describe_setbacks(live, manifest, _plan(context, manifest))
+        flaws += check_longhorn(context, manifest, has_api=not (under_way or live.error), allowed=allow_data_loss)
         for text in () if going_on else describe_unrecorded_nodes(context, _WITHOUT_UNRECORDED):
             context.warn(text)
         if not yes and not going_on:

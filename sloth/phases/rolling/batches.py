@@ -61,6 +61,7 @@ class Pool:
     name: str
     limit: int  # nodes that may be away, whatever the reason
     away: tuple[str, ...] = ()  # nodes that are away already, and not by this upgrade
+    alone: bool = False  # a batch has only one node of all such pools
 
     @property
     def room(self) -> int:
@@ -90,6 +91,8 @@ def _next(rest: Sequence[str], step: int, pools: Mapping[str, Pool]) -> tuple[st
     used: Counter[str] = Counter()
     for name in rest:
         pool = pools.get(name)
+        if pool and pool.alone and any(pools[other].alone for other in group if other in pools):
+            continue
         if len(group) < step and (pool is None or used[pool.name] < pool.room):
             group.append(name)
             used[pool.name if pool else ""] += 1

@@ -60,6 +60,8 @@ def check_budgets(budgets: Sequence[Budget]) -> list[Finding]:
     for namespace, held in operated.items():
         subject = f"budget {held[0]} allows" if len(held) == 1 else f"budgets {name_some(held)} allow"
         text = f"{subject} no eviction now: the drain waits for an operator to release the pods, and stops at its timeout"
+        if any(budget.of_longhorn and budget.name in held for budget in budgets):
+            text += "; with Longhorn, workers go one at a time"
         found.append(warns("budgets", text, f"kubectl -n {namespace} get poddisruptionbudgets"))
     return found
 
@@ -72,11 +74,13 @@ def names(cluster: Cluster) -> Mapping[str, str]:
 def pools(cluster: Cluster, view: Overview) -> Mapping[str, Pool]:
     """Worker -> its pool, with its limit of unavailable nodes, and those unavailable for other reasons."""
     found: dict[str, Pool] = {}
+    # Longhorn releases a node only while a schedulable one has a copy, so a batch with all copies of a volume would never end.
+    alone = any(budget.of_longhorn for budget in view.budgets)
     for pool in cluster.spec.pools:
         mine = [lease.name for lease in cluster.record.leases if lease.pool == pool.name and lease.role == "worker"]
         away = tuple(name for name in mine if (node := view.nodes.get(name)) and node.away)
         limit = most(pool.max_unavailable, len(mine))
-        found.update(dict.fromkeys(mine, Pool(name=pool.name, limit=limit, away=away)))
+        found.update(dict.fromkeys(mine, Pool(name=pool.name, limit=limit, away=away, alone=alone)))
     return found
 
 

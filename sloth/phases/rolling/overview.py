@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
+from sloth.catalogue.longhorn.state import selects_instance_manager
 from sloth.kube.wire import Object
 from sloth.kube.workloads.budgets import is_operated
 from sloth.kube.workloads.verdict import judge_count
@@ -72,6 +73,7 @@ class Budget:
     desired: int  # of them that must stay
     expected: int
     operated: bool = False  # an operator may lift it during a drain; judged only if it allows no eviction
+    of_longhorn: bool = False
 
     @property
     def never(self) -> bool:
@@ -158,7 +160,16 @@ def _budget(line: str, templates: Sequence[Object]) -> Budget:
     operated = False
     if selector and not allowed:
         operated = is_operated({"metadata": _read_metadata(name, owners), "spec": {"selector": json.loads(selector)}}, templates)
-    return Budget(name=name, allowed=allowed, healthy=healthy, desired=desired, expected=expected, operated=operated)
+    of_longhorn = bool(expected) and selects_instance_manager(json.loads(selector or "{}"))
+    return Budget(
+        name=name,
+        allowed=allowed,
+        healthy=healthy,
+        desired=desired,
+        expected=expected,
+        operated=operated,
+        of_longhorn=of_longhorn,
+    )
 
 
 def _read_template(line: str) -> Object:

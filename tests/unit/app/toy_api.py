@@ -155,6 +155,7 @@ def _delete(host, _request, match, _world):
 
 _SPACE, _NAME = r"namespaces/(?P<space>[^/]+)", r"(?P<name>[^/]+)"
 ROUTES = [
+    ("GET", r"/apis/longhorn\.io/.*", lambda *_: NONE),
     ("GET", "/api/v1/secrets", lambda *_: _found("SecretList", {"metadata": {}, "items": []})),
     ("GET", "/readyz", lambda *_: Answer(200, b"ok")),
     ("GET", "/api/v1/nodes", _nodes),

@@ -17,7 +17,7 @@ from sloth.errors import ConfigError
 from sloth.model.artifact import Delivery
 from sloth.model.bundled import BUNDLED
 from sloth.model.record import NodeRecord, Record
-from sloth.model.spec import AddonSpec, ClusterSpec, KubernetesSpec
+from sloth.model.spec import AddonSpec, ClusterSpec, KubernetesSpec, PoolSpec
 from sloth.runtime.addon_notices import check_addons
 from tests.unit.k3s_family.clusters import cluster, files
 
@@ -66,7 +66,8 @@ def test_the_advice_gives_the_addon_without_a_rival_or_another_warning(distribut
         for _ in range(2):
             disable += re.findall(r"add `(\S+)` to spec.kubernetes", said(spec_of(distribution, entry, disable=disable), minor))
         spec = spec_of(distribution, entry, disable=disable)
-        assert said(spec, minor) == ""
+        pool = PoolSpec(name="control", role="control-plane", provider="ssh", count=3)
+        assert said(replace(spec, pools=(pool,)), minor) == ""
         assert chosen(spec, minor)
         assert not [rival for rival in running_components(spec, minor) if set(rival.provides) & set(declared.provides)]
 

@@ -1,0 +1,45 @@
+"""Compares the copies that a spec asks of Longhorn with the nodes that can hold them."""
+
+from __future__ import annotations
+
+from sloth.catalogue.folder import addon_of
+from sloth.catalogue.longhorn.state import ADDON
+from sloth.model.spec import ClusterSpec
+from sloth.model.words import pluralize
+
+
+def list_copy_warnings(spec: ClusterSpec) -> list[str]:
+    """Warn of volumes that stay degraded, and of those that block drains."""
+    entry = next((entry for entry in spec.addons if entry.name == ADDON and entry.enabled), None)
+    field = addon_of(entry).values.get("properties", {}).get("replicas") if entry else None
+    if entry is None or field is None:  # the latter: a user's own addon of that name
+        return []
+    wanted = entry.values.get("replicas", field.get("default"))
+    if not isinstance(wanted, int):
+        return []
+    nodes = _count_nodes(spec, with_tainted="toleration" in str(entry.patches))
+    warnings = []
+    if nodes < wanted:
+        advice = f"add workers, or set its value `replicas: {nodes}`" if nodes else "add workers"
+        warnings.append(
+            f"addon longhorn needs {pluralize(wanted, 'node')} without taints for the copies of a volume, "
+            f"and the spec has {nodes}, so volumes lack copies: {advice}"
+        )
+    if min(nodes, wanted) == 1:
+        warnings.append(
+            "addon longhorn keeps one copy of each volume, which blocks drains and upgrades of its node "
+            "unless Longhorn's setting `node-drain-policy` is `allow-if-replica-is-stopped`"
+        )
+    return warnings
+
+
+def _count_nodes(spec: ClusterSpec, *, with_tainted: bool) -> int:
+    """Count an autoscaled pool at its minimum: a missing copy makes no pod pending, so it adds no node."""
+    has_workers = any(pool.role == "worker" and pool.most for pool in spec.pools)
+    count = 0
+    for pool in spec.pools:
+        takes_pods = pool.role == "worker" or pool.schedulable or not has_workers
+        is_untainted = all(taint.endswith(":PreferNoSchedule") for taint in pool.taints)
+        if with_tainted or (takes_pods and is_untainted):
+            count += pool.autoscale.min if pool.autoscale else pool.count
+    return count

@@ -1,0 +1,51 @@
+"""What the removal of the addon needs besides the deletion of its objects."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sloth.catalogue.apply_set import delete_object
+from sloth.catalogue.longhorn.state import NAMESPACE, read_handle, selects_instance_manager
+from sloth.errors import KubernetesError
+from sloth.model.words import pluralize
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+    from sloth.kube.wire import Object
+
+
+def refuse_volumes_in_use(client: Client) -> None:
+    """Raise KubernetesError if a pod has one of Longhorn's volumes, which nothing could detach or repair afterwards."""
+    owners = (item["spec"].get("claimRef") for item in client.each("persistentvolumes") if read_handle(item))
+    claims = {(owner["namespace"], owner["name"]) for owner in owners if owner}
+    users = [
+        f"{namespace}/{pod['metadata']['name']}"
+        for namespace in sorted({namespace for namespace, _ in claims})
+        for pod in client.each("pods", namespace)
+        if any((namespace, claim) in claims for claim in _list_mounted_claims(pod))
+    ]
+    if users:
+        raise KubernetesError(
+            "addons/volumes-in-use",
+            f"Longhorn's volumes are in use by {pluralize(len(users), 'pod')}: nothing was deleted",
+            detail="\n".join(users),
+            hint="sloth explain addons/volumes-in-use",
+        )
+
+
+def _list_mounted_claims(pod: Object) -> list[str]:
+    if not pod["spec"].get("nodeName") or pod.get("status", {}).get("phase") in ("Succeeded", "Failed"):
+        return []
+    volumes = pod["spec"].get("volumes", ())
+    named = [volume["persistentVolumeClaim"]["claimName"] for volume in volumes if "persistentVolumeClaim" in volume]
+    return named + [f"{pod['metadata']['name']}-{volume['name']}" for volume in volumes if "ephemeral" in volume]
+
+
+def delete_orphaned_budgets(client: Client) -> None:
+    """Delete the budgets that only Longhorn's manager lifts, unless one still runs: they would block every drain."""
+    managers = client.list("daemonsets", NAMESPACE, fields="metadata.name=longhorn-manager")
+    if any(not manager["metadata"].get("deletionTimestamp") for manager in managers):
+        return
+    for budget in client.list("poddisruptionbudgets", NAMESPACE):
+        if selects_instance_manager(budget["spec"].get("selector") or {}):
+            delete_object(client, "poddisruptionbudgets", budget["metadata"]["name"], NAMESPACE)

@@ -1,0 +1,90 @@
+"""Guards Longhorn's volumes in a restore, which sets back the list of their replicas, but not the data on the disks.
+
+Source: longhorn.io, "Restore to a cluster contains data using Rancher snapshot". Without the revision counter, which is off by
+default, Longhorn cannot tell that a replica is out of date.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import datetime
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sloth.backup.manifest import Manifest
+from sloth.catalogue.longhorn.state import ADDON, describe_volume, list_objects, read_replicas
+from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError
+from sloth.model.cluster import Cluster
+from sloth.model.phase import PhaseRun
+from sloth.phases.looks import connect_phases
+from sloth.phases.server import api_order
+from sloth.runtime.context import RunContext
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+_HINT = "sloth explain backup/longhorn-replicas"
+_NOT_RESTORED = f"Longhorn's data is not in the backup, and its managers need a restart after the restore: {_HINT}"
+_UNKNOWN = "Longhorn's replicas cannot be listed: one that has failed since the backup would count as complete again"
+
+
+def check_longhorn(context: RunContext, manifest: Manifest | None, *, has_api: bool, allowed: bool) -> list[str]:
+    """Return the sentences for the restore's question. Raises KubernetesError for endangered volumes, unless `allowed`."""
+    in_spec = any(entry.name == ADDON and entry.enabled for entry in context.loaded.spec.addons)
+    if manifest is None or not (in_spec or ADDON in context.record.addons):
+        return []
+    if not any(known.joined for known in context.record.nodes.values()):
+        return [_NOT_RESTORED]
+    dangers = _ask_for_dangers(context, manifest.taken) if has_api else None
+    if dangers is None:  # a restore is the way out of a dead API, so it must not need the API
+        return [_UNKNOWN, _NOT_RESTORED]
+    if dangers and not allowed:
+        summary = f"Longhorn's replicas have changed since {manifest.name}; nothing was changed"
+        raise KubernetesError("backup/longhorn-replicas", summary, detail="\n".join(dangers), hint=_HINT)
+    return [*dangers, _NOT_RESTORED]
+
+
+def _ask_for_dangers(context: RunContext, taken: int) -> list[str] | None:
+    dangers: list[str] = []
+    try:
+        context.attempt([*connect_phases(context.tools), _ListDangers(taken, dangers.extend)], context.cluster(as_recorded=True))
+    except Interrupted:
+        raise
+    except (SlothError, ManyErrors):
+        return None
+    return dangers
+
+
+@dataclass(frozen=True)
+class _ListDangers:
+    taken: int
+    report: Callable[[list[str]], None]
+    title: str = "Look at Longhorn's replicas"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        self.report((yield api_order("list replicas", None, cluster, partial(list_dangers, self.taken), changes=False)))
+        return cluster
+
+
+def list_dangers(taken: int, client: Client, _say: object = None) -> list[str]:
+    """Name the volumes that Longhorn's objects of that time, in Unix seconds, describe wrongly. Raises ApiError."""
+
+    def is_later(moment: str) -> bool:
+        return bool(moment) and datetime.fromisoformat(moment).timestamp() > taken
+
+    by_volume = read_replicas(client)
+    dangers = []
+    for volume in list_objects(client, "Volume"):
+        replicas = by_volume.get(volume["metadata"]["name"], [])
+        complete = [replica for replica in replicas if replica.is_complete]
+        if not complete or is_later(volume["metadata"]["creationTimestamp"]):  # every restore drops newer objects
+            continue
+        known = [replica for replica in replicas if not is_later(replica.created)]
+        stale = sorted(replica.node for replica in known if not replica.is_complete and is_later(replica.last_failed))
+        if set(complete).isdisjoint(known):
+            nodes = ", ".join(sorted(replica.node for replica in complete))
+            dangers.append(f"{describe_volume(volume)}: the backup knows none of its copies, which stay unused on {nodes}")
+        elif stale:
+            dangers.append(f"{describe_volume(volume)}: its outdated copy on {', '.join(stale)} would count as complete again")
+    return dangers
