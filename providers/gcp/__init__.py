@@ -27,8 +27,6 @@ class Gcp(Cloud):
             minimum=10,
             maximum=2000,
             path="bootDisk.initializeParams.size",
-            # hashicorp/terraform-provider-google, issue 12124
-            obstacle="the engine would replace the instance; enlarge the disk with `gcloud compute disks resize`, then sloth up",
         ),
     )
     fixed_existing = ("project", "network", "subnet")

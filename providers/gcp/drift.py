@@ -9,6 +9,7 @@ from pulumi_gcp import cloudasset, organizations
 
 from sloth.api import CLUSTER_TAG, AddedRule, Addition, CloudReader, Corrections, DriftRules, LiveStack
 
+from .disks import grow_boot_disk
 from .firewall import DENY
 from .metadata import find_added_keys
 from .protected import PROTECTIONS
@@ -129,4 +130,5 @@ RULES = DriftRules(
     added_rules=find_added_rules,
     additions=find_additions,
     protections=PROTECTIONS,
+    grow_system_disk=grow_boot_disk,
 )

@@ -43,6 +43,7 @@ class ServerPlan:
     spot: bool = False
     volumes: tuple[Volume, ...] = ()
     disk: int = 0  # GiB of the system disk; 0 = as the provider's options say
+    is_disk_growing: bool = False  # sloth itself enlarges the system disk
     same_name: bool = False  # it has its node's name at the cloud, by which the controller manager looks for it
     identity: str = ""  # its pool's `role_field` when it was created, at clouds with `token_addresses`
 

@@ -131,4 +131,6 @@ class DriftRules:
     additions: Callable[[LiveStack, CloudReader], Iterable[Addition]] | None = None
     # All addresses at the API's name, for clouds whose `dns.py` cannot list all records.
     addresses: Callable[[NamePlan, CloudReader], Iterable[str]] | None = None
+    # Enlarges a running server's system disk to these GiB, where the engine's plugin cannot. The program ignores that size.
+    grow_system_disk: Callable[[LiveResource, int, CloudReader], None] | None = None
     question: Callable[[], Any] | None = None  # calls provider functions in the comparison's own run of the engine

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth.errors import MachinesError
-from sloth.model.cloud_drift import Corrections, DriftRules, LiveStack, LiveValues, Marks
+from sloth.model.cloud_drift import Corrections, DriftRules, LiveResource, LiveStack, LiveValues, Marks
 from sloth.model.event import Event
 from sloth.pulumi.additions import Added, find_added, find_attached, find_entries, live_resources
 from sloth.pulumi.drift import Policy, StateUpdate, Tolerated, find_tolerated, plan_state_update
@@ -17,7 +17,7 @@ from sloth.pulumi.kept import Kept
 from sloth.pulumi.mentions import mention_kept
 from sloth.pulumi.program import Adjustments, Answers
 from sloth.pulumi.reader import EngineReader
-from sloth.pulumi.sizes import count_as_drift
+from sloth.pulumi.sizes import count_as_drift, find_small_disks
 from sloth.pulumi.stack import camel
 from sloth.pulumi.task import Task
 from sloth.pulumi.unlisted import has_marks, server_ids, was_moved
@@ -35,12 +35,17 @@ class Comparison:
     lost_volumes: list[Change] = field(default_factory=list)  # deleted data volumes of servers that still exist
     spared: dict[str, Reading] = field(default_factory=dict)  # by URN: taken volumes of nodes that go
     added: Added = field(default_factory=Added)
+    small_disks: dict[str, LiveResource] = field(default_factory=dict)  # by node: servers whose system disks must grow
 
     def as_plan(self) -> Report:
         """Return all findings as changes; those that `up` does not undo have the action `keep`."""
         changes = {urn: change for urn, change in self.report.changes.items() if urn not in self.spared}
         for volume in self.lost_volumes:
             changes[volume.urn] = replace(volume, action="keep", causes=("deleted",))
+        for urn, reading in self.report.readings.items():
+            if reading.name in self.small_disks:
+                update = changes.get(urn, Change(token=reading.token, name=reading.name, action="update", urn=urn))
+                changes[urn] = replace(update, causes=(*update.causes, "disk"))
         for index, change in enumerate([*self.unrestored, *self.added.changes()]):
             changes[str(index)] = change
         return replace(self.report, changes=changes)
@@ -107,6 +112,7 @@ def compare(task: Task) -> Comparison:
         adjustments=adjustments,
         update=update,
         added=added,
+        small_disks=find_small_disks(task, live.resources),
         unrestored=unrestored,
         spared={urn: item for urn, item in report.readings.items() if item.name in task.gone_volumes.intersection(policy.taken)},
         lost_volumes=[change for change in _deleted_volumes(task, report) if task.node_of(change.name) in live.resources],

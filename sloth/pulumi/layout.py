@@ -72,6 +72,7 @@ def server(name: str, placement: Placement, user_data: Secret | None) -> ServerP
         identity=str(placement.get(IDENTITY, "")),
         volumes=tuple(_volume(each, placement) for each in placement.get("volumes", ())),
         disk=int(placement.get(DISK, 0)),
+        is_disk_growing=is_ordered_larger(placement, SYSTEM_DISK),
     )
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TypeVar
 
 from sloth.clouds.refusals import NoCapacity
@@ -26,20 +26,20 @@ from sloth.model.plan import MachineChange
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.pulumi import notes
-from sloth.pulumi.additions import Added, find_attached, find_entries, live_resources
+from sloth.pulumi.additions import Added, find_attached
 from sloth.pulumi.admission import admit
 from sloth.pulumi.capacity import delete_created, lacks_capacity
-from sloth.pulumi.drift import Policy, find_tolerated
 from sloth.pulumi.events import Change, Report, name_of
 from sloth.pulumi.existing import check_existing_network
 from sloth.pulumi.inventory import Inventory
-from sloth.pulumi.keeping import correct_stored, keeping
+from sloth.pulumi.keeping import keeping
 from sloth.pulumi.mentions import mention_kept
 from sloth.pulumi.patience import patiently
 from sloth.pulumi.plan_rows import kind_of
 from sloth.pulumi.program import Adjustments, Ids, declaring
 from sloth.pulumi.protections import find_protected
 from sloth.pulumi.questions import ask
+from sloth.pulumi.refreshed import compare_refreshed
 from sloth.pulumi.settle import find_tagless, in_words
 from sloth.pulumi.stack import Engine, EngineStack, Program
 from sloth.pulumi.supervise import LAST, supervise
@@ -87,7 +87,9 @@ class EngineService:
         return self._inventory.verified()
 
     def select_protected(self, items: Sequence[Found]) -> Sequence[Found]:
-        return find_protected(self.cloud, self.engine(), items)
+        """Also the cluster itself if it has lost its tags: it would be left without its roles and network."""
+        unmarked = [item for item in self._inventory.list_unmarked() if item.token == self.service.cluster_type]
+        return find_protected(self.cloud, self.engine(), items, unmarked)
 
     def offer(self, wanted: Wanted) -> tuple[Catalogue, Mapping[str, str]]:
         cloud, spec = self.cloud, self.spec
@@ -231,15 +233,10 @@ class EngineService:
         return self._guarded(plan, going)
 
     def _compare(self, plan: ManagedPlan) -> Report:
-        """Preview, and again with what others have set if that is not all."""
-        plain = self._others = Adjustments()
-        report = self._stack.preview(self._program(plan))
-        correct_stored(self._stack, report, plain.marks)
-        tolerated = find_tolerated(report, Policy(marks=plain.marks))
-        entries = find_entries(self.cloud.drift_rules(), live_resources(report))
-        self._others = replace(plain, ignored=tolerated.ignored, kept=tolerated.kept, entries=entries)
-        report.changes = {urn: change for urn, change in report.changes.items() if not tolerated.covers(change)}
-        return self._stack.preview(self._program(plan)) if entries or (report.changes and tolerated) else report
+        """Preview, and remember what others have set."""
+        declare = partial(self.service.declare, self.cloud, replace(plan, written=self.written))
+        report, self._others = compare_refreshed(self._stack, declare, self.cloud.drift_rules())
+        return report
 
     def _added(self, report: Report) -> Added:
         added = Added.of_entries(self._others.entries)

@@ -18,6 +18,7 @@ from sloth.pulumi.keeping import keeping
 from sloth.pulumi.notes import Note
 from sloth.pulumi.program import Answers, Ids
 from sloth.pulumi.reader import EngineReader
+from sloth.pulumi.sizes import grow_system_disks
 from sloth.pulumi.stack import EngineStack, Program
 from sloth.pulumi.task import Task, node_of
 from sloth.pulumi.unlisted import find_moved
@@ -58,7 +59,8 @@ def settle(task: Task) -> tuple[bool, Answers]:
 
 
 def _is_settled(task: Task, note: Note, comparison: Comparison) -> bool:
-    return note.digest == task.digest() and not (task.off or comparison.report.changes or comparison.added.rules)
+    has_work = task.off or comparison.report.changes or comparison.added.rules or comparison.small_disks
+    return note.digest == task.digest() and not has_work
 
 
 def _create(task: Task) -> tuple[bool, Answers]:
@@ -97,7 +99,8 @@ def _change(task: Task, comparison: Comparison, *, known: bool) -> tuple[bool, A
     with keeping(task.stack, comparison.adjustments.kept):
         done = _up(task, task.program(answers, comparison.adjustments), report)
         _finish_updates(task, comparison, done)
-    return bool(strays or parts or done.changes or comparison.added.rules), answers
+    grow_system_disks(task, comparison.small_disks)
+    return bool(strays or parts or done.changes or comparison.added.rules or comparison.small_disks), answers
 
 
 def _refuse_moved_volumes(task: Task, strays: Ids) -> None:

@@ -8,9 +8,12 @@ from typing import Any
 from sloth.clouds.places import Placement
 from sloth.errors import MachinesError
 from sloth.model.cloud import Found
-from sloth.model.cloud_drift import CloudReader
+from sloth.model.cloud_drift import CloudReader, LiveResource
+from sloth.model.event import Event
 from sloth.model.sizes import SYSTEM_DISK, Measured, Sizing
 from sloth.pulumi.events import Reading, Report, name_of
+from sloth.pulumi.faults import translate
+from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.task import Task
 
 Live = Mapping[str, Mapping[str, Any]]  # logical name -> properties at the cloud
@@ -66,6 +69,33 @@ def count_as_drift(task: Task, report: Report) -> None:
         is_other_type = isinstance(live, str) and live != declared and report.changes[urn].action == "update"
         if is_other_type or (not isinstance(live, str) and live > declared):
             reading.stored = _with_value(reading.stored, path, declared)
+
+
+def find_small_disks(task: Task, resources: Mapping[str, LiveResource]) -> dict[str, LiveResource]:
+    """Return the servers whose system disks `grow_system_disks` has yet to enlarge, by node."""
+    disk = task.cloud.sizing.system_disk
+    if disk is None or task.cloud.drift_rules().grow_system_disk is None:
+        return {}
+    staying = resources.keys() - task.leaving
+    wanted = {server.name: server.disk for server in task.plan.servers if server.is_disk_growing and server.name in staying}
+    present = {name: _value_at(resources[name].properties, disk.path) or 0 for name in wanted}
+    return {name: resources[name] for name in wanted if present[name] < wanted[name]}
+
+
+def grow_system_disks(task: Task, small: Mapping[str, LiveResource]) -> None:
+    """Enlarge the system disks that the engine's plugin cannot. Raises SlothError."""
+    grow = task.cloud.drift_rules().grow_system_disk
+    engine = task.stack.engine
+    for server in task.plan.servers:
+        if grow is None or server.name not in small:
+            continue
+        engine.emit(Event(kind="note", title=f"{server.name}: enlarging the system disk to {server.disk} GiB"))
+        try:
+            grow(small[server.name], server.disk, EngineReader(task.cloud, engine))
+        except LookupError as error:
+            raise translate(
+                engine.cloud, f"enlarging the system disk of {server.name}", [str(error)], "", engine.faults
+            ) from None
 
 
 def _list_sizes(task: Task, report: Report) -> list[tuple[str, Reading, str]]:

@@ -14,10 +14,10 @@ from tests.clouds.adapter.world import failing
 from tests.clouds.plugins import CLOUDS
 from tests.unit.phases.orders import Player, cluster, lease
 
+# Google's grows through its API: tests/providers/test_kept.py.
 DISKS = {
     "aws": "rootBlockDevice.volumeSize",
     "azure": "osDisk.diskSizeGb",
-    "gcp": "bootDisk.initializeParams.size",
     "openstack": "blockDevices.0.volumeSize",
 }
 

@@ -33,6 +33,7 @@ class Google(Rest):
         self.env |= {
             "GOOGLE_CREDENTIALS": json.dumps(_CREDENTIALS),
             "GOOGLE_PROJECT": PROJECT,
+            "GOOGLE_COMPUTE_CUSTOM_ENDPOINT": f"{self.url}/compute/v1/",  # also for sloth's own requests
             "GCE_METADATA_HOST": self.url.removeprefix("http://"),  # Google's client asks it even with credentials
             # Together they switch off the provider's cache of pools. Pulumi starts a plugin for each operation; this one stays.
             "VCR_MODE": "off",

@@ -159,6 +159,11 @@ class Compute:
         instance.setdefault("scheduling", {"automaticRestart": True, "onHostMaintenance": "MIGRATE"})
         instance.setdefault("tags", {})["fingerprint"] = "AA=="
 
+    def _resize(self, path, size):
+        if size <= int(self.get(path)["sizeGb"]):  # source: Compute Engine API, disks.resize
+            raise ApiError(400, "invalid", "the new size must be larger than the existing size")
+        self.update(path, {"sizeGb": str(size)})
+
     def _act(self, path, action, query, body):
         item = self.get(path)
         match action:
@@ -169,14 +174,14 @@ class Compute:
                 self.members.setdefault(path, set()).update(links_in(body))
             case "removeInstances":
                 self.members[path] -= links_in(body)
+            case "resize":
+                self._resize(path, int(body["sizeGb"]))
             case "setLabels":
                 self.update(path, {"labels": body.get("labels")})
             case "setMetadata" | "setTags":
                 self.update(path, {action.removeprefix("set").lower(): body})
-            case "setPrivateIpGoogleAccess" | "expandIpCidrRange":
-                self.update(path, body)
-            case "start":
-                self.update(path, {"status": "RUNNING"})
+            case "setPrivateIpGoogleAccess" | "expandIpCidrRange" | "start":
+                self.update(path, {"status": "RUNNING"} if action == "start" else body)
             case "attachDisk":
                 self.update(path, {"disks": [*item["disks"], body]})
             case "detachDisk":
