@@ -20,10 +20,10 @@ from sloth.model.options import Outcome
 from sloth.model.outage import Outages, describe_lost_volume
 from sloth.model.record import Record
 from sloth.model.volume import Volume, reset_command
-from sloth.model.volume_view import Sources, VolumeView, advise, describe_predecessor
+from sloth.model.volume_view import Sources, VolumeView, advise, describe_predecessor, find_pool_mounts, is_on_pool_volume
 from sloth.model.words import format_moment
 from sloth.phases.looks import connect_phases, find_server_phases
-from sloth.phases.pool_volumes import describe_pool_volumes, is_on_pool_volume
+from sloth.phases.pool_volumes import describe_pool_volumes
 from sloth.phases.survey import Survey
 from sloth.phases.unfinished import find_waiting_copies
 from sloth.phases.volume_guard import COPIES_RETURN, FindVolumes, refuse_loss, refuse_unseen, unknown_volumes, unsearched
@@ -210,7 +210,8 @@ def lost_earlier(context: RunContext, before: Record, known: Collection[str]) ->
 
 def _without_survivors(context: RunContext, volumes: list[Volume]) -> list[Volume]:
     """Leave out what has come back with a pool's volume. Only the node can tell: that volume may be new too."""
-    on_pools = {volume.name for volume in volumes if is_on_pool_volume(volume, context.record)}
+    mounts = find_pool_mounts(context.record)
+    on_pools = {volume.name for volume in volumes if is_on_pool_volume(volume, mounts)}
     if not on_pools:
         return volumes
     present = {view.volume.name for view in view_volumes(context, copies=()).views if view.state == "present"}

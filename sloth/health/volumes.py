@@ -14,7 +14,7 @@ from sloth.health.nodes import known_to_kubernetes
 from sloth.health.view import FOLDERS, VOLUMES, View
 from sloth.model.finding import Finding
 from sloth.model.volume import Volume, is_local, read_volume
-from sloth.model.volume_view import Sources, VolumeView, advise, with_disks
+from sloth.model.volume_view import Sources, VolumeView, advise, find_pool_mounts, with_disks
 from sloth.model.words import pluralize
 
 # Tab-separated, one PersistentVolume a line; kubectl prints spec and annotations as JSON.
@@ -61,6 +61,7 @@ def view_volumes(view: View) -> list[VolumeView]:
         waiting=view.waiting_copies,
         backups=view.backup_copies,
         exchanged=exchanged,
+        pool_mounts=find_pool_mounts(view.record),
     )
     listed = {**exchanged, **{volume.name: volume for volume in read(view) or ()}}
     return [sources.view(volume) for volume in listed.values()]

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from pathlib import PurePosixPath
 from shlex import join
 from typing import Any, Literal
 
 from sloth.model.node import Lease
+from sloth.model.record import Record
 from sloth.model.volume import LOSS_ACCEPTED, Volume, VolumeCopy
 from sloth.model.words import format_age
 
-# unknown: its node did not answer. unchecked: it is no folder on one node, so only its driver knows.
+# unknown: its node did not answer, or only its pool's volume is left.
+# unchecked: it is no folder on one node, so only its driver knows.
 State = Literal["present", "empty", "waiting", "lost", "unknown", "unchecked"]
 
 
@@ -51,7 +54,7 @@ class VolumeView:
     volume: Volume
     state: State
     evidence: str = ""
-    has_machine: bool = True
+    has_machine: bool = True  # or a pool's volume, which outlasts it
     waiting: WaitingCopy | None = None
     backup: str = ""  # the newest that has it
     is_copy_empty: bool = False  # in that backup
@@ -114,11 +117,13 @@ class Sources:
     waiting: Sequence[WaitingCopy] = ()
     backups: Sequence[BackupCopy] = ()  # newest first
     exchanged: Collection[str] = ()  # names of volumes that an interrupted run was exchanging
+    pool_mounts: Mapping[str, Sequence[str]] = field(default_factory=dict)  # by node
 
     def view(self, volume: Volume) -> VolumeView:
         """Judge a volume. One whose copy waits is never lost."""
         has_machine = volume.on_pool_disk or any(node in self.machines for node in volume.nodes)
         waiting = next((found for found in self.waiting if found.copy.volume == volume.name), None)
+        is_detached = not (has_machine or waiting) and is_on_pool_volume(volume, self.pool_mounts)
         copies = [found for found in self.backups if found.copy.is_of(volume)]
         copies.sort(key=lambda found: volume.has_undone(found.backup))
         former = [found.backup for found in copies if found.copy.volume != volume.name and not found.copy.empty]
@@ -127,15 +132,17 @@ class Sources:
             state, evidence = "lost", "its restore is not finished"
         elif waiting:
             state, evidence = "waiting", f"its copy waits for {waiting.copy.node}"
+        elif is_detached:
+            state, evidence = "unknown", "its machine is gone, but it is on a pool's volume, which `sloth up` attaches again"
         elif not has_machine:
             state, evidence = "lost", f"its node {', '.join(volume.nodes)} is gone"
         else:
             state, evidence = self._judge_folder(volume)
         return VolumeView(
-            volume=volume,
+            volume=replace(volume, on_pool_disk=True) if is_detached else volume,
             state=state,
             evidence=evidence,
-            has_machine=has_machine,
+            has_machine=has_machine or is_detached,
             waiting=waiting,
             backup=copies[0].backup if copies else "",
             is_copy_empty=bool(copies) and copies[0].copy.empty,
@@ -156,6 +163,17 @@ class Sources:
         if volume.path in disk.present or volume.path in disk.listed:
             return "present", ""
         return "unknown", "its folder could not be checked"
+
+
+def is_on_pool_volume(volume: Volume, pool_mounts: Mapping[str, Sequence[str]]) -> bool:
+    """Tell whether its folder lies on a volume of its node's pool, which outlasts the machine."""
+    return any(PurePosixPath(volume.path).is_relative_to(mount) for node in volume.nodes for mount in pool_mounts.get(node, ()))
+
+
+def find_pool_mounts(record: Record) -> dict[str, list[str]]:
+    """Return where each node mounts the volumes of its pool."""
+    placements = (item for provider in record.providers for item in record.placements(provider).items())
+    return {node: [each["mount"] for each in place.get("volumes") or () if each.get("mount")] for node, place in placements}
 
 
 def describe_predecessor(volume: Volume, backup: str) -> str:

@@ -35,12 +35,6 @@ def describe_pool_volumes(record: Record, names: Collection[str]) -> list[str]:
     ]
 
 
-def is_on_pool_volume(volume: Volume, record: Record) -> bool:
-    """Tell whether its folder lies on a volume of its node's pool, which outlasts the machine."""
-    mounts = [each.get("mount") for volumes in list_pool_volumes(record, volume.nodes).values() for each in volumes]
-    return any(PurePosixPath(volume.path).is_relative_to(mount) for mount in mounts if mount)
-
-
 def list_used_by_pods(client: Client, pool_volumes: PoolVolumes) -> list[Volume]:
     """Return the volumes that a pod of their node can write to by `hostPath`. Raises ApiError."""
     used = []

@@ -23,11 +23,11 @@ from sloth.model.node import Node
 from sloth.model.phase import Api, Order, PhaseRun, Say, SurveyDisks, SurveyMachines, UpdateRecord
 from sloth.model.user import UNLISTED, is_unseen
 from sloth.model.volume import Volume
-from sloth.model.volume_view import Sources, VolumeView
+from sloth.model.volume_view import Sources, VolumeView, find_pool_mounts
 from sloth.model.words import pluralize
 from sloth.phases.drain import with_kubeconfig
 from sloth.phases.local_volumes import list_on_disks, list_volumes
-from sloth.phases.pool_volumes import PoolVolumes, is_on_pool_volume, list_pool_volumes, list_used_by_pods
+from sloth.phases.pool_volumes import PoolVolumes, list_pool_volumes, list_used_by_pods
 from sloth.phases.server import api_servers, working_server
 from sloth.phases.unfinished import find_replacement, find_waiting_copies
 from sloth.phases.volume_views import OnDisks, find_left_behind, look_at_disks
@@ -122,16 +122,11 @@ def find_volumes(
     volumes += yield from find_left_behind(cluster, list(found.disks), [each for each in listed if each.name not in lost_whole])
     volumes = [volume for volume in (*volumes, *by_host_path) if volume.name not in cluster.kept_volumes]
     gone = yield from _without_machine({node for volume in volumes for node in volume.nodes}, cluster)
-    sources = Sources(machines=set(names) - gone, waiting=find_waiting_copies(cluster.spec, cluster.record))
+    waiting = find_waiting_copies(cluster.spec, cluster.record)
+    sources = Sources(machines=set(names) - gone, waiting=waiting, pool_mounts=find_pool_mounts(cluster.record))
     # While its machine exists, a volume may be newer than its copy.
     at_risk = [view for view in map(sources.view, volumes) if view.has_machine or not view.waiting]
-    return [view.volume if view.has_machine else _judge_without_machine(view.volume, cluster) for view in at_risk]
-
-
-def _judge_without_machine(volume: Volume, cluster: Cluster) -> Volume:
-    if is_on_pool_volume(volume, cluster.record):
-        return replace(volume, on_pool_disk=True)
-    return replace(volume, gone=True)
+    return [replace(view.volume, gone=not view.has_machine) for view in at_risk]
 
 
 def _pool_disks(names: Collection[str], cluster: Cluster) -> Generator[Order, Any, list[cloud.Found]]:

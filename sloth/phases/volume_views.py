@@ -17,7 +17,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.phase import Api, Each, Order, PhaseRun
 from sloth.model.step import Result, run_step
 from sloth.model.volume import Volume, stray_folder
-from sloth.model.volume_view import BackupCopy, Disk, Sources, VolumeView, with_disks
+from sloth.model.volume_view import BackupCopy, Disk, Sources, VolumeView, find_pool_mounts, with_disks
 from sloth.node_setup.disks import volume_roots
 from sloth.phases.local_volumes import list_volumes
 from sloth.phases.server import api_servers
@@ -57,7 +57,14 @@ class ViewVolumes:
         waiting = find_waiting_copies(cluster.spec, cluster.record)
         machines = with_disks(leases, existing, members)
         exchanged = {volume.name: volume for volume in list_exchanged(cluster.record)}
-        sources = Sources(machines=machines, disks=found.disks, waiting=waiting, backups=self.backups, exchanged=exchanged)
+        sources = Sources(
+            machines=machines,
+            disks=found.disks,
+            waiting=waiting,
+            backups=self.backups,
+            exchanged=exchanged,
+            pool_mounts=find_pool_mounts(cluster.record),
+        )
         volumes = [volume for volume in (*volumes, *found.strays) if not volume.disposable]
         names = {volume.name for volume in volumes}
         volumes += [kept.copy.as_volume() for kept in waiting if kept.copy.volume not in names]

@@ -28,6 +28,19 @@ def test_a_new_machine_loses_nothing(sloth, command):
     assert "default/orders" not in done.output
 
 
+def test_it_is_not_listed_as_lost(sloth, envelope):
+    _, document = envelope("volumes", "list")
+    assert [(row["state"], row["lost"]) for row in document["data"]["volumes"]] == [("unknown", False)]
+    text = sloth("volumes", "list").output
+    assert "`sloth up`" in text
+    assert "volumes reset" not in text + sloth("health").output
+
+
+def test_it_is_reset_only_with_the_flag(envelope):
+    _, document = envelope("volumes", "reset", "default/orders")
+    assert [error["code"] for error in document["errors"]] == ["volumes/would-be-lost"]
+
+
 def test_it_is_lost_if_the_new_machine_lacks_its_folder(storage, sloth):
     shutil.rmtree(storage.folder / "orders")
     assert "data is lost: claim default/orders" in sloth("up").stdout
