@@ -13,8 +13,9 @@ from sloth.model.event import Event
 from sloth.pulumi import layout
 from sloth.pulumi.events import Report, name_of
 from sloth.pulumi.faults import classify
-from sloth.pulumi.stack import Engine, EngineStack
+from sloth.pulumi.stack import EngineStack
 from sloth.pulumi.task import Task
+from sloth.pulumi.workspace import Engine
 
 _SURVEY = threading.Lock()  # stacks fail in parallel, and their surveys share one scratch stack
 

@@ -8,7 +8,7 @@ from sloth.errors import ConfigError
 from sloth.model.spec import ClusterSpec
 from sloth.pulumi.questions import ask
 from sloth.pulumi.reader import EngineReader
-from sloth.pulumi.stack import Engine
+from sloth.pulumi.workspace import Engine
 
 
 def check_existing_network(cloud: Cloud, spec: ClusterSpec, engine: Engine, service: Managed | None = None) -> None:

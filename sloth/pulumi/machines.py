@@ -43,11 +43,12 @@ from sloth.pulumi.protections import find_protected
 from sloth.pulumi.questions import ask
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.settle import Task
-from sloth.pulumi.stack import Engine, EngineStack
+from sloth.pulumi.stack import EngineStack
 from sloth.pulumi.supervise import LAST, supervise
 from sloth.pulumi.switched_off import refuse_off, with_start_hint
 from sloth.pulumi.taken_names import refuse_taken_names
 from sloth.pulumi.teardown import Teardown
+from sloth.pulumi.workspace import Engine
 
 _SEEN = 120.0  # seconds until a server that was made must be listed by its cloud
 _GONE = "SLOTH_ALL_IS_GONE"  # set by a user who knows that the machines were deleted by other hands

@@ -41,10 +41,11 @@ from sloth.pulumi.protections import find_protected
 from sloth.pulumi.questions import ask
 from sloth.pulumi.refreshed import compare_refreshed
 from sloth.pulumi.settle import find_tagless, in_words
-from sloth.pulumi.stack import Engine, EngineStack, Program
+from sloth.pulumi.stack import EngineStack, Program
 from sloth.pulumi.supervise import LAST, supervise
 from sloth.pulumi.teardown import delete_by_import
 from sloth.pulumi.unrecorded import find_unrecorded_rules
+from sloth.pulumi.workspace import Engine
 
 T = TypeVar("T")
 _NOTHING = Seen()

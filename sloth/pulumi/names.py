@@ -26,8 +26,9 @@ from sloth.pulumi.notes import Note
 from sloth.pulumi.program import Adjustments, Ids, declaring, strays
 from sloth.pulumi.questions import ask
 from sloth.pulumi.refreshed import compare_refreshed
-from sloth.pulumi.stack import Engine, EngineStack
+from sloth.pulumi.stack import EngineStack
 from sloth.pulumi.vanished import destroy_remaining
+from sloth.pulumi.workspace import Engine
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -9,7 +9,7 @@ from typing import TypeVar
 from sloth.engine.stop import Stop
 from sloth.errors import MachinesError
 from sloth.model.event import Event
-from sloth.pulumi.stack import Engine
+from sloth.pulumi.workspace import Engine
 
 T = TypeVar("T")
 TRIES = 6  # while a resource is in use: clouds release them slowly

@@ -20,7 +20,8 @@ from sloth.pulumi.capacity import with_volumes
 from sloth.pulumi.questions import ask
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.sizes import list_parts, measure_node, read_parts
-from sloth.pulumi.stack import Engine, EngineStack
+from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.workspace import Engine
 
 
 def place_nodes(

@@ -13,7 +13,7 @@ from sloth.model.cloud_drift import CloudReader, LiveResource
 from sloth.model.event import Event
 from sloth.model.ownership import key_of
 from sloth.pulumi.reader import EngineReader
-from sloth.pulumi.stack import Engine
+from sloth.pulumi.workspace import Engine
 
 UNPROTECTED = "SLOTH_NOTHING_IS_PROTECTED"  # set by a user whose credentials cannot read protections
 

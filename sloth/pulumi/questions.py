@@ -9,7 +9,8 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from sloth.contracts.cloud_answers import fill_null_collections
-from sloth.pulumi.stack import SCRATCH, Engine, EngineStack
+from sloth.pulumi.stack import SCRATCH, EngineStack
+from sloth.pulumi.workspace import Engine
 
 T = TypeVar("T")
 

@@ -20,7 +20,8 @@ from sloth.pulumi.faults import says_absent
 from sloth.pulumi.plugin_api import MAX_ANSWER, PluginApi
 from sloth.pulumi.plugins import version
 from sloth.pulumi.questions import ask
-from sloth.pulumi.stack import SCRATCH, Engine, EngineStack
+from sloth.pulumi.stack import SCRATCH, EngineStack
+from sloth.pulumi.workspace import Engine
 
 _METADATA_SERVICE = "169.254.169.254"  # of the machine that sloth runs on; it has no TLS
 

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import gc
 import json
-import os
 import re
 import shutil
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -18,17 +17,15 @@ from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError, CredentialsError, Interrupted, MachinesError, StateError
 from sloth.files.folders import private
 from sloth.model.cloud import EMPTY
-from sloth.model.secret import Secret
 from sloth.pulumi.cleanup import Hush, ignore_log_errors
-from sloth.pulumi.command import Command
-from sloth.pulumi.events import SECRET_KEY, Emit, Progress, Report, name_of
+from sloth.pulumi.events import SECRET_KEY, Progress, Report, name_of
 from sloth.pulumi.faults import says_absent, translate
 from sloth.pulumi.holders import Holders
 from sloth.pulumi.plugins import version
 from sloth.pulumi.private_servers import serve_privately
 from sloth.pulumi.refusals import keeping_refusal
 from sloth.pulumi.spans import ResourceSpans
-from sloth.pulumi.supervise import Pulse
+from sloth.pulumi.workspace import Engine, open_stack, prepare
 
 if TYPE_CHECKING:
     from pulumi.automation import Stack as _Stack
@@ -36,64 +33,8 @@ if TYPE_CHECKING:
 Program = Callable[[], Awaitable[None] | None]
 Name = tuple[str, str]  # type token, logical name
 SCRATCH = "scratch"
-SCRATCH_KEY = Secret("scratch", known=False)  # nothing is kept there
 # How the engine writes a secret (pulumi/pulumi, sdk/go/common/resource/sig); this one is of nothing.
 _NOTHING = {SECRET_KEY: "1b47061264138c4ac30d75fd1eb44270", "plaintext": "null"}
-_FEW = 20  # nodes up to which the engine needs little memory
-PARALLEL = 64  # resource operations at once in one stack: most of them only wait for a server to boot
-
-
-@dataclass(frozen=True, kw_only=True)
-class Engine:
-    """Settings to run the engine for one cluster at one cloud."""
-
-    cloud: str
-    project: str
-    command: Command
-    home: Path  # PULUMI_HOME: plugins
-    work: Path  # fixed for good: Pulumi.yaml and the stacks' settings
-    backend: str  # URL of the state
-    passphrase: Secret
-    environment: Mapping[str, Secret | str] = field(default_factory=dict)  # of the cloud's plugin: credentials, region
-    faults: Sequence[tuple[str, str, str]] = ()
-    config: Mapping[str, str] = field(default_factory=dict)  # as in Cloud
-    former_settings: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # as in Cloud
-    parallel: int = PARALLEL
-    nodes: int = 0  # of the cluster
-    emit: Emit = lambda event: None
-    pulse: Pulse = field(default_factory=Pulse)
-    sweep: Callable[[str], Sequence[str]] = lambda stack: ()  # takes dead engines' locks on a stack away, answers whose
-
-    def scratch(self) -> Engine:
-        """The same engine with a separate state that is always empty: for queries, and plans of new stacks."""
-        work = self.work / "scratch"
-        state = private(work / "state")
-        return replace(self, work=work, backend=f"file://{state}", passphrase=SCRATCH_KEY)
-
-    def variables(self) -> dict[str, str]:
-        """Environment of the CLI. Secrets are passed only here."""
-        given = {key: value.reveal() if isinstance(value, Secret) else value for key, value in self.environment.items()}
-        return {
-            "PULUMI_BACKEND_URL": _durable(self.backend),
-            "PULUMI_CONFIG_PASSPHRASE": self.passphrase.reveal(),
-            "PULUMI_FALLBACK_TO_STATE_SECRETS_MANAGER": "true",  # another machine has no settings file of this stack
-            # Else a refresh also plans the way back to the state, and fails where there is none, as for a volume that has grown.
-            "PULUMI_ENABLE_LEGACY_REFRESH_DIFF": "true",
-            "PULUMI_SKIP_UPDATE_CHECK": "true",
-            "PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION": "true",  # plugins come with a checksum, or not at all
-            "PULUMI_DIY_BACKEND_DISABLE_CHECKPOINT_BACKUPS": "true",  # the history keeps one after every update already
-            # The engine writes its whole state at every step. Frequent garbage collection saves a third of its memory with 100
-            # servers, but nearly doubles the CPU time of each start (go.dev/doc/gc-guide, GOGC).
-            "GOGC": os.environ.get("GOGC", "25" if self.nodes > _FEW else "300"),
-            **given,
-        }
-
-
-def _durable(url: str) -> str:
-    """Store local state without attribute sidecars, which are not replaced atomically: an engine killed while writing one
-    leaves a state that it cannot read (gocloud.dev, blob/fileblob/attrs.go).
-    """
-    return f"{url}{'&' if '?' in url else '?'}metadata=skip" if url.startswith("file://") else url
 
 
 class EngineStack:
@@ -368,7 +309,7 @@ class EngineStack:
             spans.take(event)
 
         try:
-            act(_stack(self.engine, self.name), take)
+            act(open_stack(self.engine, self.name), take)
         except CommandError as error:
             gc.collect()  # what the SDK left of the program, at a time when it can do no harm
             return report, error
@@ -406,45 +347,9 @@ class _NoStack(Exception):
     """The stack does not exist."""
 
 
-def prepare(engine: Engine) -> None:
-    """Create the working directory with its project file."""
-    private(engine.work)
-    private(engine.home)
-    project = engine.work / "Pulumi.yaml"
-    text = f"name: {engine.project}\ndescription: machines of one sloth cluster at {engine.cloud}\n"
-    if engine.config:
-        text += f"config: {json.dumps(dict(engine.config))}\n"
-    if not project.is_file() or project.read_text(encoding="utf-8") != text:
-        project.write_text(text, encoding="utf-8")
-
-
 def _both(*takers: Callable[[Any], None]) -> Callable[[Any], None]:
     def take(event: Any) -> None:
         for taker in takers:
             taker(event)
 
     return take
-
-
-def _stack(engine: Engine, name: str) -> _Stack:
-    """The automation API's stack without the three processes that it starts after each `up` for unused data."""
-    from pulumi.automation import LocalWorkspace, Stack
-
-    class Lean(Stack):
-        def __init__(self, name: str, workspace: LocalWorkspace) -> None:
-            self.name, self.workspace = name, workspace
-
-        def outputs(self) -> dict[str, Any]:
-            return {}
-
-        def info(self, show_secrets: bool = True) -> Any:
-            return object()
-
-    prepare(engine)
-    workspace = LocalWorkspace(
-        work_dir=str(engine.work),
-        pulumi_home=str(engine.home),
-        env_vars=engine.variables(),
-        pulumi_command=engine.command,  # type: ignore[arg-type]
-    )
-    return Lean(name, workspace)

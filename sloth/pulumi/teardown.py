@@ -16,10 +16,11 @@ from sloth.pulumi import notes
 from sloth.pulumi.import_delete import import_and_destroy
 from sloth.pulumi.inventory import Inventory, import_ids
 from sloth.pulumi.patience import patiently
-from sloth.pulumi.stack import Engine, EngineStack
+from sloth.pulumi.stack import EngineStack
 from sloth.pulumi.supervise import supervise
 from sloth.pulumi.unrecorded import find_unrecorded_rules
 from sloth.pulumi.vanished import destroy_remaining
+from sloth.pulumi.workspace import Engine
 
 _FIRST = ("server", "load balancer")
 # Other kinds have rank 1.

@@ -21,7 +21,7 @@ from sloth.model.spec import ClusterSpec
 if TYPE_CHECKING:
     from sloth.engine.stop import Stop
     from sloth.pulumi.locks import Shelf
-    from sloth.pulumi.stack import Engine
+    from sloth.pulumi.workspace import Engine
 
 
 def cloud_machines(
@@ -63,8 +63,8 @@ def engine_of(cloud: Cloud, spec: ClusterSpec, root: Path, emit: Emit, *, state:
     from sloth.pulumi.command import Command
     from sloth.pulumi.front import prepare_front
     from sloth.pulumi.install import engine_home
-    from sloth.pulumi.stack import SCRATCH_KEY, Engine
     from sloth.pulumi.supervise import Pulse
+    from sloth.pulumi.workspace import SCRATCH_KEY, Engine
 
     path, version = tool.find(cache_dir())
     home = engine_home()

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from sloth.config.load import Loaded
     from sloth.engine.adapters import Adapters
     from sloth.pulumi.managed import EngineService
-    from sloth.pulumi.stack import Engine
+    from sloth.pulumi.workspace import Engine
 
 
 def engine_service(options: Options, loaded: Loaded, record: Record, adapters: Adapters) -> EngineService:
@@ -29,8 +29,8 @@ def engine_service(options: Options, loaded: Loaded, record: Record, adapters: A
     from sloth.clouds.access import access_of
     from sloth.clouds.public_address import public_address
     from sloth.pulumi.managed import EngineService
-    from sloth.pulumi.stack import SCRATCH_KEY
     from sloth.pulumi.supervise import Pulse
+    from sloth.pulumi.workspace import SCRATCH_KEY
     from sloth.runtime.cloud_engine import engine_of
 
     spec = loaded.spec

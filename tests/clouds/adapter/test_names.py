@@ -16,7 +16,7 @@ from sloth.model.spec import AccessSpec, ClusterSpec
 from sloth.pulumi import notes
 from sloth.pulumi.command import Command
 from sloth.pulumi.machines import CloudMachines
-from sloth.pulumi.stack import Engine
+from sloth.pulumi.workspace import Engine
 from tests.clouds import fakes, graph
 from tests.clouds.adapter.world import failing
 from tests.clouds.fakes.zones import ZONE

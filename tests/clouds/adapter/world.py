@@ -26,7 +26,7 @@ from sloth.model.spec import AccessSpec, ClusterSpec, PoolSpec
 from sloth.pulumi.command import Command
 from sloth.pulumi.front import prepare_front
 from sloth.pulumi.machines import CloudMachines
-from sloth.pulumi.stack import Engine
+from sloth.pulumi.workspace import Engine
 from tests.clouds.fakes.hcloud import SERVER, Fake
 from tests.clouds.plugins import CLOUDS
 from tests.clouds.specs import KEY

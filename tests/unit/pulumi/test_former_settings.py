@@ -7,7 +7,8 @@ import pytest
 from sloth import registry
 from sloth.errors import MachinesError
 from sloth.pulumi.events import Report
-from sloth.pulumi.stack import SCRATCH_KEY, Engine, EngineStack
+from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.workspace import SCRATCH_KEY, Engine
 
 # terraform-provider-azurerm, provider.go
 CLASH = "provider property `skip_provider_registration` cannot be set at the same time as `resource_provider_registrations`"

@@ -17,7 +17,8 @@ from sloth.model.secret import Secret
 from sloth.pulumi import callers, front
 from sloth.pulumi.command import Command
 from sloth.pulumi.private_servers import name_sockets, serve_privately
-from sloth.pulumi.stack import Engine, EngineStack
+from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.workspace import Engine
 from tests.tools import missing, system
 
 NOBODY = 65534
