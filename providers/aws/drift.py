@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, contextmanager
 from typing import Any
 
 from sloth.api import (
@@ -13,6 +13,7 @@ from sloth.api import (
     CloudReader,
     Corrections,
     DriftRules,
+    Found,
     LiveResource,
     LiveStack,
     open_aws_session,
@@ -20,6 +21,7 @@ from sloth.api import (
 
 from .protected import PROTECTIONS
 
+_API_PORT = 6443
 # How descriptions of rules begin: those of aws-ccm for network balancers, and those of the AWS Load Balancer Controller.
 _CONTROLLER_MARKS = ("kubernetes.io/rule/nlb/", "elbv2.k8s.aws/")
 
@@ -106,10 +108,53 @@ def _admitted_groups(live: LiveStack, reader: CloudReader) -> list[Addition]:
     return [Addition("rule", f"for all traffic from {group} in {live.resources['services'].id}") for group in sorted(others)]
 
 
+def find_other_groups(ours: Sequence[Found], reader: CloudReader) -> list[Addition]:
+    """List the security groups of others in the cluster's own VPC. Only the default one is deleted with it."""
+    vpcs = [item.id for item in ours if item.kind == "network"]
+    if not vpcs:
+        return []
+    import pulumi_aws as aws
+
+    def list_groups(*filters: Any) -> set[str]:
+        return set(aws.ec2.get_security_groups(filters=[{"name": "vpc-id", "values": vpcs}, *filters]).ids)
+
+    groups = reader.ask(lambda: list_groups() - list_groups({"name": "group-name", "values": ["default"]}))
+    return [Addition("firewall", group) for group in sorted(groups - {item.id for item in ours})]
+
+
 def _balancer_additions(live: LiveStack, reader: CloudReader) -> list[Addition]:
     """List further listeners and targets at the service itself, because no function of the plugin does."""
     if "api" not in live.resources:
         return []
+    with _asking_balancers(live, reader) as client:
+        return list(_balancer_parts(live, client))
+
+
+def find_lost_listener(live: LiveStack, reader: CloudReader) -> dict[tuple[str, str], str]:
+    """Find the API's listener if the state lacks it: a port can have only one."""
+    if "api" not in live.resources or "api-listener" in live.resources:
+        return {}
+    with _asking_balancers(live, reader) as client:
+        own = [listener for listener in _list_listeners(live, client) if _is_own_listener(listener, live)]
+    return {("aws:lb/listener:Listener", "api-listener"): own[0]["ListenerArn"]} if own else {}
+
+
+def _is_own_listener(listener: Mapping[str, Any], live: LiveStack) -> bool:
+    """Whether it is the stored one; without that, whether it joins the API's port to the cluster's own targets."""
+    if stored := live.of_kind("Listener"):
+        return any(listener["ListenerArn"] == own.id for own in stored)
+    groups = {action.get("TargetGroupArn") for action in listener.get("DefaultActions", ())}
+    return listener["Port"] == _API_PORT and any(group.id in groups for group in live.of_kind("TargetGroup"))
+
+
+def _list_listeners(live: LiveStack, client: Any) -> Iterator[Mapping[str, Any]]:
+    for page in client.get_paginator("describe_listeners").paginate(LoadBalancerArn=live.resources["api"].id):
+        yield from page["Listeners"]
+
+
+@contextmanager
+def _asking_balancers(live: LiveStack, reader: CloudReader) -> Iterator[Any]:
+    """Yield a client of the service. Raises LookupError, also for the failures of its requests."""
     try:
         from botocore.exceptions import BotoCoreError, ClientError
     except ImportError:
@@ -117,19 +162,18 @@ def _balancer_additions(live: LiveStack, reader: CloudReader) -> list[Addition]:
     region = live.resources["api"].id.split(":")[3]  # of its ARN
     try:
         with closing(_client(reader, region)) as client:
-            return list(_balancer_parts(live, client))
+            yield client
     except (BotoCoreError, ClientError, ValueError) as error:
         raise LookupError(str(error)) from None
 
 
 def _balancer_parts(live: LiveStack, client: Any) -> Iterator[Addition]:
     balancer = live.resources["api"]
-    own = {listener.id for listener in live.of_kind("Listener")}
-    for page in client.get_paginator("describe_listeners").paginate(LoadBalancerArn=balancer.id):
-        for listener in page["Listeners"]:
-            if listener["ListenerArn"] not in own:
-                yield Addition("listener", f"{listener['Port']} of {balancer.id}")
+    for listener in _list_listeners(live, client):
+        if not _is_own_listener(listener, live):
+            yield Addition("listener", f"{listener['Port']} of {balancer.id}")
     targets = {(part.properties["targetId"], part.properties.get("port")) for part in live.of_kind("TargetGroupAttachment")}
+    targets |= {(live.resources[name].id, _API_PORT) for name in live.plan.balance if name in live.resources}  # after an import
     for group in live.of_kind("TargetGroup"):
         for entry in client.describe_target_health(TargetGroupArn=group.id)["TargetHealthDescriptions"]:
             target = entry["Target"]
@@ -155,4 +199,7 @@ RULES = DriftRules(
     attached=find_policies,
     additions=find_additions,
     protections=PROTECTIONS,
+    pinned={"aws:lb/loadBalancer:LoadBalancer": "subnets"},  # or `subnetMappings`
+    lost_parts=find_lost_listener,
+    obstacles=find_other_groups,
 )

@@ -89,12 +89,12 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         root_block_device=system,
         instance_market_options=_SPOT if server.spot else None,
         # A new image would replace the instance and new user-data stop it; both come with `--replace` only. Volumes first, so
-        # that they are deleted last.
-        opts=pulumi.ResourceOptions(ignore_changes=["ami", "user_data"], depends_on=disks),
+        # that they are deleted last. A stopped instance has no public address, which the plugin reads as a changed setting.
+        opts=pulumi.ResourceOptions(ignore_changes=["ami", "user_data", "associate_public_ip_address"], depends_on=disks),
     )
     needed = ["metadataOptions", *(["iamInstanceProfile"] if server.pool in plan.roles else [])]
     defaults = ["metadataOptions.httpEndpoint", "rootBlockDevice.volumeType"]
-    owning(made, needed=needed, defaults=defaults, shared=["vpcSecurityGroupIds"])
+    owning(made, needed=needed, defaults=defaults, shared=["vpcSecurityGroupIds"], computed=["publicIp", "publicDns"])
     for index, (volume, disk) in enumerate(zip(server.volumes, disks, strict=True)):
         # Nothing on it is kept when a volume goes, and a disk that is still mounted would never be let go otherwise.
         name, device = f"{server.name}-{volume.name}-attachment", f"/dev/sd{chr(ord('f') + index)}"

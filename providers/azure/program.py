@@ -112,7 +112,8 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         data = compute.ManagedDisk(**plan.called(part), **form, **there, opts=old)
         hook = {"virtual_machine_id": machine.id, "managed_disk_id": data.id, "lun": lun, "caching": "None"}
         # The number stays: others may come and go.
-        compute.DataDiskAttachment(f"{part}-attachment", **hook, opts=pulumi.ResourceOptions(ignore_changes=["lun"]))
+        attachment = compute.DataDiskAttachment(f"{part}-attachment", **hook, opts=pulumi.ResourceOptions(ignore_changes=["lun"]))
+        owning(attachment, defaults=["caching"])  # Azure detaches a disk to change it
     return {"id": machine.id, "address": address.ip_address if address else "", "private_address": nic.private_ip_address}
 
 

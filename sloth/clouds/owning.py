@@ -20,16 +20,17 @@ def owning(
     shared: Collection[str] | Mapping[str, EntryTest] = (),
     needed: Collection[str] = (),
     merged: Mapping[str, Merge] | None = None,
+    computed: Collection[str] = (),
 ) -> T:
     """Mark properties of a declared resource by the engine's paths, such as `vpcConfig.subnetIds`, and return the resource.
 
-    `Marks` explains the five kinds. Call it once for a resource.
+    `Marks` explains the kinds. Call it once for a resource.
     """
     collected = _COLLECTED.get()
     if collected is not None:
         declared: Any = resource
         tests = shared if isinstance(shared, Mapping) else dict.fromkeys(shared, bool)
-        marks = Marks(defaults=defaults, floors=floors, shared=tests, needed=needed, merged=merged or {})
+        marks = Marks(defaults=defaults, floors=floors, shared=tests, needed=needed, merged=merged or {}, computed=computed)
         collected[declared.pulumi_resource_name] = marks
     return resource
 

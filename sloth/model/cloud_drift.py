@@ -27,6 +27,7 @@ class Marks:
     shared: Mapping[str, EntryTest] = field(default_factory=dict)  # lists and JSON texts in which the parts of others stay
     needed: Collection[str] = ()  # restored also on a server or a volume, and also where the program leaves them out
     merged: Mapping[str, Merge] = field(default_factory=dict)  # top-level JSON texts in which only some parts of others stay
+    computed: Collection[str] = ()  # the cloud changes them by itself, so they are nobody's setting
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -116,6 +117,8 @@ class DriftRules:
     holder: str = ""
     # Tokens of resources that the plugin reports as deleted when it fails to read them.
     misread: frozenset[str] = frozenset()
+    # Token -> a required property that the program ignores, and for which an import may store an alternative instead.
+    pinned: Mapping[str, str] = field(default_factory=dict)
     # Token -> what gives `Found.protection` for a resource that has lost its tags, so that only the state knows it.
     protections: Mapping[str, Callable[[LiveResource], str]] = field(default_factory=dict)
     entries: Callable[[LiveResource], Iterable[AddedEntry]] | None = None  # also for managed clusters
@@ -131,6 +134,10 @@ class DriftRules:
     additions: Callable[[LiveStack, CloudReader], Iterable[Addition]] | None = None
     # All addresses at the API's name, for clouds whose `dns.py` cannot list all records.
     addresses: Callable[[NamePlan, CloudReader], Iterable[str]] | None = None
+    # The stack's own parts that the state lacks, and whose ids only the cloud's API tells: (token, logical name) -> id.
+    lost_parts: Callable[[LiveStack, CloudReader], Mapping[tuple[str, str], str]] | None = None
+    # Gets the cluster's resources before `down`, and finds those of others that will hold up their deletion.
+    obstacles: Callable[[Sequence[Found], CloudReader], Iterable[Addition]] | None = None
     # Enlarges a running server's system disk to these GiB, where the engine's plugin cannot. The program ignores that size.
     grow_system_disk: Callable[[LiveResource, int, CloudReader], None] | None = None
     question: Callable[[], Any] | None = None  # calls provider functions in the comparison's own run of the engine

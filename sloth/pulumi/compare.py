@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -10,11 +10,11 @@ from sloth.errors import MachinesError
 from sloth.model.cloud_drift import Corrections, DriftRules, LiveResource, LiveStack, LiveValues, Marks
 from sloth.model.event import Event
 from sloth.pulumi.additions import Added, find_added, find_attached, find_entries, live_resources
-from sloth.pulumi.drift import Policy, StateUpdate, Tolerated, find_tolerated, plan_state_update
+from sloth.pulumi.drift import Policy, StateUpdate, Tolerated, find_tolerated, plan_state_update, presume_drift
 from sloth.pulumi.events import Change, Reading, Report
 from sloth.pulumi.keeping import correct_stored
 from sloth.pulumi.kept import Kept
-from sloth.pulumi.mentions import mention_kept
+from sloth.pulumi.mentions import mention_kept, mention_lost
 from sloth.pulumi.program import Adjustments, Answers
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.sizes import count_as_drift, find_small_disks
@@ -75,7 +75,7 @@ def compare(task: Task) -> Comparison:
     plain = Adjustments(question=question)
     report, answers = _preview(task, plain)
     _refuse_misread(task, rules, report)
-    correct_stored(task.stack, report, plain.marks)
+    imported = correct_stored(task.stack, report, plain.marks)
     taken = _taken_volumes(task, report)
     resources = {name: resource for name, resource in live_resources(report).items() if name not in taken}
     live = LiveStack(plan=task.plan, resources=resources, found=task.found, answer=question.answer)
@@ -84,7 +84,7 @@ def compare(task: Task) -> Comparison:
     _show_hidden(report, hidden)
     policy = replace(_policy(task, rules), taken=taken, marks=_need_corrected(plain.marks, corrections))
     entries = find_entries(rules, live.resources)
-    tolerated = find_tolerated(report, policy)
+    tolerated = _tolerate(task, report, policy, imported)
     with added.searching():
         _keep_added_keys(task, live, tolerated, policy)
     unrestored = [
@@ -117,6 +117,23 @@ def compare(task: Task) -> Comparison:
         spared={urn: item for urn, item in report.readings.items() if item.name in task.gone_volumes.intersection(policy.taken)},
         lost_volumes=[change for change in _deleted_volumes(task, report) if task.node_of(change.name) in live.resources],
     )
+
+
+def _tolerate(task: Task, report: Report, policy: Policy, imported: Collection[str]) -> Tolerated:
+    """Find what is not restored, also on the servers among the `imported` URNs."""
+    disk = task.cloud.sizing.system_disk
+    ordered = {disk.path if disk else "", *(camel(key) for key, _, _ in task.cloud.starts.values())}
+    ordered.update(task.cloud.write_only.values())
+    servers = {server.name for server in task.plan.servers}
+    presumed = {}
+    for urn, change in report.changes.items():
+        if urn in imported and change.name in servers and change.action in ("update", "replace"):
+            presumed[change.name] = presume_drift(change, report.readings[urn], policy, ordered)
+    tolerated = find_tolerated(report, policy)
+    for name, items in presumed.items():
+        if items:  # `keeping` stores sloth's own values, so that later runs see drift too
+            tolerated.kept.setdefault(name, []).extend(items)
+    return tolerated
 
 
 def _search(task: Task, rules: DriftRules, live: LiveStack, question: _Question) -> tuple[Added, LiveValues]:
@@ -155,6 +172,7 @@ def _need_corrected(marks: Mapping[str, Marks], corrections: Corrections) -> dic
 def warn(task: Task, comparison: Comparison, *, remember: bool = True) -> None:
     """Report the drift that `up` cannot undo, and what it newly keeps. `remember`: the latter is not reported again."""
     mention_kept(task.stack, task.cloud.name, comparison.adjustments.kept, comparison.added, remember=remember)
+    mention_lost(task, comparison.report, comparison.adjustments.kept, remember=remember)
     texts = [
         f"{change.name}: {', '.join(change.causes)} changed at the cloud; not restored, because that could disrupt its use"
         for change in comparison.unrestored

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth.model.cloud_drift import Marks
-from sloth.pulumi.events import Change, Reading, Report, contains_secret
-from sloth.pulumi.kept import DERIVED_TAGS, Finding, Kept, Path, examine
+from sloth.pulumi.events import UNKNOWN, Change, Reading, Report, contains_secret
+from sloth.pulumi.kept import DERIVED_TAGS, Finding, Kept, Path, disown, examine
 
 TAGS = ("tags", "labels")
 _ALL_TAGS = DERIVED_TAGS | frozenset(TAGS)
@@ -109,6 +109,21 @@ def find_imported(change: Change, reading: Reading, marks: Mapping[str, Marks]) 
     """Find what others have set on a resource whose import has stored all of it as inputs."""
     findings = _examine_change(change, replace(reading, stored={}), Policy(marks=marks))
     return [item for finding in findings.values() for item in finding.kept]
+
+
+def presume_drift(change: Change, reading: Reading, policy: Policy, ordered: Collection[str]) -> list[Kept]:
+    """Make the differences of an imported server look like drift, and return what its stored inputs must learn of that.
+
+    An import stores the cloud's values as sloth's, so an owner's change looks like an edit of the spec, which may restart the
+    server. Tags and the `ordered` paths remain edits.
+    """
+    findings = _examine_change(change, replace(reading, stored=reading.declared), policy)
+    replacing = _roots(change.causes) if change.action == "replace" else set()  # the guard refuses these
+    risky = [key for key in findings if not policy.may_restore(change.name, key) and key not in {*policy.sealed, *replacing}]
+    drifted = [item for key in risky for item in findings[key].drifted if UNKNOWN not in json.dumps(item.own)]
+    presumed = [item for item in drifted if not item.is_tag and ".".join(item.path) not in ordered]
+    reading.stored = disown(reading.stored, presumed)
+    return presumed
 
 
 def _examine_change(change: Change, reading: Reading, policy: Policy) -> dict[str, Finding]:

@@ -66,18 +66,23 @@ def _read_receipts(resource: Mapping[str, Any]) -> list[Kept]:
     return [Kept(path=tuple(path), own=own, entries=entries) for path, own, entries in rows]
 
 
-def correct_stored(stack: EngineStack, report: Report, marks: Mapping[str, Marks]) -> None:
-    """Take out of a report's stored inputs what an import or a killed run has left there of others. Raises SlothError."""
+def correct_stored(stack: EngineStack, report: Report, marks: Mapping[str, Marks]) -> set[str]:
+    """Take out of a report's stored inputs what an import or a killed run has left there of others. Raises SlothError.
+
+    Returns the URNs of resources whose stored inputs are still those of an import, if anything looks edited.
+    """
     pairs = [(change, report.readings[urn]) for urn, change in report.changes.items() if urn in report.readings]
     if all(changed_properties(change) == drifted_properties(change, reading) for change, reading in pairs):
-        return  # what they have left looks like an edit of the spec
-    for resource in stack.resources():
+        return set()  # what they have left looks like an edit of the spec
+    resources = stack.resources()
+    for resource in resources:
         reading = report.readings.get(resource["urn"])
         change = report.changes.get(resource["urn"])
         if reading is None or change is None:
             continue
         imported = find_imported(change, reading, marks) if is_only_imported(resource) else []
         reading.stored = disown(reading.stored, [*_read_receipts(resource), *imported])
+    return {resource["urn"] for resource in resources if is_only_imported(resource)}
 
 
 def is_only_imported(resource: Mapping[str, Any]) -> bool:

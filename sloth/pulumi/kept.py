@@ -41,6 +41,10 @@ class Kept:
     def is_ignored(self) -> bool:
         return self.value is None and not self.entries
 
+    @property
+    def is_tag(self) -> bool:
+        return any(map(_FREE_KEYS.search, self.path))
+
 
 @dataclass
 class Finding:
@@ -137,7 +141,7 @@ class _Walk:
         elif self._has_free_keys(path[:-1]) and live is not None:  # a tag may have no value
             self._keep(path, None, live)
         elif not _is_empty(live):
-            self._keep(path, None, live, is_news=live != known)
+            self._keep(path, None, live, is_news=live != known and name not in self.marks.computed)
 
     def _visit_shared(self, path: Path, declared: Any, stored: Any, live: list[Any], may_stay: EntryTest) -> None:
         own = [entry for entries in (declared, stored) if isinstance(entries, list) for entry in entries]

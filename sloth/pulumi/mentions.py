@@ -11,9 +11,11 @@ from sloth.files.folders import private
 from sloth.model.event import Event
 from sloth.model.words import name_some
 from sloth.pulumi.additions import Added
+from sloth.pulumi.events import Report
 from sloth.pulumi.keeping import KeptByName
 from sloth.pulumi.kept import Kept
 from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.task import Task
 
 
 def mention_kept(stack: EngineStack, cloud: str, kept: KeptByName, added: Added, *, remember: bool) -> None:
@@ -31,14 +33,37 @@ def mention_kept(stack: EngineStack, cloud: str, kept: KeptByName, added: Added,
         stack.engine.emit(Event(kind="note", title=f"{cloud}: keeping what was set at the cloud: {text}"))
     present = {*properties, *additions}
     if remember and present != told:
-        private(path.parent)
-        replace_file(path, json.dumps(sorted(present)).encode())
+        _write(path, present)
+
+
+def mention_lost(task: Task, report: Report, kept: KeptByName, *, remember: bool) -> None:
+    """Warn that a new server lacks what was kept on the earlier one of its name. `remember`: note what is kept now."""
+    path = task.stack.engine.work / f"{task.stack.name}.kept-on-servers"
+    noted = _read(path)  # each is `NODE PATH`
+    servers = {server.name for server in task.plan.servers} - task.leaving - task.gone
+    created = servers & {change.name for change in report.changes.values() if change.action == "create"}
+    existing = servers & {reading.name for reading in report.readings.values() if reading.live}
+    for name in sorted(created):
+        if lost := sorted(line.partition(" ")[2] for line in noted if line.startswith(f"{name} ")):
+            text = f"the new server of {name} does not get what was set at the cloud on the earlier one: {', '.join(lost)}"
+            task.stack.engine.emit(Event(kind="warning", title=f"{task.cloud.name}: {text}"))
+    present = {line for line in noted if line.partition(" ")[0] not in existing}
+    for name in existing:
+        lines = {f"{name} {'.'.join(item.path)}": item for item in kept.get(name, ())}
+        present |= {line for line, item in lines.items() if item.is_news or line in noted}
+    if remember and present != noted:
+        _write(path, present)
 
 
 def _identify(name: str, item: Kept) -> str:
     """A further entry in the same list is news too."""
     entries = sorted(json.dumps(entry, sort_keys=True) for _, entry in item.entries)
     return hashlib.sha256(json.dumps([name, item.path, entries]).encode()).hexdigest()[:16]
+
+
+def _write(path: Path, lines: set[str]) -> None:
+    private(path.parent)
+    replace_file(path, json.dumps(sorted(lines)).encode())
 
 
 def _read(path: Path) -> set[str]:

@@ -22,7 +22,7 @@ from sloth.pulumi.task import Task
 
 _EMPTY = "SLOTH_EMPTY_VOLUMES"  # deleted volumes that may be recreated; the only control plane cannot be replaced
 # A bridged plugin describes the shape of its outputs here. The description is optional, and wrong after an edit.
-_SHAPE = "__pulumi_raw_state_delta"
+SHAPE = "__pulumi_raw_state_delta"
 
 
 def refuse_lost_volumes(task: Task, comparison: Comparison) -> None:
@@ -61,7 +61,7 @@ def _patch(resource: dict[str, Any], values: Mapping[str, Any]) -> None:
     inputs.update({key: _shape_like(inputs[key], value) for key, value in values.items() if key in inputs})
     outputs = resource.setdefault("outputs", {})
     outputs.update(values)
-    outputs.pop(_SHAPE, None)
+    outputs.pop(SHAPE, None)
 
 
 def _shape_like(stored: Any, live: Any) -> Any:
@@ -86,6 +86,21 @@ def list_unfinished_imports(stack: EngineStack) -> set[tuple[str, str]]:
     """Return token and name of what an interrupted run has imported. Raises SlothError."""
     imported = filter(is_only_imported, stack.resources())
     return {(resource["type"], name_of(resource["urn"])) for resource in imported if not resource["type"].startswith("pulumi:")}
+
+
+def store_pinned(task: Task) -> None:
+    """Add the ignored properties that an import has left out of the inputs, where the engine looks. Raises SlothError."""
+    pinned = task.cloud.drift_rules().pinned
+
+    def lacks_input(resource: Mapping[str, Any]) -> bool:
+        return resource["type"] in pinned and not resource.get("inputs", {}).get(pinned[resource["type"]])
+
+    if not any(item.token in pinned for item in task.found) or not any(map(lacks_input, task.stack.resources())):
+        return
+    with task.stack.editing() as resources:
+        for resource in filter(lacks_input, resources):
+            key = pinned[resource["type"]]
+            resource.setdefault("inputs", {})[key] = resource["outputs"].get(key)
 
 
 def delete_added_rules(task: Task, rules: Sequence[AddedRule]) -> None:

@@ -7,10 +7,12 @@ from contextlib import suppress
 from functools import partial
 
 from sloth.errors import MachinesError, StateError
+from sloth.model.cloud_drift import LiveStack
 from sloth.model.event import Event
 from sloth.model.gone_node import REPLACING_DELETES
 from sloth.model.ownership import describe, is_own_part
 from sloth.pulumi import notes, restore
+from sloth.pulumi.additions import live_resources
 from sloth.pulumi.compare import Comparison, compare, warn
 from sloth.pulumi.drift import changed_properties
 from sloth.pulumi.events import UNKNOWN, Change, Report
@@ -42,6 +44,8 @@ def settle(task: Task) -> tuple[bool, Answers]:
     if note is None and not task.found:  # there is nothing at the cloud that could be lost
         changed, answers = _create(task)
     else:
+        if note is None:  # an import may have been interrupted
+            restore.store_pinned(task)
         if task.off:
             task.stack.seen_off(task.off, task.cloud.starts)
         comparison = compare(task)
@@ -85,6 +89,7 @@ def _change(task: Task, comparison: Comparison, *, known: bool) -> tuple[bool, A
     parts = {}
     if not known:  # cut off, or another machine's
         parts = find_tagless(task.stack, task.cloud.tagless, report, partial(task.program, Answers(), comparison.adjustments))
+        parts |= _find_lost_parts(task, comparison)
     if parts:
         comparison = _take_over(task, parts)
     if strays or parts or unfinished:
@@ -101,6 +106,18 @@ def _change(task: Task, comparison: Comparison, *, known: bool) -> tuple[bool, A
         _finish_updates(task, comparison, done)
     grow_system_disks(task, comparison.small_disks)
     return bool(strays or parts or done.changes or comparison.added.rules or comparison.small_disks), answers
+
+
+def _find_lost_parts(task: Task, comparison: Comparison) -> Ids:
+    """Ask the plugin for existing parts that neither the survey nor `find_tagless` can find."""
+    find = task.cloud.drift_rules().lost_parts
+    if find is None:
+        return {}
+    live = LiveStack(plan=task.plan, resources=live_resources(comparison.report), found=task.found)
+    try:
+        return find(live, EngineReader(task.cloud, task.stack.engine))
+    except LookupError:  # the comparison warns of an API that cannot be read
+        return {}
 
 
 def _refuse_moved_volumes(task: Task, strays: Ids) -> None:
@@ -148,6 +165,7 @@ def _take_over(task: Task, ids: Ids) -> Comparison:
     """Import the resources, and compare again."""
     _report_ids(task, ids)
     task.stack.take_over(task.cloud, ids)
+    restore.store_pinned(task)
     return _complete_imports(task, compare(task))
 
 
@@ -165,6 +183,7 @@ def _complete_imports(task: Task, comparison: Comparison) -> Comparison:
             if values := missing.get(resource["urn"]):
                 resource["inputs"] |= values
                 resource["outputs"] |= values
+                resource["outputs"].pop(restore.SHAPE, None)
     return compare(task)
 
 

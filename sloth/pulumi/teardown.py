@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
@@ -16,6 +17,7 @@ from sloth.pulumi import notes
 from sloth.pulumi.import_delete import import_and_destroy
 from sloth.pulumi.inventory import Inventory, import_ids
 from sloth.pulumi.patience import patiently
+from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.stack import EngineStack
 from sloth.pulumi.supervise import supervise
 from sloth.pulumi.unrecorded import find_unrecorded_rules
@@ -63,6 +65,7 @@ class Teardown:
         """Delete all that is provably the cluster's."""
         owners = self.inventory.verified()
         self.inventory.save_doubts()
+        self._warn_of_obstacles(owners)
         stacks = self.inventory.stacks()
         try:
             later = self._empty_stacks(stacks, owners) if owners.trusts_state else []
@@ -126,6 +129,16 @@ class Teardown:
             notes.drop(self.engine.work, stack.name)
         jobs = {stack.name: partial(patiently, partial(destroy_remaining, stack), self.engine, self.stop) for stack in stacks}
         supervise(jobs, self.engine.command, self.stop, title="delete", pulse=self.engine.pulse)
+
+    def _warn_of_obstacles(self, owners: Owners) -> None:
+        """Name them first, because the engine's plugin retries for minutes without a word."""
+        find = self.cloud.drift_rules().obstacles
+        if find is None:
+            return
+        with suppress(LookupError):  # the cloud refuses the deletion either way
+            for item in find(owners.ours, EngineReader(self.cloud, self.engine)):
+                text = f"{item.kind} {item.name} is not the cluster's; the network cannot be deleted until you delete it"
+                self.engine.emit(Event(kind="warning", title=f"{self.cloud.name}: {text}"))
 
     def _name_obstacles(self, error: MachinesError) -> None:
         """Raise an error that names what may block the deletion, if the survey has anything."""

@@ -109,7 +109,7 @@ class TestEks(Kept):
 
 class TestAws(Kept):
     life = test_aws.TestLife
-    lost = (*life.lost, "mark")
+    lost = (*life.lost, "api", "api-targets", "mark")
 
     def test_a_further_group_the_tags_of_a_system_disk_and_draining_stay(self, bed):
         ec2 = bed.api.client("ec2")
@@ -173,7 +173,7 @@ class TestGcp(Kept):
         bed.up()
         before[test_gcp.WORKER.replace("/instances/", "/disks/")]["sizeGb"] = "70"
         assert bed.api.inventory() == before
-        assert "work-1" not in {name for _, name in bed.adapter.changes}
+        assert not bed.adapter.changes, bed.adapter.differences
         assert_no_drift(bed)
 
 

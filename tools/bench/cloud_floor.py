@@ -19,7 +19,7 @@ from sloth.files.paths import cache_dir
 from sloth.pulumi.command import Command
 from sloth.pulumi.tool import find
 
-PARALLEL = 64  # this and the backend's settings as in sloth/pulumi/stack.py, whose import is no part of a floor
+PARALLEL = 64  # this and the backend's settings as in sloth/pulumi/workspace.py, whose import is no part of a floor
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJlbmNoYmVuY2hiZW5jaGJlbmNoYmVuY2hiZW5jaGJl bench"
 
 

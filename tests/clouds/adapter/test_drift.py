@@ -8,6 +8,7 @@ from dataclasses import replace
 
 import pytest
 
+from sloth.pulumi import notes
 from sloth.pulumi.command import Command
 from sloth.pulumi.stack import EngineStack
 from tests.clouds.adapter.test_names import ABLE, PLAN, desk  # noqa: F401  a fixture
@@ -363,3 +364,56 @@ def test_a_volume_on_another_server_stays_there(elsewhere):
     assert plan(world) == {("keep", "work-1-data")}
     world.delete("work-1")
     assert [volume["serverId"] for volume in world.fake.all("Volume")] == [other]
+
+
+def warnings(world):
+    return "\n".join(event.title for event in world.events if event.kind == "warning")
+
+
+def lose_state(world, item):
+    with EngineStack(world.engine, world.cloud).editing() as stored:
+        stored[:] = [resource for resource in stored if (resource["type"], resource.get("id")) != (item.token, item.id)]
+    notes.drop(world.engine.work, world.cloud)
+
+
+def test_a_private_server_is_not_updated_for_what_its_import_cannot_read(elsewhere):
+    world = elsewhere("hcloud", work=1, options={"public": False})
+    world.up()
+    server = resources(world)["work-1"]
+    # source: hetznercloud/terraform-provider-hcloud#944
+    world.fake.rules = {**world.fake.rules, server.token: replace(world.fake.rules[server.token], imported={"publicNets": None})}
+    lose_state(world, server)
+    world.calls()
+    world.up()
+    assert (world.calls(), warnings(world)) == ([], "")
+
+
+def test_an_owners_change_of_a_server_stays_drift_after_an_import(elsewhere):
+    world = elsewhere("gcp", work=1, options={"spot": True})
+    world.up()
+    server = resources(world)["work-1"]
+    scheduling = {**server["scheduling"], "instanceTerminationAction": "by hand"}
+    edit(server, scheduling=scheduling)
+    lose_state(world, server)
+    for team in ("web", "shop"):
+        world.labels = {"team": team}
+        world.up()
+        server = resources(world)["work-1"]
+        assert (server["scheduling"], server["labels"]["team"]) == (scheduling, team)
+        assert "work-1: scheduling changed at the cloud" in warnings(world)
+
+
+def test_an_owners_security_group_is_named_when_its_server_is_recreated_and_when_it_holds_the_network(elsewhere):
+    world = elsewhere("aws", work=1)
+    world.up()
+    server, own = resources(world)["work-1"], resources(world)["nodes"]
+    group = world.fake.create(own.token, "database", {"name": "database", "vpcId": own["vpcId"]})
+    edit(server, vpcSecurityGroupIds=[own.id, group.id], associatePublicIpAddress=False)  # the latter while it is stopped
+    world.up()
+    assert warnings(world) == ""
+    delete(world, server)
+    world.up()
+    assert "work-1 does not get what was set at the cloud on the earlier one: vpcSecurityGroupIds" in warnings(world)
+    failing(world.down)
+    assert f"firewall {group.id} is not the cluster's" in warnings(world)
+    assert own.id not in warnings(world)

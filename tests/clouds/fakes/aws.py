@@ -296,7 +296,8 @@ class Fake(base.Fake):
 
     def _in_vpc(self, token: str, args: Mapping[str, Any]) -> dict[str, Any]:
         vpcs = next(rule["values"] for rule in args["filters"] if rule["name"] == "vpc-id")
-        items = self._tagged(token, args.get("tags"))
+        names = next((rule["values"] for rule in args["filters"] if rule["name"] == "group-name"), None)
+        items = [each for each in self._tagged(token, args.get("tags")) if names is None or each["name"] in names]
         return {"ids": [each.id for each in items if (each["vpcId"] or self.items[SUBNET, each["subnetId"]]["vpcId"]) in vpcs]}
 
     def _resources(self, args: Mapping[str, Any]) -> dict[str, Any]:

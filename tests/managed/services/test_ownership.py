@@ -66,6 +66,11 @@ def test_a_protected_cluster_or_balancer_keeps_what_kubernetes_made(shop):
             assert shop.error("down", *flags)["code"] == "down/protected"
         assert set(shop.fake.items) == before
         shop.fake.edit(item, **{flag: False})
+    tags = {key: shop.fake.cluster[key] for key in ("tags", "tagsAll")}
+    shop.fake.edit(shop.fake.cluster, deletionProtection=True, tags={}, tagsAll={})
+    assert shop.error("down", "--yes", "--force")["code"] == "down/protected"
+    assert set(shop.fake.items) == before
+    shop.fake.edit(shop.fake.cluster, deletionProtection=False, **tags)
     shop.run("down", "--yes")
     shop.assert_gone()
 

@@ -11,7 +11,7 @@ import pytest
 
 from sloth.model.cloud_drift import Addition, Marks
 from sloth.pulumi.additions import Added
-from sloth.pulumi.drift import Policy, find_tolerated
+from sloth.pulumi.drift import Policy, find_tolerated, presume_drift
 from sloth.pulumi.events import SECRET_KEY, Change, Reading, Report
 from sloth.pulumi.keeping import correct_stored, declare_kept, keeping
 from sloth.pulumi.kept import Kept, disown, read_document
@@ -165,3 +165,18 @@ def test_a_block_that_an_import_has_sealed_is_not_written_over():
     sealed = {"metadata": {SECRET_KEY: "masked"}}
     report = preview({"metadata": {"enable-oslogin": "false"}}, sealed, sealed)
     assert find_tolerated(report, Policy(protected=["it"], sealed=["metadata"])).covers(report.changes["it"])
+
+
+def test_what_the_cloud_computes_is_nobodys_setting():
+    report = preview({}, {}, {"publicIp": "192.0.2.1", "monitoring": True})
+    kept = find_tolerated(report, Policy(marks={"it": Marks(computed=["publicIp"])})).kept["it"]
+    assert [item.path for item in kept if item.is_news] == [("monitoring",)]
+
+
+def test_of_an_imported_server_only_tags_and_ordered_paths_count_as_edits():
+    live = {"disk": {"caching": "None", "size": 40, "tags": {"team": "a"}}}
+    declared = {"disk": {"caching": "ReadOnly", "size": 60, "tags": {"team": "b"}}}
+    report = preview(declared, live, live)
+    presume_drift(report.changes["it"], report.readings["it"], Policy(protected=["it"]), ["disk.size"])
+    after, _ = up(declared, report.readings["it"].stored, live, protected=["it"])
+    assert after == {"disk": {**declared["disk"], "caching": "None"}}
