@@ -162,6 +162,8 @@ class _Judge:
         self._contested = any(item.cluster_id != self._id for item in tagged)
         # Where ids are names, the state of a deleted cluster also fits its successor.
         succeeded = any(key_of(item) in evidence.created for item in tagged)
+        of_others = [item for item in tagged if item.cluster_id not in (self._id, FOREIGN_ID)]
+        self._successor_ids = {item.id for item in of_others if key_of(item) in evidence.created}
         self.trusts_state = evidence.cluster_id in ids or (evidence.reserved and not succeeded)
         proven = [item for item in found if self._has_our_id(item) or self._was_created(item)]
         self._proven_names = {(item.token, item.name) for item in proven}
@@ -222,7 +224,8 @@ class _Judge:
         if item.cluster_id and not self._has_our_id(item):
             return "unproven" if _is_external(item) else "namesake"
         if self._was_created(item):
-            return "ours"
+            # While anything with our id is listed, the state is trusted although it names the parts of a successor.
+            return "namesake" if item.cluster_id is None and item.parent in self._successor_ids else "ours"
         if _is_external(item):
             return "ours" if has_handle(item, self._deletion.released) else "unproven"
         if self._has_our_id(item):

@@ -74,6 +74,8 @@ class Inventory:
         self._listed = [*self._list(), *detached]
         self._listed = self._mark_moved([*self._listed, *self._unlisted()])
         self._drop_deleted(item for item in self._listed if key_of(item) not in created)
+        if any(key_of(item) in created for item in sort_owners(self._listed, self._evidence()).namesakes):
+            self._drop_deleted(self.owners().ours)  # the cluster has a successor, so a list that lags may be all that is left
         if self._settled is None:
             self._settled = self._settled_by_notes() | self._settled_by_record()
             self._doubted |= doubts.load(self.stacks()[0].engine.work, id_of(self._record()))

@@ -207,3 +207,12 @@ def test_of_two_old_records_the_one_that_imported_the_network_has_founded_nothin
     state = {"created": {*map(key_of, created + imported)}, "imported": {*map(key_of, imported)}}
     assert has_founded([replace(NETWORK, cluster_id=""), UNTAGGED, KEY], "a", **state) == founded
     assert has_founded([MINE], "a", **state)
+
+
+def test_the_parts_of_a_successor_are_not_ours_while_a_list_still_shows_our_deleted_network():
+    deleted = Found(kind="network", id="vpc-1", name="shop-network", token="Vpc", cluster_id="old")
+    cluster = Found(kind="resource", id="shop", name="shop", token="Cluster", cluster_id="new")
+    pool = Found(kind="resource", id="shop:work", name="work", token="Pool", parent="shop")
+    found = [deleted, cluster, pool]
+    evidence = Evidence(cluster_id="old", reserved=True, created=frozenset((item.token, item.id) for item in found))
+    assert sort_owners(found, evidence).namesakes == (cluster, pool)
