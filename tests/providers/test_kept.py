@@ -147,7 +147,17 @@ class TestAks(Kept):
 class TestGcp(Kept):
     life = test_gcp.TestLife
     at_least = 50
-    lost = (*life.lost, "network", "api", "mark")
+
+    def test_a_boot_disk_grows_and_its_instance_is_left_alone(self, bed):
+        before = bed.api.inventory()
+        bed.pool("work")["disk"] = 70
+        assert [(row["action"], row["node"]) for row in bed.sloth("plan").answer["data"]["machines"]] == [("update", "work-1")]
+        assert bed.api.inventory() == before
+        bed.up()
+        before[test_gcp.WORKER.replace("/instances/", "/disks/")]["sizeGb"] = "70"
+        assert bed.api.inventory() == before
+        assert not bed.adapter.changes, bed.adapter.differences
+        assert_no_drift(bed)
 
     def test_added_metadata_stays_and_is_drift_only_if_it_lets_somebody_in(self, bed):
         def items_of(node):
@@ -164,17 +174,6 @@ class TestGcp(Kept):
         assert "keeping what was set at the cloud: metadata.enable-osconfig of work-1" in text
         assert "control-1: metadata changed at the cloud" in text
         assert "work-1: metadata changed" not in text
-
-    def test_a_boot_disk_grows_and_its_instance_is_left_alone(self, bed):
-        before = bed.api.inventory()
-        bed.pool("work")["disk"] = 70
-        assert [(row["action"], row["node"]) for row in bed.sloth("plan").answer["data"]["machines"]] == [("update", "work-1")]
-        assert bed.api.inventory() == before
-        bed.up()
-        before[test_gcp.WORKER.replace("/instances/", "/disks/")]["sizeGb"] = "70"
-        assert bed.api.inventory() == before
-        assert not bed.adapter.changes, bed.adapter.differences
-        assert_no_drift(bed)
 
 
 class TestGke(Kept):
