@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.longhorn.state import describe_volume, is_ready, list_objects, read_replicas
+from sloth.catalogue.longhorn.state import describe_volume, list_objects, read_replicas
 from sloth.errors import KubernetesError
 from sloth.model.words import name_some
 
@@ -78,7 +78,9 @@ def _list_shortages(names: Collection[str], client: Client) -> list[_Shortage]:
 
 def _list_targets(client: Client) -> set[str]:
     """List the nodes that take new replicas. Kubernetes knows of an uncordon sooner than Longhorn does."""
+    from sloth.kube.workloads.verdict import is_node_ready  # the client is slow to import
+
     allowed = {node["metadata"]["name"] for node in list_objects(client, "Node") if node["spec"].get("allowScheduling")}
     return allowed.intersection(
-        node["metadata"]["name"] for node in client.each("nodes") if not node["spec"].get("unschedulable") and is_ready(node)
+        node["metadata"]["name"] for node in client.each("nodes") if not node["spec"].get("unschedulable") and is_node_ready(node)
     )

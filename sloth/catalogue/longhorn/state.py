@@ -55,8 +55,10 @@ def list_objects(client: Client, kind: str) -> list[Object]:
 
 def read_replicas(client: Client) -> dict[str, list[Replica]]:
     """Map the names of Longhorn's volumes to their replicas. Raises ApiError."""
+    from sloth.kube.workloads.verdict import is_node_ready  # the client is slow to import
+
     nodes = list_objects(client, "Node")
-    ready = {node["metadata"]["name"] for node in nodes if is_ready(node)}
+    ready = {node["metadata"]["name"] for node in nodes if is_node_ready(node)}
     disks = {
         (node["metadata"]["name"], disk.get("diskUUID")): _find_ready_condition(disk)
         for node in nodes
@@ -80,13 +82,8 @@ def read_replicas(client: Client) -> dict[str, list[Replica]]:
     return replicas
 
 
-def is_ready(node: Object) -> bool:
-    """Tell whether a Node of Longhorn or of Kubernetes is Ready."""
-    return _find_ready_condition(node.get("status", {})).get("status") == "True"
-
-
 def _find_ready_condition(status: Object) -> Object:
-    """Return the condition `Ready` of a node or a disk, or an empty one."""
+    """Return the condition `Ready` of a disk, or an empty one."""
     return next((condition for condition in status.get("conditions") or () if condition["type"] == "Ready"), {})
 
 

@@ -79,7 +79,7 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
         flaws += _describe_version_change(context, manifest)
         live = Loss() if under_way else find_live_claims(context, manifest)
         flaws += describe_setbacks(live, manifest, _plan(context, manifest))
-        flaws += check_longhorn(context, manifest, has_api=not (under_way or live.error), allowed=allow_data_loss)
+        flaws += check_longhorn(context, manifest, has_api=not (under_way or live.error), allowed=allow_data_loss or going_on)
         for text in () if going_on else describe_unrecorded_nodes(context, _WITHOUT_UNRECORDED):
             context.warn(text)
         if not yes and not going_on:

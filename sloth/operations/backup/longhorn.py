@@ -37,10 +37,10 @@ def check_longhorn(context: RunContext, manifest: Manifest | None, *, has_api: b
     if not any(known.joined for known in context.record.nodes.values()):
         return [_NOT_RESTORED]
     dangers = _ask_for_dangers(context, manifest.taken) if has_api else None
-    if dangers is None:  # a restore is the way out of a dead API, so it must not need the API
-        return [_UNKNOWN, _NOT_RESTORED]
+    if dangers is None:
+        dangers = [_UNKNOWN]
     if dangers and not allowed:
-        summary = f"Longhorn's replicas have changed since {manifest.name}; nothing was changed"
+        summary = f"Longhorn's replicas may have changed since {manifest.name}; nothing was changed"
         raise KubernetesError("backup/longhorn-replicas", summary, detail="\n".join(dangers), hint=_HINT)
     return [*dangers, _NOT_RESTORED]
 
@@ -87,4 +87,7 @@ def list_dangers(taken: int, client: Client, _say: object = None) -> list[str]:
             dangers.append(f"{describe_volume(volume)}: the backup knows none of its copies, which stay unused on {nodes}")
         elif stale:
             dangers.append(f"{describe_volume(volume)}: its outdated copy on {', '.join(stale)} would count as complete again")
+        elif len(known) < max(len(replicas), volume["spec"]["numberOfReplicas"]):
+            # A replica that is deleted while its node is down keeps its folder (controller/replica_controller.go).
+            dangers.append(f"{describe_volume(volume)}: a copy that was deleted since would count as complete again")
     return dangers

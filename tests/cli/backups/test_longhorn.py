@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from sloth.operations.backup import longhorn as guard
 from tests.longhorn import FUTURE, Longhorn
 
 pytestmark = pytest.mark.needs("openssl")
@@ -23,3 +24,12 @@ def test_an_outdated_replica_stops_a_restore_unless_the_loss_is_allowed(world, s
     assert world.state.load() == before
     code, document = envelope("backup", "restore", "--allow-data-loss")
     assert code == 0 and "its outdated copy on work-1" in str(document["warnings"])
+
+
+def test_replicas_that_cannot_be_listed_stop_it_too(world, shop, data, envelope, monkeypatch):
+    data("backup create")
+    world.state.save(replace(world.state.load(), addons={"longhorn": "v1.12.1"}))
+    monkeypatch.setattr(guard, "_ask_for_dangers", lambda *_: None)
+    _, document = envelope("backup", "restore", "--yes")
+    assert [error["code"] for error in document["errors"]] == ["backup/longhorn-replicas"]
+    assert envelope("backup", "restore", "--allow-data-loss")[0] == 0

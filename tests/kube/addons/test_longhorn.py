@@ -117,6 +117,17 @@ def test_a_restore_endangers_volumes_whose_copies_failed_or_moved_since(longhorn
     assert restore.list_dangers(0, client) == []
 
 
+@pytest.mark.parametrize("has_successor", [False, True])
+def test_a_restore_endangers_a_volume_whose_copy_was_deleted_since(longhorn, client, has_successor):
+    longhorn.add_volume("db", [ONE, TWO], wanted=3)
+    replicas = read_replicas(client)
+    if has_successor:
+        replicas["db"].append(replace(replicas["db"][0], node=THREE, created=FUTURE))
+    longhorn.patches.setattr(restore, "read_replicas", lambda _client: replicas)
+    [danger] = restore.list_dangers(int(time.time()) + 60, client)
+    assert "a copy that was deleted since" in danger
+
+
 def test_the_addon_goes_only_without_users_and_takes_its_budgets_along(fake_client):
     def create(api, kind, name, spec):
         fake_client.create({"apiVersion": api, "kind": kind, "metadata": {"name": name}, "spec": spec}, SPACE)
