@@ -1,33 +1,96 @@
-"""Finds addresses that MetalLB may give to a Service, though the spec has another use for them."""
+"""Judges the addresses that MetalLB may give to Services. MetalLB itself knows neither the hosts' addresses nor their network."""
 
 from __future__ import annotations
 
-from ipaddress import ip_address, ip_network
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 
-from sloth.model.spec import ClusterSpec
+from sloth.model.spec import AddonSpec, ClusterSpec
+
+
+def list_ranges(addons: Iterable[AddonSpec]) -> list[str]:
+    """Return the entries of MetalLB's value `addresses`, if it is among these addons."""
+    entries = [entry for entry in addons if entry.name == "metallb" and entry.enabled and not entry.external]
+    return [text for entry in entries for text in entry.values.get("addresses", ())]
+
+
+def find_range_fault(text: str, others: Sequence[str], spec: ClusterSpec) -> str:
+    """Return why an entry of `addresses` cannot be used beside the others; "" if it can."""
+    span = _read_range(text)
+    if not span:
+        return "is neither FIRST-LAST in rising order nor a network"
+    if "/" in text and span.start != int(ip_address(text.partition("/")[0])):
+        network = ip_network(text, strict=False)
+        return f"means {network[0]}-{network[-1]}"
+    ranges = {"mesh.cidr": spec.mesh.cidr, "network.pods": spec.network.pods, "network.services": spec.network.services}
+    rivals = {own: f"`spec.{field}` ({own})" for field, own in ranges.items()} | {other: f"`{other}`" for other in others}
+    for rival, title in rivals.items():
+        if _overlaps(span, _read_range(rival)):
+            return f"overlaps {title}"
+    taken = [] if _is_single(span) else _name_taken(span, spec)
+    return f"includes {', '.join(taken)}" if taken else ""
 
 
 def taken_address_warning(spec: ClusterSpec) -> str:
-    """Return a warning if MetalLB's addresses include the virtual IP or a host's: two machines would answer for it."""
-    entries = [entry for entry in spec.addons if entry.name == "metallb" and entry.enabled and not entry.external]
-    ranges = [text for entry in entries for text in entry.values.get("addresses", ())]
+    """Return a warning if the virtual IP or a host's address is listed by itself. That can be meant, as on routed servers."""
+    singles = filter(_is_single, map(_read_range, list_ranges(spec.addons)))
+    taken = [name for span in singles for name in _name_taken(span, spec)]
+    if not taken:
+        return ""
+    return f"addon metallb can take away {', '.join(taken)}: list only unused addresses in its value `addresses`"
+
+
+def moved_address_warnings(before: ClusterSpec, spec: ClusterSpec) -> Iterator[str]:
+    """Name the entries that lose addresses. MetalLB renumbers their Services at once, in no fixed order."""
+    staying = sorted(map(_read_range, list_ranges(spec.addons)), key=lambda span: span.start)
+    for text in list_ranges(before.addons):
+        rest = _read_range(text)
+        for span in staying:
+            if rest.start in span:
+                rest = range(span.stop, rest.stop)
+        if rest:
+            yield (
+                f"addon metallb gives up addresses of {text}, and their Services get others or none: "
+                "afterwards, compare DNS records and forwarded ports with `sloth kube get services -A`"
+            )
+
+
+def distant_range_warnings(spec: ClusterSpec, networks: Sequence[IPv4Network]) -> Iterator[str]:
+    """Name the IPv4 entries outside all networks of the nodes. Their Services look healthy, but no neighbour asks for them."""
+    for text in list_ranges(spec.addons):
+        if ":" not in text and not any(_overlaps(_read_range(text), _span_of(network)) for network in networks):
+            yield f"addon metallb: {text} is in no network of the nodes, so only a route of your own leads to its Services"
+
+
+def _name_taken(span: range, spec: ClusterSpec) -> list[str]:
     hosts = [(f"{pool.name}-{host.name}", host) for pool in spec.pools for host in pool.hosts]
     uses: dict[str, str] = {}
     if len(hosts) > 1:  # a single host can share its address with Services
         uses = {address: name for name, host in hosts for address in (host.address, host.private_address)}
     if spec.kubernetes.virtual_ip:
         uses[spec.kubernetes.virtual_ip.address] = "the virtual IP"
-    taken = [f"{address} ({use})" for address, use in uses.items() if any(_includes(text, address) for text in ranges)]
-    if not taken:
-        return ""
-    return f"addon metallb can take away {', '.join(taken)}: list only unused addresses in its value `addresses`"
+    return [f"{address} ({use})" for address, use in uses.items() if _overlaps(span, _read_range(f"{address}-{address}"))]
 
 
-def _includes(addresses: str, address: str) -> bool:
-    first, dash, last = addresses.partition("-")
-    try:
-        if dash:
-            return int(ip_address(first)) <= int(ip_address(address)) <= int(ip_address(last))
-        return ip_address(address) in ip_network(addresses, strict=False)
-    except ValueError:  # a host's name, or a range that MetalLB refuses itself
-        return False
+def _read_range(text: str) -> range:
+    """Return the addresses as numbers; none for what MetalLB refuses (`ParseCIDR` in its internal/config/config.go)."""
+    with suppress(ValueError):
+        if text.partition("/")[2].isdigit():
+            return _span_of(ip_network(text, strict=False))
+        first, last = map(ip_address, text.split("-"))
+        if first.version == last.version:
+            return range(int(first), int(last) + 1)
+    return range(0)
+
+
+def _span_of(network: IPv4Network | IPv6Network) -> range:
+    return range(int(network[0]), int(network[-1]) + 1)
+
+
+def _is_single(span: range) -> bool:
+    return span.stop == span.start + 1  # len() overflows for IPv6
+
+
+def _overlaps(one: range, other: range) -> bool:
+    return max(one.start, other.start) < min(one.stop, other.stop)

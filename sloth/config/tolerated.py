@@ -71,17 +71,20 @@ def _setting_of_newer_rule(finding: Finding) -> Path:
         return finding.path
     if finding.problem.code == "kubernetes/health-flag":
         return finding.path[:4]  # all flags of the component: removing one can make another harmful
+    if finding.problem.code == "config/address-pool":
+        return finding.path[:5]  # the whole list
     return ()
 
 
 def _is_same(wanted: Any, applied: Any, path: Path) -> bool:
-    """Compare two documents at a path of the first. Pools are matched by name."""
+    """Compare two documents at a path of the first. Pools and addons are matched by name."""
     for key in path:
         if not wanted or not applied:
             return False
         if isinstance(key, int):
             wanted = wanted[key]
-            applied = next((pool for pool in applied if pool["name"] == wanted["name"]), None)
+            entries = [entry for entry in applied if not isinstance(entry, str)]  # an addon can be a bare name
+            applied = next((entry for entry in entries if entry["name"] == wanted["name"]), None)
         else:
             wanted, applied = wanted.get(key), applied.get(key)
     return wanted is not None and wanted == applied

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from sloth.catalogue.address_pool import distant_range_warnings
 from sloth.errors import ConfigError, raise_all
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -28,6 +29,11 @@ class CheckVirtualIp:
         installed = {facts.installed for facts in read_facts(cluster).values()}
         for address in sorted(installed - {"", wanted.address if wanted else ""}):
             yield Say(text=f"the API leaves {address}: kubeconfigs with that address must be written again", warning=True)
+        # Nodes name their networks only for the virtual IP, and a node that does not may have the missing one.
+        reported = [VirtualIpFacts.read(cluster.fact(node.name)).networks for node in cluster.nodes]
+        if reported and all(reported):
+            for text in distant_range_warnings(cluster.spec, [own.network for networks in reported for _, own in networks]):
+                yield Say(text=text, warning=True)
         return cluster
 
 

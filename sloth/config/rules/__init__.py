@@ -1,6 +1,7 @@
 """Rules across fields: small functions from a spec to findings. `ALL` for most clusters, `MANAGED` for the others."""
 
 from sloth.config.rules import (
+    addon_values,
     addons,
     amounts,
     autoscale,
@@ -48,6 +49,7 @@ ALL: tuple[Rule, ...] = (
     *cloud_addons.RULES,
     *backup.RULES,
     *addons.RULES,
+    *addon_values.RULES,
 )
 MANAGED: tuple[Rule, ...] = (
     *names.RULES,
@@ -60,4 +62,5 @@ MANAGED: tuple[Rule, ...] = (
     *amounts.RULES,
     clouds.access,
     *addons.RULES,
+    *addon_values.RULES,
 )

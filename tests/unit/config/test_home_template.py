@@ -1,39 +1,96 @@
 """The template `home`, and the mistakes that its addresses and values invite."""
 
 import base64
+from dataclasses import replace
 
 import pytest
 
 from sloth.catalogue.notices import addon_warnings
 from sloth.config.load import load
 from sloth.config.templates import first_spec
-from sloth.errors import ManyErrors, SlothError
+from sloth.errors import ConfigError
+from sloth.model.record import Record
+from sloth.phases.virtual_ip_check import CheckVirtualIp
+from sloth.runtime.addon_notices import check_addons
+from tests.unit.phases.test_virtual_ip import inspected
 
 RANGE = "192.0.2.210-192.0.2.219"
+EMAIL = "# email: you@example.com"
 
 
-def load_edited(old, new):
-    text = first_spec("home", "home")
+def load_edited(old, new, kept=None):
+    text = first_spec("home", "home").replace("  addons:\n", "  addons:\n    - metrics-server\n")
     assert old in text
-    return load(["spec"], texts={"spec": text.replace(old, new).encode()}).spec
+    return load(["spec"], texts={"spec": text.replace(old, new).encode()}, kept=kept)
+
+
+def encode_blocks(*labels):
+    return base64.b64encode("".join(f"-----BEGIN {x}-----\nMIIB\n-----END {x}-----\n" for x in labels).encode()).decode()
 
 
 @pytest.mark.parametrize(
     ("addresses", "taken"),
     [
         (RANGE, []),
-        ('"2001:db8::/120"', []),
-        ("192.0.2.200-192.0.2.219", ["192.0.2.200 (the virtual IP)"]),
-        ("192.0.2.12/31", ["192.0.2.12 (node-b), 192.0.2.13 (node-c)"]),
+        ('"2001:db8::/64", 192.0.2.14-192.0.2.199', []),
+        ("192.0.2.200/32", ["192.0.2.200 (the virtual IP)"]),
+        ("192.0.2.12/32, 192.0.2.13-192.0.2.13", ["192.0.2.12 (node-b), 192.0.2.13 (node-c)"]),
     ],
 )
-def test_addresses_with_another_use_are_named(addresses, taken):
-    warnings = addon_warnings(load_edited(RANGE, addresses), "v1.36.3")
+def test_single_addresses_with_another_use_are_named(addresses, taken):
+    warnings = addon_warnings(load_edited(RANGE, addresses).spec, "v1.36.3")
     assert [text.partition(":")[0] for text in warnings] == [f"addon metallb can take away {text}" for text in taken]
 
 
-def test_an_acme_servers_authority_is_a_certificate_in_base64():
-    bundle = base64.b64encode(b"-----BEGIN CERTIFICATE-----\nMIIB\n").decode()
-    load_edited("# email: you@example.com", f"caBundle: {bundle}")
-    with pytest.raises((SlothError, ManyErrors), match="caBundle"):
-        load_edited("# email: you@example.com", "caBundle: ca.pem")
+@pytest.mark.parametrize(
+    ("addresses", "fault"),
+    [
+        ("192.0.2.0/24", "includes 192.0.2.11"),
+        ("192.0.2.190-192.0.2.200", "the virtual IP"),
+        ("192.0.2.210/28", "means 192.0.2.208-192.0.2.223"),
+        ("10.43.0.0/28", "spec.network.services"),
+        (f"{RANGE}, 192.0.2.219/32", f"overlaps `{RANGE}`"),
+        ("192.0.2.210", "neither"),
+        ("192.0.2.210-219", "neither"),
+        ("192.0.2.219-192.0.2.210", "neither"),
+        ("5", "must be text"),
+    ],
+)
+def test_an_unusable_range_is_refused(addresses, fault):
+    with pytest.raises(ConfigError, match=fault):
+        load_edited(RANGE, addresses)
+
+
+def test_a_running_cluster_keeps_its_range():
+    running = load_edited(RANGE, RANGE)
+    with pytest.raises(ConfigError, match="includes"):
+        load_edited(RANGE, "192.0.2.0/24", running)
+    running.raw["spec"]["addons"][1]["values"]["addresses"] = ["192.0.2.0/24"]
+    assert "the cluster has it" in str(load_edited(RANGE, "192.0.2.0/24", running).warnings)
+
+
+@pytest.mark.parametrize(
+    ("addresses", "moves"),
+    [(RANGE, False), ("192.0.2.216/29, 192.0.2.208/29", False), ("192.0.2.210-192.0.2.218", True), ("", True)],
+)
+def test_a_plan_says_that_services_lose_their_addresses(addresses, moves):
+    record = Record(cluster="home", document=load_edited(RANGE, RANGE).raw, addons={"metallb": "v0.16.2"})
+    assert ("gives up" in str(check_addons(load_edited(RANGE, addresses).spec, record, "plan"))) == moves
+
+
+@pytest.mark.parametrize(("addresses", "is_distant"), [(RANGE, False), ("198.51.100.8/29", True)])
+def test_a_range_outside_the_networks_of_all_nodes_is_named(addresses, is_distant):
+    made = inspected({}, {}, {})
+    made = replace(made, spec=replace(made.spec, addons=load_edited(RANGE, addresses).spec.addons))
+    assert not list(CheckVirtualIp().run(made))  # its worker's networks are unknown
+    said = list(CheckVirtualIp().run(replace(made, nodes=made.control_plane)))
+    assert ("in no network" in str(said)) == is_distant
+
+
+def test_an_acme_servers_authority_is_certificates_in_base64():
+    bundle = encode_blocks("CERTIFICATE", "CERTIFICATE")
+    load_edited(EMAIL, f"caBundle: {bundle}")
+    for wrong in ("ca.pem", "[1]", bundle[:48], bundle[:49], encode_blocks("CERTIFICATE", "EC PRIVATE KEY")):
+        with pytest.raises(ConfigError, match="caBundle") as refusal:
+            load_edited(EMAIL, f"caBundle: {wrong}")
+        assert bundle[:40] not in refusal.value.summary + refusal.value.detail

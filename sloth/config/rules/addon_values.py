@@ -1,0 +1,55 @@
+"""Rules for values of the catalogue's addons that their schemas cannot express."""
+
+from __future__ import annotations
+
+from base64 import b64decode
+from collections.abc import Iterator
+
+from sloth.catalogue.address_pool import find_range_fault, list_ranges
+from sloth.config.problem import Finding
+from sloth.config.rules.context import Rule, RuleContext
+from sloth.kube.pem import certificates
+
+
+def check_address_pool(context: RuleContext) -> Iterator[Finding]:
+    """Refuse addresses that MetalLB cannot read, or that have another use."""
+    for index, entry in enumerate(context.spec.addons):
+        ranges = list_ranges([entry])
+        for position, text in enumerate(ranges):
+            fault = find_range_fault(text, ranges[:position], context.spec)
+            if fault:
+                yield context.find(
+                    "config/address-pool",
+                    ("spec", "addons", index, "values", "addresses", position),
+                    f"addon metallb: `{text}` {fault}",
+                    "list unused addresses of the hosts' network, like 192.168.1.210-192.168.1.219 or 192.168.1.210/32",
+                    rule="ranges or networks that have no other use",
+                )
+
+
+def check_ca_bundle(context: RuleContext) -> Iterator[Finding]:
+    """Refuse a `caBundle` that is cut off, or has a key: it goes into a ClusterIssuer, which is no secret."""
+    for index, entry in enumerate(context.spec.addons):
+        bundle = entry.values.get("caBundle") if entry.name == "cert-manager" and not entry.external else ""
+        fault = _find_bundle_fault(bundle) if bundle else ""
+        if fault:
+            yield context.find(
+                "config/ca-bundle",
+                ("spec", "addons", index, "values", "caBundle"),
+                f"addon cert-manager: `caBundle` {fault}",
+                "openssl x509 -in ca.pem | openssl base64 -A",
+                rule="only certificates, as a PEM file in base64 on one line",
+            )
+
+
+def _find_bundle_fault(bundle: str) -> str:
+    try:
+        text = b64decode(bundle)
+    except ValueError:
+        return "is cut off"
+    if b"PRIVATE KEY" in text:
+        return "contains a private key"
+    return "" if certificates(text) else "is cut off"
+
+
+RULES: tuple[Rule, ...] = (check_address_pool, check_ca_bundle)
