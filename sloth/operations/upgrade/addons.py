@@ -174,13 +174,13 @@ def _judged(each: Running, target: Minor) -> Finding | None:
     span = releases.get(each.release)
     if span is None and each.release < min(releases):
         oldest = _text(min(releases))
-        return warns("addons", f"{what} is older than {oldest}, the first release with known supported versions", look)
+        return warns("addons", f"{what}, which is older than {oldest}, the first release with known supported versions", look)
     if span is None:
         return unknown("addons", f"{what}: its supported Kubernetes versions are unknown", look)
     if span[0] <= target <= span[1]:
         return None
     names = _text(span[0]) if span[0] == span[1] else f"{_text(span[0])} to {_text(span[1])}"
-    return warns("addons", f"{what} supports Kubernetes {names}, not {_text(target)}", f"upgrade it first: {look}")
+    return warns("addons", f"{what}, which supports Kubernetes {names}, not {_text(target)}", f"upgrade it first: {look}")
 
 
 def _text(version: Minor) -> str:
