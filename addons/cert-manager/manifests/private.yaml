@@ -19,6 +19,8 @@ metadata:
 spec:
   isCA: true
   commonName: sloth ${cluster.name}
+  # cert-manager issues it again when these change, but not when only its constraints do.
+  dnsNames: ${values.privateDomains}
   secretName: private-ca
   issuerRef: {name: private-ca}
   # People install it on their devices by hand, so it lasts ten years and keeps its key.

@@ -2,8 +2,10 @@
 
 import base64
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
+import yaml
 
 from sloth.catalogue.notices import addon_warnings
 from sloth.config.load import load
@@ -94,3 +96,11 @@ def test_an_acme_servers_authority_is_certificates_in_base64():
         with pytest.raises(ConfigError, match="caBundle") as refusal:
             load_edited(EMAIL, f"caBundle: {wrong}")
         assert bundle[:40] not in refusal.value.summary + refusal.value.detail
+
+
+def test_other_domains_renew_the_authority_with_its_key():
+    # cert-manager compares names, but no constraints: RequestMatchesSpec in its pkg/util/pki/match.go.
+    text = (Path(__file__).parents[3] / "addons/cert-manager/manifests/private.yaml").read_text()
+    [authority] = [item["spec"] for item in yaml.safe_load_all(text) if item["kind"] == "Certificate"]
+    assert authority["dnsNames"] == authority["nameConstraints"]["permitted"]["dnsDomains"]
+    assert authority["privateKey"]["rotationPolicy"] == "Never"
