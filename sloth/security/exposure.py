@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_address, ip_network
 from typing import Any, NamedTuple
 
@@ -146,14 +146,41 @@ def check_host_ports(pods: Iterable[Object]) -> Iterator[ScanFinding]:
     """Ports that are forwarded to pods: no socket shows them, and they pass a host's rules for input."""
     found: dict[str, list[str]] = {}
     for pod in pods:
-        for container in () if pod["spec"].get("hostNetwork") else pod["spec"]["containers"]:
-            for port in container.get("ports") or ():
-                if port.get("hostPort") and not port.get("hostIP", "").startswith("127."):
-                    subject = f"{pod['metadata']['namespace']} {port['hostPort']}/{port.get('protocol', 'TCP').lower()}"
-                    found.setdefault(subject, []).append(pod["metadata"]["name"])
+        for port in _host_ports(pod):
+            subject = f"{pod['metadata']['namespace']} {port['hostPort']}/{port.get('protocol', 'TCP').lower()}"
+            found.setdefault(subject, []).append(pod["metadata"]["name"])
     for subject, names in found.items():
         words = f"it leads to {list_some(names, 3)}", "Remove `hostPort`, or add an exception if it is meant to be public."
         yield _finding("host-port", "low", "A port of a node leads to a pod", subject, words)
+
+
+def check_bypassed_ranges(services: Iterable[Object], pods: Sequence[Object]) -> Iterator[ScanFinding]:
+    """Name load balancers with source ranges whose targets are also host ports, where the ranges do not apply."""
+    for service in services:
+        meta, spec = service["metadata"], service.get("spec") or {}
+        if spec.get("type") != "LoadBalancer" or not spec.get("selector") or not is_limited(service):
+            continue
+        targets = {port.get("targetPort", port["port"]) for port in spec.get("ports") or ()}
+        numbers = {
+            port["hostPort"]
+            for pod in pods
+            if pod["metadata"]["namespace"] == meta["namespace"]
+            and spec["selector"].items() <= (pod["metadata"].get("labels") or {}).items()
+            for port in _host_ports(pod)
+            if targets & {port.get("name"), port["containerPort"]}
+        }
+        if numbers:
+            title, subject = "Host ports bypass a load balancer's source ranges", f"{meta['namespace']}/{meta['name']}"
+            detail = f"whoever reaches port {list_some(map(str, sorted(numbers)))} of its pods' nodes gets in"
+            mend = "Remove `hostPort` from its pods, or add an exception if a firewall in front of the nodes closes it."
+            yield _finding("bypassed-ranges", "medium", title, subject, (detail, mend))
+
+
+def _host_ports(pod: Object) -> Iterator[Object]:
+    for container in () if pod["spec"].get("hostNetwork") else pod["spec"]["containers"]:
+        for port in container.get("ports") or ():
+            if port.get("hostPort") and not port.get("hostIP", "").startswith("127."):
+                yield port
 
 
 def _finding(check: str, severity: Severity, title: str, subject: str, words: tuple[str, str]) -> ScanFinding:

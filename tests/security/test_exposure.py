@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from sloth.model.spec import AccessSpec, OpenPort
-from sloth.security.exposure import check_access, check_host, check_host_ports, check_services
+from sloth.security.exposure import check_access, check_bypassed_ranges, check_host, check_host_ports, check_services
 from sloth.security.probe import NodeAnswer, build_question, parse_answer
 from tests import tools
 
@@ -113,3 +113,24 @@ def test_services(annotations, spec, checks):
 def test_host_port():
     pod = {"metadata": {"namespace": "a", "name": "b"}, "spec": {"containers": [{"ports": [{"hostPort": 80}, {}]}]}}
     assert brief(check_host_ports([pod, pod])) == [("a 80/tcp", "low")]
+
+
+@pytest.mark.parametrize(
+    ("namespace", "change", "bypassed"),
+    [
+        ("a", {}, True),
+        ("a", {"ports": [{"port": 443, "targetPort": "web"}]}, True),
+        ("a", {"ports": [{"port": 9000}]}, False),
+        ("a", {"loadBalancerSourceRanges": []}, False),
+        ("a", {"selector": {"app": "other"}}, False),
+        ("a", {"selector": {}}, False),
+        ("other", {}, False),
+    ],
+)
+def test_host_port_behind_source_ranges(namespace, change, bypassed):
+    labels = {"app": "proxy"}
+    ports = [{"name": "web", "containerPort": 8000, "hostPort": 80}, {"containerPort": 9000}]
+    pod = {"metadata": {"namespace": namespace, "labels": labels}, "spec": {"containers": [{"ports": ports}]}}
+    spec = {"type": "LoadBalancer", "selector": labels, "ports": [{"port": 8000}], "loadBalancerSourceRanges": ["192.0.2.0/28"]}
+    service = {"metadata": {"namespace": "a", "name": "b"}, "spec": spec | change}
+    assert brief(check_bypassed_ranges([service], [pod])) == ([("a/b", "medium")] if bypassed else [])

@@ -130,6 +130,7 @@ class _Scan:
         )
         pods = [each for each in pods if (each.get("status") or {}).get("phase") not in ("Succeeded", "Failed")]
         self.report.add([*exposure.check_services(services), *exposure.check_host_ports(pods)])
+        self.report.add(exposure.check_bypassed_ranges(services, pods))
         # The controllers of clouds run in namespaces that are named after their addons.
         await self._check_source_ranges(services, {each["metadata"]["namespace"] for each in pods})
         containers = [each for pod in pods for key in ("initContainers", "containers") for each in pod["spec"].get(key) or ()]
