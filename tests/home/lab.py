@@ -160,6 +160,7 @@ class Home(Nodes):
             return [status["status"].get("node") for status in self.list_objects("servicel2statuses -A")]
 
         self.settle()
+        self.kubectl("wait nodes --all --for=condition=Ready --timeout=110s")
         until(lambda: list_announcers() == [f"node-{self.announcer}"], 300)
         self.measure_outage()
         assert self.find_announcer() == self.announcer

@@ -57,7 +57,7 @@ def test_the_page_is_down_while_its_volume_is_cut_off(home):
     def is_unavailable():
         with pytest.raises(AssertionError) as refusal:
             home.visit()
-        assert "error: 503" in str(refusal.value)
+        assert "error: 404" in str(refusal.value)  # Traefik drops the route of a Service without endpoints
 
     home.wait_until_whole()
     [pod] = home.list_objects("pods -l app=hello")
