@@ -175,6 +175,7 @@ LOSSES = """
     up_again what_replaces a_plan_tells resized deleted_volume peered_vpc somebody_else deletes_nothing another_cluster
     only_imported taken_over_stay attached_disks group_stays lost_its_marker rebuilds_no_server
     never_shrunk[hcloud] pools_volume_stays[hcloud] cannot_touch_it[hcloud] copies_stay nor_with_the_cluster[hcloud]
+    on_another_server_outlasts
 """
 
 # fmt: off

@@ -168,6 +168,8 @@ def plan_state_update(report: Report, policy: Policy, tolerated: Tolerated) -> S
             update.refresh.append(urn)
         elif not reading.stale or (change and change.action == "delete"):
             continue
+        elif reading.name in policy.taken:
+            continue  # only its difference from the state shows that it is somebody else's now
         elif is_partial:
             if values := _choose_live_values(change, reading, policy, tolerated):
                 update.patch[urn] = values
