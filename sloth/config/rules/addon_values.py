@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from sloth.catalogue.address_pool import find_range_fault, list_ranges
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.kube.pem import certificates
 
 
 def check_address_pool(context: RuleContext) -> Iterator[Finding]:
@@ -43,6 +42,8 @@ def check_ca_bundle(context: RuleContext) -> Iterator[Finding]:
 
 
 def _find_bundle_fault(bundle: str) -> str:
+    from sloth.kube.pem import certificates  # `validate` does not load the client otherwise
+
     try:
         text = b64decode(bundle)
     except ValueError:
