@@ -28,7 +28,7 @@ def address(aws):
 def unversioned(shop, address):
     access, secret = {"env": "AWS_ACCESS_KEY_ID"}, {"env": "AWS_SECRET_ACCESS_KEY"}
     shop.backup = replace(shop.backup, to=address, node_access_key=access, node_secret_key=secret)
-    shop.record = with_scheduled(shop.record, "@daily", address)
+    shop.record = with_scheduled(shop.record, shop.backup.schedule, address)
     shop.place = place_of(shop.options, shop.spec)
     shop.write = shop.place.write
     return shop
@@ -171,6 +171,7 @@ def test_signature_is_that_of_botocore():
 
 @pytest.mark.parametrize("keep", [{"last": 3}, {"daily": 3}, {"last": 2, "daily": 3, "weekly": 2}])
 def test_flood_of_false_backups_displaces_no_scheduled_one(shop, keep):
+    shop.record = with_scheduled(shop.record, "@daily", shop.place.address)
     shop.now = shop.now // DAY * DAY - DAY / 2
     shop.apply(**keep)
     genuine = {shop.store(days) for days in range(10)}

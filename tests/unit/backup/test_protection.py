@@ -48,8 +48,10 @@ class Shop:
         self.cluster, self.runs_here = cluster, False
         self.options, self.place, self.now = Options(state_dir=folder / "data"), FolderPlace(folder / "place"), time.time()
         self.place.write(MARK, b"yes")
-        self.backup = BackupSpec(to=self.place.address, schedule="@daily", volumes=BackupVolumesSpec())
-        self.record = with_scheduled(with_keys(Record(cluster="shop"), keys()), "@daily", self.place.address)
+        # Pruning counts the schedule's runs, so the last one is 11 hours ago at any time of day.
+        schedule = time.strftime("%M %H * * *", time.gmtime(self.now - 11 * 3600))
+        self.backup = BackupSpec(to=self.place.address, schedule=schedule, volumes=BackupVolumesSpec())
+        self.record = with_scheduled(with_keys(Record(cluster="shop"), keys()), schedule, self.place.address)
         self.facts = {"backup.result": "success", "backup.timer": "active", "backup.sent": ""}
         self.annotations, self.gap, self.usage = {PROVISIONED_BY: "local-path"}, None, Usage(10**9, 10**9)
         self.silence = ""
