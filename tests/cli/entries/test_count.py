@@ -125,6 +125,18 @@ NOT_HERE = {
         "toy nodes have no interfaces",
         "unit/phases/test_host_addresses.py::test_the_inspection_refuses_a_private_address_that_the_host_lacks",
     ),
+    "cloud/mfa-code": (
+        "it takes the engine and a cloud",
+        "clouds/runs/test_accounts.py::test_an_mfa_session_from_a_terminal_serves_cloud_and_bucket_of_a_run_without_one",
+    ),
+    "backup/longhorn-replicas": (
+        "toy nodes run no Longhorn",
+        "cli/backups/test_longhorn.py::test_an_outdated_replica_stops_a_restore_unless_the_loss_is_allowed",
+    ),
+    "volumes/rebuilding": (
+        "toy nodes run no Longhorn",
+        "kube/addons/test_longhorn.py::test_an_unfinished_rebuild_stops_a_drain_before_the_cordon",
+    ),
     "kube/no-route": ("it takes real SSH servers", "kube/reach/test_reach.py::test_no_node_lets_us_in"),
 }
 
