@@ -69,6 +69,8 @@ def find_moved(
         return list(disks)
     ids = {name_of(resource["urn"]): resource["id"] for resource in state} | server_ids(ours)
     stored = {resource["id"]: resource.get("inputs") or {} for resource in state if resource["type"] == disks[0].token}
+    # A state may have learned a stranger's server, so its holder counts only if the node's server is unknown.
+    stored |= {disk.id: {} for disk in disks if disk.node in ids}
     return [
         disk
         for disk in disks
