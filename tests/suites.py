@@ -234,7 +234,7 @@ SUITES = (
     on_nodes("web/cluster", "long", 3, modules("web/cluster", "first_ten_minutes"), builds=1),
     on_nodes("web/agreement", "long", 6, modules("web/cluster", "agreement"), builds=1),
     Suite("micro/real", "long", 5, ("tests/micro/real",), without=MICRO_GATEWAY, needs=("docker",), workers=2, builds=1),
-    Suite("micro/orders", "long", 3, ("tests/micro/orders",), needs=("docker",), builds=1),
+    Suite("micro/orders", "long", 6, ("tests/micro/orders",), needs=("docker",), builds=1),
     on_nodes("micro/cluster", "long", 7, ("tests/micro/cluster/test_tutorial.py",), builds=2),
     on_nodes("micro/move", "long", 7, ("tests/micro/cluster/test_move.py",), builds=2),
     on_nodes("micro/app", "long", 7, ("tests/micro/cluster/test_app.py",), builds=2),

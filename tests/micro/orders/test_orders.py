@@ -26,14 +26,15 @@ ORDERS, OUTAGE_SECONDS, CALLERS = 1000, 30, 4
 class Shop:
     """Two replicas of each service, and the status that each order got: 0 if its connection broke."""
 
-    def __init__(self, folder, broker, variables, stack):
+    def __init__(self, folder, module, broker, variables, stack):
+        self._module = module
         self.folder, self.broker, self._variables, self._stack = folder, broker, variables, stack
         self.replicas = {name: [self._start(name), self._start(name)] for name in ("Orders", "Payments")}
         self.statuses, self.closing, self._numbers = {}, threading.Event(), itertools.count(1)
 
     def _start(self, name):
         port = free_port()
-        command = [self.folder / ".venv/bin/python", "-P", *command_for(f"shop.saga:{name}", port)[1:]]
+        command = [self.folder / ".venv/bin/python", "-P", *command_for(f"shop.{self._module}:{name}", port)[1:]]
         return self._stack.enter_context(peers.Peer(self.folder, port, command, self._variables))
 
     def roll_out(self):
@@ -68,19 +69,20 @@ class Shop:
         return json.loads(self.ask("GET", "/books")[1])
 
 
-@pytest.fixture
-def shop(tmp_path):
+@pytest.fixture(params=["sync_saga", "saga"])
+def shop(request, tmp_path):
     run(tmp_path, "sloth", "micro", "new", "shop", "--template", "app")
     folder = tmp_path / "shop"
     run(folder, "sloth", "micro", "install")
-    shutil.copy(Path(__file__).with_name("saga.py.txt"), folder / "shop/saga.py")
+    for source in Path(__file__).parent.glob("*.py.txt"):
+        shutil.copy(source, folder / "shop" / source.stem)
     with run_postgres("shop") as database, peers.nats(tmp_path) as broker, ExitStack() as stack:
         url = f"nats://127.0.0.1:{broker.port}?jetstream=true"
         (folder / ".env").write_text(f"SLOTH_BROKER={url}\n")
         variables = {"DATABASE_URL": f"postgresql://{database}/shop", "SLOTH_BROKER": url, "PYTHONPATH": str(folder)}
         env = clean_environment(**variables)
         subprocess.run([folder / ".venv/bin/python", "-m", "shop.saga"], cwd=folder, env=env, check=True)
-        yield Shop(folder, broker, variables, stack)
+        yield Shop(folder, request.param, broker, variables, stack)
 
 
 def disturb(shop):
