@@ -42,6 +42,11 @@ def test_requires_python_is_read_as_pip_reads_it(tmp_path, sign):
         ({}, OWN_PYTHON),
         ({"requires": ">=3.30"}, "3.30"),
         ({"requires": "<3.12"}, "3.11"),
+        ({"pin": "cp313"}, "3.13"),
+        ({"pin": "314"}, "3.14"),
+        ({"pin": ">=3.13,<3.15", "requires": "!=3.13.*"}, "3.14"),
+        ({"pin": ">=3.11"}, OWN_PYTHON),
+        ({"pin": "/opt/python/bin/python"}, OWN_PYTHON),
         ({"pin": "\ufeff# note\r\ncpython@3.30.1\r\n3.12"}, "3.30"),
         ({"requires": ">=3.11", "pin": "shop-3.12", "venv": "3.30.2"}, "3.30"),
     ],
@@ -66,7 +71,14 @@ def test_a_base_with_another_python_is_refused(tmp_path, monkeypatch, given, cho
 
 @pytest.mark.parametrize(
     "given",
-    [{"venv": "3.12", "pin": "3.13"}, {"venv": "3.12", "requires": ">=3.13"}, {"pin": "3.10"}, {"requires": "<3.11"}],
+    [
+        {"venv": "3.12", "pin": "3.13"},
+        {"venv": "3.12", "requires": ">=3.13"},
+        {"venv": "3.13", "pin": "cp312"},
+        {"pin": "<3.11"},
+        {"pin": "3.10"},
+        {"requires": "<3.11"},
+    ],
 )
 def test_contradictions_and_old_versions_are_refused(tmp_path, given):
     assert refuse_build(create_project(tmp_path, **given), "debian", {}).code == "micro/wrong-python"

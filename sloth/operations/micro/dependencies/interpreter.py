@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import operator
 import os
 import re
@@ -59,7 +60,8 @@ def choose_interpreter(uv: Uv, project: Project, lock: Path | None, say: Callabl
 
 def find_project_python(project: Project, lock: Path | None) -> ProjectPython:
     """Return that of `.venv`, else of `.python-version`, else one that `requires-python` allows. Raises ConfigError."""
-    pinned = _parse_minor(_read_pin(project, lock))
+    matching = _resolve_pin(project, _read_pin(project, lock))
+    pinned = matching[0] if len(matching) == 1 else ""
     if pinned:
         _require_allowed(project, pinned, PIN)
     for folder in _list_folders(project, lock):
@@ -67,13 +69,33 @@ def find_project_python(project: Project, lock: Path | None) -> ProjectPython:
         if not settings:
             continue
         tested = settings[1]
-        if pinned and pinned != tested:
-            summary = f".venv has Python {tested}, and {PIN} names {pinned}"
+        if matching and tested not in matching:
+            summary = f".venv has Python {tested}, and {PIN} names {' or '.join(matching)}"
             raise ConfigError("micro/wrong-python", summary, hint="sloth micro install")
         _require_allowed(project, tested, ".venv")
         program = folder / ".venv/bin/python"
         return ProjectPython(tested, ".venv", str(program) if program.exists() else "")
-    return ProjectPython(pinned, PIN) if pinned else ProjectPython(_choose_default(project))
+    if pinned:
+        return ProjectPython(pinned, PIN)
+    default = _choose_default(project)
+    if not matching or default in matching:
+        return ProjectPython(default)
+    oldest = next((each for each in matching if is_allowed(project, each)), matching[-1])
+    _require_allowed(project, oldest, PIN)
+    return ProjectPython(oldest, PIN)
+
+
+def _resolve_pin(project: Project, pin: str) -> list[str]:
+    """Return the minor versions that a request such as `cp312` means, oldest first; none for a path or an environment's name."""
+    if not pin:
+        return []
+    if minor := _parse_minor(pin):  # it may be newer than all that uv knows
+        return [minor]
+    # This prints uv's built-in table, which needs neither the network nor an installed Python.
+    uv = Uv(project.folder, {"UV_PYTHON_DOWNLOADS": "manual"})
+    words = ("python", "list", "--offline", "--no-config", "--only-downloads", "--output-format", "json", "--", pin)
+    listed = json.loads(uv.run(*words, failure=f"uv cannot resolve {PIN}", hint="sloth explain micro/wrong-python"))
+    return sorted({_parse_minor(each["version"]) for each in listed}, key=numbers)
 
 
 def is_allowed(project: Project, version: str) -> bool:
