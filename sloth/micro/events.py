@@ -54,7 +54,7 @@ _MARK = "__sloth_events__"
 # Never the token: a broker may store the event, and every subscriber reads it.
 _PASSED = ("x-request-id", "traceparent", "tracestate", "baggage")
 _ORIGIN_HEADER = "x-sloth-class"
-_MAX_OPTION = 1000  # JetStream gives a consumer no more messages at once
+_MAX_OPTION = 1000  # by default, JetStream gives a consumer no more messages at once
 _HANDLED = Counter("sloth_events_handled", "Events by result: ok, failed or invalid.", ["service", "event", "result"])
 
 

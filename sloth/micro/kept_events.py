@@ -21,6 +21,7 @@ from sloth.micro.brokers import streams, upkeep
 from sloth.micro.brokers.base import ID_HEADER, Message
 from sloth.micro.brokers.nats import NatsBroker
 from sloth.micro.brokers.nats_wire import PREFIX
+from sloth.micro.brokers.stranded import is_stranded
 
 _LISTED = 100
 
@@ -41,6 +42,8 @@ class Waiting(msgspec.Struct, omit_defaults=True):
     event: str
     count: int
     temporary: bool = False  # it ends with its replica
+    owner: str = ""  # the project that has marked it
+    stranded: bool = False  # the running version lacks its handler
 
 
 class Failed(msgspec.Struct, omit_defaults=True):
@@ -126,7 +129,8 @@ async def _list_waiting(client: Client) -> dict[str, Waiting]:
         if not consumer.name.startswith(streams.LATE):
             event = (consumer.config.filter_subject or "").removeprefix(PREFIX)
             is_temporary = bool(consumer.config.inactive_threshold)
-            found[consumer.name] = Waiting(consumer.name, event, streams.count_waiting(consumer), is_temporary)
+            count, owner = streams.count_waiting(consumer), streams.read_owner(consumer)
+            found[consumer.name] = Waiting(consumer.name, event, count, is_temporary, owner, is_stranded(consumer))
     return found
 
 

@@ -13,6 +13,8 @@ from msgspec import Struct
 ATTEMPTS = 20
 ID_HEADER = "x-sloth-event-id"
 HANDLERS_VARIABLE = "SLOTH_HANDLERS"  # those of the whole project, so that publishers keep events for one that starts late
+OWNER_VARIABLE = "SLOTH_SUBSCRIPTION_OWNER"  # the project's name, with which it marks its subscriptions at a shared server
+SOLE_OWNER = "*"  # in place of that name, if the server is the project's own
 
 
 def write_handlers(handlers: Iterable[tuple[str, str]]) -> str:

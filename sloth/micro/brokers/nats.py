@@ -57,8 +57,10 @@ class NatsBroker(BuiltInBroker):
             resources().run(self._keep_inspecting())
 
     async def _keep_inspecting(self) -> None:
+        pause = upkeep.INTERVAL_SECONDS / 32  # early at first, while somebody watches the rollout
         while True:
-            await asyncio.sleep(upkeep.INTERVAL_SECONDS)
+            await asyncio.sleep(pause)
+            pause = min(2 * pause, upkeep.INTERVAL_SECONDS)
             try:
                 await upkeep.inspect_stream(await self._connect())
             except FAILURES as error:

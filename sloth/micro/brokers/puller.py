@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from datetime import UTC, datetime
@@ -22,6 +23,7 @@ from sloth.micro.per_loop import background, cancel, spawn
 log = logging.getLogger("sloth.micro")
 _REDELIVERY = Policy(first=1, longest=300)
 _SPARE_DELIVERIES = 3  # for replicas that were stopped or killed during the last attempt
+_RETRY_SHARE = 0.5  # of a replica's time
 _KEPT = Counter("sloth_events_kept", "Events that were set aside after their last attempt.", ["service", "event"])
 
 
@@ -32,6 +34,7 @@ class Puller:
         self._subscription, self._connect = subscription, connect
         self._attempts = subscription.delivery.attempts
         self._ack_wait: float = streams.ACK_WAIT
+        self._next_retry = 0.0  # on the monotonic clock
         self._running: dict[asyncio.Task[None], Msg] = {}
         self._kept = _KEPT.labels(subscription.group.partition(".")[0], subscription.topic)
         self.ready, self.stop = asyncio.Event(), asyncio.Event()
@@ -54,12 +57,17 @@ class Puller:
                     await self._leave(list(unfinished.values()))
 
     async def _leave(self, unfinished: list[Msg]) -> None:
+        name = streams.name_consumer(self._subscription.group, self._subscription.topic)
+        manager = (await self._connect()).jetstream()
         if self._subscription.delivery.every_replica:
-            name = streams.name_consumer(self._subscription.group, self._subscription.topic)
-            await (await self._connect()).jetstream().delete_consumer(streams.STREAM, name)
-        else:
-            for delivered in unfinished:
-                await self._answer(delivered, Msg.Ack.Nak)
+            await manager.delete_consumer(streams.STREAM, name)
+            return
+        for delivered in unfinished:
+            await self._answer(delivered, Msg.Ack.Nak)
+        # If the next version has another broker, none of its pods can see these.
+        count = streams.count_waiting(await manager.consumer_info(streams.STREAM, name))
+        if count:
+            log.warning("%s: stopping while %d events wait; they need a replica with this handler and this broker", name, count)
 
     async def receive(self, client: Client) -> None:
         """Take messages until `stop` is set or the connection is lost."""
@@ -89,13 +97,21 @@ class Puller:
                 await source.unsubscribe()
 
     async def _handle_and_answer(self, delivered: Msg) -> None:
+        start = time.monotonic()
         async with background(self._report_progress(delivered)):
             is_done = await self._handle(delivered)
-        pause = _REDELIVERY.backoff(delivered.metadata.num_delivered)
+        pause = 0 if is_done else self._schedule_retry(delivered.metadata.num_delivered, start)
         try:
             await self._answer(delivered, Msg.Ack.Ack if is_done else b'%s {"delay": %d}' % (Msg.Ack.Nak, int(pause * 1e9)))
         except FAILURES:
             log.warning("%s: the broker is away, and may repeat an event %s", self._subscription.group, self._subscription.topic)
+
+    def _schedule_retry(self, attempts: int, start: float) -> float:
+        """Return the pause after a failure. It leaves gaps for new events, because the server delivers due repeats first."""
+        now = time.monotonic()
+        turn = max(self._next_retry, now)
+        self._next_retry = turn + (now - start) / self._subscription.delivery.concurrency / _RETRY_SHARE
+        return max(_REDELIVERY.backoff(attempts), turn - now)
 
     async def _handle(self, delivered: Msg) -> bool:
         """Return whether the stream may forget the message."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import logging
+import os
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial
@@ -16,7 +17,7 @@ from nats.aio.client import Client
 from nats.js import JetStreamContext, api
 from nats.js.errors import APIError, NoStreamResponseError, NotFoundError
 
-from sloth.micro.brokers.base import Message
+from sloth.micro.brokers.base import OWNER_VARIABLE, SOLE_OWNER, Message
 from sloth.micro.brokers.nats_wire import ANSWER_SECONDS, PREFIX, check_size
 
 log = logging.getLogger("sloth.micro")
@@ -28,6 +29,9 @@ FAILURE_HEADER_BYTES = 512  # left free in each event, so that it can be kept wi
 UNCLAIMED, LATE = "_unclaimed", "_late"  # no service has such a name
 ACK_WAIT = 30  # seconds of silence after which JetStream takes a replica for dead
 _FORMER_MAX_AGE = 7 * 24 * 3600  # seconds, in the streams of earlier releases
+_OWNER_MARK = "handler of the sloth project "  # begins a consumer's description
+# Events that await another attempt count as pending, and at the limit the server delivers no new ones.
+_SERVER_MAX_PENDING, _MAX_PENDING = 1000, 100_000
 _LATE_SECONDS = 15 * 60
 _REPLICA_SECONDS = 5 * 60  # after which the server deletes the consumer of one killed replica
 
@@ -157,7 +161,38 @@ async def create_consumer(client: Client, group: str, topic: str, *, is_temporar
             inactive_threshold=_REPLICA_SECONDS if is_temporary else None,
         )
         await hold_for_first_handler(client, topic)  # the topic has one now
-    if (consumer.config.max_deliver or 0) > 0:
-        with suppress(APIError):  # older servers cannot change it
-            consumer = await streams.add_consumer(STREAM, consumer.config, max_deliver=-1)
-    return consumer
+    return consumer if is_temporary else await _adjust_consumer(client, consumer)
+
+
+def read_owner(consumer: api.ConsumerInfo) -> str:
+    """Return the project that has marked a consumer, or ""."""
+    description = consumer.config.description or ""
+    return description.removeprefix(_OWNER_MARK) if description.startswith(_OWNER_MARK) else ""
+
+
+async def _adjust_consumer(client: Client, consumer: api.ConsumerInfo) -> api.ConsumerInfo:
+    """Change settings one by one: a server may refuse any, by its version or its account's limits."""
+    config, owner = consumer.config, os.environ.get(OWNER_VARIABLE, "")
+    changes: dict[str, object] = {}
+    if (config.max_deliver or 0) > 0:
+        changes["max_deliver"] = -1
+    if config.max_ack_pending == _SERVER_MAX_PENDING:
+        changes["max_ack_pending"] = _MAX_PENDING
+    if owner not in ("", SOLE_OWNER) and not config.description:
+        changes["description"] = _OWNER_MARK + owner
+    if not changes:
+        return consumer
+    with suppress(TimeoutError):  # the server does not answer a user who may not change consumers
+        for setting, value in changes.items():
+            await _change_consumer(client, consumer.name, setting, value)
+    changed: api.ConsumerInfo = await client.jetstream().consumer_info(STREAM, consumer.name)
+    return changed
+
+
+async def _change_consumer(client: Client, name: str, setting: str, value: object) -> None:
+    """Send the server's own JSON back, as for the stream."""
+    info = await client.request(f"{api.DEFAULT_PREFIX}.CONSUMER.INFO.{STREAM}.{name}", b"", ANSWER_SECONDS)
+    config = json.loads(info.data).get("config", {})
+    if "filter_subject" in config:
+        subject = f"{api.DEFAULT_PREFIX}.CONSUMER.CREATE.{STREAM}.{name}.{config['filter_subject']}"
+        await client.request(subject, json.dumps({"stream_name": STREAM, "config": config | {setting: value}}).encode(), 1)

@@ -12,6 +12,7 @@ from prometheus_client import Gauge
 
 from sloth.micro.brokers import streams
 from sloth.micro.brokers.nats_wire import ANSWER_SECONDS
+from sloth.micro.brokers.stranded import is_stranded
 
 log = logging.getLogger("sloth.micro")
 INTERVAL_SECONDS = 600
@@ -19,13 +20,16 @@ _OVERDUE = timedelta(hours=1)
 _UNCLAIMED_AGE = timedelta(days=7)  # or an event that nobody ever handles would fill the disk
 _BATCH = 50
 _OVERDUE_EVENTS = Gauge("sloth_events_overdue", "Waiting events, once the oldest has waited for an hour.", ["subscription"])
+_STRANDED_EVENTS = Gauge("sloth_events_stranded", "Events that wait for a handler which this version lacks.", ["subscription"])
 
 
 async def inspect_stream(client: Client) -> None:
-    """Report subscriptions that are far behind, and delete old events that have never had a handler."""
+    """Report subscriptions that are stranded or far behind, and delete old events that have never had a handler."""
     manager, now = client.jetstream(), datetime.now(UTC)
     overdue = {}
-    for consumer in await streams.list_consumers(manager):
+    consumers = await streams.list_consumers(manager)
+    _report_stranded(consumers)
+    for consumer in consumers:
         if consumer.config.inactive_threshold:  # the server deletes it by itself
             continue
         age = now - (await _find_oldest(manager, consumer) or now)
@@ -42,6 +46,15 @@ async def inspect_stream(client: Client) -> None:
         log.warning(
             "%s: %d events wait, some for over an hour; if its handler is gone: sloth explain micro/stranded-events", name, count
         )
+
+
+def _report_stranded(consumers: list[api.ConsumerInfo]) -> None:
+    _STRANDED_EVENTS.clear()
+    for consumer in filter(is_stranded, consumers):
+        count = streams.count_waiting(consumer)
+        _STRANDED_EVENTS.labels(consumer.name).set(count)
+        text = "%s: %d events are kept for a handler that this version lacks: sloth explain micro/stranded-events"
+        log.log(logging.ERROR if count else logging.WARNING, text, consumer.name, count)
 
 
 async def _find_oldest(manager: JetStreamContext, consumer: api.ConsumerInfo) -> datetime | None:

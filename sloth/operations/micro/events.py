@@ -93,6 +93,9 @@ def _format_answer(answer: Answer) -> list[str]:
     if answer.waiting:
         counts = [(each.subscription, each.event, each.count) for each in answer.waiting]
         parts.append(_format_table(("SUBSCRIPTION", "EVENT", "WAITING"), *counts))
+    stranded = [each.subscription for each in answer.waiting if each.stranded]
+    if stranded:
+        parts.append(printable(f"this version has no handler for {', '.join(stranded)}: sloth explain micro/stranded-events"))
     if answer.failed:
         head = ("NUMBER", "EVENT", "HANDLER", "REASON", "ATTEMPTS", "FAILED", "ID" if answer.failed[0].data is None else "DATA")
         rows = [(it.number, it.event, it.handler, it.reason, it.attempts, it.time, it.data or it.id) for it in answer.failed]

@@ -6,10 +6,12 @@ from datetime import timedelta
 import pytest
 from prometheus_client import REGISTRY
 
+from sloth.kube.retry import Policy
 from sloth.micro import Service, on, publish
-from sloth.micro.brokers import open_broker, streams, upkeep
+from sloth.micro.brokers import open_broker, puller, streams, upkeep
 from sloth.micro.brokers.base import write_handlers
 from sloth.micro.testing import serving
+from sloth.operations.micro.events import _format_answer
 from tests.micro.real.test_event_delivery import ask, managing
 from tests.micro.real.test_events import Books, Mail, Paid, Shipped, brokers, publish_all, server  # noqa: F401
 from tests.micro.waiting import in_loop, until
@@ -101,3 +103,61 @@ async def test_a_renamed_handler_keeps_its_events_and_a_discard_takes_none_of_th
     async with serving(Letters()):
         await until(lambda: orders == [0, 1, 2])
     assert await count_waiting() == {"mail-thank-Paid": 0}
+
+
+@pytest.mark.parametrize(("owner", "named"), [("shop", ["mail"]), ("*", ["books", "mail"]), ("", [])])
+@in_loop
+async def test_a_running_version_names_and_keeps_the_events_of_its_former_handlers(monkeypatch, caplog, owner, named):
+    class Letters(Mail):
+        pass
+
+    def read_metrics():
+        return [REGISTRY.get_sample_value("sloth_events_stranded", {"subscription": name}) for name in stranded]
+
+    stranded = [f"{service}-thank-Paid" for service in named]
+    monkeypatch.setattr(upkeep, "INTERVAL_SECONDS", 0.05)
+    await establish(Mail(), Books())  # as an earlier release left them
+    for project, service in (("bank", Books()), (owner, Mail())):
+        monkeypatch.setenv("SLOTH_SUBSCRIPTION_OWNER", project)
+        async with serving(service):
+            pass
+    await publish_all(range(3))
+    await publish(Shipped(1))
+    monkeypatch.setenv("SLOTH_HANDLERS", "letters.thank:Paid")
+    async with serving(Letters()):
+        await until(lambda: read_metrics() == [3] * len(stranded))
+        answer = await ask()
+    assert [each.subscription for each in answer.waiting if each.stranded] == stranded
+    assert ("mail-thank-Paid: 3 events are kept" in caplog.text) == ("no handler" in _format_answer(answer)[-1]) == bool(named)
+    async with serving(mail := Mail(), Books()):
+        await until(lambda: mail.orders == [0, 1, 2] and set(read_metrics()) <= {None})
+
+
+@pytest.mark.parametrize("is_existing", [False, True])
+@in_loop
+async def test_over_a_thousand_failing_events_hold_up_no_other(monkeypatch, caplog, is_existing):
+    monkeypatch.setattr(puller, "_REDELIVERY", Policy(draw=lambda _: 300))
+    await publish_all(range(1101))
+    if is_existing:
+        async with managing() as manager:
+            await manager.add_consumer(streams.STREAM, durable_name="mail-thank-Paid", filter_subject="sloth.events.Paid")
+    async with serving(mail := Mail(failures=1100)):
+        await until(lambda: mail.orders == [1100])
+    assert "mail-thank-Paid: stopping while 1100 events wait" in caplog.text
+
+
+@in_loop
+async def test_slow_failures_that_are_always_due_leave_time_for_new_events():
+    class Slow(Service):
+        @on(Paid, attempts=1000)
+        async def thank(self, paid: Paid) -> None:
+            tried.append(paid.order)
+            if paid.order < 10:
+                await asyncio.sleep(0.06)  # longer than any backoff here
+                raise TimeoutError
+
+    tried = []
+    await publish_all(range(30))
+    async with serving(Slow()):
+        await until(lambda: (29 in tried and tried.count(9) > 1) or len(tried) > 200)
+    assert set(tried) == set(range(30))

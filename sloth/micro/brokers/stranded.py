@@ -1,0 +1,34 @@
+"""The rule for subscriptions that have lost their handler. `deploy` applies it beforehand, and running services afterwards."""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass
+
+from nats.js import api
+
+from sloth.micro.brokers.base import HANDLERS_VARIABLE, OWNER_VARIABLE, SOLE_OWNER, parse_handlers
+from sloth.micro.brokers.streams import UNCLAIMED, name_consumer, read_owner
+
+
+@dataclass(frozen=True)
+class Version:
+    """One version of a project: its value of OWNER_VARIABLE, and the subscriptions of its handlers."""
+
+    owner: str
+    subscriptions: frozenset[str]
+
+    def strands(self, subscription: str, owner: str) -> bool:
+        """Tell whether a lasting subscription with this owner is the project's, and has no handler in this version."""
+        is_ours = bool(self.owner) and self.owner in (SOLE_OWNER, owner)
+        return is_ours and subscription not in self.subscriptions and not subscription.startswith(UNCLAIMED)
+
+
+def is_stranded(consumer: api.ConsumerInfo) -> bool:
+    """Judge a consumer by the version that this process runs."""
+    is_read = bool(consumer.num_waiting)  # in a rollout, by a pod of the other version
+    if is_read or consumer.config.inactive_threshold:
+        return False
+    handlers = parse_handlers(os.environ.get(HANDLERS_VARIABLE, ""))
+    version = Version(os.environ.get(OWNER_VARIABLE, ""), frozenset(name_consumer(*each) for each in handlers))
+    return version.strands(consumer.name, read_owner(consumer))
