@@ -1,13 +1,16 @@
 """Which broker a deploy or a chart brings, and what may delete its claim. The API server and Helm are real; no pod runs."""
 
+import re
 import subprocess
 
 import pytest
 
+from sloth.artifacts.image import write_layer
+from tests import tools
 from tests.kube.addons.helm import helm
 from tests.micro.real import test_deploy
-from tests.micro.real.test_deploy import JWT, list_variables
-from tests.micro.real.test_rollout import create
+from tests.micro.real.test_deploy import JWT, list_variables, publish_base
+from tests.micro.real.test_rollout import ISSUING, create
 
 client, kube, registry, shop = test_deploy.client, test_deploy.kube, test_deploy.registry, test_deploy.shop
 
@@ -79,6 +82,10 @@ def test_the_store_grows_only_after_its_volume(shop, client):
     name = f"jetstream-{shop.name}"
     shop.deploy()
     bind_claim(client, shop)
+    for size, reason in (("4Gi", "disks cannot expand"), ("500Mi", "less than")):
+        shop.write(f'deploy.jetstream_size = "{size}"')
+        error = shop.deploy("--allow-data-loss", code=10)
+        assert error["code"] == "micro/no-storage" and reason in error["detail"] and '"1Gi"' in error["hint"]
     client.patch("storageclasses", "disks", {"allowVolumeExpansion": True})
     shop.write('deploy.jetstream_size = "4Gi"')
     assert read_limit() == 0.75
@@ -143,3 +150,45 @@ def test_leaving_an_external_jetstream_is_announced(shop, client):
     assert "changes its broker" not in shop.run(*words).output
     shop.write()
     assert "changes its broker" in shop.run(*words).output
+
+
+def test_a_chart_announces_what_it_leaves_and_tells_its_pods_which_subscriptions_are_theirs(shop):
+    def export(setting, owner):
+        shop.write(JWT + setting)
+        said = " ".join(shop.run("deploy", "--chart", "chart").output.split())
+        assert re.search(rf"SUBSCRIPTION_OWNER\s+value: .?{owner}", (shop.folder / "chart/templates/services.yaml").read_text())
+        return [text for text in ("moves none", "changes its broker", "lacks the handler orders.paid") if text in said]
+
+    external = 'deploy.broker = "nats://events:4222?jetstream=true"'
+    assert [export(external, shop.name) for _ in range(2)] == [["moves none"], []]
+    code = shop.folder / "shop.py"
+    code.write_text(code.read_text().replace("def paid", "def book_payment"))
+    assert export("deploy.jetstream = true", "[*]") == ["changes its broker", "lacks the handler orders.paid"]
+
+
+def test_each_suggested_command_names_the_chosen_cluster(shop, client):
+    def list_commands(*words):
+        said = shop.run("deploy", "--registry", f"{shop.registry}/team", "--wait", "0", *words).output
+        return re.findall(r"sloth (?:kube|micro deploy) .*", said)
+
+    (shop.folder / "shop.py").write_text(ISSUING)
+    shop.write("deploy.jetstream = false")
+    shop.deploy()
+    shop.write("deploy.jetstream = true")
+    commands = list_commands("--context", "real")
+    assert "event-mover" in str(commands) and all("--context real" in each for each in commands)
+    for flag in ("--context", "--cluster", "--kubeconfig"):
+        commands = list_commands("--render", "--login-key", "a.key", "-n", "blue", flag, "other")
+        assert [f"{flag} other" in each and "--namespace blue" in each for each in commands] == [True, True]
+
+
+@pytest.mark.parametrize("words", [["--dry-run"], ["--render"]])
+def test_a_server_that_cannot_flush_is_announced_before_it_runs(shop, client, tmp_path, words):
+    program = tools.debian("nats-server") / "usr/sbin/nats-server"
+    is_old = "v2.9." in subprocess.check_output([program, "--version"], text=True)
+    write_layer(tmp_path / "layer", {"usr/sbin/nats-server": program})
+    publish_base(tmp_path, shop.registry, "debian-nats", (tmp_path / "layer").read_bytes())
+    shop.write(JWT + "deploy.jetstream = true")
+    settings = shop.folder / "pyproject.toml"
+    settings.write_text(settings.read_text().replace("/nats:1", "/debian-nats:1"))
+    assert ("NATS 2.9" in shop.run("deploy", "--registry", f"{shop.registry}/team", *words).output) == is_old

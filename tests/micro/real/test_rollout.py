@@ -117,6 +117,7 @@ def test_a_failed_migration_stops_helm_and_the_pods_of_plain_manifests(shop, cli
     text = shop.run("deploy", "--render", "--login-key", "a.key", "-n", "default").stdout
     assert json.loads((shop.folder / "a.key").read_text())["d"] not in text
     job, *others = yaml.safe_load_all(text)
+    assert f"# after you restore or empty the database, delete the Job {job['metadata']['name']} " in text
     [gate] = next(each for each in others if each["kind"] == "Deployment")["spec"]["template"]["spec"]["initContainers"]
     client.create(job)
     with ending_jobs(client, "default", "Failed"):

@@ -45,6 +45,8 @@ def test_only_our_own_abandoned_subscriptions_are_named(monkeypatch):
     answer = Answer([*waiting, Waiting("mail-tell-0a1b-Paid", "Paid", 1, temporary=True)])
     assert check(monkeypatch, answer) == ["mail-thank-Paid", "books-note-Paid"]
     assert check(monkeypatch, answer, has_nats=False) == ["mail-thank-Paid"]
+    marked = Answer([Waiting(f"{owner}-note-Paid", "Paid", 1, owner=owner) for owner in ("shop", "bank")])
+    assert check(monkeypatch, marked, has_nats=False) == ["shop-note-Paid"]
 
 
 @pytest.mark.parametrize(
@@ -68,3 +70,14 @@ def test_leaving_an_external_jetstream_is_announced(monkeypatch, before, after, 
     monkeypatch.setattr(subscriptions, "ask_pod", lambda *_: answer)
     subscriptions.warn_of_left_broker(release, create_target({"deployments": deployed(before)}), deployed(after))
     assert [count in text and "secret" not in text for text in release.warnings] == ([True] if count else [])
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "count"), [(EXTERNAL, "", 2), ("", "", 2), ("", "none", 1), (OWN, "", 1), ("nats://a", "", 0)]
+)
+def test_a_chart_is_compared_with_the_one_that_it_replaces(before, after, count):
+    release = create_release(broker=after, secrets=("events",))
+    release.services = [SimpleNamespace(name="mail", handlers=[("mail.confirm", "Paid")])]
+    earlier = f"- name: SLOTH_BROKER\n  value: {before}\n- name: SLOTH_HANDLERS\n  value: mail.thank:Paid\nenvFrom:\n"
+    subscriptions.warn_of_exported_changes(release, earlier)
+    assert len(release.warnings) == count and "secret" not in str(release.warnings)

@@ -48,6 +48,8 @@
 - reason: They apply only manifests that sloth generates, and show the plan's losses.
   commands: [micro deploy, micro undeploy]
   modules: [operations/micro/deployment/actions, operations/micro/deployment/migration]
+- reason: It sends only a dry run, to learn whether a claim can be resized.
+  modules: [operations/micro/deployment/broker_stage]
 - reason: They work on nodes, their disks and etcd, which a lone API server lacks. See tests/search/volumes and tests/e2e.
   commands: [down, stop, start, recover, upgrade apply, certs rotate, autoscaler serve, images load, images remove,
     nodes add, nodes cordon, nodes drain, nodes invite, nodes reboot, nodes remove, nodes replace, nodes uncordon, nodes update,

@@ -48,6 +48,7 @@ def deploy(release: Release, *, dry_run: bool, yes: bool, wait: float, lose_even
         broker = broker_stage.choose_broker(release, target)
         images = release.build(target.architecture, gateway=release.settings.gateway and not shared, own=target.own)
         home = replace(release.create_home(images, delivery.registry), broker=broker)
+        broker_stage.warn_without_fsync(release, broker, images)
         refusals.check_guest_limits(release, target, None if shared else installed)
         objects, serving = _create_objects(release, target, home, shared)
         job = create_job(release, home) if release.project.migrate else None
@@ -132,8 +133,6 @@ def _await_rollout(release: Release, target: Target, home: Home, objects: Sequen
         if home.is_moving:
             broker_stage.wait_until_moved(release, target, stretched(wait))
             is_unfinished = False
-        if home.broker and home.broker.stage != "plain":
-            broker_stage.warn_without_fsync(release, target)
     finally:
         if is_unfinished:
             broker_stage.warn_of_unfinished_move(release)

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-import re
+import tarfile
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from sloth.errors import ConfigError, KubernetesError, SlothError, UsageError
+from sloth.artifacts.image import Image
+from sloth.errors import ConfigError, KubernetesError, UsageError
+from sloth.kube import ApiError
 from sloth.kube.kstatus import health
 from sloth.kube.wire import Object
+from sloth.kube.workloads.quantity import quantity
 from sloth.micro.routes import PROJECT_LABEL
 from sloth.operations.micro.deployment.broker import CLAIM, name_jetstream, name_mover, name_plain, write_plain_url
 from sloth.operations.micro.deployment.release import Release
@@ -44,6 +47,8 @@ def choose_broker(release: Release, target: Target) -> OwnBroker | None:
             f" stop publishing until no event waits, then delete the pod {name_jetstream(project)}-0 and deploy again"
         )
     broker = _fit_claim(release, claim)
+    if claim:
+        _require_resizable(release, target, claim, broker.size)
     if plain and _list_unmoved(release, target):
         return replace(broker, stage="moving", plain_template=plain["spec"]["template"])
     return broker
@@ -90,6 +95,27 @@ def _fit_claim(release: Release, claim: Object | None) -> OwnBroker:
         capacity=claim.get("status", {}).get("capacity", {}).get("storage"),
         storage_class=storage_class or present,
     )
+
+
+def _require_resizable(release: Release, target: Target, claim: Object, size: str) -> None:
+    """Ask the API server, which knows the class also where a tenant may not read it. Its 403 reads like a missing right."""
+    name, present = claim["metadata"]["name"], claim["spec"]["resources"]["requests"]["storage"]
+    if quantity(size) == quantity(present):
+        return
+    change = {"spec": {"resources": {"requests": {"storage": size}}}}
+    try:
+        target.client.patch("persistentvolumeclaims", name, change, release.namespace, dry_run=True)
+    except ApiError as error:
+        said = f"{error.summary}\n{error.detail}".strip()
+        if error.status not in (403, 422) or "cannot patch resource" in said:
+            raise
+        is_class = "must support resize" in said
+        raise ConfigError(
+            "micro/no-storage",
+            f"the claim {name} cannot be resized from {present} to {size}: nothing was changed",
+            detail=f"its storage class {claim['spec'].get('storageClassName')} cannot expand volumes" if is_class else said,
+            hint=f'set jetstream_size = "{present}" in {_TABLE}',
+        ) from None
 
 
 def _require_storage(release: Release, target: Target) -> None:
@@ -141,9 +167,10 @@ def wait_until_moved(release: Release, target: Target, seconds: float) -> None:
 
 
 def warn_of_unfinished_move(release: Release) -> None:
+    command = f"sloth kube logs deployment/{name_mover(release.project.name)} --namespace {release.namespace}"
     release.options.user.warn(
         "the move to JetStream is not finished, and events wait there until the new pods run: deploy again."
-        f" For its progress: sloth kube logs deployment/{name_mover(release.project.name)} --namespace {release.namespace}"
+        f" For its progress: {release.complete_command(command)}"
     )
 
 
@@ -165,13 +192,23 @@ def refuse_lost_events(release: Release, changes: Sequence[dict[str, Any]], *, i
         )
 
 
-def warn_without_fsync(release: Release, target: Target) -> None:
-    """Read the server's version from its log: a base image does not say it."""
-    name = name_jetstream(release.project.name)
-    with suppress(SlothError):
-        lines = list(target.client.logs(f"{name}-0", release.namespace, limit=500))
-        if any(re.search(r"Version: +2\.9\.", line.text) for line in lines):
-            release.options.user.warn(
-                f"{name} is NATS 2.9, which cannot flush each event to disk, so a power cut can lose the newest:"
-                f" use --base official, or set images.nats in {_TABLE}"
-            )
+def warn_without_fsync(release: Release, broker: OwnBroker | None, images: Mapping[str, Image]) -> None:
+    """Announce a JetStream that ignores `sync_interval`."""
+    if broker and broker.stage != "plain" and _lacks_fsync(images["nats"]):
+        release.options.user.warn(
+            f"{name_jetstream(release.project.name)} gets NATS 2.9 or older, which cannot flush each event to disk,"
+            f" so a power cut can lose the newest: use --base official, or set images.nats in {_TABLE}"
+        )
+
+
+def _lacks_fsync(image: Image) -> bool:
+    """Look for the setting's name in the program: an image does not say its version, and may not run on this machine."""
+    for layer in reversed(image.layers):
+        with suppress(tarfile.TarError), tarfile.open(layer.path) as tar:
+            for entry in tar:
+                is_server = entry.isfile() and entry.mode & 0o111 and entry.name.rpartition("/")[2] == "nats-server"
+                stream = tar.extractfile(entry) if is_server else None
+                program = stream.read() if stream else b""
+                if program.startswith(b"\x7fELF"):
+                    return b"sync_interval" not in program
+    return False

@@ -18,7 +18,7 @@ from sloth.micro.gateway.settings import Jwt
 from sloth.micro.gateway.tokens import create_key, project_issuer
 from sloth.model.architecture import AMD64
 from sloth.model.options import Outcome
-from sloth.operations.micro.deployment.broker_stage import choose_exported_broker
+from sloth.operations.micro.deployment.broker_stage import choose_exported_broker, warn_without_fsync
 from sloth.operations.micro.deployment.chart import create_chart
 from sloth.operations.micro.deployment.gateway import create_gateway
 from sloth.operations.micro.deployment.key import KEY_FIELD, name_login_key, open_login_key
@@ -26,6 +26,7 @@ from sloth.operations.micro.deployment.migration import compute_checksum, create
 from sloth.operations.micro.deployment.refusals import check_alone
 from sloth.operations.micro.deployment.release import Release
 from sloth.operations.micro.deployment.services import create_environment, create_services
+from sloth.operations.micro.deployment.subscriptions import warn_of_exported_changes
 from sloth.operations.micro.deployment.workload import Home
 from sloth.operations.micro.images.code import RENDERED
 from sloth.operations.micro.images.delivery import LOADED, ToRegistry
@@ -112,8 +113,10 @@ def _build(release: Release, *, gateway: bool, earlier: str = "") -> tuple[Home,
     if settings.network_policy and not (gateway or settings.gateway_namespace):
         summary = "the project brings no gateway, and its NetworkPolicies must know where that runs"
         raise ConfigError("micro/no-policy", summary, hint="set `gateway_namespace` in [tool.sloth.micro.deploy]")
-    home = release.create_home(release.build(AMD64, gateway=gateway), registry)
-    return replace(home, issuer=issuer, broker=choose_exported_broker(release, earlier)), registry
+    images, broker = release.build(AMD64, gateway=gateway), choose_exported_broker(release, earlier)
+    warn_without_fsync(release, broker, images)
+    warn_of_exported_changes(release, earlier)
+    return replace(release.create_home(images, registry), issuer=issuer, broker=broker), registry
 
 
 def _choose_issuer(release: Release) -> Jwt | None:
@@ -127,16 +130,24 @@ def _choose_issuer(release: Release) -> Jwt | None:
         raise UsageError("micro/no-key", summary, hint=f"add --login-key {release.namespace}.key, which creates that file")
     issuer = open_login_key(file, name, release.namespace)
     words = [name_login_key(name), "--from-file", f"{KEY_FIELD}={file}", "--namespace", release.namespace]
-    release.options.user.notify(f"to deliver the key: sloth kube create secret generic {shlex.join(words)}")
+    command = release.complete_command(f"sloth kube create secret generic {shlex.join(words)}")
+    release.options.user.notify(f"to deliver the key: {command}")
     return issuer
 
 
 def _suggest_images(release: Release) -> str:
     given = {"--registry": release.request.registry, "--arch": release.request.architecture}
     given["--base"] = "" if release.request.base == "auto" else release.request.base
-    return " ".join(["sloth micro deploy --images-only", *(f"{name} {value}" for name, value in given.items() if value)])
+    flags = [f"{name} {value}" for name, value in given.items() if value]
+    return release.complete_command(" ".join(["sloth micro deploy --images-only", *flags]))
 
 
 def _print(release: Release, objects: Sequence[Object]) -> Outcome:
     release.options.user.notify(f"to deliver the images: {_suggest_images(release)}")
-    return Outcome("ServiceManifests", data={"objects": list(objects)}, text=RENDERED + yaml_text(*objects, width=130))
+    head = RENDERED
+    for job in (each["metadata"]["name"] for each in objects if each["kind"] == "Job"):
+        # The Job cannot expire by itself: each pod that starts later waits for it.
+        note = f"after you restore or empty the database, delete the Job {job} and apply this again"
+        release.options.user.notify(f"the migration runs once for this version: {note}")
+        head += f"# The migration runs once for this version:\n# {note}.\n"
+    return Outcome("ServiceManifests", data={"objects": list(objects)}, text=head + yaml_text(*objects, width=130))

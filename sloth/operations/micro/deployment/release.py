@@ -19,7 +19,7 @@ from sloth.micro.gateway.settings import GatewaySettings, read_settings
 from sloth.micro.routes import check_prefix
 from sloth.model.options import Options
 from sloth.operations.micro.deploy_settings import LABEL_PATTERN, DeploySettings, read_deploy_settings
-from sloth.operations.micro.deployment.target import Where
+from sloth.operations.micro.deployment.target import Where, complete_command
 from sloth.operations.micro.deployment.workload import Home
 from sloth.operations.micro.images.bases import LOCK, Bases, Origin
 from sloth.operations.micro.images.build import Wanted, build_images
@@ -70,6 +70,10 @@ class Release:
     def has_nats(self) -> bool:
         """Whether it runs a broker of its own."""
         return self.settings.broker == "nats" or (not self.settings.broker and any(each.events for each in self.services))
+
+    def complete_command(self, command: str) -> str:
+        """Aim a suggested command at the cluster and namespace of this one."""
+        return complete_command(command, self.options, self.request.where)
 
     def list_registries(self, own: Options | None = None) -> Registries:
         """A cluster of sloth's lends its mirrors and logins."""

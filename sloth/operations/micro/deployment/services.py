@@ -8,7 +8,7 @@ import msgspec
 
 from sloth.kube.wire import Object
 from sloth.micro import routes
-from sloth.micro.brokers.base import HANDLERS_VARIABLE, write_handlers
+from sloth.micro.brokers.base import HANDLERS_VARIABLE, OWNER_VARIABLE, SOLE_OWNER, write_handlers
 from sloth.micro.gateway.annotations import write_annotations
 from sloth.micro.gateway.settings import GatewaySettings
 from sloth.micro.registries.rights import ROLE_RULES
@@ -38,6 +38,10 @@ def create_environment(release: Release, home: Home, gateway: GatewaySettings) -
         found["SLOTH_BROKER"] = broker
     if handlers := [each for service in release.services for each in service.handlers]:
         found[HANDLERS_VARIABLE] = write_handlers(handlers)
+    if home.broker is None and broker:  # with "none", a Secret may name one
+        found[OWNER_VARIABLE] = home.project
+    elif home.broker and home.broker.stage != "plain":
+        found[OWNER_VARIABLE] = SOLE_OWNER
     if jwt := home.issuer or gateway.jwt:
         found |= {f"SLOTH_AUTH_{name.upper()}": value for name, value in msgspec.structs.asdict(jwt).items()}
     if gateway.tls and gateway.tls.client_ca_secret and release.settings.network_policy:
@@ -58,6 +62,8 @@ def create_services(release: Release, home: Home, environment: Mapping[str, str]
         if release.settings.network_policy:
             found.append(create_policy(home, service.name, SERVICE_PORT, list_callers(home, own.allow_from)))
         mark = mark_owner(release, home, service.name) if any(route.owns for route in service.routes) else {}
+        if "SLOTH_BROKER" in own.env:  # others may use that server too
+            mark = {**mark, OWNER_VARIABLE: home.project}
         found += _create_service(service, own, home, {**environment, **mark}, account)
     return found + (create_broker(release, home, home.broker) if home.broker else [])
 

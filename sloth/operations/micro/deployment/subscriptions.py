@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 
 from sloth.errors import SlothError, UsageError
 from sloth.kube.wire import Object
-from sloth.micro.brokers.base import HANDLERS_VARIABLE, parse_handlers
-from sloth.micro.brokers.streams import UNCLAIMED, name_consumer
+from sloth.micro.brokers.base import HANDLERS_VARIABLE, SOLE_OWNER, parse_handlers
+from sloth.micro.brokers.stranded import Version
+from sloth.micro.brokers.streams import name_consumer
 from sloth.micro.kept_events import Answer, Request
 from sloth.micro.routes import PROJECT_LABEL
 from sloth.model.words import pluralize, printable
@@ -26,16 +28,18 @@ def check_subscriptions(release: Release, target: Target, *, is_allowed: bool) -
     deployed = _list_deployed(release, target)
     removed = {name: group for name, group in deployed.items() if name not in wanted}
     is_own = deployed and release.has_nats and target.find("services", name_jetstream(release.project.name), release.namespace)
-    if not (removed or is_own):
+    if not deployed:
         return
     answer = _ask_broker(release, target)
     counts = {each.subscription: each.count for each in answer.waiting if not each.temporary}
     if answer.problem == "broker":
         stranded = dict.fromkeys(removed, f"its events cannot be counted ({answer.detail})")
     else:
-        # At the user's own server, other subscriptions may be those of other projects.
-        ours = [name for name in counts if name in removed or (is_own and not name.startswith(UNCLAIMED))]
-        stranded = {name: f"it has {pluralize(counts[name], 'waiting event')}" for name in ours if name not in wanted}
+        version = Version(SOLE_OWNER if is_own else release.project.name, frozenset(wanted))
+        # Earlier releases have marked no subscriptions.
+        owners = {each.subscription: each.owner for each in answer.waiting} | dict.fromkeys(removed, release.project.name)
+        ours = [name for name in counts if version.strands(name, owners[name])]
+        stranded = {name: f"it has {pluralize(counts[name], 'waiting event')}" for name in ours}
     risks = [f"{removed[name]}: {text}" for name, text in stranded.items() if name in removed and counts.get(name) != 0]
     if risks and not is_allowed:
         summary = "this version removes or renames a handler whose events would stay unhandled: nothing was changed"
@@ -58,8 +62,40 @@ def warn_of_left_broker(release: Release, target: Target, objects: Sequence[Obje
         return
     waiting = sum(each.count for each in answer.waiting if not each.temporary)
     count = "they cannot be counted" if answer.problem else f"now {waiting} waiting, {answer.failed_count} failed"
+    _announce_left_broker(release, count)
+
+
+def warn_of_exported_changes(release: Release, earlier: str) -> None:
+    """Announce what an export can know without a cluster. `earlier` is the text that it replaces, or ""."""
+    own = write_url(release.project.name, OwnBroker(stage="jetstream"))  # its claim stays
+    handlers = {each for text in _read_exported(earlier, HANDLERS_VARIABLE) for each in parse_handlers(text)}
+    wanted = {each for service in release.services for each in service.handlers}
+    urls = _read_exported(earlier, "SLOTH_BROKER") or [""]
+    before = {_name_store(url, may_be_secret=bool(handlers) and "envFrom:" in earlier) for url in urls} - {""}
+    after = set()
+    for service in release.services:
+        workload = release.settings.for_service(service.name)
+        url = workload.env.get("SLOTH_BROKER", release.settings.broker)
+        is_unset = url == "none"
+        after.add(_name_store("" if is_unset else url, may_be_secret=bool(is_unset and wanted and workload.secrets)))
+    if before - after - {own}:
+        _announce_left_broker(release, "an export cannot count them")
+    elif not earlier and any(after):
+        release.options.user.notify(
+            "an export cannot see the events at your broker, and moves none: change `broker` only when none waits"
+        )
+    for group, topic in sorted(handlers - wanted) if before else ():
+        release.options.user.warn(f"this version lacks the handler {group}, so its events {topic} stay unhandled: {_EXPLAIN}")
+
+
+def _read_exported(text: str, variable: str) -> list[str]:
+    """Return the values of a variable in a chart's template, which is not YAML yet."""
+    return [value.strip("'\"") for value in re.findall(rf"- name: {variable}\n +value: (.*)", text)]
+
+
+def _announce_left_broker(release: Release, count: str) -> None:
     release.options.user.warn(  # without the addresses, which may have passwords
-        f"{project} changes its broker, and the events at the old JetStream are not moved ({count}):"
+        f"{release.project.name} changes its broker, and the events at the old JetStream are not moved ({count}):"
         " to handle them, deploy with the old address, and stop publishing until none waits"
     )
 
@@ -79,10 +115,14 @@ def _read_store(deployment: Object) -> tuple[str, str]:
     """Return the broker of a Deployment, or "" if that is known to keep nothing, and its list of handlers."""
     container = deployment["spec"]["template"]["spec"]["containers"][0]
     variables = {variable["name"]: variable.get("value", "") for variable in container.get("env", ())}
-    url, handlers = variables.get("SLOTH_BROKER"), variables.get(HANDLERS_VARIABLE, "")
+    url, handlers = variables.get("SLOTH_BROKER", ""), variables.get(HANDLERS_VARIABLE, "")
+    return _name_store(url, may_be_secret=bool(handlers) and "envFrom" in container), handlers
+
+
+def _name_store(url: str, *, may_be_secret: bool) -> str:
     if url:
-        return url if "jetstream=" in url else "", handlers
-    return "in a Secret" if handlers and "envFrom" in container else "", handlers
+        return url if "jetstream=" in url else ""
+    return "in a Secret" if may_be_secret else ""
 
 
 def _list_deployed(release: Release, target: Target) -> dict[str, str]:

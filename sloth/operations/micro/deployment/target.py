@@ -15,7 +15,7 @@ from typing import TypeVar
 from sloth.contracts.provider import OpensPort
 from sloth.errors import SlothError
 from sloth.files.presence import is_file
-from sloth.hints import advise_first_spec
+from sloth.hints import advise_first_spec, with_options
 from sloth.kube import ApiError, Client
 from sloth.kube.wire import Object
 from sloth.model.architecture import AMD64, ARCHITECTURES
@@ -134,8 +134,7 @@ class Target:
 def open_target(options: Options, where: Where) -> Iterator[Target]:
     """Raises SlothError."""
     options = _with_project_spec(options)
-    fleet, from_spec = Fleet(options), bool(options.files or options.env) or is_file(DEFAULT_SPEC)
-    selection = Selection(cluster=options.cluster, context=where.context, kubeconfig=where.kubeconfig, from_spec=from_spec)
+    fleet, selection = Fleet(options), _select_cluster(options, where)
     with _suggest_cluster(fleet, where), fleet.open_client(selection) as client:
         is_selected = fleet.is_managed(selection)
         name = cluster_name(options) if is_selected else client.connection.name
@@ -149,6 +148,20 @@ def open_target(options: Options, where: Where) -> Iterator[Target]:
         except SlothError as error:
             error.hint = target.complete_hint(error.hint)
             raise
+
+
+def complete_command(command: str, options: Options, where: Where) -> str:
+    """Add the options that chose cluster and namespace to a command for a warning or a note. No cluster is asked."""
+    with_spec, cluster = _with_project_spec(options), options.cluster
+    with suppress(SlothError):  # an export needs no valid spec
+        if Fleet(with_spec).is_managed(_select_cluster(with_spec, where)):
+            cluster = cluster_name(with_spec)
+    return with_options(where.complete_hint(command, cluster), options)
+
+
+def _select_cluster(options: Options, where: Where) -> Selection:
+    from_spec = bool(options.files or options.env) or is_file(DEFAULT_SPEC)
+    return Selection(cluster=options.cluster, context=where.context, kubeconfig=where.kubeconfig, from_spec=from_spec)
 
 
 def _with_project_spec(options: Options) -> Options:
