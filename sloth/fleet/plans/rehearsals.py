@@ -29,6 +29,7 @@ from sloth.fleet.plans.price import describe_price
 from sloth.fleet.plans.shown import list_shown_losses
 from sloth.fleet.plans.spec_edits import count_pool, plan_change, require_nodes
 from sloth.fleet.plans.spec_fields import check_edit, is_resize
+from sloth.fleet.plans.spec_guesses import check_planned_values
 from sloth.fleet.preview import OUTAGE, present_plan
 from sloth.fleet.scope import Scope
 from sloth.fleet.spec_source import Change, Need, Source, choose_source, list_edits, write_edit
@@ -50,6 +51,8 @@ async def try_operation(scope: Scope, change: EditSpec | RunOperation, scratch: 
     if isinstance(change, EditSpec):
         # `up` applies all edits of the file, which takes more than the right to add nodes.
         source = await _find_source(scope, "needed" if scope.actor.is_owner or not is_resize(change) else "applied")
+        if not scope.actor.is_owner:
+            await asyncio.to_thread(check_planned_values, source.spec, change)
         edit = await asyncio.to_thread(edit_values, source.spec, change.values)
         check_edit(source.spec.raw, edit.loaded.raw, by_owner=False)
         return await _try_up(scope, source, scratch, edit, _build_overlay(edit.loaded, change.values))

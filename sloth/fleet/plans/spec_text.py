@@ -17,6 +17,7 @@ from sloth.config.retype import decode_text, encode_like, normalize_text
 from sloth.config.tree import show_path
 from sloth.errors import ConfigError, UsageError
 from sloth.fleet.plans.spec_fields import check_edit, list_changed, list_fields
+from sloth.fleet.plans.spec_guesses import check_typed_text
 from sloth.fleet.plans.spec_secrets import HiddenText, hide_files, hide_text
 from sloth.model.redaction.masks import NUMBERED_MASK
 from sloth.model.secret import MASK
@@ -63,9 +64,8 @@ def prepare_edit(loaded: Loaded, typed: FileText, *, by_owner: bool) -> Edit:
         summary = f"{name} was changed after you opened it, so sloth did not write to it"
         raise ConfigError("config/changed-meanwhile", summary, hint="load the file again, and repeat your edit")
     text = normalize_text(typed.text)
-    # First with the placeholders: otherwise the answer would tell whether a guess at a secret is right.
-    shown = {each: file.hidden.text.encode() for each, file in files.items()}
-    check_edit(_merge(shown), _merge({**shown, name: text.encode(errors="surrogatepass")}), by_owner=by_owner)
+    if not by_owner:
+        check_typed_text([file.hidden for file in files.values()], opened.hidden.text, text)
     texts = {name: encode_like(opened.hidden.restore(text), opened.content)}
     before = {each: file.content for each, file in files.items()}
     old, new = _merge(before), _merge({**before, **texts})

@@ -4,6 +4,7 @@ import asyncio
 import os
 from dataclasses import replace
 from types import SimpleNamespace
+from uuid import uuid4
 
 import pytest
 
@@ -113,7 +114,8 @@ def test_links_and_mode_stay(file):
 def test_secrets_are_not_shown_and_survive(file, values):
     write(file, values)
     changes = (MORE, ("user: shop", "user: shop  # beside the secret"))
-    made = edit(file, *changes, by_owner=False)
+    assert edit(file, MORE, by_owner=False).texts[str(file)].decode() == file.read_text().replace(*MORE)
+    made = edit(file, *changes)
     assert made.texts[str(file)].decode() == file.read_text().replace(*changes[0]).replace(*changes[1])
     assert SECRET not in str([show_files(load([file])), made.notes, compare(file, *changes)])
 
@@ -157,9 +159,62 @@ def test_edit_that_would_show_or_damage_a_secret_is_refused(file, values, old, n
     assert refuse(edit, file, (old, new)) == "config/masked-value"
 
 
-def test_member_cannot_test_a_guess(file):
+def watch_member(files, old, new):
+    """Return all that a member sees of an edit, up to the editor's next text."""
+    for path in files:
+        os.utime(path, (1, 1))
+    shown = show_files(load(files))
+    typed = replace(shown[-1], text=shown[-1].text.replace(old, new))
+    try:
+        made = prepare_edit(load(files), typed, by_owner=False)
+    except SlothError as error:
+        return str([shown, vars(error)])
+    write_back(made.texts, made.before)
+    return str([shown, made.notes, list_differences(made, typed), [each.text for each in show_files(load(files))]])
+
+
+@pytest.mark.parametrize("values", [[PASSWORD], ["# password: SECRET"], [f"{PASSWORD}  # SECRET", "port: 1"]])
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        MORE,
+        ("enough", "GUESS"),
+        ("user: shop", "user: shop\n        # note: GUESS"),
+        ("count: 2", "count: 2, labels: {note: GUESS}"),
+        ("count: 2", "count: GUESS"),
+        ("count: 2", "count: *GUESS"),
+        ("count: 2", "count: 'GUESS"),
+        ("count: 2", 'count: "\\UFFFFFFFF GUESS"'),
+        ("count: 2", "GUESS: 2"),
+        ("name: work", "name: GUESS"),
+        ("(withheld-1)", "GUESS"),
+    ],
+)
+def test_member_sees_the_same_whether_a_guess_is_right_or_wrong(tmp_path, values, old, new):
+    guess = str(uuid4().int)[:12]  # new each time, and first wrong: the masker never forgets
+    files = [tmp_path / f"{number}.yaml" for number in range(len(values))]
+    seen = []
+    for secret in (SECRET, guess):
+        for path, text in zip(files, values, strict=True):
+            write(path, text.replace("SECRET", secret))
+        seen.append(watch_member(files, old, new.replace("GUESS", guess)))
+    assert seen[0] == seen[1] and SECRET not in seen[0]
+
+
+def test_member_writes_text_once_the_secrets_are_references(file):
     write(file, PASSWORD)
-    assert {refuse(edit, file, ("(withheld-1)", guess), by_owner=False) for guess in (SECRET, "wrong")} == {"web/spec-field"}
+    assert "{env: NAME}" in watch_member([file], "enough", "plenty")
+    file.write_text(SPEC + "      secrets: {password: {env: DB_PASSWORD}}\n")
+    assert "# plenty" in watch_member([file], "enough", "plenty")
+
+
+@pytest.mark.parametrize("values", [{"pools.work.labels.note": SECRET}, {f"pools.work.labels.{SECRET}": "1"}])
+def test_member_cannot_save_a_guess_through_the_assistant(file, tmp_path, values):
+    write(file, PASSWORD)
+    options = Options(files=(file,), state_dir=tmp_path)
+    member = SimpleNamespace(is_owner=False)
+    scope = SimpleNamespace(options=options, actor=member, cluster=SimpleNamespace(name_in_source="demo"))
+    assert refuse(asyncio.run, try_operation(scope, EditSpec(values=values), tmp_path)) == "web/spec-field"
 
 
 def test_text_copied_from_the_page_is_no_valid_spec(file):

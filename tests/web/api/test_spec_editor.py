@@ -68,6 +68,12 @@ def test_members_get_nothing_of_the_server(monkeypatch, tmp_path, kube):
         plan = team.finish(team.post(f"{SPEC}/plans", **retype(alice, "count: 2", "count: 3")))
         assert team.confirm(plan)["state"] == "succeeded"
 
+        toys.world.spec.write_text(toys.world.spec.read_text() + "# password: Tr0ub4dor9xq\n")
+        guesses = [retype(alice, "  pools:", f"  pools:  # Tr0ub4dor{digit}xq") for digit in (9, 8)]
+        for address in (f"{SPEC}/validate", f"{SPEC}/plans"):
+            right, wrong = [alice.post(address, json=typed) for typed in guesses]
+            assert code_of(right) == (403, "web/spec-field") and right.text == wrong.text
+
         toys.world.spec.write_text(toys.world.spec.read_text() + "  git: {manifests: [apps]}\n")
         assert alice.get(f"{SPEC}/files").json()["editable"] == []
         assert code_of(alice.post(f"{SPEC}/plans", json=retype(alice, "count: 3", "count: 4"))) == (409, "web/spec-in-git")
