@@ -9,6 +9,8 @@ from dataclasses import replace
 from sloth.analytics.capacity import Stranded, move_pods
 from sloth.analytics.scheduling import Scheduler, selects_node
 from sloth.analytics.snapshot import Node, Pod, Snapshot, build_snapshot
+from sloth.kube.losses.mounts import REPLACING_AT_ONCE, count_writers
+from sloth.kube.losses.writers import IN_DRAIN, describe_writer
 from sloth.kube.resource import key_of
 from sloth.kube.wire import Object
 from sloth.kube.workloads.budgets import allowed
@@ -27,16 +29,19 @@ _OF_MACHINES = ("kubernetes.io/", "topology", "csi")  # in the keys of labels th
 
 
 def build_lean_snapshot(objects: Mapping[str, Iterable[Object]]) -> Snapshot:
-    """Keep only what scheduling needs of each pod, and leave out those that are ending."""
+    """Keep only what the simulation needs of each pod, and leave out those that are ending."""
     pods = [_shrink(pod) for pod in objects["pods"] if not pod["metadata"].get("deletionTimestamp")]
     return build_snapshot({kind: pods if kind == "pods" else list(objects[kind]) for kind in KINDS}, {})
 
 
 def _shrink(pod: Object) -> Object:
     spec, status = dict(part(pod, "spec")), part(pod, "status")
-    for field in ("containers", "initContainers"):
-        spec[field] = [{key: x[key] for key in ("resources", "ports", "restartPolicy") if key in x} for x in parts(spec, field)]
     spec["volumes"] = [each for each in parts(spec, "volumes") if "persistentVolumeClaim" in each]
+    kept = ["resources", "ports", "restartPolicy"]
+    if spec["volumes"]:
+        kept += ["volumeMounts", "volumeDevices"]
+    for field in ("containers", "initContainers"):
+        spec[field] = [{key: x[key] for key in kept if key in x} for x in parts(spec, field)]
     metadata = {key: value for key, value in pod["metadata"].items() if key not in ("managedFields", "annotations")}
     ready = [each for each in parts(status, "conditions") if each["type"] == "Ready"]
     return {"metadata": metadata, "spec": spec, "status": {"phase": status.get("phase"), "conditions": ready}}
@@ -67,6 +72,7 @@ class _Simulation:
         self._down: dict[Key, Downtime] = {}
         self._evicted: set[Key] = set()
         self._remarks: dict[str, None] = {}
+        self._writers = Counter((pod.namespace, claim) for pod in snapshot.pods for claim in self._list_written_shares(pod))
 
     def leave(self, step: Leave) -> None:
         self._retry()
@@ -78,6 +84,8 @@ class _Simulation:
             self._judge(pods, stranded, step)
         for pod in evicted:
             self._note_left_data(pod)
+            if pod not in stranded:
+                self._note_second_writer(pod)
         self._ready.subtract(pod.workload for pod in stranded if pod.ready)
         self._waiting |= stranded
         if step.wipes:
@@ -94,6 +102,20 @@ class _Simulation:
             title = _describe([pod], "moves").title
             remark = f"on another node, {title} starts without the data of claim {claim}, which is a hostPath on {pod.node}"
             self._remarks[remark] = None
+
+    def _note_second_writer(self, pod: Pod) -> None:
+        if pod.owner not in REPLACING_AT_ONCE:
+            return
+        for claim in self._list_written_shares(pod):
+            if self._writers[pod.namespace, claim] == 1:
+                self._remarks[describe_writer(claim, pod.namespace, IN_DRAIN).text] = None
+
+    def _list_written_shares(self, pod: Pod) -> list[str]:
+        if not self._before.shares or not pod.spec.get("volumes"):
+            return []
+        return [
+            claim for claim in count_writers({"kind": "Pod", "spec": pod.spec}) if (pod.namespace, claim) in self._before.shares
+        ]
 
     def _judge(self, pods: Sequence[Pod], stranded: Mapping[Pod, Stranded], step: Leave) -> None:
         """Note the outage of a workload, if these are all its ready pods."""

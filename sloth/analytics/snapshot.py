@@ -10,6 +10,7 @@ from functools import cached_property, lru_cache
 
 from sloth.analytics.money import Money, parse_money
 from sloth.kube.kstatus import conditions
+from sloth.kube.losses.mounts import spans_nodes
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
 from sloth.kube.workloads.owners import Key, find_workload
@@ -96,6 +97,7 @@ class Snapshot:
     pods: Sequence[Pod]
     budgets: Sequence[Object] = ()
     namespaces: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    shares: frozenset[tuple[str, str]] = frozenset()  # namespace and name of the claims that two nodes can mount at once
 
     @cached_property
     def by_node(self) -> Mapping[str, list[Pod]]:
@@ -124,10 +126,12 @@ def build_snapshot(objects: Mapping[str, Sequence[Object]], prices: Mapping[str,
         for each in objects.get("persistentvolumes", ())
         if (claim := part(each["spec"], "claimRef")) and "hostPath" in each["spec"]
     } - volumes.keys()
+    shares = [part(each["spec"], "claimRef") for each in objects.get("persistentvolumes", ()) if spans_nodes(each)]
     running = (each for each in objects.get("pods", ()) if part(each, "status").get("phase") not in ("Succeeded", "Failed"))
     return Snapshot(
         nodes={node.name: node for node in (_read_node(each, prices) for each in objects.get("nodes", ()))},
         pods=[read_pod(each, volumes, folders) for each in running],
+        shares=frozenset((text(claim, "namespace"), text(claim, "name")) for claim in shares),
         budgets=objects.get("poddisruptionbudgets", ()),
         namespaces={each["metadata"]["name"]: part(each["metadata"], "labels") for each in objects.get("namespaces", ())},
     )

@@ -42,6 +42,7 @@ class Step:
     how: PatchKind = "merge"
     given: Object | None = None  # of a new object: its manifest, without the server's defaults
     losses: Sequence[Loss] = ()
+    is_forced: bool = False  # of a deletion: without a grace period
 
     @property
     def label(self) -> str:
@@ -66,7 +67,7 @@ async def examine(client: AsyncClient, step: Step) -> Step:
 async def examine_all(client: AsyncClient, steps: Sequence[Step]) -> list[Step]:
     """Return steps that are carried out together, each with its losses. Raises ConnectError."""
     writes = {
-        index: Write("delete" if step.action == "delete" else "change", step.live, step.result)
+        index: Write("delete" if step.action == "delete" else "change", step.live, step.result, is_forced=step.is_forced)
         for index, step in enumerate(steps)
         if step.live and step.action in ("change", "delete")
     }

@@ -33,7 +33,7 @@ async def try_force_delete(client: AsyncClient, live: Object, change: ActOnObjec
     risk = f"{title_of(live)}: its containers may keep running, and write to the same data as a replacement"
     if finalizers := live["metadata"].get("finalizers"):
         risk += f"; it stays until these finalizers are removed: {', '.join(finalizers)}"
-    return Draft([Step("delete", entry, live)], delete, risk)
+    return Draft([Step("delete", entry, live, is_forced=True)], delete, risk)
 
 
 async def try_run(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:

@@ -102,7 +102,8 @@ def drain(client: Core, node: str, rules: Rules, say: Say = silent, refused: Say
     for pod, why in found.left:
         say(f"left: {key_of(pod)}: {why}")
     warn = refused or say
-    for losses in client.run(find_all_losses([Write("delete", pod, drains=True) for pod in found.evict])):
+    writes = [Write("delete", pod, drains=True, is_forced=rules.ending == 0) for pod in found.evict]
+    for losses in client.run(find_all_losses(writes)):
         for loss in losses:
             warn(f"Warning: {loss.text}")
     evictions = Evictions(client, node, found.evict, rules, say=say, refused=warn)

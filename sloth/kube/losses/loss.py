@@ -27,6 +27,8 @@ class Write:
     propagation: Propagation = "Background"
     drains: bool = False
     """The deletion is an eviction from a cordoned node."""
+    is_forced: bool = False
+    """The deletion has no grace period: a pod's name is free while its containers still run."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -14,9 +14,11 @@ from sloth.kube.losses.loss import Loss, Write
 from sloth.kube.losses.objects import is_custom_group, spec_of
 from sloth.kube.losses.reader import READ_ERRORS
 from sloth.kube.losses.scaling import with_replicas
-from sloth.kube.losses.writers import WITH_PODS
+from sloth.kube.losses.writers import WITH_PODS, find_writers
+from sloth.kube.merge_patch import patched
 from sloth.kube.request import subject_of
 from sloth.kube.wire import JSON, Answer, Object, Request, loads
+from sloth.kube.workloads.view import Map, part, text
 
 _AUTOSCALERS = "horizontalpodautoscalers.autoscaling"
 _WITH_CREATION_RULES = {_AUTOSCALERS, "statefulsets.apps", "databases.postgresql.cnpg.io"}
@@ -43,18 +45,37 @@ def find_request_losses(request: Request) -> Call[tuple[Loss, ...]]:
 
 def _judge_request(request: Request) -> Call[tuple[Loss, ...]]:
     subject = subject_of(request)
-    if not subject.kind or not subject.changes or subject.subresource not in ("", "scale"):
+    if not subject.kind or not subject.changes or subject.subresource not in ("", "scale", "eviction"):
         return ()
     if request.method == "DELETE":
-        return (yield from _judge_deletion(request))
+        return (yield from _judge_deletion(request, _parse_body(request) if request.body else dict(request.query)))
+    if subject.subresource == "eviction":
+        return (yield from _judge_deletion(_request_object(request), part(_parse_body(request), "deleteOptions")))
     if request.method != "POST":
         is_worth_trying = _can_destroy(request) or (yield from _can_add_writer(request))
         return (yield from _judge_change(request)) if is_worth_trying else ()
+    return (yield from _judge_creation(request))
+
+
+def _judge_creation(request: Request) -> Call[tuple[Loss, ...]]:
+    subject = subject_of(request)
     if subject.kind in _WITH_CREATION_RULES or (subject.kind in _WITH_PODS and _CLAIM_FIELD in request.body):
         trial: Answer = yield as_dry_run(request)
         if trial.status == HTTPStatus.CREATED:
             return (yield from find_losses("create", loads(trial.body)))
+    elif is_custom_group(subject.kind.partition(".")[2]):
+        return (yield from _judge_custom_creation(request))
     return ()
+
+
+def _judge_custom_creation(request: Request) -> Call[tuple[Loss, ...]]:
+    """Judge the manifest itself: an aggregated API server may carry out a dry run."""
+    item = _parse_body(request)
+    if not text(item, "kind"):
+        return ()
+    meta = part(item, "metadata")
+    place = {"name": text(meta, "name") or text(meta, "generateName"), "namespace": subject_of(request).namespace}
+    return tuple((yield from find_writers([Write("create", patched(item, {"metadata": place}))])))
 
 
 def describe_unreadable(request: Request) -> Loss:
@@ -97,8 +118,8 @@ def _can_add_writer(request: Request) -> Call[bool]:
 
 def _request_object(request: Request) -> Request:
     """Return the request that reads the whole object of a change."""
-    scales = subject_of(request).subresource == "scale"
-    path = request.path.rstrip("/").removesuffix("/scale") if scales else request.path
+    subresource = subject_of(request).subresource
+    path = request.path.rstrip("/").removesuffix(f"/{subresource}") if subresource else request.path
     return Request("GET", path, headers={"Accept": JSON})
 
 
@@ -120,7 +141,7 @@ def _judge_change(request: Request) -> Call[tuple[Loss, ...]]:
     return (yield from find_losses("change", live, result))
 
 
-def _judge_deletion(request: Request) -> Call[tuple[Loss, ...]]:
+def _judge_deletion(request: Request, options: Map) -> Call[tuple[Loss, ...]]:
     selectors = tuple((key, value) for key, value in request.query if key in ("labelSelector", "fieldSelector"))
     current: Answer = yield Request("GET", request.path, selectors, {"Accept": JSON})
     if current.status == HTTPStatus.NOT_FOUND:
@@ -129,7 +150,7 @@ def _judge_deletion(request: Request) -> Call[tuple[Loss, ...]]:
         return (describe_unreadable(request),)
     found = loads(current.body)
     items = [found] if subject_of(request).name else page_of(found).items
-    options = _parse_body(request) if request.body else dict(request.query)
+    is_forced = options.get("gracePeriodSeconds") in (0, "0")
     propagation: Propagation = "Orphan" if options.get("propagationPolicy") == "Orphan" else "Background"
-    losses = yield from find_all_losses([Write("delete", item, None, propagation) for item in items])
+    losses = yield from find_all_losses([Write("delete", item, None, propagation, is_forced=is_forced) for item in items])
     return tuple(loss for group in losses for loss in group)

@@ -14,9 +14,7 @@ _COUNTS = ("instances", "replicas", "count", "size")  # as operators of database
 
 def with_replicas(live: Object, replicas: int) -> Call[Object | None]:
     """Return the object as its `scale` subresource would leave it; None if its field of replicas is unknown."""
-    path = ".spec.replicas"
-    if is_custom(live) and "replicas" not in spec_of(live):
-        path = yield from _read_replicas_path(live)
+    path = yield from read_replicas_path(Reader(), live)
     if not path:
         return None
     *parents, last = path.lstrip(".").split(".")
@@ -26,8 +24,10 @@ def with_replicas(live: Object, replicas: int) -> Call[Object | None]:
     return patched(live, patch)
 
 
-def _read_replicas_path(live: Object) -> Call[str]:
-    reader = Reader()
+def read_replicas_path(reader: Reader, live: Object) -> Call[str]:
+    """Return the field that the `scale` subresource sets; nothing if it is unknown."""
+    if not is_custom(live) or "replicas" in spec_of(live):
+        return ".spec.replicas"
     kind = yield from reader.find_kind(live)
     if kind is None:
         return ""

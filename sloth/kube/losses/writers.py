@@ -7,13 +7,24 @@ Only its author knows whether a program can share its files, so this loss is ann
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from sloth.kube.builtin import BY_NAME
 from sloth.kube.calls import Call
+from sloth.kube.losses.custom_workloads import raises_number, read_as_workload, read_autoscaling
 from sloth.kube.losses.loss import Loss, Write, make_loss
-from sloth.kube.losses.mounts import POD_KINDS, count_writers, overlaps_in_rollout, read_count
-from sloth.kube.losses.objects import built_in_kind, namespace_of, spec_of
+from sloth.kube.losses.mounts import (
+    POD_KINDS,
+    REPLACING_AT_ONCE,
+    count_writers,
+    overlaps_in_rollout,
+    overlaps_in_schedule,
+    read_count,
+    read_grace,
+    spans_nodes,
+)
+from sloth.kube.losses.objects import is_custom, namespace_of, spec_of
 from sloth.kube.losses.reader import Reader
 from sloth.kube.merge_patch import patched
 from sloth.kube.resource import Resource, title_of
@@ -24,7 +35,9 @@ from sloth.kube.workloads.view import Map, part, text
 WITH_PODS = [BY_NAME[kind.lower()] for kind in POD_KINDS]
 _AUTOSCALERS = Resource("autoscaling", "v2", "horizontalpodautoscalers", "HorizontalPodAutoscaler", namespaced=True)
 _CLAIMS = BY_NAME["pvc"]
-_REPLACING_AT_ONCE = ("ReplicaSet", "ReplicationController", "Job")  # they do not wait until a deleted pod has ended
+IN_DRAIN = "a drain starts the replacement of its pod on another node while that pod shuts down"
+_STARTING_ROLLOUT = ("template", "restartAt")  # the second is of Argo Rollouts
+_REMEDIES = {"Deployment": "; the strategy Recreate avoids that", "DaemonSet": "; `maxSurge: 0` avoids that"}
 _MAX_NAMED = 3
 
 
@@ -51,8 +64,14 @@ def find_restart_writers(workloads: Sequence[Object]) -> Call[list[Loss]]:
     return find_writers([Write("change", item, patched(item, restart)) for item in workloads if count_writers(item)])
 
 
+def describe_writer(claim: str, namespace: str, why: str) -> Loss:
+    """Return the warning of a second writer on a claim."""
+    item = {"kind": _CLAIMS.kind, "metadata": {"name": claim, "namespace": namespace}}
+    return make_loss("writer", item, f"may get a second writer, which can corrupt its data: {why}", needs_consent=False)
+
+
 class WriterSearch:
-    """Judges changes that are made together. It reads nothing for a workload without claims."""
+    """Judges changes that are made together. It reads nothing for a built-in workload without claims."""
 
     def __init__(self, writes: Sequence[Write]) -> None:
         self._reader = Reader()  # its own: what it cannot read must not make a change need consent
@@ -61,24 +80,57 @@ class WriterSearch:
 
     def judge(self, write: Write) -> Call[list[Loss]]:
         """Return a loss for each claim on which this change lets pods meet."""
+        if is_custom(write.live):
+            if not namespace_of(write.live):
+                return []
+            write = yield from self._translate(write)
         result = _result_of(write)
         live = None if write.action == "create" else write.live
         namespace = namespace_of(write.live)
         if result is None:
             overlaps = yield from self._judge_deletion(write)
-        elif built_in_kind(result) == _AUTOSCALERS.kind:
+        elif read_autoscaling(result):
             overlaps = yield from self._judge_autoscaler(live, result, namespace)
         else:
             overlaps = yield from self._judge_growth(live, result, namespace)
             overlaps += _judge_replacement(write, result)
+            overlaps += _judge_schedule(live, result)
         losses = {}
         for overlap in overlaps:
             is_at_risk = yield from self._is_at_risk(overlap, namespace)
             if is_at_risk and overlap.claim not in losses:
-                claim = {"kind": _CLAIMS.kind, "metadata": {"name": overlap.claim, "namespace": namespace}}
-                predicate = f"may get a second writer, which can corrupt its data: {overlap.why}"
-                losses[overlap.claim] = make_loss("writer", claim, predicate, needs_consent=False)
+                losses[overlap.claim] = describe_writer(overlap.claim, namespace, overlap.why)
         return list(losses.values())
+
+    def _translate(self, write: Write) -> Call[Write]:
+        """Return the change of a custom object as that of a workload, if it can start pods."""
+        result = _result_of(write)
+        if result is None or read_autoscaling(result):
+            return write
+        spec = spec_of(result)
+        if not (
+            count_writers(result) or spec.keys() & {"workloadRef", "jobTargetRef"} or raises_number(spec_of(write.live), spec)
+        ):
+            return write
+        before = yield from self._read_as_workload(write.live)
+        if write.action == "create":
+            return replace(write, live=before)
+        after = yield from self._read_as_workload(result)
+        return replace(write, live=before, result=after)
+
+    def _read_as_workload(self, item: Object) -> Call[Object]:
+        referenced = yield from self._read_target(part(spec_of(item), "workloadRef"), namespace_of(item))
+        return (yield from read_as_workload(self._reader, item, referenced))
+
+    def _read_target(self, reference: Map, namespace: str) -> Call[Object | None]:
+        """Return the workload or custom object that a reference names."""
+        kind, name = _identify(reference)
+        resource = BY_NAME[kind.lower()] if kind in POD_KINDS else None
+        if is_custom(dict(reference)):
+            resource = yield from self._reader.find_kind(dict(reference))
+        if resource is None or not name:
+            return None
+        return (yield from self._read_result(resource, name, namespace))
 
     def _is_at_risk(self, overlap: _Overlap, namespace: str) -> Call[bool]:
         """A claim that is made for sharing counts only when the sharing begins. One that cannot be read always counts."""
@@ -112,28 +164,48 @@ class WriterSearch:
         return overlaps
 
     def _judge_autoscaler(self, live: Object | None, result: Object, namespace: str) -> Call[list[_Overlap]]:
-        before = spec_of(live or {})
-        after = spec_of(result)
+        before = read_autoscaling(live) if live else {}
+        after = read_autoscaling(result)
         reference = part(after, "scaleTargetRef")
         grows = any(read_count(after, field) > read_count(before, field) for field in ("minReplicas", "maxReplicas"))
-        kind, name = _identify(reference)
-        if kind not in POD_KINDS or not name or (reference == before.get("scaleTargetRef") and not grows):
+        if reference == before.get("scaleTargetRef") and not grows:
             return []
-        target = yield from self._read_result(BY_NAME[kind.lower()], name, namespace)
+        target = yield from self._read_target(reference, namespace)
+        if target and is_custom(target):
+            target = yield from self._read_as_workload(target)
         return _judge_maximum(result, target) if target else []
 
     def _judge_deletion(self, write: Write) -> Call[list[_Overlap]]:
-        """Judge a pod that its controller replaces. In a drain, the new pod starts on another node."""
+        """Judge a pod that its controller replaces. Without a grace period, no controller can wait for its end."""
         pod = write.live
-        is_replaced = (controller(pod) or {}).get("kind") in _REPLACING_AT_ONCE
-        if write.action != "delete" or write.drains or not is_replaced or part(pod, "status").get("phase") != "Running":
+        if write.action != "delete" or pod["kind"] != "Pod" or part(pod, "status").get("phase") not in ("Running", "Unknown"):
             return []
+        owner = controller(pod)
+        is_forced = write.is_forced or read_grace(pod) == 0
+        if not owner or not (is_forced or owner.get("kind") in REPLACING_AT_ONCE):
+            return []
+        state = "may still run" if is_forced else "shuts down"
+        why = IN_DRAIN if write.drains else f"the replacement of {title_of(pod)} starts while that pod {state}"
         overlaps = []
         for claim in count_writers(pod):
+            is_reached = not write.drains or (yield from self._spans_nodes(claim, namespace_of(pod)))
+            if not is_reached:
+                continue
             writers = yield from self._list_writers(claim, namespace_of(pod))
             is_alone = sum(each["kind"] == "Pod" for each in writers) <= 1
-            overlaps.append(_Overlap(claim, f"the replacement of {title_of(pod)} starts while that pod shuts down", is_alone))
+            if is_alone or not write.drains:
+                overlaps.append(_Overlap(claim, why, is_alone))
         return overlaps
+
+    def _spans_nodes(self, name: str, namespace: str) -> Call[bool]:
+        """Tell whether a second node can mount a claim that is in use. One that cannot be read counts."""
+        claim = yield from self._read_result(_CLAIMS, name, namespace)
+        if claim is None:
+            return True
+        volume = None
+        if volume_name := text(spec_of(claim), "volumeName"):
+            volume = yield from self._read_result(BY_NAME["pv"], volume_name, "")
+        return spans_nodes(volume or claim)
 
     def _list_other_writers(self, item: Object, claim: str, namespace: str) -> Call[dict[str, int]]:
         """Count pods by the title of their topmost workload, which stays the same while pods come and go."""
@@ -165,11 +237,23 @@ class WriterSearch:
 
 def _judge_maximum(autoscaler: Object, target: Object) -> list[_Overlap]:
     now = count_writers(target)
-    largest = patched(target, {"spec": {"replicas": read_count(spec_of(autoscaler), "maxReplicas")}})
+    largest = patched(target, {"spec": {"replicas": read_count(read_autoscaling(autoscaler), "maxReplicas")}})
     return [
         _Overlap(claim, f"{title_of(autoscaler)} runs up to {count} pods on it", now.get(claim) == 1)
         for claim, count in count_writers(largest).items()
         if count > now.get(claim, 1)
+    ]
+
+
+def _judge_schedule(live: Object | None, result: Object) -> list[_Overlap]:
+    """Judge the runs of a CronJob, when they begin to overlap on a claim or get another schedule."""
+    if not overlaps_in_schedule(result):
+        return []
+    before = count_writers(live) if live else {}
+    is_as_before = live and overlaps_in_schedule(live) and spec_of(live).get("schedule") == spec_of(result).get("schedule")
+    why = f"{title_of(result)} can start a run before the last one has ended; `concurrencyPolicy: Forbid` avoids that"
+    return [
+        _Overlap(claim, why, before.get(claim) == 1) for claim in count_writers(result) if not (is_as_before and claim in before)
     ]
 
 
@@ -182,10 +266,12 @@ def _judge_replacement(write: Write, result: Object) -> list[_Overlap]:
         return []
     why = f"{title_of(live)} starts its new pod before the old one has ended"
     if write.action == "change":
-        rolls = spec_of(live).get("paused") or spec_of(live).get("template") != spec_of(result).get("template")
+        rolls = spec_of(live).get("paused") or any(
+            spec_of(live).get(key) != spec_of(result).get(key) for key in _STARTING_ROLLOUT
+        )
         if not (rolls and overlaps_in_rollout(result)):
             return []
-        why += "; the strategy Recreate avoids that" if live["kind"] == "Deployment" else "; `maxSurge: 0` avoids that"
+        why += _REMEDIES.get(live["kind"], "")
     elif live["kind"] in ("Pod", "StatefulSet", "CronJob") or write.propagation == "Foreground":
         return []  # the new pod waits: for its name, its schedule or the deletion
     return [_Overlap(claim, why, is_first=True) for claim in claims]

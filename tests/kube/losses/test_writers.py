@@ -1,13 +1,17 @@
 """When a change counts as a second writer. tests/search/objects/test_second_writer.py tries the ways in."""
 
+import json
+
 import pytest
 
+from sloth.analytics.maintenance import KINDS, build_lean_snapshot, predict_outages
 from sloth.kube.losses import Write, find_all_losses
-from sloth.kube.losses.writers import find_restart_writers
+from sloth.kube.losses.writers import find_restart_writers, find_writers
 from sloth.kube.merge_patch import patched
+from sloth.model.outage import list_drain_steps
 from sloth.operations.certificates.phase_outage import _predict
 from sloth.testing.kube import Fault
-from tests.kube.losses.objects import CLAIM, claim, make, reference, writer
+from tests.kube.losses.objects import CLAIM, OPEN, claim, database, definition, make, reference, version, writer
 
 DB = writer("Deployment", "db")
 NEW_PODS = {"template": {"metadata": {"annotations": {"version": "2"}}}}
@@ -53,6 +57,11 @@ def controlled(item, owner):
         (OWN_CLAIMS, {"replicas": 2**31 - 1}, False),
         (writer("DaemonSet", "db"), NEW_PODS, False),
         (writer("DaemonSet", "db"), NEW_PODS | {"updateStrategy": {"rollingUpdate": {"maxSurge": 1}}}, True),
+        (writer("CronJob", "db", concurrencyPolicy="Forbid"), {"concurrencyPolicy": "Allow"}, True),
+        (writer("CronJob", "db", suspend=True), {"suspend": False}, True),
+        (writer("CronJob", "db"), {"schedule": "* * * * *"}, True),
+        (writer("CronJob", "db"), {"jobTemplate": {"spec": NEW_PODS}}, False),
+        (writer("CronJob", "db"), {"suspend": True}, False),
         (writer("Job", "db"), {"parallelism": 2}, True),
         (writer("Job", "db", completions=1), {"parallelism": 2}, False),
     ],
@@ -114,7 +123,9 @@ def test_deletion_and_recreation(client, kind, warns):
     pod = client.create(controlled(writer("Pod", "db-0"), owner)) | {"status": {"phase": "Running"}}
     assert bool(judge(client, Write("delete", pod))) == warns
     assert bool(judge(client, Write("force-replace", owner, owner))) == warns
-    assert not judge(client, Write("delete", pod, drains=True))
+    assert "may still run" in judge(client, Write("delete", pod, is_forced=True))
+    assert judge(client, Write("delete", patched(pod, {"spec": {"terminationGracePeriodSeconds": 0}})))
+    assert not judge(client, Write("delete", pod | {"status": {"phase": "Failed"}}, is_forced=True))
 
 
 def test_unreadable_pods_are_no_proof_of_safety(fake, client):
@@ -139,3 +150,118 @@ def test_verb_warns_and_continues(client, run):
     code, _, err = run("scale", "deploy/db", "--replicas", "2", "--warnings-as-errors")
     assert (code, err.count("second writer")) == (0, 1)
     assert client.get("deploy", "db")["spec"]["replicas"] == 2
+
+
+def start_pod(client, name, owner):
+    client.create(controlled(writer("Pod", name, nodeName="a"), owner))
+    client.patch("pods", name, {"status": {"phase": "Running"}}, subresource="status")
+
+
+@pytest.mark.parametrize(
+    ("kind", "pods", "mode", "source", "warns"),
+    [
+        ("ReplicaSet", 1, "ReadWriteMany", {"csi": {"driver": "driver.longhorn.io"}}, True),
+        ("ReplicaSet", 1, "ReadWriteOnce", {"csi": {"driver": "driver.longhorn.io"}}, False),
+        ("ReplicaSet", 1, "ReadWriteOnce", {"csi": {"driver": "nfs.csi.k8s.io"}}, True),
+        ("ReplicaSet", 1, "ReadWriteOncePod", {"csi": {"driver": "nfs.csi.k8s.io"}}, False),
+        ("ReplicaSet", 1, "ReadWriteMany", {"hostPath": {"path": "/data"}}, False),
+        ("ReplicaSet", 1, "ReadWriteOnce", {"nfs": {"path": "/data"}}, True),
+        ("ReplicaSet", 2, "ReadWriteOnce", {"nfs": {"path": "/data"}}, False),
+        ("StatefulSet", 1, "ReadWriteMany", {"nfs": {"path": "/data"}}, False),
+    ],
+)
+def test_drain_and_its_plan_agree(client, run, *, kind, pods, mode, source, warns):
+    for name in "ab":
+        client.create(make("Node", name))
+        status = {"allocatable": {"pods": "10"}, "conditions": [{"type": "Ready", "status": "True"}]}
+        client.patch("nodes", name, {"status": status}, subresource="status")
+    bound = {"accessModes": [mode], "claimRef": {"namespace": "default", "name": "ledger"}}
+    client.create(make("PersistentVolume", "disk", spec=source | bound))
+    client.create(claim("ledger", accessModes=[mode], volumeName="disk"))
+    owner = client.create(writer(kind, "db"))
+    for number in range(pods):
+        start_pod(client, f"db-{number}", owner)
+    plan = predict_outages(build_lean_snapshot({each: client.list(each, "*") for each in KINDS}), list_drain_steps(["a"]))
+    code, _, err = run("drain", "a", "--dry-run=server")
+    assert (code, "second writer" in err, "second writer" in plan.text) == (0, warns, warns)
+
+
+def test_eviction_without_a_drain(client, run, tmp_path):
+    start_pod(client, "db-0", client.create(writer("ReplicaSet", "db")))
+    file = tmp_path / "eviction.json"
+    file.write_text(json.dumps(make("Eviction", "db-0", api="policy/v1")))
+    code, _, err = run("create", "--raw", "/api/v1/namespaces/default/pods/db-0/eviction", "-f", str(file))
+    assert (code, err.count("second writer")) == (0, 1)
+
+
+@pytest.mark.parametrize(
+    ("policy", "schedule", "deadline", "warns"),
+    [
+        (None, "@daily", None, True),
+        ("Replace", "@daily", None, True),
+        ("Forbid", "* * * * *", None, False),
+        ("Allow", "@daily", 7200, False),
+        ("Allow", "0 3 * * *", 7200, False),
+        ("Allow", "0 3,4 * * *", 7200, True),
+        ("Allow", "@hourly", 3600, True),
+        ("Allow", "*/20 * * * *", 900, False),
+        ("Allow", "*/25 * * * *", 900, True),
+        ("Allow", "*/0 * * * *", 900, True),
+    ],
+)
+def test_runs_of_a_new_cronjob(client, policy, schedule, deadline, warns):
+    spec = {"concurrencyPolicy": policy, "schedule": schedule, "jobTemplate": {"spec": {"activeDeadlineSeconds": deadline}}}
+    assert bool(judge(client, create(patched(writer("CronJob", "dump"), {"spec": spec})))) == warns
+
+
+def custom(kind, group, **spec):
+    return create(make(kind, "db", api=f"{group}/v1", spec=spec)).live
+
+
+ROLLOUT = custom("Rollout", "argoproj.io", **DB["spec"])
+SCALED_OBJECT = custom("ScaledObject", "keda.sh", scaleTargetRef={"name": "db"}, maxReplicaCount=1)
+SCALED_JOB = custom("ScaledJob", "keda.sh", jobTargetRef=writer("Job", "db")["spec"], maxReplicaCount=1)
+
+
+@pytest.mark.parametrize(
+    ("item", "spec", "warns"),
+    [
+        (ROLLOUT, {"replicas": 2}, True),
+        (ROLLOUT, NEW_PODS, True),
+        (ROLLOUT, {"restartAt": "2026-01-01T00:00:00Z"}, True),
+        (ROLLOUT, {"revisionHistoryLimit": 5}, False),
+        (custom("Rollout", "argoproj.io", workloadRef=TARGET), {"replicas": 2}, True),
+        (custom("StatefulSet", "apps.kruise.io", **DB["spec"]), {"replicas": 2}, True),
+        (custom("StatefulSet", "apps.kruise.io", **DB["spec"]), NEW_PODS, False),
+        (custom("CloneSet", "apps.kruise.io", **OWN_CLAIMS["spec"]), {"replicas": 2}, False),
+        (custom("Report", "example.com", template="text", workloadRef=3), {"replicas": 2}, False),
+        (SCALED_OBJECT, {"maxReplicaCount": None}, True),
+        (SCALED_OBJECT, {"minReplicaCount": 0}, False),
+        (SCALED_JOB, {"maxReplicaCount": 2}, True),
+        (SCALED_JOB, {"jobTargetRef": NEW_PODS}, False),
+    ],
+)
+def test_change_of_a_custom_object(client, item, spec, warns):
+    client.create(writer("Deployment", "db", replicas=0))
+    assert bool(client.run(find_writers([change(item, spec)]))) == warns
+
+
+def test_new_custom_object_and_its_autoscaler(client, run, tmp_path):
+    client.create(definition(version("v1", OPEN)))
+    for name, warnings in (("db", 0), ("twin", 1)):
+        file = tmp_path / f"{name}.json"
+        file.write_text(json.dumps(database(name, replicas=1, **DB["spec"])))
+        code, _, err = run("create", "-f", str(file))
+        assert (code, err.count("second writer")) == (0, warnings)
+        client.create(controlled(writer("Pod", name), client.get("databases", name)))
+    target = {"scaleTargetRef": {"apiVersion": "example.com/v1", "kind": "Database"}}
+    assert "up to 3 pods" in judge(client, create(patched(AUTOSCALER, {"spec": target})))
+
+
+@pytest.mark.parametrize(("workload", "warns"), [(DB, True), (OWN_CLAIMS, False)])
+def test_scale_subresource_of_an_operator(client, workload, warns):
+    client.create(definition(version("v1", OPEN) | {"subresources": {"scale": {"specReplicasPath": ".spec.pool.servers"}}}))
+    live = client.create(database("db", pool={"servers": 1}))
+    client.create(controlled(workload, live))
+    assert bool(judge(client, change(live, {"pool": {"servers": 2}}))) == warns
+    assert not judge(client, change(live, {"port": 5432}))

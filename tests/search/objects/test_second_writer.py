@@ -84,3 +84,26 @@ def test_plan_of_an_addon_announces_a_new_job_and_a_hook(trial):
     for specify in (specify_chart, specify_hook):
         specify(trial, writer("Job", "migrate"), "2.0.0")
         assert_announced(trial, trial.sloth("addons", "plan").output)
+
+
+def test_every_way_of_forcing_a_deletion_announces_it(trial):
+    # No controller here knows this kind, so none takes the pod away.
+    owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": "db", "uid": "1", "controller": True}
+    trial.api.create(patched(writer("Pod", "main"), {"metadata": {"namespace": trial.namespace, "ownerReferences": [owner]}}))
+    trial.sloth("kube", "patch", "pod/main", "--subresource=status", "-p", '{"status": {"phase": "Running"}}', check=True)
+    force = {"action": "force-delete", "kind": "pods", "objects": [{"name": "main"}]}
+    assert "second writer" not in trial.sloth("kube", "delete", "pod/main", "--dry-run=server", check=True).stderr
+    assert_announced(trial, send(trial, "POST", "/actions", json=force).text)
+    assert_announced(trial, read_warnings(send(trial, "DELETE", "/objects/pods/main", {"dry_run": True, "grace": 0})))
+    assert_announced(trial, trial.sloth("kube", "delete", "pod/main", "--force", "--yes", check=True).stderr)
+
+
+def test_manual_run_beside_a_running_one_is_announced_despite_forbid(trial):
+    trial.api.create(
+        patched(writer("CronJob", "dump", concurrencyPolicy="Forbid", suspend=True), {"metadata": {"namespace": trial.namespace}})
+    )
+    first, second = [trial.sloth("kube", "create", "job", name, "--from", "cronjob/dump", check=True).stderr for name in "ab"]
+    assert "second writer" not in first
+    assert_announced(trial, second)
+    run = {"action": "run", "kind": "cronjobs", "objects": [{"name": "dump"}]}
+    assert_announced(trial, send(trial, "POST", "/actions", json=run).text)

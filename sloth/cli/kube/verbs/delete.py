@@ -105,7 +105,7 @@ def delete(
     results = Results(target, Printing("name" if deleting.output == "name" else ""), deleting.dry_run)
     with target.client(warns=False) as client:
         found = selection.resolve(target, client, what or (), results, _HINT, only_one=bool(deleting.uid or deleting.version))
-        warn_of_deletion(target, client, found, how.propagation)
+        warn_of_deletion(target, client, found, how.propagation, is_forced=how.grace == 0)
         if deleting.uid:
             found = [msgspec.structs.replace(each, listed={"metadata": {"uid": deleting.uid}}) for each in found]
         if not found:
@@ -121,7 +121,13 @@ def delete(
 
 
 def warn_of_deletion(
-    target: KubeTarget, client: Client, found: Sequence[Selected], propagation: Propagation, successors: Sequence[Object] = ()
+    target: KubeTarget,
+    client: Client,
+    found: Sequence[Selected],
+    propagation: Propagation,
+    successors: Sequence[Object] = (),
+    *,
+    is_forced: bool = False,
 ) -> None:
     """Print what is lost if these objects are deleted together. `successors` are created in their places."""
     writes = []
@@ -129,7 +135,7 @@ def warn_of_deletion(
     for index, (selected, live) in enumerate(zip(found, answers, strict=True)):
         if not isinstance(live, SlothError):
             successor = successors[index] if successors else None
-            writes.append(Write("force-replace" if successor else "delete", live, successor, propagation))
+            writes.append(Write("force-replace" if successor else "delete", live, successor, propagation, is_forced=is_forced))
         elif not isinstance(live, ApiError) or live.status not in (HTTPStatus.NOT_FOUND, HTTPStatus.UNAUTHORIZED):
             target.warn_of_loss(describe_unreadable(selected.resource.get_request(selected.namespace, selected.name)))
     for losses in client.run(find_all_losses(writes)):

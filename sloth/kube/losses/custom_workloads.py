@@ -1,0 +1,66 @@
+"""Gives custom objects the fields of built-in workloads and autoscalers, so that one rule finds their second writers.
+
+Sources: keda.sh, "ScaledObject specification" and "ScaledJob specification"; argoproj.github.io, "Rollout Specification".
+"""
+
+from __future__ import annotations
+
+from sloth.kube.builtin import BY_NAME
+from sloth.kube.calls import Call
+from sloth.kube.losses.mounts import count_job_pods, read_count
+from sloth.kube.losses.objects import built_in_kind, group_of, namespace_of, spec_of, uid_of
+from sloth.kube.losses.reader import Reader
+from sloth.kube.losses.scaling import read_replicas_path
+from sloth.kube.wire import Object
+from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.view import Map, part
+
+_KEDA_MAXIMUM = 100  # the default of `maxReplicaCount`
+_REPLICATED = [BY_NAME[name] for name in ("deployment", "statefulset", "replicaset")]
+
+
+def read_autoscaling(item: Object) -> Map:
+    """Return target and bounds as a HorizontalPodAutoscaler names them; nothing if the object is no autoscaler."""
+    spec = spec_of(item)
+    if (group_of(item), item["kind"]) == ("keda.sh", "ScaledObject"):
+        return {
+            "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", **part(spec, "scaleTargetRef")},
+            "minReplicas": read_count(spec, "minReplicaCount"),
+            "maxReplicas": read_count(spec, "maxReplicaCount", _KEDA_MAXIMUM),
+        }
+    is_alike = "scaleTargetRef" in spec and "maxReplicas" in spec
+    return spec if is_alike or built_in_kind(item) == "HorizontalPodAutoscaler" else {}
+
+
+def read_as_workload(reader: Reader, item: Object, referenced: Object | None) -> Call[Object]:
+    """Return a custom object with `replicas` and `template`. `referenced` is the object that its `workloadRef` names."""
+    spec = spec_of(item)
+    if (group_of(item), item["kind"]) == ("keda.sh", "ScaledJob"):
+        job = part(spec, "jobTargetRef")
+        pods = read_count(spec, "maxReplicaCount", _KEDA_MAXIMUM) * count_job_pods(job)
+        return {**item, "spec": {"replicas": pods, "template": part(job, "template")}}
+    path = yield from read_replicas_path(reader, item)
+    *parents, field = path.lstrip(".").split(".")
+    holder: Map = item
+    for key in parents:
+        holder = part(holder, key)
+    source = referenced or item
+    if path and not part(part(spec_of(source), "template"), "spec").get("containers"):
+        source = yield from _read_only_workload(reader, item)
+    templates = {key: spec_of(source).get(key) for key in ("template", "volumeClaimTemplates")}
+    return {**item, "spec": {**spec, **templates, "replicas": read_count(holder, field)}}
+
+
+def raises_number(before: object, after: object) -> bool:
+    """Tell whether a number in a spec rises above one. Only the definition says which of them counts pods."""
+    if isinstance(after, dict):
+        earlier = before if isinstance(before, dict) else {}
+        return any(raises_number(earlier.get(key), value) for key, value in after.items())
+    return isinstance(after, int) and after > max(1, before if isinstance(before, int) else 1)
+
+
+def _read_only_workload(reader: Reader, owner: Object) -> Call[Object]:
+    """Return the workload that an operator runs for an object. Of several, it is unknown which one grows."""
+    workloads = yield from reader.read_all(_REPLICATED, namespace_of(owner), whole=True)
+    owned = [each for each in workloads if (controller(each) or {}).get("uid") == uid_of(owner)]
+    return owned[0] if len(owned) == 1 else {}
