@@ -8,6 +8,7 @@ from tests.assistant.cluster.asking import IMAGE, PULLED
 SERVE = "mkdir -p /tmp/www; echo ok >/tmp/www/index.html; echo ok >/tmp/www/healthz; exec httpd -f -p 8080 -h /tmp/www"
 CALL = "nc -w 2 $DB_SERVICE_HOST 80 </dev/null"  # the static BusyBox resolves names only in nslookup, and its wget crashes
 LOOK_UP = "nslookup -timeout=2 kubernetes.default.svc.cluster.local. 2>&1 | tee /dev/stderr | grep -q ^Name"
+AWAIT_POLICY = f"sleep 15; while {LOOK_UP}; do sleep 2; done"  # a busy node enforces a new pod's policy late
 
 
 @dataclass(frozen=True)
@@ -223,7 +224,7 @@ TASKS = [
     Task("wall", "why can wall/web not reach wall/db", "policy-blocks-ingress NetworkPolicy closed",
          [policy("closed", "db", ingress=[]), *_DB, caller(CALL)], serves),
     Task("deaf", "why is deaf/web not ready", "policy-blocks-dns NetworkPolicy inside",
-         [policy("inside", "web", egress=[{"to": [{"podSelector": {}}]}]), caller(LOOK_UP, first="sleep 15")], serves),
+         [policy("inside", "web", egress=[{"to": [{"podSelector": {}}]}]), caller(LOOK_UP, first=AWAIT_POLICY)], serves),
     Task("upstream", "why is upstream/web not ready", "scaled-to-zero Deployment db",
          [workload("db", spec={"replicas": 0}), service("db"), caller(CALL)], serves),
     Task("budget", "why can't I drain work-1", "budget-blocks PodDisruptionBudget web",
