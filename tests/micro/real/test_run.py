@@ -15,6 +15,7 @@ import pytest
 from tests.micro.envoy import Echo, Gateway, envoy_program, load, route, send, short_folder, until
 from tests.ports import free_port
 
+STOP_SECONDS = 120
 SHOP = """\
 from fastapi import FastAPI
 from msgspec import Struct
@@ -62,7 +63,7 @@ class Shell:
 
     def __call__(self, *words):
         command = [sys.executable, "-m", "sloth", "micro", *words]
-        return subprocess.run(command, cwd=self.folder, env=self.env, capture_output=True, text=True, check=False)
+        return subprocess.run(command, cwd=self.folder, env=self.env, capture_output=True, text=True, check=False, timeout=300)
 
     def token(self, role):
         return {"authorization": f"Bearer {self('token', '--role', role).stdout.strip()}"}
@@ -73,7 +74,7 @@ class Shell:
 
     @contextmanager
     def running(self):
-        command = [sys.executable, "-m", "sloth", "micro", "run", "--port", str(self.port)]
+        command = [sys.executable, "-X", "faulthandler", "-m", "sloth", "micro", "run", "--port", str(self.port)]
         with (self.home / "output").open("w") as output:
             process = subprocess.Popen(command, cwd=self.folder, env=self.env, stdout=output, stderr=output)
         try:
@@ -82,7 +83,12 @@ class Shell:
             yield process
         finally:
             process.terminate()
-            process.wait()
+            try:
+                process.wait(STOP_SECONDS)
+            except subprocess.TimeoutExpired:
+                process.send_signal(signal.SIGABRT)  # prints where each thread is
+                process.wait()
+                pytest.fail(f"`run` did not stop:\n{self.output}")
 
     @property
     def output(self):
@@ -137,7 +143,7 @@ def test_saves_reload_without_a_failed_request_and_mistakes_keep_the_old_version
             until(lambda: len(shell.processes()) <= 7)  # the old version has ended
         assert set(results) <= {200, 201}
         process.send_signal(signal.SIGINT)
-        assert process.wait() == 0
+        assert process.wait(STOP_SECONDS) == 0
     until(lambda: not shell.processes())
     assert "Traceback" not in shell.output
 
@@ -205,7 +211,7 @@ def test_variables_migration_start_and_stop_come_in_order(shell):
         process.send_signal(signal.SIGINT)
         until(lambda: "waiting for requests" in shell.output)
         (shell.folder / "answer").touch()
-        assert (answer.result().json, process.wait()) == ("whole", 0)
+        assert (answer.result().json, process.wait(STOP_SECONDS)) == ("whole", 0)
     assert (shell.folder / "stopped").exists()
     assert "SIGTERM" not in shell.output
 

@@ -33,7 +33,7 @@ class Child:
         cls, command: Sequence[str | Path], say: Callable[[str], None], folder: Path, env: Mapping[str, str] | None = None
     ) -> Child:
         """In a session of its own, so that Ctrl-C reaches only us."""
-        process = await asyncio.create_subprocess_exec(
+        spawn = asyncio.create_subprocess_exec(
             *("/bin/sh", "-c", _TETHER, "sloth", *command),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -43,7 +43,13 @@ class Child:
             start_new_session=True,
             limit=_LONGEST_LINE,
         )
-        return cls(process, say)
+        # Cancelled before it has connected the pipes, asyncio kills only the shell, and waits for ever for them to close.
+        starting = asyncio.create_task(spawn)
+        try:
+            return cls(await asyncio.shield(starting), say)
+        except asyncio.CancelledError:
+            await cls(await starting, say).stop(1)
+            raise
 
     def terminate(self) -> None:
         """Have the shell send SIGTERM."""
