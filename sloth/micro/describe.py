@@ -48,6 +48,7 @@ def describe(text: str) -> dict[str, Any]:
         "events": events,
         "handlers": list_handlers(target.service) if target.service else [],
         "issues_tokens": issues,
+        "is_guest": not target.service,
         "left_out": left_out,
     }
 

@@ -31,6 +31,7 @@ from sloth.micro.asgi import (
 )
 from sloth.micro.context import CONTEXT, DRAINING_HEADER, Context, read_timeout
 from sloth.micro.faults import Fault
+from sloth.micro.gateway_headers import GatewayHeaders
 from sloth.micro.owning import guard_prefix
 from sloth.micro.routes import (
     CLIENT_HEADER,
@@ -75,6 +76,7 @@ class Host:
         self._event_streams = EventStreams()
         self._closing = False
         self._is_owner = os.environ.get(OWNS_VARIABLE) == "1"
+        self._gateway_headers = GatewayHeaders() if self._service is None else None
         self._guarded: AsgiApp | None = None
         _IN_FLIGHT.labels(name).set_function(lambda: self.in_flight)
 
@@ -86,7 +88,7 @@ class Host:
         began = time.perf_counter()
         method = scope.get("method", "GET")
         method = method if method in _METHODS else "other"
-        guest = _enter_guest(scope, is_owner=self._is_owner) if self._service is None else None
+        guest = await _enter_guest(scope, self._gateway_headers, is_owner=self._is_owner) if self._gateway_headers else None
         forward = send
 
         def watch(message: Message) -> Awaitable[None]:
@@ -185,8 +187,9 @@ class Host:
             self._streams.discard(stream)
 
 
-def _enter_guest(scope: Scope, *, is_owner: bool) -> Context:
+async def _enter_guest(scope: Scope, gateway: GatewayHeaders, *, is_owner: bool) -> Context:
     """For a guest's logs and typed clients. Nothing is reset, because each request has a task of its own."""
+    await gateway.drop_unproven(scope)
     headers = read_headers(scope)
     CONTEXT.set(context := Context(headers, scope=scope))
     # granian opens such a file after `send` has returned. By then a background task may have deleted or rewritten it.
@@ -195,8 +198,8 @@ def _enter_guest(scope: Scope, *, is_owner: bool) -> Context:
         scope["scheme"] = "https" if scope["type"] == "http" else "wss"
     if is_owner and CLIENT_HEADER in headers:
         scope["client"] = (headers[CLIENT_HEADER], 0)
-        if ROOT_HEADER in headers:  # for Starlette's `url_for`
-            scope["app_root_path"] = headers[ROOT_HEADER]
+    if is_owner and headers.get(ROOT_HEADER):  # for Starlette's `url_for`
+        scope["app_root_path"] = headers[ROOT_HEADER]
     with suppress(Fault):
         if (seconds := read_timeout(headers)) is not None:
             context.deadline = time.monotonic() + seconds

@@ -34,8 +34,12 @@ LIVE_PATH, READY_PATH, METRICS_PATH, OPENAPI_PATH = "/-/live", "/-/ready", "/-/m
 OWNED_PATH = "/-/owned"
 # What the gateway tells an app below its prefix. sloth's gateway drops `x-sloth-*` from outside.
 CLIENT_HEADER, ROOT_HEADER, MAX_BODY_HEADER = "x-sloth-client", "x-sloth-root", "x-sloth-max-body"
-# Other proxies pass that path and those headers on, so a process takes them only if this variable is 1.
+CLAIMS_HEADER = "x-sloth-claims"  # the verified payload, for apps that verify nothing themselves
+# Other proxies pass OWNED_PATH on, so a process takes it only if this variable is 1.
 OWNS_VARIABLE = "SLOTH_OWNS_PREFIX"
+# They pass those headers on as well. An app knows the gateway by its headless Service, or by a list of names and networks.
+GATEWAY_PODS, GATEWAY_NAMESPACE_VARIABLE, PEERS_VARIABLE = "sloth-gateway-pods", "SLOTH_GATEWAY_NAMESPACE", "SLOTH_GATEWAY_PEERS"
+PREFIX_VARIABLE = "SLOTH_GATEWAY_PREFIX"  # the deployment's own prefix, which needs no proof
 
 METHODS = ("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS")
 SCOPE_CLAIMS = ("scope", "scp")  # texts with spaces between their names (RFC 8693, 4.2; Entra). Any other text is one role

@@ -38,6 +38,16 @@ async def who(request: Request):
     return [request.client.host, str(request.url_for("assets", path="a"))]
 
 
+@app.get("/claims", openapi_extra={"x-sloth": {"auth": "optional", "login": {"cookie": "session"}}})
+async def claims(request: Request):
+    return request.headers.get("x-sloth-claims")
+
+
+@app.get("/path")
+async def path(request: Request):
+    return request.url.path
+
+
 @app.post("/upload")
 @app.post("/avatar", openapi_extra={"x-sloth": {"max_body": "1kB"}})
 async def upload(file: UploadFile):

@@ -35,6 +35,7 @@ class DeploySettings(Workload, frozen=True, forbid_unknown_fields=True):
 
     namespace: Label | None = None
     prefix: str = ""
+    accept_stripped_prefix: bool = False
     registry: str = ""
     pull_secret: Name | None = None
     images: dict[Literal["python", "envoy", "nats"], Annotated[str, Meta(pattern=r"\A[\w.:/-]+\Z")]] = {}

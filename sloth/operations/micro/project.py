@@ -100,6 +100,7 @@ class Described(msgspec.Struct, frozen=True, kw_only=True):
     handlers: tuple[tuple[str, str], ...] = ()  # group and event
     events: tuple[str, ...] = ()
     issues_tokens: bool = False
+    is_guest: bool = False  # an ASGI app that is no Service
     left_out: tuple[str, ...] = ()  # paths of an app that have no route
 
 

@@ -21,6 +21,7 @@ from sloth.micro.routes import PREFIX_ANNOTATION
 from tests.micro.envoy import JWT, Echo, Gateway, bearer, route, until
 from tests.micro.server import served
 
+POD = {"SLOTH_OWNS_PREFIX": "1", **{f"SLOTH_AUTH_{name.upper()}": value for name, value in JWT.items()}}
 UPGRADE = {"connection": "upgrade", "upgrade": "websocket", "sec-websocket-version": "13", "sec-websocket-key": "A" * 22 + "=="}
 
 
@@ -31,8 +32,14 @@ def gateway():
 
 
 @pytest.fixture(scope="module")
-def deploy(gateway, tmp_path_factory):
-    def publish(owns="/", *, routes=None, others=(), prefix="", **table):
+def pod(tmp_path_factory):
+    with served("tests.micro.owner:app", tmp_path_factory.mktemp("owner"), **POD, SLOTH_GATEWAY_PEERS="localhost") as app:
+        yield app
+
+
+@pytest.fixture(scope="module")
+def deploy(gateway, pod):
+    def publish(owns="/", *, app=pod, routes=None, others=(), prefix="", **table):
         own = write_annotations(routes or describe(f"tests.micro.owner:app={owns}")["routes"]) | {PREFIX_ANNOTATION: prefix}
         notes = {"app": own, "other": write_annotations(others)}
         services = [{"metadata": {"name": name, "namespace": "shop", "annotations": each}} for name, each in notes.items()]
@@ -40,12 +47,18 @@ def deploy(gateway, tmp_path_factory):
         endpoints = {"shop/app": [("127.0.0.1", app.port)], "shop/other": [("127.0.0.1", echo.port)]}
         gateway.publish(review_services(services, settings, "shop", {}), settings, endpoints)
 
-    with served("tests.micro.owner:app", tmp_path_factory.mktemp("owner"), SLOTH_OWNS_PREFIX="1") as app, Echo() as echo:
+    with Echo() as echo:
         yield publish
 
 
 def own(path, **rules):
     return replace(route(f"* {path}", **rules), owns=True)
+
+
+def ask_from_elsewhere(port, path, headers):
+    with closing(http.client.HTTPConnection("127.0.0.1", port, source_address=("127.0.0.7", 0))) as connection:
+        connection.request("GET", path, headers=headers)
+        return json.load(connection.getresponse())
 
 
 def test_only_what_is_owned_is_served(gateway, deploy):
@@ -143,6 +156,7 @@ def test_links_docs_and_redirects_stay_below_the_prefix_of_staging(gateway, depl
     base = f"http://127.0.0.1:{gateway.port}/staging"
     assert [gateway(f"GET /staging{path}").headers["location"] for path in ("", "/assets")] == [f"{base}/", f"{base}/assets/"]
     assert gateway("GET /staging/who").json[1] == f"{base}/assets/a"
+    assert gateway("GET /staging/path").json == "/path"  # or an app's own check of a path would match nothing
     assert gateway("GET /staging/assets/owner.py").status == 200
     assert b"/staging/openapi.json" in gateway("GET /staging/docs").body
     assert gateway("GET /docs").status == 404
@@ -154,10 +168,26 @@ def test_only_a_trusted_proxy_names_address_and_scheme(gateway, deploy, proxies,
     headers |= {"x-sloth-client": "192.0.2.3", "x-sloth-root": "/other", "x-forwarded-prefix": "/other"}
 
     def ask(path):
-        with closing(http.client.HTTPConnection("127.0.0.1", gateway.port, source_address=("127.0.0.7", 0))) as connection:
-            connection.request("GET", path, headers=headers)
-            return json.load(connection.getresponse())
+        return ask_from_elsewhere(gateway.port, path, headers)
 
     deploy(trusted_proxies=proxies)
     until(lambda: ask("/who")[0] == address)  # the listener is replaced
     assert ask("/who") == ask("/login") == [address, f"{scheme}://shop.example/assets/a"]
+
+
+def test_the_callers_of_a_second_ingress_name_neither_address_nor_prefix_nor_claims(pod):
+    headers = {"x-sloth-client": "192.0.2.3", "x-sloth-root": "/other", "X-Sloth-Claims": "e30=", "x-forwarded-for": "127.0.0.1"}
+    for path in ("/who", "/-/owned/who"):
+        assert ask_from_elsewhere(pod.port, path, headers) == ["127.0.0.7", f"{pod.url}/assets/a"]
+    assert ask_from_elsewhere(pod.port, "/claims", headers | bearer()) is None
+
+
+def test_a_pod_that_does_not_know_the_gateway_yet_keeps_pages_links_and_logins(gateway, deploy, tmp_path):
+    with served("tests.micro.owner:app", tmp_path, **POD, SLOTH_GATEWAY_PEERS="127.0.0.9", SLOTH_GATEWAY_PREFIX="/new") as app:
+        deploy(app=app, prefix="/new")
+        link = f"http://127.0.0.1:{gateway.port}/new/assets/a"
+        assert ask_from_elsewhere(gateway.port, "/new/login", {}) == ["127.0.0.1", link]
+        token = bearer()["authorization"].split()[1]
+        for headers in ({"authorization": f"Bearer {token}"}, {"cookie": f"a=b; session={token}"}):
+            assert gateway("GET /new/claims", headers).json.rstrip("=") == token.split(".")[1]
+        assert app.said("no address of the gateway")

@@ -90,9 +90,15 @@ def test_an_owned_prefix_is_announced_and_withdrawn_and_needs_a_gateway_that_kno
 
     (shop.folder / "shop.py").write_text(CODE + APP)
     shop.write('owns = { "shop:Orders" = ["/"] }\n')
+    assert "accept_stripped_prefix" in shop.deploy(*words, code=10)["hint"]
+    shop.write('owns = { "shop:Orders" = ["/"] }\ndeploy.accept_stripped_prefix = true\n')
     assert (list_owned(), list_owned(*words)) == (["/"], [f"/{staging}/"])
     variables = [test_deploy.list_variables(each) for each in client.list("deployments", staging)]
     assert [each["SLOTH_OWNS_PREFIX"] for each in variables if "SLOTH_OWNS_PREFIX" in each] == ["1"]
+    [app] = [each for each in variables if "SLOTH_GATEWAY_NAMESPACE" in each]
+    pods = client.get("services", "sloth-gateway-pods", app["SLOTH_GATEWAY_NAMESPACE"])["spec"]
+    assert (pods["clusterIP"], pods["publishNotReadyAddresses"], app["SLOTH_GATEWAY_PREFIX"]) == ("None", True, f"/{staging}")
+    assert pods["selector"] == client.get("deployments", "sloth-gateway", shop.name)["spec"]["selector"]["matchLabels"]
     assert client.get("services", "sloth-gateway", shop.name)["spec"]["externalTrafficPolicy"] == "Local"
     shop.write("")
     assert list_owned() == []
@@ -109,9 +115,10 @@ def test_an_owner_believes_headers_only_behind_sloths_gateway(shop, client):
     assert "SLOTH_OWNS_PREFIX" in shop.run("deploy", "--render").stdout
     assert "SLOTH_OWNS_PREFIX" not in shop.run("deploy", "--render", "gateway-api").stdout
     shop.run("deploy", "--chart", "chart")
-    for enabled, mark in (("true", "1"), ("false", "")):
+    for enabled, mark, namespace in (("true", "1", "own"), ("false", "", "edge")):
         command = [f"{helm()}/helm", "template", "chart", f"--set=gateway.enabled={enabled},gateway.namespace=edge"]
-        assert f'SLOTH_OWNS_PREFIX value: "{mark}"' in " ".join(subprocess.check_output(command, text=True).split())
+        text = " ".join(subprocess.check_output([*command, "--namespace=own"], text=True).split())
+        assert f'SLOTH_OWNS_PREFIX value: "{mark}"' in text and f'SLOTH_GATEWAY_NAMESPACE value: "{namespace}"' in text
     shop.write(test_deploy.JWT + 'owns = { "shop:Orders" = ["/"] }\ndeploy.gateway = false')
     shop.deploy()
     assert not any("SLOTH_OWNS_PREFIX" in test_deploy.list_variables(each) for each in client.list("deployments", shop.name))

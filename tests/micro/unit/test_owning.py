@@ -201,6 +201,6 @@ def test_behind_another_proxy_a_caller_chooses_neither_address_nor_path():
     seen = []
     for served in (Host("pets", app, None), host(app)):
         asyncio.run(ask(served, "GET", "/-/owned/admin", x_sloth_client="192.0.2.3", x_sloth_root="/other"))
-    assert seen == [("/-/owned/admin", False, None), ("/admin", True, "/other")]
+    assert seen == [("/-/owned/admin", False, None), ("/admin", False, None)]
     table = decide_claims([Claimant(name="pets", routes=(own("/"), route("GET /a")))], SETTINGS)
     assert '"remove": ["x-sloth-client", "x-sloth-root"]' in json.dumps(export_objects(table, SETTINGS, "shop"))

@@ -8,10 +8,9 @@ from sloth.micro.gateway.envoy import common
 from sloth.micro.gateway.envoy.common import Message, extension, typed
 from sloth.micro.gateway.settings import Jwt
 from sloth.micro.login import BEARER, SAFE_METHODS
-from sloth.micro.routes import SCOPE_CLAIMS, Route
+from sloth.micro.routes import CLAIMS_HEADER, SCOPE_CLAIMS, Route
 
 JWT_TYPE = "filters.http.jwt_authn.v3.JwtAuthentication"
-CLAIMS_HEADER = "x-sloth-claims"  # the verified payload, for apps that verify nothing themselves
 # login.lua puts a token into one of these. An invalid one in the second counts as none.
 TOKEN_HEADERS = _STRICT, _LENIENT = "x-sloth-token", "x-sloth-optional-token"
 _KEYS_SECONDS = 30  # short, since an unknown key makes Envoy read nothing. With `async_fetch` the last keys outlast a failure

@@ -19,6 +19,7 @@ from sloth.operations.micro.deployment.broker import name_jetstream, name_mover,
 from sloth.operations.micro.deployment.key import keep_login_key, trust_own_key
 from sloth.operations.micro.deployment.migration import Migration, create_job
 from sloth.operations.micro.deployment.policies import refuse_unprotected_trust
+from sloth.operations.micro.deployment.prefixes import check_prefixed_apps
 from sloth.operations.micro.deployment.readiness import wait_for_answer, wait_gone, wait_ready
 from sloth.operations.micro.deployment.release import Release, choose_namespace
 from sloth.operations.micro.deployment.routes import list_deployed
@@ -42,6 +43,7 @@ def deploy(release: Release, *, dry_run: bool, yes: bool, wait: float, lose_even
         delivery, installed = _choose_delivery(release, target), gateway.find_gateway(target)
         shared = installed if installed and not installed.belongs_to(name, namespace) else None
         release = neighbours.fit_older_gateway(release, shared)
+        check_prefixed_apps(release, target)
         neighbours.warn_of_omissions(release, shared)
         neighbours.refuse_inherited_broker(release, target)
         neighbours.refuse_inherited_database(release, target)

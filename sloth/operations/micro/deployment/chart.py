@@ -23,10 +23,9 @@ from sloth.operations.micro.images.code import RENDERED
 
 _AUTH = {"issuer": "issuer", "audience": "audience", "jwks": "jwks", "roles_claim": "rolesClaim"}  # setting -> value
 _ONE_LINE = 1 << 30
-_GATEWAY_NAMESPACE = (
-    "or (and .Values.gateway.enabled .Release.Namespace) .Values.gateway.namespace"
-    ' | required "without its own gateway, the chart needs gateway.namespace"'
-)
+_GATEWAY_NAMESPACE = "or (and .Values.gateway.enabled .Release.Namespace) .Values.gateway.namespace"
+_REQUIRED = 'required "without its own gateway, the chart needs gateway.namespace"'
+_PREFIX_NOTE = "# ASGI apps see their paths without it, so their links can lead elsewhere: sloth explain micro/stripped-prefix"
 _KEEPS_ADDRESSES = 'and .Values.gateway.settings.keep_addresses (ne .Values.gateway.serviceType "ClusterIP")'
 # Helm deletes the object that has a hook's name, whoever made it and even while it runs (pkg/action/hooks.go).
 _MIGRATION_GUARD = """\
@@ -89,6 +88,7 @@ def create_chart(release: Release, home: Home, registry: str) -> dict[str, str]:
     """Path -> text."""
     template, environment = _Template(), create_environment(release, home, release.gateway)
     names = {role: ref.removeprefix(registry) for role, ref in home.images.items()}
+    if_unknown = _REQUIRED if release.settings.network_policy else "default .Release.Namespace"
     marked = replace(
         home,
         namespace=template.quote(".Release.Namespace"),
@@ -96,7 +96,7 @@ def create_chart(release: Release, home: Home, registry: str) -> dict[str, str]:
         pull_policy=template.quote(".Values.image.pullPolicy"),
         scrape=template.quote(".Values.metrics.enabled"),
         prefix=template.quote(".Values.prefix"),
-        gateway_namespace=template.quote(_GATEWAY_NAMESPACE),
+        gateway_namespace=template.quote(f"{_GATEWAY_NAMESPACE} | {if_unknown}"),
     )
     if release.settings.gateway and not admits_only_gateway(release):
         marked = replace(marked, gateway_mark=template.quote('ternary "" "1" (not .Values.gateway.enabled)'))
@@ -117,7 +117,7 @@ def create_chart(release: Release, home: Home, registry: str) -> dict[str, str]:
         guard += _MOVE_GUARD % {"server": name_plain(home.project), "url": write_plain_url(home.project)}
     files = {
         "Chart.yaml": RENDERED + yaml_text(about),
-        "values.yaml": yaml_text(values),
+        "values.yaml": yaml_text(values).replace("\nprefix:", f"\n{_PREFIX_NOTE}\nprefix:"),
         "templates/services.yaml": guard + template.write(objects),
     }
     if release.settings.gateway:

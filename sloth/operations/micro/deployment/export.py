@@ -23,6 +23,8 @@ from sloth.operations.micro.deployment.chart import create_chart
 from sloth.operations.micro.deployment.gateway import create_gateway
 from sloth.operations.micro.deployment.key import KEY_FIELD, name_login_key, open_login_key
 from sloth.operations.micro.deployment.migration import compute_checksum, create_job
+from sloth.operations.micro.deployment.neighbours import warn_of_unknown_gateway
+from sloth.operations.micro.deployment.prefixes import check_prefixed_apps
 from sloth.operations.micro.deployment.refusals import check_alone
 from sloth.operations.micro.deployment.release import Release
 from sloth.operations.micro.deployment.services import create_environment, create_services
@@ -113,6 +115,9 @@ def _build(release: Release, *, gateway: bool, earlier: str = "") -> tuple[Home,
     if settings.network_policy and not (gateway or settings.gateway_namespace):
         summary = "the project brings no gateway, and its NetworkPolicies must know where that runs"
         raise ConfigError("micro/no-policy", summary, hint="set `gateway_namespace` in [tool.sloth.micro.deploy]")
+    check_prefixed_apps(release, None)
+    if not (gateway or settings.gateway_namespace):
+        warn_of_unknown_gateway(release)
     images, broker = release.build(AMD64, gateway=gateway), choose_exported_broker(release, earlier)
     warn_without_fsync(release, broker, images)
     warn_of_exported_changes(release, earlier)

@@ -14,7 +14,7 @@ from sloth.kube.wire import Object
 from sloth.micro.gateway import pod
 from sloth.micro.gateway.settings import GatewaySettings, read_settings
 from sloth.micro.gateway.sources import is_claiming
-from sloth.micro.routes import PROJECT_LABEL
+from sloth.micro.routes import GATEWAY_PODS, PROJECT_LABEL
 from sloth.operations.micro.deployment.target import Target, unless_forbidden
 from sloth.operations.micro.deployment.workload import GATEWAY, NAME_LABEL, Home, create_probes
 
@@ -34,6 +34,7 @@ class Installed:
     settings: GatewaySettings | None
     is_older: bool = False
     knows_owners: bool = True  # and routes' own size limits
+    names_pods: bool = True  # in DNS, by which apps know it
 
     def belongs_to(self, project: str, namespace: str) -> bool:
         return (self.project, self.namespace) == (project, namespace)
@@ -43,7 +44,7 @@ def find_gateway(target: Target) -> Installed | None:
     """By its ClusterRoleBinding: a tenant cannot create one, and so cannot make others trust its keys. Raises SlothError."""
     binding: Any = unless_forbidden(lambda: target.find("clusterrolebindings", NAME) or {})
     if binding is None:
-        return Installed("", "", None)
+        return Installed("", "", None, names_pods=False)
     if not binding.get("subjects"):
         return None
     namespace = binding["subjects"][0].get("namespace", "")
@@ -52,7 +53,9 @@ def find_gateway(target: Target) -> Installed | None:
     settings = read_settings(_decode(text), f"ConfigMap {namespace}/{NAME}") if text else None
     is_older = bool(found and _FORMAT not in found["metadata"].get("annotations", {}))
     knows_owners = not found or found["metadata"].get("annotations", {}).get(_FORMAT, "1") not in ("1", "2")
-    return Installed(binding["metadata"].get("labels", {}).get(PROJECT_LABEL, ""), namespace, settings, is_older, knows_owners)
+    names_pods = bool(unless_forbidden(lambda: target.find("services", GATEWAY_PODS, namespace)))
+    project = binding["metadata"].get("labels", {}).get(PROJECT_LABEL, "")
+    return Installed(project, namespace, settings, is_older, knows_owners, names_pods)
 
 
 def _decode(text: str) -> Any:
@@ -111,9 +114,16 @@ def create_gateway(
         home.create_object("v1", "ServiceAccount", NAME),
         *home.grant(NAME, "ClusterRole", NAME, pod.CLUSTER_RULES),
         config,
+        _create_pod_list(home),
         *workload,
         service,
     ]
+
+
+def _create_pod_list(home: Home) -> Object:
+    """Name the pods in DNS, also those that start or drain: apps believe `x-sloth-*` only from these addresses."""
+    spec = {"clusterIP": "None", "publishNotReadyAddresses": True, "selector": home.select(NAME)}
+    return home.create_object("v1", "Service", GATEWAY_PODS, spec=spec | {"ports": [{"name": "gateway", "port": pod.PORT}]})
 
 
 def is_deleted(changes: Sequence[dict[str, Any]]) -> bool:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from msgspec import structs
 
 from sloth.errors import ConfigError
-from sloth.micro.routes import PROJECT_LABEL
+from sloth.micro.routes import GATEWAY_PODS, PEERS_VARIABLE, PROJECT_LABEL
 from sloth.operations.micro.deployment.gateway import Installed
 from sloth.operations.micro.deployment.release import Release
 from sloth.operations.micro.deployment.target import Target
@@ -46,6 +46,20 @@ def warn_of_omissions(release: Release, shared: Installed | None) -> None:
         warn(f"the gateway ignores the size limits of routes until its project {shared.project} is deployed again")
     if shared and settings and not settings.sees_addresses and any(route.owns for route in routes):
         warn(f"apps see a node's address as the caller's until {shared.project} sets the gateway's `keep_addresses`")
+    if shared and not shared.names_pods:
+        warn_of_unknown_gateway(release)
+
+
+def warn_of_unknown_gateway(release: Release) -> None:
+    """Name the apps that rely on the gateway's headers, and may not find its pods."""
+    for app in (each for each in release.services if each.is_guest):
+        relies = any(route.owns or route.rules.reads_token for route in app.routes)
+        if relies and PEERS_VARIABLE not in release.settings.for_service(app.name).env:
+            release.options.user.warn(
+                f"{app.name} needs the gateway's Service {GATEWAY_PODS}, which sloth did not see. Without it, the app gets"
+                " no caller's address, and claims only with a token that its pod can verify."
+                " Deploy the gateway's project with this version of sloth, and check `gateway_namespace`"
+            )
 
 
 def _list_newer_features(release: Release) -> Iterator[str]:

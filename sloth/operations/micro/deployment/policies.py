@@ -43,7 +43,7 @@ def admits_only_gateway(release: Release) -> bool:
 
 
 def mark_owner(release: Release, home: Home, name: str) -> dict[str, str]:
-    """Return the variable with which an app serves its prefixes and believes `x-sloth-*`. Only sloth's gateway drops those."""
+    """Return the variable with which an app serves its prefixes. Only sloth's gateway closes their path to callers."""
     if home.gateway_mark or (home.gateway_mark is None and admits_only_gateway(release)):
         return {OWNS_VARIABLE: home.gateway_mark or "1"}
     if OWNS_VARIABLE not in release.settings.for_service(name).env:

@@ -23,7 +23,7 @@ from sloth.micro.gateway.envoy.common import Place
 from sloth.micro.gateway.pod import envoy_arguments
 from sloth.micro.gateway.publisher import Publisher, open_publisher, replace_file
 from sloth.micro.gateway.settings import GatewaySettings, Jwt, Tls, read_settings
-from sloth.micro.routes import OWNS_VARIABLE
+from sloth.micro.routes import OWNS_VARIABLE, PEERS_VARIABLE
 from sloth.model.limits import stretched
 from sloth.model.options import Options, Outcome
 from sloth.model.words import printable
@@ -197,6 +197,7 @@ class _Run:
         env["SLOTH_REGISTRY"] = "static:" + ",".join(f"{name}=http://{_HOST}:{port}" for name, port in ports.items())
         env["SLOTH_AUTH_TRUST_GATEWAY"] = "1" if settings.tls and settings.tls.client_ca else ""
         env[OWNS_VARIABLE] = "1"  # the services listen only behind sloth's gateway
+        env[PEERS_VARIABLE] = _HOST
         if self._key:
             env["SLOTH_AUTH_KEY"] = str(self._key)
         if jwt := settings.jwt:

@@ -1,0 +1,76 @@
+"""Tells whether a connection comes from sloth's gateway, whose pods a headless Service names in the cluster's DNS.
+
+The gateway connects straight to a pod, so its address arrives unchanged. NetworkPolicies rest on the same fact.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import os
+import socket
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+from time import monotonic
+
+from sloth.micro.routes import GATEWAY_NAMESPACE_VARIABLE, GATEWAY_PODS, PEERS_VARIABLE
+
+FRESH_SECONDS = 5  # after which a name is looked up again, in the background
+IDLE_SECONDS = 30  # without a lookup, after which requests wait for the next
+STALE_SECONDS = 300  # how long addresses count while DNS fails: another pod may get one of them
+PAUSE_SECONDS = 1  # between two lookups, however many strangers call
+WAIT_SECONDS = 1  # from the start of a lookup
+
+Address = IPv4Address | IPv6Address
+
+
+class _Name:
+    """The addresses of one host name."""
+
+    def __init__(self, name: str) -> None:
+        self._name, self._addresses = name, set[Address]()
+        self._read_at = self._began_at = self._ended_at = -math.inf
+        self._lookup: asyncio.Task[None] | None = None
+
+    async def has(self, address: Address) -> bool:
+        age, is_known = monotonic() - self._ended_at, address in self._addresses
+        if not self._lookup and age > (FRESH_SECONDS if is_known else PAUSE_SECONDS):
+            self._began_at = monotonic()
+            self._lookup = asyncio.create_task(self._look_up())
+        if self._lookup and (age > IDLE_SECONDS or not is_known):
+            await asyncio.wait([self._lookup], timeout=max(0, self._began_at + WAIT_SECONDS - monotonic()))
+        return address in self._addresses and monotonic() - self._read_at < STALE_SECONDS
+
+    async def _look_up(self) -> None:
+        try:
+            found = await asyncio.get_running_loop().getaddrinfo(self._name, None, type=socket.SOCK_STREAM)
+            self._addresses = {ip_address(each[4][0]) for each in found}
+            self._read_at = monotonic()
+        except (OSError, ValueError) as error:
+            if getattr(error, "errno", None) != socket.EAI_AGAIN:
+                self._addresses = set()
+        finally:
+            self._lookup, self._ended_at = None, monotonic()
+
+
+class GatewayPeers:
+    """The gateway's addresses, as the variables of this process name them. `text` is empty if they name none."""
+
+    def __init__(self) -> None:
+        namespace = os.environ.get(GATEWAY_NAMESPACE_VARIABLE)
+        self.text = os.environ.get(PEERS_VARIABLE) or (f"{GATEWAY_PODS}.{namespace}.svc" if namespace else "")
+        self._networks: list[IPv4Network | IPv6Network] = []
+        self._names: list[_Name] = []
+        for entry in self.text.replace(",", " ").split():
+            try:
+                self._networks.append(ip_network(entry))
+            except ValueError:
+                self._names.append(_Name(entry))
+
+    async def include(self, peer: str) -> bool:
+        """Tell whether this is the address of a gateway. One that cannot be confirmed is not."""
+        try:
+            address = ip_address(peer)
+        except ValueError:
+            return False
+        address = getattr(address, "ipv4_mapped", None) or address
+        return any(address in each for each in self._networks) or any([await each.has(address) for each in self._names])

@@ -1,0 +1,50 @@
+"""What `deploy` says of an ASGI app below a prefix, or behind a gateway whose pods it may not find."""
+
+import pytest
+
+from sloth.errors import ConfigError
+from sloth.micro.routes import PEERS_VARIABLE, PREFIX_ANNOTATION
+from sloth.operations.micro.deployment.gateway import Installed
+from sloth.operations.micro.deployment.neighbours import warn_of_omissions
+from sloth.operations.micro.deployment.prefixes import check_prefixed_apps
+from sloth.operations.micro.project import Described
+from tests.micro.envoy import route
+from tests.micro.unit.test_own_broker import create_release, create_target
+
+
+def release_app(prefix="/staging", is_guest=True, **settings):
+    release = create_release(**settings)
+    release.prefix = prefix
+    release.services = [Described(name="pets", target="pets:app", is_guest=is_guest, routes=(route("GET /a", auth="jwt"),))]
+    return release
+
+
+def running(notes):
+    return create_target({"services": [{"metadata": {"name": "pets", "annotations": notes}}]})
+
+
+@pytest.mark.parametrize("target", [create_target({}), running({})])
+def test_an_app_gets_a_prefix_only_with_consent(target):
+    with pytest.raises(ConfigError) as raised:
+        check_prefixed_apps(release_app(), target)
+    assert raised.value.code == "micro/stripped-prefix"
+    for release in (release_app(accept_stripped_prefix=True), release_app(""), release_app(is_guest=False)):
+        check_prefixed_apps(release, target)
+        assert not release.warnings
+
+
+@pytest.mark.parametrize("target", [None, running({PREFIX_ANNOTATION: "/staging"})])
+def test_an_export_and_an_app_that_has_its_prefix_get_a_warning(target):
+    release = release_app()
+    check_prefixed_apps(release, target)
+    assert "host name" in release.warnings[0]
+
+
+@pytest.mark.parametrize(
+    ("names_pods", "options", "count"),
+    [(False, {}, 1), (True, {}, 0), (False, {"is_guest": False}, 0), (False, {"env": {PEERS_VARIABLE: "192.0.2.1"}}, 0)],
+)
+def test_a_gateway_that_does_not_name_its_pods_gets_a_warning(names_pods, options, count):
+    release = release_app(**options)
+    warn_of_omissions(release, Installed("edge", "edge", None, names_pods=names_pods))
+    assert len(release.warnings) == count
