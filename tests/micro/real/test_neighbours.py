@@ -102,6 +102,7 @@ def test_an_owned_prefix_is_announced_and_withdrawn_and_needs_a_gateway_that_kno
     assert client.get("services", "sloth-gateway", shop.name)["spec"]["externalTrafficPolicy"] == "Local"
     shop.write("")
     assert list_owned() == []
+    assert shop.deploy()["changes"] == []
     client.patch("configmaps", "sloth-gateway", {"metadata": {"annotations": {"micro.sloth.dev/format": "2"}}}, shop.name)
     assert list_owned(*words) == []
     shop.write('owns = { "shop:Orders" = ["/"] }\n')

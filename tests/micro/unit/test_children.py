@@ -19,7 +19,7 @@ def test_a_stop_in_the_middle_of_a_start_ends_the_program(tmp_path, turns):
         starting = asyncio.create_task(Child.start(["sh", "-c", "echo $PPID >group; exec sleep 600"], print, tmp_path))
         for _ in range(turns):
             await asyncio.sleep(0)
-        time.sleep(0.1)  # noqa: ASYNC251  as on a busy machine, the program runs before asyncio has connected its pipes
+        time.sleep(0.1)  # as on a busy machine, the program runs before asyncio has connected its pipes
         starting.cancel()
         await asyncio.wait([starting], timeout=20)
         has_ended = starting.cancelled()
