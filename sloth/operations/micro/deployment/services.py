@@ -65,7 +65,9 @@ def create_services(release: Release, home: Home, environment: Mapping[str, str]
         if "SLOTH_BROKER" in own.env:  # others may use that server too
             mark = {**mark, OWNER_VARIABLE: home.project}
         if service.is_guest:
-            mark |= {routes.GATEWAY_NAMESPACE_VARIABLE: home.gateway_namespace, routes.PREFIX_VARIABLE: home.prefix}
+            mark[routes.GATEWAY_NAMESPACE_VARIABLE] = home.gateway_namespace
+            if home.prefix:
+                mark[routes.PREFIX_VARIABLE] = home.prefix
         found += _create_service(service, own, home, {**environment, **mark}, account)
     return found + (create_broker(release, home, home.broker) if home.broker else [])
 
