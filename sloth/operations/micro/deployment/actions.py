@@ -43,10 +43,7 @@ def deploy(release: Release, *, dry_run: bool, yes: bool, wait: float, lose_even
         delivery, installed = _choose_delivery(release, target), gateway.find_gateway(target)
         shared = installed if installed and not installed.belongs_to(name, namespace) else None
         release = neighbours.fit_older_gateway(release, shared)
-        check_prefixed_apps(release, target)
-        neighbours.warn_of_omissions(release, shared)
-        neighbours.refuse_inherited_broker(release, target)
-        neighbours.refuse_inherited_database(release, target)
+        _check_neighbours(release, target, shared)
         broker = broker_stage.choose_broker(release, target)
         images = release.build(target.architecture, gateway=release.settings.gateway and not shared, own=target.own)
         home = replace(release.create_home(images, delivery.registry), broker=broker)
@@ -90,6 +87,14 @@ def deploy(release: Release, *, dry_run: bool, yes: bool, wait: float, lose_even
     if wait and data["address"] and not wait_for_answer(data["address"]):
         user.warn(f"{data['address']} does not answer from this machine yet")
     return outcome
+
+
+def _check_neighbours(release: Release, target: Target, shared: gateway.Installed | None) -> None:
+    """Refuse or announce what goes wrong beside other deployments. Raises SlothError."""
+    check_prefixed_apps(release, target)
+    neighbours.warn_of_omissions(release, shared)
+    neighbours.refuse_inherited_broker(release, target)
+    neighbours.refuse_inherited_database(release, target)
 
 
 def _check_events(
