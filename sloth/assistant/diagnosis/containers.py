@@ -11,11 +11,12 @@ from sloth.assistant.diagnosis.case import Case
 from sloth.assistant.diagnosis.cause import Cause, Evidence, quote
 from sloth.assistant.diagnosis.certainty import SYMPTOM
 from sloth.assistant.diagnosis.error_lines import ends_in_error
+from sloth.assistant.diagnosis.events import select_at_end
 from sloth.assistant.diagnosis.logs import explain_log, quote_log
-from sloth.assistant.diagnosis.probes import explain_probe, find_killing_probe
+from sloth.assistant.diagnosis.probes import explain_killing
 from sloth.assistant.diagnosis.references import explain_reference
 from sloth.assistant.diagnosis.settings import blame_mount
-from sloth.assistant.diagnosis.symptoms import Symptom, describe_exit
+from sloth.assistant.diagnosis.symptoms import Symptom, describe_exit, is_about
 from sloth.assistant.names import Target
 from sloth.kube.workloads.quantity import mebibytes, quantity
 from sloth.kube.workloads.view import Map, number, part, parts, text
@@ -81,16 +82,17 @@ async def explain_crash(case: Case) -> Cause:
         or await case.reader.read_log(case.pod, case.name, previous=bool(current))
         or redact(text(ended, "message")).splitlines()
     )
-    if probe := find_killing_probe(case, ended):
-        return await explain_probe(case, probe, log, kills=True)
+    if found := await explain_killing(case, ended, log):
+        return found
     evidence = (*quote("status", state), *quote_log(log))
-    if hook := next((each for each in case.events if each.get("reason") == "FailedPostStartHook"), None):
+    events = [event for event in select_at_end(case.events, case.pod, ended) if is_about(event, case.name)]
+    if hook := next((each for each in events if each.get("reason") == "FailedPostStartHook"), None):
         return case.conclude("hook-failed", f"the postStart hook of {case.who} fails", quote("event", text(hook, "message")))
     if found := await explain_log(case, log, quote("status", state), ended=True):
         return found
     if code == _KILLED and _get_memory_limit(case.container):
         # Runtimes miss the kernel's notice when a container ends at once, or when a child process was killed.
-        return await _explain_memory(case, f"{state}; no probe has ended it", certain=False)
+        return await _explain_memory(case, f"{state}; no event says that a probe has ended it", certain=False)
     if code in (_NOT_EXECUTABLE, _NOT_FOUND):
         name, words = ("command-not-found", "found") if code == _NOT_FOUND else ("command-not-executable", "executable")
         return case.conclude(

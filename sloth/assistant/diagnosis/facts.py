@@ -12,8 +12,9 @@ from sloth.assistant.diagnosis.case import Case, find_owner, get_template, refer
 from sloth.assistant.diagnosis.cause import quote
 from sloth.assistant.diagnosis.environment import list_sources
 from sloth.assistant.diagnosis.error_lines import group_errors
+from sloth.assistant.diagnosis.events import count_event
 from sloth.assistant.diagnosis.history import LastChange, describe_last_change, find_last_write
-from sloth.assistant.diagnosis.noise import count_event, is_recurring, read_latest_log, sift_log
+from sloth.assistant.diagnosis.noise import is_recurring, read_latest_log, sift_log
 from sloth.assistant.diagnosis.reader import DatedLine, Reader, gather_lists
 from sloth.assistant.diagnosis.running import choose_pods, is_replaced, list_started
 from sloth.assistant.diagnosis.symptoms import find_named, list_containers

@@ -10,13 +10,14 @@ from itertools import pairwise
 
 from sloth.assistant.diagnosis.case import Case
 from sloth.assistant.diagnosis.error_lines import find_shape, is_error, is_stack_frame, is_warning
+from sloth.assistant.diagnosis.events import count_event
 from sloth.assistant.diagnosis.logs import is_about_telemetry
 from sloth.assistant.diagnosis.reader import DatedLine, Reader
 from sloth.kube.kstatus import conditions
 from sloth.kube.wire import Object
 from sloth.kube.workloads.events import last_seen
 from sloth.kube.workloads.state import STARTING
-from sloth.kube.workloads.view import Map, number, part, parts
+from sloth.kube.workloads.view import Map, part, parts
 
 # Seconds without a repetition until it is over: for an error of the start, for a later one, and for any.
 _QUIET_AFTER_START, _QUIET, _LONGEST_QUIET = 20, 180, 3600
@@ -79,10 +80,6 @@ async def sift_log(case: Case) -> SiftedLog:
 def is_blocked(line: str) -> bool:
     """Tell whether a line says that its program waits for something that it needs."""
     return bool(_BLOCKED.search(line[:_LONGEST]))
-
-
-def count_event(event: Object) -> int:
-    return number(part(event, "series"), "count") or number(event, "count") or 1
 
 
 def is_recurring(reader: Reader, event: Object) -> bool:

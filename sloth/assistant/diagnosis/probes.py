@@ -8,11 +8,13 @@ from dataclasses import replace
 
 from sloth.assistant.diagnosis.case import Case
 from sloth.assistant.diagnosis.cause import Cause, Evidence, quote
-from sloth.assistant.diagnosis.certainty import UNDECLARED
+from sloth.assistant.diagnosis.certainty import EARLIER_RUN, UNDECLARED
+from sloth.assistant.diagnosis.events import are_throttled, select_at_end, select_while_unready
 from sloth.assistant.diagnosis.logs import explain_log, quote_log
 from sloth.assistant.diagnosis.ports import HANDLERS, PROBES, get_probe_port, list_declared_ports, resolve_port
 from sloth.assistant.diagnosis.sockets import find_sockets
-from sloth.assistant.diagnosis.symptoms import is_about, list_containers
+from sloth.assistant.diagnosis.symptoms import is_about
+from sloth.kube.workloads.verdict import list_sidecars
 from sloth.kube.workloads.view import Map, number, part, text
 
 _SIGNALLED = (137, 143)
@@ -23,8 +25,36 @@ _PLAIN, _ASKED, _UNASKED = 5, 30, 120
 
 def find_killing_probe(case: Case, ended: Map) -> str:
     """`liveness` or `startup`, if that probe ended the container. Probes also fail while a program crashes by itself."""
+    return _name_killing_probe(replace(case, events=select_at_end(case.events, case.pod, ended)), ended)
+
+
+async def explain_killing(case: Case, ended: Map, log: Sequence[str]) -> Cause | None:
+    """Explain the probe that has ended this run of the container, if one has."""
+    at_end = replace(case, events=select_at_end(case.events, case.pod, ended))
+    name = _name_killing_probe(at_end, ended)
+    if name and _find_failure(at_end, name):
+        return await explain_probe(at_end, name, log, kills=True)
+    # Late in a crash loop the events of a run are often dropped. The run itself must then look like the probe's work.
+    earlier = _name_killing_probe(case, ended)
+    if earlier and are_throttled(case.events) and _ends_on_schedule(case, earlier, ended):
+        return replace(await explain_probe(case, earlier, log, kills=True), doubt=EARLIER_RUN)
+    return await explain_probe(at_end, name, log, kills=True) if name else None
+
+
+def _ends_on_schedule(case: Case, name: str, ended: Map) -> bool:
+    """Tell whether a run was stopped at the time when a probe that never passes would stop it."""
+    probe = part(case.container, f"{name}Probe")
+    period, failures = number(probe, "periodSeconds", 10), number(probe, "failureThreshold", 3)
+    probed = case.reader.measure_age(ended.get("startedAt")) - case.reader.measure_age(ended.get("finishedAt"))
+    probed -= number(probe, "initialDelaySeconds")
+    latest = (failures + 1) * (period + number(probe, "timeoutSeconds", 1))
+    latest += number(case.spec, "terminationGracePeriodSeconds", 30)
+    return ended.get("exitCode") in (0, *_SIGNALLED) and (failures - 1) * period <= probed <= latest
+
+
+def _name_killing_probe(case: Case, ended: Map) -> str:
     for name in ("liveness", "startup"):
-        killed = any(f"{case.name} failed {name} probe" in text(each, "message") for each in case.events)
+        killed = _find_killing(case, name)
         if f"{name}Probe" in case.container and (killed or (_find_failure(case, name) and ended.get("exitCode") in _SIGNALLED)):
             return name
     return ""
@@ -34,7 +64,9 @@ async def explain_unready(case: Case) -> Cause:
     """The container runs, and is not ready."""
     name = "startup" if "startupProbe" in case.container and not case.status.get("started") else "readiness"
     probe = part(case.container, f"{name}Probe")
-    running = case.reader.measure_age(part(part(case.status, "state"), "running").get("startedAt"))
+    run = part(part(case.status, "state"), "running")
+    case = replace(case, events=select_while_unready(case.events, case.pod, run))
+    running = case.reader.measure_age(run.get("startedAt"))
     running -= number(probe, "initialDelaySeconds")
     if running < 0:
         summary = f"{case.who} waits for its first {name} probe, after {probe['initialDelaySeconds']} s"
@@ -52,7 +84,7 @@ async def explain_probe(case: Case, name: str, log: Sequence[str], *, kills: boo
     probe, failure = part(case.container, f"{name}Probe"), _find_failure(case, name)
     words = f"the {name} probe of {case.who}"
     effect = ", so the kubelet restarts it" if kills else ""
-    evidence = quote("event", failure)
+    evidence = quote("event", failure or _find_killing(case, name))
     refused = bool(re.search(r"connection refused|failed to connect service", failure))
     if (refused or isinstance(resolve_port(case.container, get_probe_port(probe)), str)) and (
         found := await _check_port(case, probe, log, f"{words} asks port {get_probe_port(probe)}", evidence)
@@ -81,6 +113,11 @@ async def explain_probe(case: Case, name: str, log: Sequence[str], *, kills: boo
     return case.conclude("probe-failing", f"{words} fails{why}{effect}", evidence, advice="Compare the probe with the program.")
 
 
+def _find_killing(case: Case, name: str) -> str:
+    messages = (text(event, "message") for event in case.events)
+    return next((message for message in messages if f" {case.name} failed {name} probe" in message), "")
+
+
 def _find_failure(case: Case, name: str) -> str:
     messages = (text(each, "message") for each in case.events if is_about(each, case.name))
     return next((each for each in messages if each.startswith(f"{name.title()} probe")), "")
@@ -90,7 +127,8 @@ async def _check_port(case: Case, probe: Map, log: Sequence[str], words: str, ev
     written = get_probe_port(probe)
     port = resolve_port(case.container, written)
     # The kernel lists the sockets of the whole pod, and those of a sidecar say nothing about this container.
-    listening = await find_sockets(case.reader, case.pod, log, may_probe=len(list_containers(case.spec)) == 1)
+    is_alone = len(case.spec["containers"]) == 1 and not list_sidecars(case.pod)
+    listening = await find_sockets(case.reader, case.pod, log, may_probe=is_alone)
     if isinstance(port, int) and port in listening.loopback:
         summary = f"{words}, where the program listens only on {listening.loopback[port]}"
         return case.conclude("listens-on-loopback", summary, (*evidence, *listening.evidence), advice="Let it listen on 0.0.0.0.")

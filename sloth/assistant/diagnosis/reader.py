@@ -14,6 +14,7 @@ from typing import Any, NamedTuple, TypeVar
 from sloth.assistant.diagnosis import pressure
 from sloth.assistant.diagnosis.cause import Cause
 from sloth.assistant.diagnosis.complaint import Complaint
+from sloth.assistant.diagnosis.events import drop_overcome
 from sloth.assistant.names import Target, find_builtin
 from sloth.assistant.probing.kubelet import NO_PATH
 from sloth.errors import ConnectError, KubernetesError, SlothError
@@ -218,14 +219,14 @@ class Reader:
         return await self.once(("get", kind, namespace, name), read) if name else None
 
     async def list_events(self, item: Map) -> Objects:
-        """Newest first; not those of an earlier object of the same name."""
+        """Newest first; not those of an earlier object of the same name, nor failures that are overcome."""
         fields = f"involvedObject.uid={item['metadata'].get('uid')}"
         found = await self.once(fields, lambda: self._read("events", item["metadata"]["namespace"], fields=fields))
         if found is None:
             self.unread.add("events")
         for event in found or ():
             self.ages.add(event.get("message") or "", self.measure_age(last_seen(event)))
-        return in_order(found or ())[::-1]
+        return drop_overcome(in_order(found or ())[::-1])
 
     async def list_warnings(self, namespace: str) -> Objects:
         """Oldest first."""

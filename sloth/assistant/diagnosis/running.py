@@ -10,10 +10,11 @@ from sloth.assistant.diagnosis.case import KUBELET, Case, find_owner, suspect
 from sloth.assistant.diagnosis.cause import Cause, quote
 from sloth.assistant.diagnosis.dependencies import check_dependencies
 from sloth.assistant.diagnosis.error_lines import group_errors, is_refused_request, is_warning
+from sloth.assistant.diagnosis.events import count_event
 from sloth.assistant.diagnosis.load import check_load
 from sloth.assistant.diagnosis.logs import explain_log, name_error, quote_groups
-from sloth.assistant.diagnosis.noise import SiftedLog, count_event, is_blocked, is_recurring, sift_log
-from sloth.assistant.diagnosis.probes import explain_probe, find_killing_probe
+from sloth.assistant.diagnosis.noise import SiftedLog, is_blocked, is_recurring, sift_log
+from sloth.assistant.diagnosis.probes import explain_killing, find_killing_probe
 from sloth.assistant.diagnosis.reader import Reader, gather_lists
 from sloth.assistant.diagnosis.settings import check_settings
 from sloth.assistant.diagnosis.sockets import find_sockets
@@ -173,8 +174,8 @@ async def _check_past(case: Case) -> list[Cause]:
     if _is_restart_over(case, last):
         return [case.conclude("restarted", summary, weight="passing"), *_check_flapping(case)]
     log = await case.reader.read_log(case.pod, case.name, previous=True)
-    if not was_killed and (probe := find_killing_probe(case, last)):
-        return [replace(await explain_probe(case, probe, log, kills=True), doubt="it runs now", weight="suspicion")]
+    if not was_killed and (found := await explain_killing(case, last, log)):
+        return [replace(found, doubt="it runs now", weight="suspicion")]
     limit = text(part(part(case.container, "resources"), "limits"), "memory") or "none"
     evidence = (*quote("spec", f"memory limit: {limit}" * was_killed), *quote_groups(group_errors(log)))
     return [suspect(case.owner, "out-of-memory" if was_killed else "restarted", summary, "it runs now", evidence)]

@@ -93,14 +93,14 @@ def _examine_container(pod: Object, container: Map, warnings: Sequence[Object]) 
     code = judge_container(container).code
     if code == "image-pull":
         image = text(find_named(list_containers(pod["spec"]), name) or container, "image")
-        detail = _find(own, "Failed to pull") or text(waiting, "message")
+        pulls = [message for message in own if not _names_other_image(message, image)]
+        detail = _find(pulls, "Failed to pull") or text(waiting, "message")
         return Symptom("image", f"The image {image} cannot be pulled", detail, name)
     if code == "crash":
         last = ended or part(part(container, "lastState"), "terminated")
-        probe = _find(own, "Liveness probe", "Startup probe")
         verb = "keeps crashing" if container.get("restartCount") or not ended else "has failed"
-        title = f"Container {name} {verb}: {describe_exit(last, by_probe=bool(probe))}"
-        return Symptom("crash", title, probe or text(last, "message"), name, previous=not ended)
+        title = f"Container {name} {verb}: {describe_exit(last)}"
+        return Symptom("crash", title, text(last, "message"), name, previous=not ended)
     if code == "cannot-start":
         return Symptom("start", f"Container {name} cannot start: {reason}", text(waiting, "message"), name)
     if "running" in state and not container.get("ready"):
@@ -108,6 +108,12 @@ def _examine_container(pod: Object, container: Map, warnings: Sequence[Object]) 
         if probe:
             return Symptom("probe", f"The {probe.split()[0].lower()} probe of container {name} fails", probe, name)
     return None
+
+
+def _names_other_image(message: str, image: str) -> bool:
+    """A pod's image can be changed in place."""
+    named = message.partition('image "')[2].partition('"')[0]
+    return named not in ("", image, f"{image}:latest")
 
 
 def is_about(event: Object, container: str) -> bool:
@@ -120,10 +126,8 @@ def _find(messages: Sequence[str], *beginnings: str) -> str:
     return next((each for each in messages if each.startswith(beginnings)), "")
 
 
-def describe_exit(ended: Map, *, by_probe: bool = False) -> str:
+def describe_exit(ended: Map) -> str:
     code = int(ended.get("exitCode") or 0)
     if ended.get("reason") == "OOMKilled":
         return f"out of memory (exit code {code})"
-    if by_probe and code in (0, 137, 143):
-        return f"a failing probe ends it (exit code {code})"
     return f"exit code {code} ({_EXIT_CODES[code]})" if code in _EXIT_CODES else f"exit code {code}"

@@ -1,0 +1,73 @@
+"""Chooses the events that can explain a state. Events are kept for an hour, so many are about something that is over."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from sloth.kube.kstatus import conditions
+from sloth.kube.wire import Object
+from sloth.kube.workloads.events import last_seen
+from sloth.kube.workloads.times import when
+from sloth.kube.workloads.view import Map, number, part, text
+
+_NEVER = float("inf")
+_DELAY = 120  # seconds that a busy kubelet may take to act on a failed probe
+_LATE = 5  # seconds by which an event may follow the end that it reports
+_BURST = 25  # events of one type about an object; then a source sends one in five minutes (client-go, tools/record)
+_CONTAINER_STEPS = ("Pulling", "Pulled", "Created", "Started")  # the kubelet takes them after volumes and sandbox
+_ENDED_BY = {
+    "AllocationFailed": ("IPAllocated",),
+    "FailedAttachVolume": ("SuccessfulAttachVolume", *_CONTAINER_STEPS),
+    "FailedCreatePodSandBox": _CONTAINER_STEPS,
+    "FailedMount": _CONTAINER_STEPS,
+    "ProvisioningFailed": ("ProvisioningSucceeded",),
+    "SyncLoadBalancerFailed": ("EnsuredLoadBalancer",),
+}
+
+
+def count_event(event: Object) -> int:
+    return number(part(event, "series"), "count") or number(event, "count") or 1
+
+
+def drop_overcome(events: Sequence[Object]) -> list[Object]:
+    """Drop the failures after which the same step has succeeded. `events` are of one object, newest first."""
+    latest = {text(event, "reason"): _read_time(last_seen(event), 0) for event in reversed(events)}
+
+    def is_overcome(event: Object) -> bool:
+        failed = _read_time(last_seen(event), _NEVER)
+        return any(latest.get(reason, 0) > failed for reason in _ENDED_BY.get(text(event, "reason"), ()))
+
+    return [event for event in events if not is_overcome(event)]
+
+
+def select_at_end(events: Sequence[Object], pod: Map, ended: Map) -> list[Object]:
+    """Select the events from the last moments of a container's run. `ended` is its state `terminated`."""
+    grace = number(part(pod, "spec"), "terminationGracePeriodSeconds", 30)
+    start = max(_read_time(ended.get("startedAt"), 0), _read_time(ended.get("finishedAt"), 0) - grace - _DELAY)
+    return _select_between(events, start, _read_time(ended.get("finishedAt"), _NEVER) + _LATE)
+
+
+def select_while_unready(events: Sequence[Object], pod: Map, running: Map) -> list[Object]:
+    """Select the events of a container's present run, since its pod was last ready. `running` is its state."""
+    unready = _read_time(conditions(pod).get("Ready", {}).get("lastTransitionTime"), 0)
+    return _select_between(events, max(_read_time(running.get("startedAt"), 0), unready - _DELAY), _NEVER)
+
+
+def are_throttled(events: Sequence[Object]) -> bool:
+    """Tell whether an object has had so many warnings that newer ones may not have been sent."""
+    return sum(count_event(event) for event in events if event.get("type") == "Warning") >= _BURST
+
+
+def _select_between(events: Sequence[Object], start: float, end: float) -> list[Object]:
+    """Select by overlap, because a repeated event tells only its first and last time."""
+
+    def overlaps(event: Object) -> bool:
+        first = event.get("firstTimestamp") or event.get("eventTime") or last_seen(event)
+        return _read_time(first, 0) <= end and _read_time(last_seen(event), _NEVER) >= start
+
+    return list(filter(overlaps, events))
+
+
+def _read_time(written: object, default: float) -> float:
+    time = when(written)
+    return time.timestamp() if time else default
