@@ -11,11 +11,12 @@ from typing import Any
 from sloth.assistant.answer import Answer
 from sloth.assistant.intents.question import NotUnderstoodError, Question
 from sloth.assistant.intents.reading import find_kind, make_table
-from sloth.errors import KubernetesError, UsageError
+from sloth.errors import UsageError
 from sloth.fleet.threads import run_detached
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient, Resource
 from sloth.kube.wire import Object
 from sloth.kube.workloads import usage
+from sloth.kube.workloads.missing_metrics import explain_missing_metrics
 from sloth.kube.workloads.times import span
 from sloth.model.options import Options, Outcome
 from sloth.model.user import User
@@ -39,8 +40,7 @@ async def show_top(question: Question) -> Answer:
     except (UsageError, ApiError) as error:
         if isinstance(error, ApiError) and error.status not in (404, 503):
             raise
-        summary, hint = "the metrics API is not available", 'sloth ask "install metrics-server"'
-        raise KubernetesError("kube/no-metrics", summary, detail=error.summary, hint=hint) from None
+        raise await client.run(explain_missing_metrics(error.summary, 'sloth ask "install metrics-server"')) from None
     found = usage.node_usage(measured, await client.list("nodes")) if of_nodes else usage.pod_usage(measured, containers=False)
     if target and target.kind != "namespaces":
         found = [each for each in found if f"{each.name}-".startswith(f"{target.name}-")]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube import ApiError, Client
 from sloth.kube.wire import Object
+from sloth.kube.workloads.missing_metrics import explain_missing_metrics
 from sloth.kube.workloads.usage import Usage, node_usage, pod_usage
 
 
@@ -57,9 +58,5 @@ def _measured(client: Client, kind: str, namespace: str | None, labels: str) -> 
         if error.status not in (404, 503):
             raise
         why = error.detail
-    raise KubernetesError(
-        "kube/no-metrics",
-        "the metrics API is not available: is metrics-server installed?",
-        detail=why,
-        hint="install metrics-server: github.com/kubernetes-sigs/metrics-server#installation",
-    )
+    install = "install metrics-server: github.com/kubernetes-sigs/metrics-server#installation"
+    raise client.run(explain_missing_metrics(why, install))

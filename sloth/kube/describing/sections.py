@@ -18,9 +18,11 @@ from sloth.kube.describing.workloads import describe_cron_job, describe_workload
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import Object
 from sloth.kube.workloads.events import HEAD, row
+from sloth.kube.workloads.owners import is_controlled_by
 from sloth.kube.workloads.times import age
-from sloth.kube.workloads.verdict import read_state
+from sloth.kube.workloads.verdict import RESTARTING, list_looping, read_state
 from sloth.kube.workloads.view import part, parts
+from sloth.model.words import pluralize
 
 _SHOWN = 20  # events, the latest
 _SHORTEST_SECRET = 8  # characters; a shorter value is in an annotation by chance
@@ -50,14 +52,24 @@ def describe(
     """An object of the cluster in words. Raises ApiError."""
     resource = client.resource(kind)
     item = client.get(resource, name, namespace)
-    meta, state = item["metadata"], read_state(item)
+    meta, around = item["metadata"], client.run(read_around(item))
     out = Text()
-    verdict = ": ".join(filter(None, (state.words, state.summary)))
+    verdict = _write_verdict(item, around, now)
     out.fields([("Name", meta["name"]), ("Namespace", meta.get("namespace")), ("State", verdict)])
-    add_facts(item, client.run(read_around(item)), out, now)
+    add_facts(item, around, out, now)
     if events:
         _add_events(out, client, resource, item, now)
     return out.text
+
+
+def _write_verdict(item: Object, around: Around, now: datetime) -> str:
+    """Describe the state. A workload's own status does not show that its ready pods are between two crashes."""
+    state = read_state(item, now)
+    if state.tone == "good" and item["kind"] != "Node":
+        looping = [pod for pod in around.of("pods") if is_controlled_by(pod, item) and list_looping(pod, now)]
+        if looping:
+            return f"{RESTARTING}: {pluralize(len(looping), 'pod')} restarting after a crash"
+    return ": ".join(filter(None, (state.words, state.summary)))
 
 
 def add_facts(item: Object, around: Around, out: Text, now: datetime) -> None:

@@ -39,7 +39,7 @@ def describe_workload(item: Object, around: Around, out: Text, now: datetime) ->
             ("Selector", selector_text(selector or {})),
         ]
     )
-    states = {pod["metadata"]["name"]: read_state(pod) for pod in around.of("pods")}
+    states = {pod["metadata"]["name"]: read_state(pod, now) for pod in around.of("pods")}
     sick = [
         [name, ": ".join(filter(None, (state.words, *state.messages)))] for name, state in states.items() if is_sick(state.tone)
     ]

@@ -1,0 +1,19 @@
+"""Why the metrics API gave no answer."""
+
+from __future__ import annotations
+
+from sloth.errors import KubernetesError
+from sloth.kube.calls import Call, ask
+from sloth.kube.wire import Request
+
+
+def explain_missing_metrics(detail: str, install: str) -> Call[KubernetesError]:
+    """Return the error to raise. `install` is its hint if no metrics-server is installed."""
+    # Discovery leaves out a group whose server is down. Its own path, which every user may read, then answers 503.
+    answer = yield from ask(Request("GET", "/apis/metrics.k8s.io/v1beta1", what="get the metrics API"))
+    if answer.status in (403, 404):
+        summary, hint = "the metrics API is not available: is metrics-server installed?", install
+    else:
+        summary = "the metrics API is installed, but its server does not answer"
+        hint = "sloth kube describe apiservice v1beta1.metrics.k8s.io"
+    return KubernetesError("kube/no-metrics", summary, detail=detail, hint=hint)
