@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Collection
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
 from sloth.assistant.answer import Answer
+from sloth.assistant.waiting import wait_for_machines
 from sloth.errors import SlothError
 from sloth.files.yaml_text import yaml_text
 from sloth.fleet.health import read_health
@@ -137,7 +137,13 @@ async def health(scope: Scope) -> Answer:
         from sloth.operations.health.actions import check_cluster  # loads the SSH library
 
         options = replace(scope.options, user=User(), log_file=False)
-        found, report = await asyncio.to_thread(check_cluster, options, "health", quiet=True)
+        try:
+            found, report = await wait_for_machines(lambda: check_cluster(options, "health", quiet=True))
+        except SlothError as error:
+            if error.code != "fleet/timeout":
+                raise
+            text = f"{scope.cluster.name} could not be checked: {error.summary}. Next: `{error.hint}`"
+            return Answer(kind="health", text=text, data={"healthy": False, "findings": []})
         rows = [[each.severity.word, each.area, each.subject, each.summary] for each in report.findings]
         text = f"{scope.cluster.name} is {report.severity.word}.\n{aligned(rows)}"
         return Answer(kind="health", text=text, data={key: found[key] for key in ("healthy", "findings")})

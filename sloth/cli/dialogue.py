@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import sys
 from collections.abc import Iterator
-from contextlib import aclosing, suppress
+from contextlib import aclosing, nullcontext, suppress
 from dataclasses import asdict, dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
@@ -14,6 +14,7 @@ from sloth.assistant.answer import Answer
 from sloth.assistant.conversation import Memory, Use, ask
 from sloth.assistant.intents.choices import UnreadError
 from sloth.assistant.intents.reading import describe_help
+from sloth.assistant.waiting import show_progress
 from sloth.cli.approve import decide
 from sloth.cli.scope import choose_cluster, format_answer, run_in_cluster
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
@@ -60,6 +61,10 @@ class Dialogue:
         return Outcome("Answer", data=asdict(answer), show=lambda _: _write(f"{shown}\n" if shown else ""))
 
     async def _ask(self, text: str, scope: Scope) -> tuple[Answer, bool]:
+        with show_progress(self.options.user.notify) if sys.stderr.isatty() else nullcontext():
+            return await self._stream_answer(text, scope)
+
+    async def _stream_answer(self, text: str, scope: Scope) -> tuple[Answer, bool]:
         last = ""
         try:
             async with aclosing(ask(scope, text, self.memory, self.use)) as pieces:

@@ -10,6 +10,7 @@ SYMPTOM = "this is the symptom; what lies behind it was not found"
 MAY_BE_MEANT = "it may be meant so"
 EARLIER_RUN = "the event is of an earlier run; Kubernetes drops most events of a pod that has had many"
 REPLACED = "that pod has been replaced"
+UNPROBED = "the ports on which ready pods listen: ask about one workload"
 UNDECLARED = "a program may listen on ports that it does not declare"
 # Codes that are never proved. A rule whose proof depends on the case sets `Cause.doubt` itself.
 DOUBTS = {

@@ -15,15 +15,17 @@ from sloth.assistant.diagnosis.reader import Reader
 from sloth.assistant.diagnosis.tree import investigate
 from sloth.assistant.diagnosis.wording import MOST_SHOWN, describe_cause, describe_facts, write_answer, write_details
 from sloth.assistant.names import Target, find_ingress, find_target
+from sloth.assistant.waiting import name_step
 from sloth.errors import ManyErrors, SlothError, UsageError, flat
 from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.propose import propose
 from sloth.fleet.scope import Scope
 from sloth.model.change import Mend, RunOperation
+from sloth.model.limits import stretched
 
 _MOST_PLANS, _MOST_OPERATIONS = 8, 2
 # Without the API an operation takes minutes to plan, and the cause is wanted now.
-_PLAN_SECONDS, _OUTAGE_SECONDS = 120, 15
+_PLAN_SECONDS, _OUTAGE_SECONDS = 60, 15
 # What people ask about that is no object. An object of such a name goes first.
 _TOPICS = (
     (r"(cluster |core|kube-?)?dns|name resolution", DNS, "DNS"),
@@ -141,8 +143,9 @@ async def _answer(
 ) -> Answer:
     report = await investigate(asking.scope, start, complaint)
     mends = _choose_mends(report.causes[:MOST_SHOWN])
-    seconds = _OUTAGE_SECONDS if report.api_is_down else _PLAN_SECONDS
-    proposed = await asyncio.gather(*(_try_propose(asking.scope, each, seconds) for each in mends))
+    seconds = stretched(_OUTAGE_SECONDS if report.api_is_down else _PLAN_SECONDS)
+    with name_step(f"Planning the fix, for at most {seconds:g} s"):
+        proposed = await asyncio.gather(*(_try_propose(asking.scope, each, seconds) for each in mends))
     data: dict[str, Any] = {
         "subject": asking.subject,
         "verdict": report.verdict,
@@ -176,6 +179,6 @@ async def _try_propose(scope: Scope, mend: Mend, seconds: float) -> Plan | str:
         async with asyncio.timeout(seconds):
             return await propose(scope, mend)
     except TimeoutError:
-        return f"timed out after {seconds} s"
+        return f"timed out after {seconds:g} s"
     except (SlothError, ManyErrors) as error:
         return flat([error])[0].summary

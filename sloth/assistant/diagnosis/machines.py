@@ -50,13 +50,22 @@ def read_machines(options: Options, *, api: bool) -> tuple[list[Cause], list[str
     causes = find_causes(Snapshot(view=view, members=members, stopped=view.stopped))
     holder = state_of(options, cluster.spec.name).holder if causes else ""
     causes = pressure.consider_pressure(mention_run(causes, holder), {x: view.fact(x).get(pressure.FACT) for x in view.names})
+    return causes + list_unchecked(view, api=api), [each.name for each in view.servers]
+
+
+def list_unchecked(view: View, *, api: bool) -> list[Cause]:
+    """Return what could not be read, with one entry for each node that does not answer."""
     unknown = [x for x in assess(view).problems if x.severity == Severity.UNKNOWN and x.area not in _TRACED_AREAS]
     unknown = [x for x in unknown if api or x.area in _AREAS]  # the API was not asked
-    causes += [
-        Cause(code=x.code, subject=f"{x.area} {x.subject}", summary=x.summary, severity=x.severity, weight="passing")
-        for x in unknown
+    silent = sorted({x.subject for x in unknown if x.subject in view.names and not view.answered(x.subject)})
+    rows = [(x.code, f"{x.area} {x.subject}", x.summary) for x in unknown if x.subject not in silent]
+    for name in silent:
+        areas = sorted({finding.area for finding in unknown if finding.subject == name})
+        rows.append(("not-read", f"{', '.join(areas)} of {name}", "the node does not answer"))
+    return [
+        Cause(code=code, subject=subject, summary=summary, severity=Severity.UNKNOWN, weight="passing")
+        for code, subject, summary in rows
     ]
-    return causes, [each.name for each in view.servers]
 
 
 def mention_run(causes: list[Cause], holder: str) -> list[Cause]:

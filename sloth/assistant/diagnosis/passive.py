@@ -1,4 +1,4 @@
-"""Readers for pages, which diagnose again and again though nobody has asked. They run no probe and open no SSH connection."""
+"""Readers for pages, which diagnose again and again though nobody has asked. They open no SSH connection."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _OWNERS = (*WORKLOADS, "replicasets.apps", "jobs.batch", "cronjobs.batch")
 
 
 class PassiveReader(Reader):
-    """Reads only objects, events and logs."""
+    """Reads only objects, events and logs, and for one object the listening ports."""
 
     def __init__(self, scope: Scope) -> None:
         super().__init__(scope, "health")  # who opens a page reports no trouble
@@ -34,9 +34,7 @@ class PassiveReader(Reader):
             raise outage
         return None
 
-    async def attempt(
-        self, what: str, work: Callable[[], Coroutine[Any, Any, T]], key: Hashable = None, *, optional: bool = False
-    ) -> T | None:
+    async def attempt(self, what: str, work: Callable[[], Coroutine[Any, Any, T]], key: Hashable = None) -> T | None:
         self.limits.append(what)
         return None
 

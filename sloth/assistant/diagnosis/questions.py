@@ -22,6 +22,7 @@ from sloth.assistant.diagnosis.case import (
     refer,
 )
 from sloth.assistant.diagnosis.cause import Cause
+from sloth.assistant.diagnosis.certainty import UNPROBED
 from sloth.assistant.diagnosis.gateways import list_routes
 from sloth.assistant.diagnosis.ingresses import list_backends
 from sloth.assistant.diagnosis.kinds import list_sick_objects
@@ -30,6 +31,7 @@ from sloth.assistant.diagnosis.policies import check_dns_policy, check_policies
 from sloth.assistant.diagnosis.reader import Reader, gather_lists, get_labels
 from sloth.assistant.diagnosis.references import list_referenced
 from sloth.assistant.diagnosis.running import look_closely
+from sloth.assistant.diagnosis.services import check_target_ports
 from sloth.assistant.diagnosis.workloads import list_pods_of
 from sloth.assistant.names import Target
 from sloth.assistant.probing.pods import connect_to_service, resolve_service
@@ -75,6 +77,7 @@ async def start_everywhere(reader: Reader, namespace: str = EVERYWHERE) -> Start
     loose = [each for each in pods or () if (controller(each) or {}).get("kind") != "Job"]
     found = [each for each in found if (controller(each) or {}).get("kind") != "CronJob"]
     found += [each for each in loose if (controller(each) or {}).get("apiVersion") != "apps/v1" and judge(each)[0] == "good"]
+    reader.limits.append(UNPROBED)
     if whole:
         reader.limits.append("logs and warnings of ready pods in kube-system")
         reader.limits.append("the API server's path to each kubelet: ask about a node")
@@ -125,6 +128,19 @@ async def start_at(reader: Reader, target: Target) -> Start:
         relatives += [each for each in budgets if selects(each["spec"].get("selector"), get_labels(get_template(item)))]
     relatives += await list_routes(reader, target.namespace, names)
     return Start([item, *services, *relatives], causes=await _check_callers(reader, services))
+
+
+async def start_at_pod(reader: Reader, pod: Object) -> Start:
+    """Begin at a pod and the ports that Services send to, without its sibling pods."""
+    services = [service for service in await _list_services(reader, pod) if _selects_labels(service, get_labels(pod))]
+    is_served = judge(pod)[0] == "good"
+    causes = await gather_lists(check_target_ports(reader, service, [pod]) for service in services if is_served)
+    return Start([pod], causes=[cause for cause in causes if cause.code == "listens-on-loopback"])
+
+
+def _selects_labels(service: Object, labels: dict[str, str]) -> bool:
+    selector = part(service["spec"], "selector")
+    return bool(selector) and selector.items() <= labels.items()
 
 
 async def _list_users(reader: Reader, item: Object) -> list[Object]:
@@ -213,6 +229,5 @@ async def _list_services(reader: Reader, item: Object) -> list[Object]:
     return [
         each
         for each in await reader.list("services", item["metadata"].get("namespace", ""))
-        if each["metadata"]["name"] in (name, f"{name}-svc", f"{name}-service")
-        or ((selector := part(each["spec"], "selector")) and selector.items() <= labels.items())
+        if each["metadata"]["name"] in (name, f"{name}-svc", f"{name}-service") or _selects_labels(each, labels)
     ]

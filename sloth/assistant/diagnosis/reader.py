@@ -17,6 +17,8 @@ from sloth.assistant.diagnosis.complaint import Complaint
 from sloth.assistant.diagnosis.events import drop_overcome
 from sloth.assistant.names import Target, find_builtin
 from sloth.assistant.probing.kubelet import NO_PATH
+from sloth.assistant.probing.pods import Socket, list_listening
+from sloth.assistant.waiting import wait_for_machines
 from sloth.errors import ConnectError, KubernetesError, SlothError
 from sloth.fleet.allowed import METADATA
 from sloth.fleet.scope import Scope
@@ -80,6 +82,7 @@ class Reader:
         self.examined: dict[Target, Object] = {}
         self.checked: builtins.list[str] = []  # probes and reviews that have answered
         self.gaps: builtins.list[str] = []  # checks that were due and failed
+        self.trusted_ports: builtins.list[str] = []  # failed probes of ports about which there is no doubt
         self.limits: builtins.list[str] = []  # what is left out by design
         self.logs_read: set[tuple[str, str, str]] = set()
         self.silent_kubelets: set[str] = set()
@@ -112,21 +115,19 @@ class Reader:
         self._chosen_pods.add(key)
         return True
 
-    async def attempt(
-        self, what: str, work: Callable[[], Coroutine[Any, Any, T]], key: Hashable = None, *, optional: bool = False
-    ) -> T | None:
-        """Run a check that may be refused or fail, and note it as checked or not.
-
-        An `optional` one that cannot run, as in an image without a shell, does not stand against health. Its timeout does.
-        """
+    async def attempt(self, what: str, work: Callable[[], Coroutine[Any, Any, T]], key: Hashable = None) -> T | None:
+        """Run a check that may be refused or fail, and note it as checked or not."""
         try:
             result = await self.once((what, key), work)
         except SlothError as error:
-            unchecked = self.limits if optional and "timed out" not in error.summary else self.gaps
-            unchecked.append(f"{what} ({error.summary})")
+            self.gaps.append(f"{what} ({error.summary})")
             return None
         self.checked.append(what)
         return result
+
+    async def list_sockets(self, pod: Map) -> builtins.list[Socket]:
+        """Run the probe `ports` in a pod."""
+        return await list_listening(self.client, pod)
 
     async def aclose(self) -> None:
         """End the requests that nobody waits for any more."""
@@ -286,15 +287,14 @@ class Reader:
         def read() -> tuple[builtins.list[Cause], builtins.list[str]]:
             from sloth.assistant.diagnosis.machines import read_machines  # slow to import, and most questions do without
 
-            try:
-                found = read_machines(self.scope.options, api=api)
-            except SlothError as error:
-                self.gaps.append(f"the machines ({error.summary})")
-                return [], []
-            self.checked.append("the machines")
-            return found
+            return read_machines(self.scope.options, api=api)
 
-        causes, servers = await self.once("machines", lambda: asyncio.to_thread(read))
+        try:
+            causes, servers = await self.once("machines", lambda: wait_for_machines(read))
+        except SlothError as error:
+            self.gaps.append(f"the machines ({error.summary}): `sloth health` checks disks, mesh, etcd, certificates and clocks")
+            return []
+        self.checked.append("the machines")
         self.gaps += [f"{each.subject} ({each.summary})" for each in causes if each.severity == Severity.UNKNOWN]
         if self.complaint.is_about_speed:
             causes = [replace(each, weight="suspicion") if each.code == pressure.CODE else each for each in causes]

@@ -27,7 +27,7 @@ _ONLY_QUOTES = ("log-errors", "log-warnings", "call-failed", "name-not-resolved"
 # Settings that were found by a program's errors, and so explain even a proved crash.
 _BEHIND_ERRORS = ("mount-path", "no-account-token", "secret-newline", "service-links", "variable-name")
 # Settings that many healthy workloads have.
-_USUAL = ("autoscaler-setting", "node-selector", "session-affinity", "taint")
+_USUAL = ("autoscaler-setting", "headless-service", "node-selector", "session-affinity", "taint")
 # Steps of the search, which the state or the list of what was checked already tells.
 _UNREMARKABLE = ("depends", "endpoints", "ready")
 # Kinds whose state can disprove that they fail.
@@ -65,16 +65,19 @@ async def build_report(reader: Reader, found: Sequence[Cause]) -> Report:
     notes = [f"{each.subject}: {each.summary}." for each in noted]
     if reader.unread:
         reader.gaps.append(f"these could not be read, so a cause may be missing: {', '.join(sorted(reader.unread))}")
+    gaps = sorted({*reader.gaps, *reader.trusted_ports})
+    if reader.trusted_ports and not causes:
+        state = ", ".join(filter(None, (state, "listening ports not checked")))
     return Report(
         verdict=_decide(reader, causes, facts),
         causes=causes,
         facts=facts,
         state=state,
-        gaps=sorted(set(reader.gaps)),
+        gaps=gaps,
         ages=reader.ages,
         notes=[*(notes if reader.surveyed or not causes else ()), *reader.notes],
         checked=_list_checked(reader),
-        not_checked=list(dict.fromkeys([*sorted(reader.gaps), *reader.limits, "whether programs give the right answers"])),
+        not_checked=list(dict.fromkeys([*gaps, *reader.limits, "whether programs give the right answers"])),
     )
 
 

@@ -43,8 +43,7 @@ async def examine_service(reader: Reader, service: Object) -> list[Cause]:
         owners = dict.fromkeys([refer(await find_owner(reader, each)) for each in sick[:20]])
         summary = f"{len(ready)} of its {len(pods)} pods are ready"
         causes.append(conclude(service, "endpoints", summary, leads=tuple(owners), weight="passing"))
-    for port in parts(spec, "ports"):
-        causes += await _check_target_port(reader, service, port, ready or pods)
+    causes += await check_target_ports(reader, service, ready or pods)
     causes += await check_routing(reader, service, pods) if reader.is_thorough else []
     return causes + await _check_isolation(reader, service, pods[0])
 
@@ -109,6 +108,11 @@ async def _check_selector(reader: Reader, service: Object) -> list[Cause]:
 
 def _show(labels: Map) -> str:
     return ",".join(f"{key}={value}" for key, value in labels.items())
+
+
+async def check_target_ports(reader: Reader, service: Object, pods: Sequence[Object]) -> list[Cause]:
+    """Compare each port of a Service with one of these pods."""
+    return [cause for port in parts(service["spec"], "ports") for cause in await _check_target_port(reader, service, port, pods)]
 
 
 async def _check_target_port(reader: Reader, service: Object, port: Map, pods: Sequence[Object]) -> list[Cause]:

@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from sloth.assistant.diagnosis.cause import Evidence, quote
 from sloth.assistant.diagnosis.ports import find_listening
 from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.probing.pods import list_listening
+from sloth.assistant.probing.pods import Socket
+from sloth.errors import SlothError
 from sloth.kube.workloads.view import Map
 
 _LOOPBACK = re.compile(r"127\.0\.0\.1|localhost|::1\b")
@@ -31,8 +32,7 @@ async def find_sockets(
     """A survey never runs a probe: it would start a program in pods that nobody has asked about."""
     sockets = None
     if may_probe and not reader.surveyed and not pod["spec"].get("hostNetwork"):
-        what = f"the listening ports of pod {pod['metadata']['name']}"
-        sockets = await reader.attempt(what, lambda: list_listening(reader.client, pod), optional=optional)
+        sockets = await _probe_ports(reader, pod, optional=optional)
     if sockets:
         outside = {each.port for each in sockets if not each.address.is_loopback}
         loopback = {each.port: str(each.address) for each in sockets if each.port not in outside}
@@ -43,3 +43,16 @@ async def find_sockets(
     outside = set(find_listening([line for line in log if not _LOOPBACK.search(line)]))
     loopback = {port: found[0] for port, line in said.items() if port not in outside and (found := _LOOPBACK.search(line))}
     return Listening(list(said), loopback, quote("log", *list(said.values())[:5]))
+
+
+async def _probe_ports(reader: Reader, pod: Map, *, optional: bool) -> list[Socket]:
+    """Run the probe, and note it as checked or not. The failure of an `optional` one rules out health only if it timed out."""
+    what = f"the listening ports of pod {pod['metadata']['name']}"
+    try:
+        sockets = await reader.once((what, pod["metadata"]["namespace"]), lambda: reader.list_sockets(pod))
+    except SlothError as error:
+        unchecked = reader.trusted_ports if optional and "timed out" not in error.summary else reader.gaps
+        unchecked.append(f"{what} ({error.summary})")
+        return []
+    reader.checked.append(what)
+    return sockets

@@ -25,6 +25,7 @@ from sloth.assistant.diagnosis.services import examine_service
 from sloth.assistant.diagnosis.storage import examine_claim
 from sloth.assistant.diagnosis.traffic import examine_policy
 from sloth.assistant.names import Target
+from sloth.assistant.waiting import name_step
 from sloth.errors import SlothError
 from sloth.fleet.foreign_hints import choose_hint
 from sloth.fleet.scope import Scope
@@ -65,7 +66,8 @@ async def diagnose(scope: Scope, target: Target | None) -> list[Cause]:
 
 async def investigate(scope: Scope, start: Callable[[Reader], Awaitable[Start]], complaint: str = "") -> Report:
     """`start` says where to begin. `complaint` is the user's sentence. Raises SlothError."""
-    return await investigate_with(Reader(scope, complaint), start)
+    with name_step("Reading objects, events and logs"):
+        return await investigate_with(Reader(scope, complaint), start)
 
 
 async def investigate_with(reader: Reader, start: Callable[[Reader], Awaitable[Start]]) -> Report:

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 from sloth.assistant.diagnosis.cause import Cause
+from sloth.assistant.diagnosis.certainty import UNPROBED
 from sloth.assistant.diagnosis.error_lines import find_shape, is_error
 from sloth.assistant.diagnosis.facts import Repeated
 from sloth.assistant.diagnosis.reader import Ages
@@ -79,7 +80,8 @@ def write_answer(data: Row, guessed_names: Sequence[str]) -> str:
         lines.append(f"And {pluralize(len(notes) - 2 * _FEW, 'more note')}.")
     lines += [f"Not checked: {each}" for each in data["failed_checks"]]
     if data["verdict"] != "proved":
-        limit = "" if causes else "Whether programs give the right answers is not checked. "
+        ports = "listen on the right ports and " if UNPROBED in data["not_checked"] else ""
+        limit = "" if causes else f"Whether programs {ports}give the right answers is not checked. "
         lines.append(f"{limit}For all evidence: sloth ask --evidence")
     return printable("\n".join(filter(None, lines)), lines=True)
 

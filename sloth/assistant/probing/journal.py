@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from sloth.assistant.probing.outcome import refuse
+from sloth.assistant.waiting import wait_for_machines
 from sloth.fleet.scope import Scope
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options
@@ -57,7 +57,7 @@ async def read_journal(scope: Scope, node: str, unit: Unit = "kubelet") -> list[
     if not scope.reaches_nodes:
         raise refuse("a journal is read over SSH, and you have no access to these machines")
     phase = _ReadJournal(node, unit)
-    await asyncio.to_thread(_run, replace(scope.options, log_file=False), phase)
+    await wait_for_machines(lambda: _run(replace(scope.options, log_file=False), phase))
     return phase.lines
 
 

@@ -40,6 +40,11 @@ def converse(wire: Wire, pod: Object, target: str) -> None:
 def _answer(pod: Object, words: list[str]) -> tuple[str, int]:
     """Output and exit code of a command."""
     name, main = pod["metadata"]["name"], pod["spec"]["containers"][0]
+    if words == ["cat", "/proc/net/tcp"]:  # for the probe `ports`
+        ports = [port["containerPort"] for container in pod["spec"]["containers"] for port in container.get("ports", ())]
+        return "sl local_address\n" + "".join(f"0: 00000000:{port:04X} 00000000:0000 0A 0\n" for port in ports), 0
+    if words == ["cat", "/proc/net/tcp6"]:
+        return "sl local_address\n", 0
     variables = {"HOSTNAME": name, "HOME": "/app"} | {each["name"]: each.get("value", "") for each in main.get("env", ())}
     answers = {
         "echo": " ".join(words[1:]),

@@ -34,7 +34,7 @@ async def follow_object(request: FeedRequest) -> Frames:
         target = await find_target(scope.client, message.kind, message.name, message.namespace)
         changed = asyncio.Event()
         watching = asyncio.create_task(_watch(target, changed))
-        diagnosis = LiveDiagnosis(scope)
+        diagnosis = LiveDiagnosis(scope, request.state.overview.sockets)
         try:
             async with aclosing(_make_frames(diagnosis, target, changed, read_only=request.server.read_only)) as frames:
                 async for frame in frames:

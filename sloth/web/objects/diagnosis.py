@@ -9,8 +9,7 @@ from pydantic import BaseModel, Field
 from sloth.assistant.diagnosis import cause as assistant
 from sloth.assistant.diagnosis.case import WORKLOADS, refer
 from sloth.assistant.diagnosis.error_lines import group_errors, is_error
-from sloth.assistant.diagnosis.passive import PassiveReader
-from sloth.assistant.diagnosis.questions import Start, start_at
+from sloth.assistant.diagnosis.questions import Start, start_at, start_at_pod
 from sloth.assistant.diagnosis.reader import Reader
 from sloth.assistant.diagnosis.symptoms import find_named, group_alike
 from sloth.assistant.diagnosis.tree import investigate_with
@@ -26,6 +25,7 @@ from sloth.model.severity import Severity
 from sloth.web.findings import ShownFinding, show_cause
 from sloth.web.objects.logs import make_plain
 from sloth.web.objects.pods import has_pods
+from sloth.web.objects.sockets import KeptSockets, PageReader
 from sloth.web.overview.cache import Cached
 
 _MOST_CAUSES, _SHOWN_LINES, _SHOWN_ERRORS = 8, 12, 3
@@ -52,12 +52,15 @@ class Diagnosis:
     causes: list[Cause] = field(default_factory=list)
     tone: Tone | None = None
     is_pending: bool = False
+    not_checked: list[str] = field(default_factory=list)
+    is_inconclusive: bool = False  # without those checks, `ask` cannot tell if it is healthy
 
 
 class LiveDiagnosis:
     """The diagnosis for one open page. It reads logs, so it is repeated less often than the object is read."""
 
-    def __init__(self, scope: Scope) -> None:
+    def __init__(self, scope: Scope, sockets: KeptSockets) -> None:
+        self._sockets = sockets
         self._scope = scope
         self._cached: Cached[Diagnosis] = Cached()
         self._version: object = None
@@ -72,7 +75,7 @@ class LiveDiagnosis:
             self._version = version
         self._cached.expire_on_change(item["metadata"].get("resourceVersion"))
         age = _AGE_WHILE_SICK if is_sick(verdict[0]) else _AGE
-        answer = await self._cached.get(lambda: diagnose(self._scope, item), age=age, patience=_PATIENCE)
+        answer = await self._cached.get(lambda: diagnose(self._scope, item, self._sockets), age=age, patience=_PATIENCE)
         if answer.error:
             return _report_failure(flat([answer.error])[0].summary)
         return answer.value or Diagnosis(tone="neutral", is_pending=True)
@@ -82,10 +85,10 @@ class LiveDiagnosis:
             self._cached.task.cancel()
 
 
-async def diagnose(scope: Scope, item: Object) -> Diagnosis:
-    """Diagnose an object without probes and plans. A failure becomes a cause, so that the rest of the page is still shown."""
+async def diagnose(scope: Scope, item: Object, sockets: KeptSockets) -> Diagnosis:
+    """Diagnose an object without plans. A failure becomes a cause, so that the rest of the page is still shown."""
     try:
-        return await _diagnose(PassiveReader(scope), item)
+        return await _diagnose(PageReader(scope, sockets), item)
     except SlothError as error:
         return _report_failure(error.summary)
 
@@ -103,6 +106,8 @@ async def _diagnose(reader: Reader, item: Object) -> Diagnosis:
         # A question about a Namespace or a ConfigMap means many workloads. Its page means only the object.
         reader.asked = target
         reader.subject = item
+        if target.kind == "pods":
+            return await start_at_pod(reader, item)
         return await start_at(reader, target) if has_relatives else Start([item])
 
     report = await investigate_with(reader, start)
@@ -112,14 +117,19 @@ async def _diagnose(reader: Reader, item: Object) -> Diagnosis:
     causes = [await _describe_cause(reader, cause, pods) for cause in found[:_MOST_CAUSES]]
     if "pods" in reader.unread and is_sick(judge(item)[0]):
         causes.append(Cause(title="Its pods cannot be read, so the cause may be missing"))
+    facts = describe_facts(report, ())
     if not causes and is_sick(judge(item)[0]) and not has_pods(item):  # under way, such as a claim that waits for its pod
-        notes = describe_facts(report, ())["notes"]
-        causes = [Cause(title=note) for note in notes[:_MOST_CAUSES]]
+        causes = [Cause(title=note) for note in facts["notes"][:_MOST_CAUSES]]
     own = [cause for cause in found if not has_relatives or str(target) in (cause.subject, *cause.affects)]
-    severities = {cause.severity for cause in own if cause.weight == "fault"}
+    is_inconclusive = bool(reader.gaps) and not found
+    return Diagnosis(causes, _choose_tone(own), not_checked=facts["failed_checks"], is_inconclusive=is_inconclusive)
+
+
+def _choose_tone(causes: list[assistant.Cause]) -> Tone | None:
+    severities = {cause.severity for cause in causes if cause.weight == "fault"}
     if not severities:
-        return Diagnosis(causes, "neutral" if any(cause.doubt for cause in own) else None)
-    return Diagnosis(causes, "bad" if Severity.CRITICAL in severities else "warning")
+        return "neutral" if any(cause.doubt for cause in causes) else None
+    return "bad" if Severity.CRITICAL in severities else "warning"
 
 
 async def _describe_cause(reader: Reader, found: assistant.Cause, pods: list[Object]) -> Cause:

@@ -20,6 +20,7 @@ from sloth.web.objects.pods import has_pods
 from sloth.web.objects.target import Target
 
 MOST_EVENTS = 100
+_MOST_UNCHECKED = 2
 _SCALED = {"Deployment", "StatefulSet", "ReplicaSet", "ReplicationController"}  # built-in kinds need no discovery
 
 
@@ -33,6 +34,7 @@ class Summary(BaseModel):
     code: str = Field(description="The state for programs, such as `rolling-out`; may be empty.")
     condition_tones: list[Tone] = Field(description="Of the entries of `status.conditions` that have a type.")
     causes: list[Cause]
+    not_checked: list[str] = Field(default=[], description="Checks that were due, and were refused or failed.")
     checking: bool = Field(default=False, description="Whether `causes` are still being looked for. Only in the feed.")
     events: list[Object] | None = Field(description=f"The newest {MOST_EVENTS}; null if you may not list events.")
 
@@ -48,6 +50,10 @@ async def summarize(target: Target, item: Object, diagnosis: Diagnosis) -> Summa
     tone, state, code = read_state(item, datetime.now(UTC))[:3]
     if diagnosis.tone and diagnosis.tone != tone and not is_sick(tone):
         tone, state, code = diagnosis.tone, "", ""  # its own status does not know of the fault
+    elif tone == "good" and diagnosis.not_checked:
+        tone = "neutral" if diagnosis.is_inconclusive else tone
+        state = f"{'ready' if code == 'ok' else state}. Not checked: {'; '.join(diagnosis.not_checked[:_MOST_UNCHECKED])}"
+        code = "partly-checked"
     return Summary(
         object=bare(without_managers(item)),
         resource=target.resource.full_name,
@@ -56,6 +62,7 @@ async def summarize(target: Target, item: Object, diagnosis: Diagnosis) -> Summa
         code=code,
         condition_tones=[judge_condition(each) for each in list_maps(part(item, "status"), "conditions") if each.get("type")],
         causes=diagnosis.causes,
+        not_checked=diagnosis.not_checked,
         checking=diagnosis.is_pending,
         events=None if events is None else [without_managers(each) for each in events],
     )

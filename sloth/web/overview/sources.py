@@ -27,6 +27,7 @@ from sloth.web.acceptances import Acceptance, read_acceptances
 from sloth.web.callers import Caller
 from sloth.web.depends import CallerDep, ClusterDep, ServerDep
 from sloth.web.failures import Refusal
+from sloth.web.objects.sockets import KeptSockets
 from sloth.web.overview.cache import Answer, Cached, Recent
 from sloth.web.overview.history import History
 from sloth.web.overview.inventory import Inventory, take_inventory
@@ -53,6 +54,7 @@ class Caches:
 
     probes: Recent[Cached[Probe]] = field(default_factory=lambda: Recent(Cached))
     answers: Recent[Cached[Any]] = field(default_factory=lambda: Recent(Cached))
+    sockets: KeptSockets = field(default_factory=lambda: Recent(Cached, most=1024))
     histories: Recent[History] = field(default_factory=lambda: Recent(History))
     reviews: Recent[_Review] = field(default_factory=lambda: Recent(_Review))
     # For graphs, and shared like probes: samples are large, and each reader logs in to every node of its cluster.
@@ -62,6 +64,7 @@ class Caches:
     async def close(self) -> None:
         tasks = [each.task for each in (*self.probes.kept.values(), *self.answers.kept.values()) if each.task]
         tasks += [each.task for each in self.samples.kept.values() if each.task]
+        tasks += [each.task for each in self.sockets.kept.values() if each.task]
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)

@@ -19,6 +19,7 @@ from sloth.web.overview.cache import Answer
 from sloth.web.overview.concern import Concern, identify_concern
 from sloth.web.overview.inventory import Inventory
 from sloth.web.overview.probe_rules import is_stopped, sort_findings
+from sloth.web.overview.root_causes import join_symptoms
 from sloth.web.overview.sources import Sources, is_outage
 from sloth.web.overview.survey import Survey, report_unread
 from sloth.web.runs.simulated import SIMULATED_VERBS
@@ -70,10 +71,13 @@ async def summarize(sources: Sources, namespace: str) -> Overview:
     problems, risks = problems[:MOST_CONCERNS], risks[:MOST_CONCERNS]
     for each in (*problems, *risks):
         _adapt_remedy(each, sources)
+    facts = [*(_describe_inventory(found) if found else ()), *(_describe_probe(below.value) if below and below.value else ())]
+    if tone == "good" and found and found.ready_pods:
+        facts.append("ports and logs of ready pods are checked only on their pages")
     return Overview(
         tone=tone,
         sentence=sentence,
-        facts=[*(_describe_inventory(found) if found else ()), *(_describe_probe(below.value) if below and below.value else ())],
+        facts=facts,
         namespace=found.namespace if found else namespace or EVERYWHERE,
         problems=problems,
         risks=risks,
@@ -131,7 +135,7 @@ def _gather_concerns(
     problems += surveyed
     if survey.error:
         problems.append(report_unread("Workloads and other objects", _describe(survey.error).summary))
-    return sorted(problems, key=lambda each: each.tone != "bad"), risks
+    return sorted(join_symptoms(problems), key=lambda each: each.tone != "bad"), risks
 
 
 def _describe(error: SlothError | ManyErrors) -> Problem:

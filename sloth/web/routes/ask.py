@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 from contextlib import aclosing
+from dataclasses import replace
 from typing import Any
 
 import msgspec
@@ -13,7 +14,9 @@ from pydantic import BaseModel, Field
 from sloth.assistant.answer import Answer
 from sloth.assistant.conversation import LONGEST, Memory, Use, ask
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.tree import diagnose
+from sloth.assistant.diagnosis.questions import start_at, start_everywhere
+from sloth.assistant.diagnosis.report import Report
+from sloth.assistant.diagnosis.tree import investigate
 from sloth.assistant.diagnosis.wording import MOST_SHOWN, write_headline
 from sloth.assistant.names import Target
 from sloth.fleet.changes.manifests import check_segments
@@ -94,19 +97,31 @@ async def plan_fix(request: Request, caller: CallerDep, scope: ScopeDep, wanted:
     limit_rate(request, _RATE, "ask", caller.name)
     # A cause in a quota or a policy is found only from the workload that suffers.
     for origin in dict.fromkeys([locate_subject(wanted.subject) or wanted.seen_at, wanted.seen_at]):
-        causes = await _diagnose_origin(scope, origin)
-        matching = [cause for cause in causes if (cause.code, cause.subject) == (wanted.code, wanted.subject)]
+        report = await _diagnose_origin(scope, origin)
+        matching = [cause for cause in report.causes if (cause.code, cause.subject) == (wanted.code, wanted.subject)]
         if matching:
             cause = max(matching, key=lambda cause: cause.summary == wanted.summary)
-            return PlannedFix(finding=show_cause(cause), plan=await propose(scope, cause.fix) if cause.fix else None)
+            if cause.fix:
+                return PlannedFix(finding=show_cause(cause, report.ages), plan=await propose(scope, cause.fix))
+            return PlannedFix(finding=show_cause(_add_next_step(cause, report), report.ages))
     return PlannedFix()
 
 
-async def _diagnose_origin(scope: Scope, origin: Reference | None) -> list[Cause]:
+def _add_next_step(cause: Cause, report: Report) -> Cause:
+    """Say what kept a cause from being proved, and what to do without a plan."""
+    sentences = [*(f"Not checked: {gap}." for gap in report.gaps), cause.advice]
+    if cause.guess:
+        sentences.append("If the guess is right, make that change yourself: edit the object's YAML, or the file that defines it.")
+    elif not cause.advice:
+        sentences.append(f"Compare the evidence with the YAML of {cause.subject}, and correct it there.")
+    return replace(cause, advice=" ".join(filter(None, sentences)))
+
+
+async def _diagnose_origin(scope: Scope, origin: Reference | None) -> Report:
     if origin is None:
-        return await diagnose(scope, None)
+        return await investigate(scope, start_everywhere)
     check_segments(origin.name, origin.namespace)
-    return await diagnose(scope, Target(origin.kind, origin.namespace, origin.name))
+    return await investigate(scope, lambda reader: start_at(reader, Target(origin.kind, origin.namespace, origin.name)))
 
 
 @router.post("/stream", response_class=EventStream)

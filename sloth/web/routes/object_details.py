@@ -20,7 +20,7 @@ from sloth.kube.describing.around import read_around
 from sloth.kube.describing.sections import add_facts
 from sloth.kube.describing.text import Block, Text
 from sloth.kube.wire import Object
-from sloth.web.depends import CallerDep, ClusterDep, Page, PagingDep, ServerDep
+from sloth.web.depends import Page, PagingDep
 from sloth.web.objects.diagnosis import diagnose
 from sloth.web.objects.events import list_events
 from sloth.web.objects.family import Family, find_family
@@ -28,17 +28,18 @@ from sloth.web.objects.logs import Line, LogQuery, LogReader
 from sloth.web.objects.summary import Summary, summarize
 from sloth.web.objects.target import TargetDep
 from sloth.web.objects.totals import Totals, sum_pods
+from sloth.web.overview.sources import SourcesDep
 
 router = APIRouter(prefix="/clusters/{cluster}/objects/{kind}/{name}", tags=["objects"])
 _LARGEST = 2**31 - 1
 
 
 @router.get("/summary")
-async def get_object_summary(server: ServerDep, caller: CallerDep, cluster: ClusterDep, target: TargetDep) -> Summary:
+async def get_object_summary(sources: SourcesDep, target: TargetDep) -> Summary:
     """Whether an object is healthy; if not, why, from its pods, their events and their logs."""
-    async with open_scope(server.clusters, cluster.name, caller.actor) as scope:
+    async with open_scope(sources.server.clusters, sources.cluster.name, sources.caller.actor) as scope:
         item = await target.read()
-        return await summarize(target, item, await diagnose(scope, item))
+        return await summarize(target, item, await diagnose(scope, item, sources.caches.sockets))
 
 
 class Description(BaseModel):

@@ -1,20 +1,31 @@
 """The overview and objects' pages say what the assistant says, on recordings of a real cluster."""
 
 import json
+from dataclasses import replace
 
 import pytest
 
 from sloth.assistant.diagnosis import passive, tree
 from sloth.assistant.diagnosis.case import refer
+from sloth.fleet.actor import Actor
 from sloth.web.findings import locate_subject
 from sloth.web.objects.diagnosis import diagnose
+from sloth.web.overview.cache import Cached, Recent
 from sloth.web.overview.survey import take_survey
 from tests.assistant import recorded
+from tests.assistant.cluster.tasks import make
 from tests.assistant.recorded import Recorded
+from tests.assistant.unit import test_probes
+from tests.assistant.unit.test_diagnosis import inside
 from tests.web.overview import await_overview
 from tests.web.site import manage, serve
 
 C = "/clusters/test"
+commands = test_probes.commands
+
+
+def open_page(kube, item):
+    return kube.run(diagnose, item, Recent(Cached))
 
 
 def name_causes(causes):
@@ -25,10 +36,11 @@ def name_causes(causes):
 def test_pages_name_the_causes_of_the_assistant_and_only_read(tmp_path, task):
     with Recorded(tmp_path, task) as kube:
         problems = kube.run(take_survey, "").problems
-        pages = {refer(item): kube.run(diagnose, item) for item in (*kube.find("Deployment"), *kube.find("Service"))}
+        assert not any("/exec" in target for _, target in kube.requests)
+        pages = {refer(item): open_page(kube, item) for item in (*kube.find("Deployment"), *kube.find("Service"))}
         for method, target in kube.requests:
             assert method == "GET" or "accessreviews" in target
-            assert "/exec" not in target and "/proxy" not in target
+            assert ("/exec" not in target or "tcp" in target) and "/proxy" not in target
         causes = kube.run(tree.diagnose, None)
     assert name_causes(problem.finding for problem in problems) == name_causes(causes)
     for target, page in pages.items():
@@ -69,4 +81,69 @@ def test_what_is_no_object_gets_no_link(subject):
 
 def test_old_replica_set_is_not_offered_a_pod(tmp_path):
     with Recorded(tmp_path, "zero") as kube:
-        assert kube.run(diagnose, kube.find("ReplicaSet")[0]).causes == []
+        assert open_page(kube, kube.find("ReplicaSet")[0]).causes == []
+
+
+@pytest.fixture
+def unprobed(tmp_path):
+    """A ready workload whose port no readiness probe covers."""
+    with Recorded(tmp_path, "target") as kube:
+        kube.find("Service")[0]["spec"]["ports"][0]["targetPort"] = 8080
+        kube.find("Pod")[0]["spec"]["containers"][0].pop("readinessProbe", None)
+        yield kube
+
+
+def test_pages_find_a_server_on_loopback_with_one_probe(tmp_path, unprobed, commands):
+    pod = unprobed.find("Pod")[0]["metadata"]["name"]
+    with serve(manage(tmp_path, test=unprobed.connection)) as site:
+        for path in ("deployments/web", "services/web", f"pods/{pod}", "deployments/web"):
+            page = site.http.get(f"{C}/objects/{path}/summary?namespace=target").json()
+            assert [cause["finding"]["code"] for cause in page["causes"]] == ["listens-on-loopback"]
+            assert page["tone"] in ("warning", "bad")
+    assert len(commands) == 2  # IPv4 and IPv6
+
+
+def test_a_probe_serves_only_its_user_and_its_run(unprobed, commands):
+    kept, [web] = Recent(Cached), unprobed.find("Deployment")
+
+    def count_probes(user):
+        unprobed.run(lambda scope: diagnose(replace(scope, actor=Actor(user)), web, kept))
+        return len(commands) // 2
+
+    assert [count_probes(user) for user in ("owner", "owner", "member")] == [1, 1, 2]
+    unprobed.find("Pod")[0]["status"]["containerStatuses"][0]["state"]["running"]["startedAt"] = unprobed.now.isoformat()
+    assert count_probes("owner") == 3
+
+
+@pytest.mark.parametrize(("refused", "tone", "verdict"), [("/exec", "good", "healthy"), ("/pods/web", "neutral", "unknown")])
+def test_page_and_ask_say_what_they_may_not_check(tmp_path, unprobed, refused, tone, verdict):
+    unprobed.forbidden = lambda target: refused in target
+    with serve(manage(tmp_path, test=unprobed.connection)) as site:
+        page = site.http.get(f"{C}/objects/deployments/web/summary?namespace=target").json()
+        answer = site.http.post(f"{C}/ask", json={"text": "check target/web"}).json()
+    assert (page["tone"], answer["data"]["verdict"]) == (tone, verdict)
+    assert page["not_checked"] == answer["data"]["failed_checks"]
+    assert "Not checked: the listening ports" in page["state"] and "listening ports not checked" in answer["summary"]
+
+
+def test_a_ready_stateful_set_may_lack_its_service(unprobed, commands):
+    [web] = unprobed.find("Deployment")
+    spec = web["spec"] | {"serviceName": "db", "template": web["spec"]["template"] | {"metadata": {}}}
+    database = inside("target", make("StatefulSet", "db", "apps/v1", spec=spec, status=web["status"]))
+    unprobed.put(database)
+    page = open_page(unprobed, database)
+    assert (page.causes, page.tone) == ([], None)
+
+
+@pytest.mark.parametrize("may_exec", [True, False])
+def test_a_wrong_probe_port_gets_a_plan_or_a_next_step(tmp_path, request, monkeypatch, may_exec):
+    if may_exec:
+        monkeypatch.setattr(test_probes, "SOCKETS", "local_address\n0: 00000000:1F90 00000000:0000 0A 0\n")
+        request.getfixturevalue("commands")
+    with Recorded(tmp_path, "port") as kube, serve(manage(tmp_path, test=kube.connection)) as site:
+        kube.forbidden = lambda target: "/exec" in target
+        kube.find("Pod")[0]["spec"]["initContainers"] = [{"name": "wait", "image": "busybox"}]
+        fix = site.http.post(f"{C}/ask/fix", json={"code": "probe-port", "subject": "Deployment port/web"}).json()
+    advice = fix["finding"]["advice"]
+    assert bool(fix["plan"]) == may_exec
+    assert may_exec or ("not allowed" in advice and "make that change yourself" in advice)

@@ -104,7 +104,7 @@ def test_page_and_ask_name_the_same_faults(bed, ui, page):
     check_screen(page, "real-findings")
 
     page.get_by_role("link", name="See why: default/web").click()
-    page.get_by_role("list", name="Why it is not healthy").get_by_role("button", name="Check and plan").click()
+    page.get_by_role("list", name="Why it is not healthy").get_by_role("button", name="Plan the fix").click()
     expect(page.get_by_role("article", name="Let Service default/web send to port 8080")).to_be_visible()
     check_screen(page, "real-fix")
     page.get_by_role("button", name="Approve").click()

@@ -1,0 +1,64 @@
+"""Limits the slow steps of an answer, and tells who waits for it what is under way."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import TypeVar
+
+from sloth.errors import ConnectError
+from sloth.fleet.threads import run_detached
+from sloth.model.limits import stretched
+
+T = TypeVar("T")
+# Seconds. The limit leaves time to find out that a node does not answer, which is itself a cause.
+MACHINE_SECONDS = 60
+QUIET_SECONDS, REPEAT_SECONDS = 2.0, 10.0
+_STEPS: ContextVar[list[str]] = ContextVar("steps")
+
+
+@contextmanager
+def show_progress(say: Callable[[str], None]) -> Iterator[None]:
+    """Within the block, say now and then which step is under way. Needs a running event loop."""
+    steps: list[str] = []
+    started = time.monotonic()
+
+    async def report() -> None:
+        while True:
+            await asyncio.sleep(QUIET_SECONDS)
+            if steps:
+                say(f"{steps[-1]}… ({time.monotonic() - started:.0f} s)")
+                await asyncio.sleep(REPEAT_SECONDS - QUIET_SECONDS)
+
+    token = _STEPS.set(steps)
+    reporting = asyncio.create_task(report())
+    try:
+        yield
+    finally:
+        reporting.cancel()
+        _STEPS.reset(token)
+
+
+@contextmanager
+def name_step(title: str) -> Iterator[None]:
+    """Name the work of the block for `show_progress`."""
+    steps = _STEPS.get([])
+    steps.append(title)
+    try:
+        yield
+    finally:
+        steps.remove(title)
+
+
+async def wait_for_machines(read: Callable[[], T]) -> T:
+    """Run blocking work that only reads nodes, and leave it behind at the limit. Raises SlothError."""
+    seconds = stretched(MACHINE_SECONDS)
+    try:
+        with name_step(f"Checking the machines over SSH, for at most {seconds:g} s"):
+            async with asyncio.timeout(seconds):
+                return await run_detached(read, "machines")
+    except TimeoutError:
+        raise ConnectError("fleet/timeout", f"the check over SSH timed out after {seconds:g} s", hint="sloth health") from None

@@ -1,0 +1,34 @@
+"""Lets an object's page see where a pod listens, as `ask` does, without an `exec` at each refresh."""
+
+from __future__ import annotations
+
+from sloth.assistant.diagnosis.passive import PassiveReader
+from sloth.assistant.diagnosis.reader import Reader
+from sloth.assistant.probing.pods import Socket
+from sloth.errors import flat
+from sloth.fleet.scope import Scope
+from sloth.kube.workloads.verdict import list_statuses
+from sloth.kube.workloads.view import Map, part, text
+from sloth.web.overview.cache import Cached, Recent
+
+KeptSockets = Recent[Cached[list[Socket]]]
+_SHORTEST, _AFTER_FAILURE, _LONGEST = 15.0, 120.0, 600.0  # seconds for which a result is reused
+
+
+class PageReader(PassiveReader):
+    """Also runs the probe `ports`, as the page's user. No other user gets its result."""
+
+    def __init__(self, scope: Scope, kept: KeptSockets) -> None:
+        super().__init__(scope)
+        self._kept = kept
+
+    async def list_sockets(self, pod: Map) -> list[Socket]:
+        runs = tuple(text(part(part(status, "state"), "running"), "startedAt") for status in list_statuses(pod))
+        cached = self._kept[self.scope.cluster.name, self.scope.actor, pod["metadata"]["uid"], runs]
+        # A program that has just started may still open ports.
+        age = max(_SHORTEST, self.measure_age(max(runs, default="")) / 2)
+        age = min(age, _AFTER_FAILURE if cached.has_failed else _LONGEST)
+        answer = await cached.get(lambda: Reader.list_sockets(self, pod), age=age, patience=None)
+        if answer.error:
+            raise flat([answer.error])[0].with_traceback(None)
+        return answer.unwrap()

@@ -1,0 +1,59 @@
+"""Joins what the machines and the API tell of one fault, so that it counts as one problem."""
+
+from __future__ import annotations
+
+from sloth.assistant.diagnosis.cause import Cause, quote
+from sloth.fleet.timeline import Reference
+from sloth.web.findings import show_cause
+from sloth.web.overview.concern import Concern
+
+_NODE_CAUSES = ("machine-down", "node-silent", "service-stopped")
+
+
+def join_symptoms(problems: list[Concern]) -> list[Concern]:
+    """Return the problems without those that only repeat another, or follow from it."""
+    diagnosed = {command for problem in problems for command in _list_describe_commands(problem)}
+    # The check of an addon names its workload only in its command.
+    kept = [problem for problem in problems if not (problem.rule == "addons" and problem.command in diagnosed)]
+    kept = [single for problem in kept for single in _split_by_node(problem)]
+    for code in _NODE_CAUSES:
+        for cause in [problem for problem in kept if problem.code == code and problem.about]:
+            symptoms = [problem for problem in kept if _follows(problem, cause)]
+            if symptoms:
+                joined = _add_symptoms(cause, symptoms)
+                kept = [joined if problem is cause else problem for problem in kept if problem not in symptoms]
+    return kept
+
+
+def _list_describe_commands(problem: Concern) -> list[str]:
+    mentions = [problem.finding, *problem.finding.affects] if problem.finding else []
+    return [
+        f"sloth kube describe {mention.subject.split()[0].lower()} {mention.about.name} --namespace {mention.about.namespace}"
+        for mention in mentions
+        if mention.about
+    ]
+
+
+def _split_by_node(problem: Concern) -> list[Concern]:
+    """Give each node that is away its own problem, as `ask` does."""
+    if not problem.others or problem.code not in ("machine-down", "node-silent"):
+        return [problem]
+    return [
+        problem.model_copy(update={"subject": name, "about": Reference("nodes", "", name), "others": []})
+        for name in (problem.subject, *problem.others)
+    ]
+
+
+def _follows(problem: Concern, cause: Concern) -> bool:
+    if problem.about != cause.about or problem.others:
+        return False
+    return problem.code == "node-not-ready" or (cause.code != "service-stopped" and problem.rule == "etcd")
+
+
+def _add_symptoms(cause: Concern, symptoms: list[Concern]) -> Concern:
+    subject = f"Node {cause.subject}"
+    effects = quote("effect", *(f"{subject}: {symptom.summary}" for symptom in symptoms))
+    affected = [mention.subject for symptom in symptoms if symptom.finding for mention in symptom.finding.affects]
+    evidence = (*cause.evidence, *effects, *(fact for symptom in symptoms for fact in symptom.evidence))
+    found = Cause(code=cause.code, subject=subject, summary=cause.summary, evidence=evidence, affects=tuple(affected))
+    return cause.model_copy(update={"finding": show_cause(found)})

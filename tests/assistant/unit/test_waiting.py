@@ -1,0 +1,58 @@
+"""Slow machines delay an answer only up to a limit, and a terminal sees why."""
+
+import sys
+import threading
+
+import pytest
+
+from sloth.assistant import waiting
+from sloth.assistant.diagnosis import machines
+from sloth.cli.dialogue import Dialogue
+from sloth.fleet.scope import Scope
+from sloth.model.options import Options
+from sloth.model.user import User
+from sloth.operations.health import actions
+from tests.assistant.unit import test_diagnosis
+from tests.assistant.unit.test_diagnosis import healthy, say
+
+load = test_diagnosis.load
+
+
+@pytest.fixture
+def release(monkeypatch):
+    """The machines answer only when this is set."""
+    released = threading.Event()
+
+    def hang(*values, **options):
+        released.wait(60)
+        return [], []
+
+    monkeypatch.setattr(Scope, "reaches_nodes", True)
+    monkeypatch.setattr(machines, "read_machines", hang)
+    monkeypatch.setattr(actions, "check_cluster", hang)
+    yield released
+    released.set()
+
+
+@pytest.mark.parametrize("question", ["what is wrong", "is the cluster healthy"])
+def test_machines_that_hang_are_named_as_not_checked(load, release, monkeypatch, question):
+    monkeypatch.setattr(waiting, "MACHINE_SECONDS", 0.05)
+    answer = say(healthy(load), question)
+    assert answer.data["verdict"] == "unknown" and not answer.data.get("healthy")
+    assert "Not checked: the machines (the check over SSH timed out" in answer.text
+
+
+@pytest.mark.parametrize("is_terminal", [True, False])
+def test_only_a_terminal_sees_the_step(load, release, monkeypatch, is_terminal):
+    class Watcher(User):
+        def notify(self, text):
+            if text.startswith("Checking the machines"):
+                release.set()
+
+    monkeypatch.setattr(waiting, "MACHINE_SECONDS", 60 if is_terminal else 0.1)
+    monkeypatch.setattr(waiting, "QUIET_SECONDS", 0.01)
+    monkeypatch.setattr(waiting, "REPEAT_SECONDS", 0.02)
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: is_terminal)
+    dialogue = Dialogue(Options(user=Watcher()), "", None, "", "intents")
+    healthy(load).run(lambda scope: dialogue._ask("what is wrong", scope))
+    assert release.is_set() == is_terminal
