@@ -10,6 +10,7 @@ from sloth.kube.workloads.events import last_seen
 from sloth.kube.workloads.times import when
 from sloth.kube.workloads.view import Map, number, part, text
 
+STOPPED = (0, 137, 143)  # usual exit codes of a program that the kubelet stops
 _NEVER = float("inf")
 _DELAY = 120  # seconds that a busy kubelet may take to act on a failed probe
 _LATE = 5  # seconds by which an event may follow the end that it reports
@@ -44,7 +45,12 @@ def select_at_end(events: Sequence[Object], pod: Map, ended: Map) -> list[Object
     """Select the events from the last moments of a container's run. `ended` is its state `terminated`."""
     grace = number(part(pod, "spec"), "terminationGracePeriodSeconds", 30)
     start = max(_read_time(ended.get("startedAt"), 0), _read_time(ended.get("finishedAt"), 0) - grace - _DELAY)
-    return _select_between(events, start, _read_time(ended.get("finishedAt"), _NEVER) + _LATE)
+    end = _read_time(ended.get("finishedAt"), _NEVER) + _LATE
+    selected = _select_between(events, start, end)
+    if ended.get("exitCode") in STOPPED:
+        return selected
+    # It looks like the program's own end, so an event that came before and after the run is not enough.
+    return [event for event in selected if _read_time(last_seen(event), 0) <= end]
 
 
 def select_while_unready(events: Sequence[Object], pod: Map, running: Map) -> list[Object]:

@@ -9,7 +9,7 @@ from dataclasses import replace
 from sloth.assistant.diagnosis.case import Case
 from sloth.assistant.diagnosis.cause import Cause, Evidence, quote
 from sloth.assistant.diagnosis.certainty import EARLIER_RUN, UNDECLARED
-from sloth.assistant.diagnosis.events import are_throttled, select_at_end, select_while_unready
+from sloth.assistant.diagnosis.events import STOPPED, are_throttled, select_at_end, select_while_unready
 from sloth.assistant.diagnosis.logs import explain_log, quote_log
 from sloth.assistant.diagnosis.ports import HANDLERS, PROBES, get_probe_port, list_declared_ports, resolve_port
 from sloth.assistant.diagnosis.sockets import find_sockets
@@ -49,7 +49,7 @@ def _ends_on_schedule(case: Case, name: str, ended: Map) -> bool:
     probed -= number(probe, "initialDelaySeconds")
     latest = (failures + 1) * (period + number(probe, "timeoutSeconds", 1))
     latest += number(case.spec, "terminationGracePeriodSeconds", 30)
-    return ended.get("exitCode") in (0, *_SIGNALLED) and (failures - 1) * period <= probed <= latest
+    return ended.get("exitCode") in STOPPED and (failures - 1) * period <= probed <= latest
 
 
 def _name_killing_probe(case: Case, ended: Map) -> str:

@@ -72,3 +72,12 @@ def test_the_failed_pull_of_another_image_is_no_evidence(load):
     assert "Failed to pull" in str(examine(kube, "absent"))
     kube.find("Pod")[0]["spec"]["containers"][0]["image"] = "other:1"
     assert "Failed to pull" not in str(examine(kube, "absent"))
+
+
+@pytest.mark.parametrize(("code", "age", "expected"), [(1, 0, False), (1, 11, True), (137, 0, True)])
+def test_a_killing_after_the_end_does_not_explain_an_error_exit(load, code, age, expected):
+    kube = load("slow")
+    crash_later(kube, code, 7)
+    [killing] = [event for event in kube.find("Event") if event["reason"] == "Killing"]
+    killing["lastTimestamp"] = ago(kube, age)
+    assert ("probe" in examine(kube, "slow")[0].summary) == expected

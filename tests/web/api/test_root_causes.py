@@ -49,10 +49,7 @@ def test_a_stopped_machine_explains_its_node_and_workloads(list_problems):
 
 def test_another_sick_addon_stays_a_problem(list_problems):
     problems = list_problems(stop(with_sick_addon("db"), "work-1"))
-    assert [problem.code for problem in problems] == [
-        "machine-down",
-        "pods-not-ready",
-    ]
+    assert [problem.code for problem in problems] == ["machine-down", "pods-not-ready"]
 
 
 @pytest.mark.parametrize("surveyed", [True, False])
