@@ -12,6 +12,7 @@ import msgspec
 from fastapi import Depends, Request
 
 from sloth.analytics.samples import Samples
+from sloth.assistant.probing.pods import Socket
 from sloth.errors import ConnectError, SlothError
 from sloth.fleet import ClusterInfo
 from sloth.fleet.allowed import PATIENCE
@@ -27,7 +28,6 @@ from sloth.web.acceptances import Acceptance, read_acceptances
 from sloth.web.callers import Caller
 from sloth.web.depends import CallerDep, ClusterDep, ServerDep
 from sloth.web.failures import Refusal
-from sloth.web.objects.sockets import KeptSockets
 from sloth.web.overview.cache import Answer, Cached, Recent
 from sloth.web.overview.history import History
 from sloth.web.overview.inventory import Inventory, take_inventory
@@ -54,7 +54,7 @@ class Caches:
 
     probes: Recent[Cached[Probe]] = field(default_factory=lambda: Recent(Cached))
     answers: Recent[Cached[Any]] = field(default_factory=lambda: Recent(Cached))
-    sockets: KeptSockets = field(default_factory=lambda: Recent(Cached, most=1024))
+    sockets: Recent[Cached[list[Socket]]] = field(default_factory=lambda: Recent(Cached, most=1024))
     histories: Recent[History] = field(default_factory=lambda: Recent(History))
     reviews: Recent[_Review] = field(default_factory=lambda: Recent(_Review))
     # For graphs, and shared like probes: samples are large, and each reader logs in to every node of its cluster.
