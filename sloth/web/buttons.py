@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
 from dataclasses import replace
 
 from pydantic import BaseModel, Field
 
 from sloth.fleet import review
-from sloth.fleet.changes.draft import Step
 from sloth.fleet.plans.actions import ACTIONS
 from sloth.fleet.plans.nodes import BY_API
 from sloth.fleet.plans.plan import Plan
@@ -19,7 +17,6 @@ from sloth.kube import Resource
 from sloth.kube.losses import Loss
 from sloth.model.change import Mend
 
-_CONTAINERS_OF_OBJECTS = ("Namespace", "CustomResourceDefinition")
 _WITH_LOGS = ("pods", "deployments.apps", "statefulsets.apps", "daemonsets.apps", "replicasets.apps", "jobs.batch", "services")
 
 
@@ -40,16 +37,7 @@ async def plan_button(scope: Scope, mend: Mend) -> ButtonPlan:
     plan, parts = await make_plan(listening, mend, via="page", queue="buttons")
     steps = [step for part in parts for step in part.steps]
     losses = dict.fromkeys(replace(loss, text=clean(loss.text)) for step in steps for loss in step.losses)
-    return ButtonPlan(plan=plan, losses=list(losses), warnings=list(map(clean, warnings)), confirm=_choose_name(plan, steps))
-
-
-def _choose_name(plan: Plan, steps: Sequence[Step]) -> str:
-    """Return the name to type before a deletion takes a volume's data, or all objects of a namespace or a kind."""
-    for step in steps:
-        loses_data = any(loss.code == "volume" and loss.needs_consent for loss in step.losses)
-        if step.action == "delete" and (loses_data or step.entry.kind in _CONTAINERS_OF_OBJECTS):
-            return step.entry.name if len(steps) == 1 else plan.cluster.rpartition("/")[2] or plan.cluster
-    return ""
+    return ButtonPlan(plan=plan, losses=list(losses), warnings=list(map(clean, warnings)), confirm=plan.confirm)
 
 
 async def list_buttons(scope: Scope, resource: Resource, namespace: str, name: str) -> list[str]:

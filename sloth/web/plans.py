@@ -16,6 +16,7 @@ from sloth.fleet.changes.fields import FieldChange
 from sloth.fleet.changes.history import History
 from sloth.fleet.changes.merge import strip
 from sloth.fleet.plans.previews import Previews, compute_digest
+from sloth.fleet.plans.typed_name import choose_typed_name
 from sloth.fleet.scope import Scope
 from sloth.kube.applying.redact_secrets import bare
 from sloth.kube.losses import Loss
@@ -45,6 +46,7 @@ class Plan(BaseModel):
     objects: list[PlannedObject]
     force_reason: str = Field(description="If not empty: why the plan is applied only with `force`.")
     warnings: list[str]
+    confirm: str = Field(default="", description="The name that the page makes a person type first; empty for ordinary changes.")
     change: str = Field(default="", description="After it was applied: its id for undo, if something changed.")
 
 
@@ -102,6 +104,7 @@ class Planner:
             objects=objects,
             force_reason=draft.force_reason,
             warnings=self._warnings,
+            confirm=choose_typed_name(self._cluster, draft.steps),
             change=change,
         )
 

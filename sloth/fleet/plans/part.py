@@ -41,6 +41,7 @@ class Part:
     carry_out: Callable[[AsyncClient, list[Outcome]], Awaitable[None]] | None = None
     find_pending: Callable[[], Awaitable[Sequence[str]]] | None = None  # after `carry_out`: pods that it has left without a node
     command: Command | None = None
+    loses_data: bool = False  # by its command; steps have their own losses
 
 
 def refuse_change(summary: str, detail: str = "") -> UsageError:

@@ -19,6 +19,7 @@ class Plan:
     price: str = ""  # `+8.00 EUR a month`; empty if it costs nothing or no price is known
     expires: str = ""  # RFC 3339
     begun: bool = False  # it was approved, and is at work or was interrupted
+    confirm: str = ""  # the name that the page makes a person type first, if the plan destroys data
 
 
 def format_plan(plan: Plan, command: str = "sloth approve") -> str:

@@ -23,6 +23,7 @@ from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.rollouts import build_patch
 from sloth.fleet.plans.spec_fields import check_fields, is_resize
 from sloth.fleet.plans.store import Origin, PlanStore, Queue, StoredPlan, encode_changes, refuse_unknown
+from sloth.fleet.plans.typed_name import choose_typed_name
 from sloth.fleet.plans.undo import find_last_change, try_undo
 from sloth.fleet.scope import Scope
 from sloth.kube import ApiError, kubeconfig
@@ -62,8 +63,9 @@ async def make_plan(
         raise UsageError("assistant/no-change", f"nothing would change: {clean(mend.title)}", hint="sloth ask help")
     _refuse_overlap(parts)
     risks = [risk for part in parts for risk in part.risks]
+    steps = [step for part in parts for step in part.steps]
     if by_model:
-        risks += check_hidden_text(step for part in parts for step in part.steps)
+        risks += check_hidden_text(steps)
     plan = Plan(
         digest="",
         cluster=clean(scope.cluster.name),
@@ -71,6 +73,7 @@ async def make_plan(
         lines=tuple(clean(line) for part in parts for line in part.lines),
         risks=tuple(dict.fromkeys(map(clean, risks))),
         price=", ".join(part.price for part in parts if part.price),
+        confirm=clean(choose_typed_name(scope.cluster.name, steps, operation_loses_data=any(part.loses_data for part in parts))),
     )
     text = encode_changes(changes)
     kept = StoredPlan(

@@ -174,7 +174,7 @@ async def try_reconcile(scope: Scope) -> Part:
     if waiting is None:
         return Part(lines=[], marks=[])
     command = Command(words=["reconcile", f"--approved={waiting.digest}"])
-    return Part(lines=waiting.lines, risks=waiting.risks, marks=[waiting.digest], command=command)
+    return Part(lines=waiting.lines, risks=waiting.risks, marks=[waiting.digest], command=command, loses_data=waiting.loses_data)
 
 
 def _describe_rehearsal(
@@ -192,7 +192,14 @@ def _describe_rehearsal(
             lines.append(f"{title}: {text.removeprefix(f'{title}: ')}" if row.action else f"  {text}")
             risks += [text] if row.action in ("delete", "replace", "recreate") and title != "Mesh" else []
     marks = [*lines, command.spec_after]
-    return Part(lines=lines, risks=[*risks, *outage], marks=marks, carry_out=partial(_write_edit, scope, edit), command=command)
+    return Part(
+        lines=lines,
+        risks=[*risks, *outage],
+        marks=marks,
+        carry_out=partial(_write_edit, scope, edit),
+        command=command,
+        loses_data=LOSE_VOLUMES in command.words,
+    )
 
 
 async def _try_question(
@@ -223,6 +230,7 @@ async def _try_question(
         marks=[question, command.spec_after],
         carry_out=partial(_write_edit, scope, change.edit),
         command=command,
+        loses_data=lose_volumes,
     )
 
 

@@ -8,6 +8,7 @@ from typing import Literal
 
 from sloth.kube.api import Propagation
 from sloth.kube.resource import title_of
+from sloth.kube.well_known import KINDS_WITH_CONTENT
 from sloth.kube.wire import Object
 
 Action = Literal["create", "change", "recreate", "force-replace", "delete"]
@@ -70,6 +71,13 @@ def make_loss(code: Code, item: Object, predicate: str, fields: Iterable[str] = 
         fields=tuple(fields),
         needs_consent=needs_consent,
     )
+
+
+def destroys_data(action: str, kind: str, losses: Iterable[Loss]) -> bool:
+    """Tell whether a change takes a volume's data, or all objects of a namespace or a kind."""
+    if action == "delete" and kind in KINDS_WITH_CONTENT:
+        return True
+    return any(loss.code == "volume" and loss.needs_consent for loss in losses)
 
 
 def name_all(noun: str, names: Iterable[str]) -> str:

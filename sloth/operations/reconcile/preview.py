@@ -15,6 +15,7 @@ from sloth.kube import Client
 from sloth.kube.applying.consent import add_losses
 from sloth.kube.applying.plan import Change
 from sloth.kube.applying.proposal import Proposal
+from sloth.kube.losses.loss import destroys_data
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.redaction import redact_field
@@ -74,6 +75,7 @@ class Waiting:
     lines: Sequence[str]
     risks: Sequence[str]
     digest: str
+    loses_data: bool = False
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -133,7 +135,10 @@ class Run:
         risks = [*spec.risks, *(risk for preview in held for risk in preview.risks)]
         machines = {name: each["id"] for known in spec.rehearsed.world.values() for name, each in known.items()}
         marks = [lines, risks, [each.mark for each in held], machines if spec.risks else {}]
-        return Waiting(lines=lines, risks=risks, digest=hashlib.sha256(json.dumps(marks, sort_keys=True).encode()).hexdigest())
+        digest = hashlib.sha256(json.dumps(marks, sort_keys=True).encode()).hexdigest()
+        by_spec = bool(spec.risks) and spec.rehearsed.plan.loses_data
+        by_objects = any(destroys_data(each.change.action, each.change.entry.kind, each.change.losses) for each in held)
+        return Waiting(lines=lines, risks=risks, digest=digest, loses_data=by_spec or by_objects)
 
 
 @contextmanager

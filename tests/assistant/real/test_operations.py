@@ -128,6 +128,7 @@ def test_volume_is_lost_only_as_the_plan_says(toys, client, tmp_path, sentence):
     Storage(client, tmp_path).local("orders", "work-2")
     plan = ask(toys, sentence)
     assert any("default/orders" in each for each in plan["risks"])
+    assert plan["confirm"] == toys.world.name
     assert approve(toys, plan)["errors"] == []
     assert list_nodes(toys) == ["cp-1", "work-1"]
 

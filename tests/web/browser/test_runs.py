@@ -158,6 +158,6 @@ def test_removing_a_node_with_a_volume_asks_once(monkeypatch, tmp_path, kube, cl
         expect(page.get_by_role("dialog")).to_contain_text(re.compile("default/orders.*drained and deleted: work-2", re.DOTALL))
         expect(page.get_by_role("button", name="Remove work-2")).to_be_disabled()
         check_screen(page, "remove-node")
-        page.get_by_label("I accept that this data is lost").check()
+        page.get_by_label("Type demo to confirm").fill("demo")
         press(page, "Remove work-2")
         expect(page.get_by_text("Succeeded")).to_be_visible()

@@ -44,7 +44,7 @@ def test_edit_outlives_a_conflict_and_its_loss_needs_consent(monkeypatch, tmp_pa
         check_screen(page, "spec-plan")
         content += b"# a colleague's\r\n"
         file.write_bytes(content)
-        page.get_by_label("I accept that this data is lost").check()
+        page.get_by_label("Type demo to confirm").fill("demo")
         press(page, "Save and apply the spec")
         expect(page.get_by_role("dialog")).to_contain_text("config/changed-meanwhile")
         press(page, "Cancel")
@@ -55,9 +55,10 @@ def test_edit_outlives_a_conflict_and_its_loss_needs_consent(monkeypatch, tmp_pa
 
         retype(page, "count: 2", "count: 1")
         press(page, "Show the plan")
-        page.get_by_label("I accept that this data is lost").check()
+        page.get_by_label("Type demo to confirm").fill("demo")
         press(page, "Save and apply the spec")
         expect(page.get_by_text("Succeeded")).to_be_visible()
+        check_screen(page, "spec-run")
         assert file.read_bytes() == content.replace(b"count: 2", b"count: 1")
         assert [lease.name for lease in toys.world.state.load().leases] == ["cp-1", "work-1"]
 

@@ -279,6 +279,7 @@ def test_page_shows_values_on_request_and_rolls_back(site, helm, client):
         expect(page.get_by_role("dialog")).to_contain_text("on test")
         check_screen(page, "helm-rollback")
         page.get_by_label("Roll back anyway").check()
+        page.get_by_label("Type test to confirm").fill("test")
         page.get_by_role("button", name="Roll back", exact=True).click()
         expect(page.get_by_role("cell", name="Rollback to 1")).to_be_visible()
         check_screen(page, "helm-history")

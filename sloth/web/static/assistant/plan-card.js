@@ -1,4 +1,5 @@
 // A plan of the assistant: what it would do, and the only buttons that carry it out or forget it.
+import { useTypedName } from "../changes/typed-name.js"
 import { PullRequestButton } from "../git/pull-request.js"
 import { path, request, useAction } from "../lib/api.js"
 import { Failed, loadStyle } from "../lib/parts.js"
@@ -8,7 +9,8 @@ import { html, useId, useState } from "../vendor/ui.js"
 
 await loadStyle("styles/assistant.css")
 
-/** @typedef {{digest: string, cluster: string, title: string, lines: string[], risks: string[], price: string, begun: boolean}} Plan */
+/** @typedef {{digest: string, cluster: string, title: string, lines: string[], risks: string[], price: string, begun: boolean,
+ *   confirm: string}} Plan */
 /** @typedef {{text: string, healthy?: boolean | null, run?: string}} Decision */
 
 const WAIT = 60 // seconds until a change must be healthy
@@ -19,6 +21,7 @@ export function PlanCard({ cluster, plan, children }) {
   const id = useId()
   const [decision, setDecision] = useState(/** @type {Decision | null} */ (null))
   const [approving, setApproving] = useState(false)
+  const { isConfirmed, nameField } = useTypedName(plan.confirm, plan.digest)
   const address = path`/clusters/${cluster}/proposals/${plan.digest}`
   const { run, busy, failure } = useAction(async (/** @type {boolean} */ yes) => {
     setApproving(yes)
@@ -38,6 +41,7 @@ export function PlanCard({ cluster, plan, children }) {
     ${plan.risks.length > 0 && html`<ul class="notice warning" aria-label="Risks">${plan.risks.map((risk) => html`<li>${risk}</li>`)}</ul>`}
     <ul class="plan-lines">${plan.lines.map((line) => html`<li>${line}</li>`)}</ul>
     ${plan.price && html`<p><strong>Price:</strong> ${plan.price}</p>`}
+    ${open && nameField}
     <${Failed} failure=${failure} />
     <p role="status" class=${decision ? `status ${tone}` : "soft"}>
       ${decision ? decision.text : busy && approving ? "Carrying it out, and waiting until it is healthy…" : ""}
@@ -46,7 +50,7 @@ export function PlanCard({ cluster, plan, children }) {
     ${
       open &&
       html`<div class="actions writes">
-        <button type="button" class=${plan.risks.length ? "danger" : "primary"} disabled=${busy} onClick=${() => run(true)}>${plan.begun ? "Continue" : "Approve"}</button>
+        <button type="button" class=${plan.risks.length ? "danger" : "primary"} disabled=${busy || !isConfirmed} onClick=${() => run(true)}>${plan.begun ? "Continue" : "Approve"}</button>
         <button type="button" disabled=${busy} onClick=${() => run(false)}>Reject</button>
         <${PullRequestButton} cluster=${cluster} of=${path`/proposals/${plan.digest}`} disabled=${busy} />
         ${children}

@@ -7,12 +7,14 @@ import { objectLink } from "../lib/router.js"
 import { html, useEffect, useState } from "../vendor/ui.js"
 import { Fields } from "./fields.js"
 import { isSerious, Losses } from "./losses.js"
+import { useTypedName } from "./typed-name.js"
 
 await loadStyle("styles/changes.css")
 
 /** @typedef {{action: string, group: string, kind: string, namespace: string, name: string}} Named */
 /** @typedef {Named & {fields: import("./fields.js").FieldChange[], yaml: string, note: string, losses: import("./losses.js").Loss[]}} Planned */
-/** @typedef {{digest: string, cluster: string, objects: Planned[], force_reason: string, warnings: string[], change: string}} Plan */
+/** @typedef {{digest: string, cluster: string, objects: Planned[], force_reason: string, warnings: string[], change: string,
+ *   confirm: string}} Plan */
 
 const PAUSE = 700 // milliseconds after the last key
 /** @type {Record<string, [string, string]>} */
@@ -83,6 +85,7 @@ export function Preview({ cluster, address, body, namespace = "", verb = "Apply"
   const [forced, setForced] = useState("")
   const [tried, setTried] = useState(/** @type {Plan | undefined} */ (undefined))
   const force = Boolean(plan) && forced === plan?.digest
+  const { isConfirmed, nameField } = useTypedName(plan?.confirm, plan?.digest)
   const apply = useAction(async () => {
     setTried(plan)
     const target = path`/clusters/${cluster}/plans/${plan?.digest ?? ""}/apply`
@@ -93,7 +96,7 @@ export function Preview({ cluster, address, body, namespace = "", verb = "Apply"
   const changing = plan?.objects.filter(({ action }) => action !== "same") ?? []
   const same = plan?.objects.filter(({ action }) => action === "same") ?? []
   const losses = changing.flatMap((object) => object.losses)
-  const ready = current && changing.length > 0 && (force || !plan?.force_reason) && !apply.busy && !refusal
+  const ready = current && changing.length > 0 && (force || !plan?.force_reason) && isConfirmed && !apply.busy && !refusal
   /** @type {unknown} */
   let state = !body ? idle : "Asking the cluster…"
   if (body && current) {
@@ -127,6 +130,7 @@ export function Preview({ cluster, address, body, namespace = "", verb = "Apply"
         <span>${capitalize(plan.force_reason)}. ${verb} anyway.</span>
       </label>`
     }
+    ${nameField}
     <div class="actions">
       ${children}
       ${refusal && html`<button type="button" onClick=${again}>Preview again</button>`}

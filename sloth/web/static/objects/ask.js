@@ -1,6 +1,7 @@
 // The question behind every button: it shows the server's plan with its cluster, and approves exactly that plan.
 import { isSerious, Losses } from "../changes/losses.js"
 import { Warnings } from "../changes/plan.js"
+import { useTypedName } from "../changes/typed-name.js"
 import { Failure, path, request, useAction } from "../lib/api.js"
 import { Dialog, Failed, loadStyle } from "../lib/parts.js"
 import { navigate } from "../lib/router.js"
@@ -60,7 +61,7 @@ function Outcome({ planned: { plan, losses, warnings } }) {
 export function PlanDialog({ cluster, title, verb, danger, plan, onDone, onWarnings, children, onClose }) {
   const form = useRef(/** @type {HTMLFormElement | null} */ (null))
   const { planned, failure, busy, renew } = usePlanned(plan, form)
-  const [typed, setTyped] = useState("")
+  const { isConfirmed, nameField } = useTypedName(planned?.confirm, planned?.plan.digest)
   const [wasStale, setWasStale] = useState(false)
   const approval = useAction(async (/** @type {Planned} */ shown) => {
     setWasStale(false)
@@ -77,7 +78,7 @@ export function PlanDialog({ cluster, title, verb, danger, plan, onDone, onWarni
       renew()
     }
   })
-  const ready = planned && !busy && !approval.busy && (!planned.confirm || typed.trim() === planned.confirm)
+  const ready = planned && !busy && !approval.busy && isConfirmed
   /** @param {SubmitEvent} event */
   function submit(event) {
     event.preventDefault()
@@ -93,12 +94,7 @@ export function PlanDialog({ cluster, title, verb, danger, plan, onDone, onWarni
       <div class="stack" onInput=${renew}>${children}</div>
       ${wasStale && html`<p class="notice warning" role="alert">The cluster has changed meanwhile. Read the new plan.</p>`}
       ${planned && html`<${Outcome} planned=${planned} />`}
-      ${
-        planned?.confirm &&
-        html`<label class="field"><span>Type <code>${planned.confirm}</code> to confirm</span>
-          <input autocomplete="off" autocapitalize="off" spellcheck=${false} value=${typed}
-            onInput=${(/** @type {{target: HTMLInputElement}} */ { target }) => setTyped(target.value)} /></label>`
-      }
+      ${nameField}
       ${!isSame && html`<${Failed} failure=${failure} retry=${renew} />`}
       <${Failed} failure=${approval.failure} />
       <p class="soft" role="status">${state}</p>

@@ -1,4 +1,5 @@
 // What waits for a person: a plan, or a question of the command line.
+import { useTypedName } from "../changes/typed-name.js"
 import { PullRequestButton } from "../git/pull-request.js"
 import { Failure, path, request, useAction } from "../lib/api.js"
 import { Failed } from "../lib/parts.js"
@@ -67,13 +68,13 @@ function Question({ problem: { code, summary, detail = "" } }) {
 /** A run that is `planned` or `asking`, with the button that confirms it; `children` are further buttons.
  * @param {{run: Run, onConfirmed?: () => void, children?: unknown}} props */
 export function Decision({ run, onConfirmed, children }) {
-  const [accepted, setAccepted] = useState(false)
+  const loses = run.plan?.loses_volumes || isRefusedForLoss(run) || run.asks_with_losses
+  const { isConfirmed, nameField } = useTypedName(loses ? run.cluster : "", run.id)
   const confirm = useAction(async () => {
-    const next = await request("POST", path`/runs/${run.id}/confirm`, { body: { lose_volumes: accepted } })
+    const next = await request("POST", path`/runs/${run.id}/confirm`, { body: { lose_volumes: loses && isConfirmed } })
     onConfirmed?.()
     navigate(path`/runs/${next.id}`)
   })
-  const loses = run.plan?.loses_volumes || isRefusedForLoss(run) || run.asks_with_losses
   const deletes = Object.values(run.plan?.sections ?? {}).some((rows) =>
     rows.some((/** @type {any} */ { action }) => ["delete", "replace", "recreate"].includes(action)),
   )
@@ -82,19 +83,14 @@ export function Decision({ run, onConfirmed, children }) {
   const confirmable = open && !run.needs_pull_request
   return html`${run.plan ? html`<${Plan} plan=${run.plan} />` : run.errors.map((problem) => html`<${Question} problem=${problem} />`)}
     ${run.notes.map((note) => html`<p class="soft run-note">${note}</p>`)}
-    ${
-      loses &&
-      confirmable &&
-      html`<label class="run-check writes"><input type="checkbox" checked=${accepted} onChange=${() => setAccepted(!accepted)} />
-        I accept that this data is lost</label>`
-    }
+    ${confirmable && nameField}
     <${Failed} failure=${confirm.failure} />
     <div class="actions">
       ${children}
       ${open && IN_FILES.includes(run.verb) && html`<${PullRequestButton} key=${run.id} cluster=${run.cluster} of=${path`/runs/${run.id}`} />`}
       ${
         confirmable &&
-        html`<button type="button" class="primary writes ${danger ? "danger" : ""}" disabled=${confirm.busy || (loses && !accepted)}
+        html`<button type="button" class="primary writes ${danger ? "danger" : ""}" disabled=${confirm.busy || !isConfirmed}
           onClick=${() => confirm.run()}>${run.title.length > 40 ? "Confirm" : run.title}</button>`
       }
     </div>`

@@ -104,6 +104,7 @@ def test_a_node_is_removed_only_by_an_approval_of_that_commit(served, sloth, env
     code, first = envelope("reconcile")
     assert (code, list_machines(served)) == (3, ["cp-1", "work-1"])
     assert "work-1" in first["data"]["waiting"]["risks"][0]
+    assert first["data"]["waiting"]["confirm"] == ""
     assert client.get("configmaps", "settings", namespace)["data"] == {"color": "blue"}
     assert f"next: sloth approve {first['data']['waiting']['digest'][:4]}" in sloth("reconcile").stdout
 
@@ -164,6 +165,7 @@ def test_what_can_lose_a_volume_waits_and_the_rest_goes_on(served, envelope, cli
     assert sorted({risk.split()[1] for risk in done["data"]["waiting"]["risks"]}) == [
         "ConfigMap", "Namespace", "PersistentVolumeClaim", "StatefulSet",
     ]  # fmt: skip
+    assert done["data"]["waiting"]["confirm"] == served.world.name
 
     def read_state():
         marked = [client.get("persistentvolumeclaims", "data", namespace), client.get("namespaces", other)]
