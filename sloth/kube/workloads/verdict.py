@@ -223,13 +223,29 @@ def _holds(found: Map, name: str) -> bool:
     return bool(found.get(name, {}).get("status") == "True")
 
 
+def _check_completion(pod: Map) -> str:
+    """Return `Completed` only if the pod's work is done. kubectl says so as soon as one container has ended with 0."""
+    status = part(pod, "status")
+    if status.get("phase") == "Succeeded":
+        return "Completed"
+    if status.get("phase") == "Failed":
+        return text(status, "reason") or "Failed"
+    unfinished = [state for state in map(_name_container_state, parts(status, "containerStatuses")) if state != "Completed"]
+    if unfinished:
+        return next(filter(None, unfinished), "NotReady")
+    # The kubelet sets the phase only after it has stopped the sidecars and the sandbox.
+    return "Completed" if part(pod, "spec").get("restartPolicy") in ("Never", "OnFailure") else "Exited"
+
+
 def _judge_pod(pod: Map) -> State:
     words = name_pod_state(pod)
+    if words == "Completed":
+        words = _check_completion(pod)
     found = conditions(pod)
     status = part(pod, "status")
     if words == "Running" and _holds(found, "Ready"):
         return State("good", words)
-    if status.get("phase") == "Succeeded" or not words:
+    if status.get("phase") == "Succeeded" or words in ("", "Completed"):
         return State("neutral", words)
     scheduled = found.get("PodScheduled", {})
     if words == "Pending" and scheduled.get("reason") == "Unschedulable":

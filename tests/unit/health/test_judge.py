@@ -155,3 +155,21 @@ def term(key, operator, *values, field="matchExpressions"):
 )
 def test_node_affinity(terms, admitted):
     assert admits_node(terms, "work-1", {"cores": "8", "zone": "a"}) == admitted
+
+
+@pytest.mark.parametrize(
+    ("policy", "status", "others", "verdict"),
+    [
+        ("Never", {"phase": "Running"}, [], ("neutral", "Completed")),
+        ("OnFailure", {"phase": "Pending"}, [], ("neutral", "Completed")),
+        ("Always", {"phase": "Succeeded"}, [], ("neutral", "Completed")),
+        ("Always", {"phase": "Running"}, [], ("bad", "Exited")),
+        ("Never", {"phase": "Failed", "reason": "Evicted"}, [], ("bad", "Evicted")),
+        ("Never", {"phase": "Running"}, [{"running": {}}], ("warning", "NotReady")),
+        ("Never", {"phase": "Pending"}, [{"waiting": {"reason": "ErrImagePull"}}], ("bad", "ErrImagePull")),
+    ],
+)
+def test_a_completed_pod_is_never_sick_and_a_sick_one_never_completed(policy, status, others, verdict):
+    states = [{"terminated": {"exitCode": 0, "reason": "Completed"}}, *others]
+    status = {**status, "containerStatuses": [{"state": state} for state in states]}
+    assert judge(Case("", "v1", "Pod", "one", status, {"restartPolicy": policy}).build(), NOW) == verdict
