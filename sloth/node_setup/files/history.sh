@@ -1,6 +1,7 @@
 #!/bin/sh
 # Adds a sample to this node's history, for graphs, `sloth forecast` and `sloth suggest`. A timer runs it every five minutes.
 #   nodes        a line for each sample: TIME KEY=USED/TOTAL.. ;   sizes in KiB
+#                a disk's USED is all that is not available, as the kubelet counts; the next word, rKIB, is its reserved part
 #   volumes      the same for the volumes of claims, which would otherwise shorten the history of the node
 #   pods         a line for each sample: TIME NAMESPACE/POD=CPU/WORKING-SET/NEW-RESTARTS.. ;   millicores, KiB; `-` if unknown
 #   containers   a line for each container and day: DAY NAMESPACE POD CONTAINER PEAK WORKING-SET CPU-95 CPU-MEAN ;   KiB, millicores
@@ -73,6 +74,7 @@ function field(path, name,  line, word, found) {
   return found
 }
 function whole(x) { return sprintf("%.0f", x) }
+function space() { return whole($4 - $6) "/" $4 " r" whole(larger(0, $4 - $5 - $6)) }
 function larger(a, b) { return a + 0 > b + 0 ? a : b }
 # Of at most 288 rates of a day, the 95th percentile is among the 15 highest.
 function keep_highest(id, rate,  best, n, i, list) {
@@ -145,12 +147,12 @@ BEGIN {
 $1 == "disk" && NF == 14 && $4 > 0 {
   if (!($3 in mount) && $8 !~ /[=;]/) {
     mount[$3] = $8
-    line = line " disk:" $8 "=" whole($4 - $6) "/" $4 ($10 > 0 ? " inodes:" $8 "=" whole($10 - $12) "/" $10 : "")
+    line = line " disk:" $8 "=" space() ($10 > 0 ? " inodes:" $8 "=" whole($10 - $12) "/" $10 : "")
   }
   role[$2] = mount[$3]
 }
 # Once it is unmounted, df answers for the disk below.
-$1 == "volume" && NF == 8 && $4 > 0 && index($8, "/" $2) { volumes = volumes " volume:" $2 "=" whole($4 - $6) "/" $4 }
+$1 == "volume" && NF == 8 && $4 > 0 && index($8, "/" $2) { volumes = volumes " volume:" $2 "=" space() }
 $1 == "etcd" { line = line " etcd=" whole($2 / 1024) }
 $1 == "log" && split($2, part, "_") == 3 && (n = length(part[3]) - 69) > 0 {
   named[substr(part[3], n + 2, 12)] = part[2] " " part[1] " " substr(part[3], 1, n)

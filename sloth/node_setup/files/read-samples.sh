@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Prints one file of the history for graphs, oldest first. Ages are seconds, so a wrong clock shifts nothing.
-#   sample AGE KEY=USED/TOTAL..             of nodes and volumes
+#   sample AGE KEY=USED/TOTAL..             of nodes and volumes; a disk adds /RESERVED, a part of USED, if it was noted
 #   sample AGE POD=MILLICORES/KIB/SHARE..   of the pods of one namespace; SHARE is the part of the samples in which it ran
 #   restart AGE NAMESPACE/POD COUNT
 # With a step above five minutes, a line has the means of a step. Unlike peaks, means can be added up.
@@ -11,13 +11,18 @@ for file in $files; do
 done | tr -d '\000' | awk -v now="$(date +%s)" -v span=@SPAN@ -v step=@STEP@ -v namespace=@NAMESPACE@ '
 function flush(  key, line, cpu) {
   for (key in seen) {
-    if (file != "pods") { line = line sprintf(" %s=%.3f/%s", key, used[key] / seen[key], total[key]); continue }
+    if (file != "pods") {
+      line = line sprintf(" %s=%.3f/%s", key, used[key] / seen[key], total[key])
+      if (key in reserves) line = line sprintf("/%.0f", reserved[key] / reserves[key])
+      continue
+    }
     cpu = samples > unrated ? sprintf("%.1f", used[key] / (samples - unrated)) : "-"
     line = line sprintf(" %s=%s/%.0f/%.3g", key, cpu, memory[key] / samples, seen[key] / samples)
   }
   if (samples) print "sample " age line
   for (key in restarts) print "restart", age, key, restarts[key]
   split("", seen); split("", used); split("", memory); split("", restarts); samples = unrated = 0
+  split("", reserved); split("", reserves)
 }
 function add_pods(  n, part, lacks_rate) {
   for (n = 2; n < NF; n++) {
@@ -34,6 +39,7 @@ function add_sizes(  n, pair, part) {
   for (n = 2; n < NF; n++)
     if ($n ~ /^(cpu=|memory=|disk:|volume:)/ && split($n, pair, "=") == 2 && split(pair[2], part, "/") == 2) {
       seen[pair[1]]++; used[pair[1]] += part[1]; total[pair[1]] = part[2]
+      if ($(n + 1) ~ /^r[0-9]+$/) { reserves[pair[1]]++; reserved[pair[1]] += substr($(n + 1), 2) }
     }
   samples++
 }

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import random
+import re
 import time
 import zlib
 from collections.abc import Iterator
@@ -42,7 +43,7 @@ def render_samples(file: str, ages: range, namespace: str, pods: list[Object], c
         own = [pod for pod in pods if pod["spec"].get("nodeName") == machine.name]
         if file == "nodes":
             lines = (line.split(" ", 2) for line in _render_node(machine, len(own), now))
-            samples = {now - int(at): values for _, at, values in lines}
+            samples = {now - int(at): re.sub(r"disk:\S+", r"\g<0>/0", values) for _, at, values in lines}
         elif file == "pods":
             started = [pod for pod in own if pod["metadata"]["namespace"] == namespace and pod["status"]["phase"] == "Running"]
             samples = {age: " ".join(_render_pod(pod, now, age) for pod in started) for age in ages}
@@ -61,7 +62,7 @@ def _render_pod(pod: Object, now: float, age: int) -> str:
 
 def _render_volume(claim: Object, age: int) -> str:
     size = int(quantity(claim["status"]["capacity"].get("storage"))) // 1024
-    return f"volume:{claim['spec'].get('volumeName')}={size * (0.4 - 0.005 * age / DAY):.0f}/{size}"
+    return f"volume:{claim['spec'].get('volumeName')}={size * (0.4 - 0.005 * age / DAY):.0f}/{size}/0"
 
 
 def measure_disk(machine: Machine) -> int:

@@ -54,6 +54,7 @@ class Graphs(BaseModel):
     gaps: list[Gap] = []
     marks: list[Mark] = []
     notes: list[str] = []
+    covers: str = Field(default="", description="Which nodes the sums of the past include, in words.")
 
 
 class NoHistory(Exception):

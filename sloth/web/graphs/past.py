@@ -7,19 +7,19 @@ from functools import cache
 from pathlib import PurePosixPath
 
 from sloth.analytics.samples import Sample, Samples
+from sloth.model.words import pluralize
 from sloth.web.graphs import lines
-from sloth.web.graphs.model import Chart, Gap, Graphs, NoHistory, Span, Unit, Values
+from sloth.web.graphs.model import Chart, Gap, Graphs, Line, NoHistory, Span, Unit, Values
 
 _KIB = 1024
-_REMOVED = "Removed nodes are not included."
+_REMOVED = "A removed node takes its history along, so sums from before its removal are too low."
 _POD_CHARTS: tuple[tuple[str, Unit, float], ...] = (("CPU", "cores", 0.001), ("Memory", "bytes", _KIB), ("Pods", "count", 1))
 _Aligned = dict[str, list[Sample | None]]  # by node
 
 
 def draw_cluster(span: Span, samples: Samples, busiest: int) -> Graphs:
     graphs = _draw_machines(span, samples, {node: list(samples.align(node)) for node in samples.nodes}, busiest)
-    graphs.notes.append(_REMOVED)
-    return graphs
+    return graphs if busiest else _name_coverage(graphs, samples, named=True)
 
 
 def draw_node(span: Span, samples: Samples, node: str) -> Graphs:
@@ -28,7 +28,7 @@ def draw_node(span: Span, samples: Samples, node: str) -> Graphs:
     aligned = {node: list(samples.align(node))}
     graphs = _draw_machines(span, samples, aligned, 0)
     for mount in _list_mounts(aligned[node]):
-        graphs.charts.append(lines.draw_with_capacity(f"Disk {mount}", "bytes", *_tabulate(aligned, f"disk:{mount}")))
+        graphs.charts.append(_draw_disk(f"Disk {mount}", aligned[node], f"disk:{mount}"))
     return graphs
 
 
@@ -50,7 +50,7 @@ def draw_volume(span: Span, samples: Samples, volume: str, since: float) -> Grap
     joined = [next((sample for sample in row if sample and key in sample), None) for row in rows]
     if not any(joined):
         raise NoHistory("No node that answers has measured this volume. Unmounted volumes and network shares are not measured.")
-    chart = lines.draw_with_capacity("File system", "bytes", *_tabulate({"": joined}, key))
+    chart = _draw_disk("File system", joined, key)
     gaps = _name_absence(samples, [not sample for sample in joined], since, "Not mounted, or no samples from its node")
     note = "A volume that is a folder, as with local-path, shows the whole disk that it shares."
     return Graphs(span=span, times=samples.times, charts=[chart], gaps=gaps, notes=[note])
@@ -72,16 +72,25 @@ def draw_pods(span: Span, samples: Samples, owns: Callable[[str], bool], since: 
     shown = [bool(count) and at >= first for at, count in zip(samples.times, counts, strict=True)]
     if not any(shown):
         missing = "".join(f" {text}." for text in sorted({gap.text for gap in gaps if gap.end == samples.at}))
-        raise NoHistory(f"No running pod was sampled in this time.{missing}")
+        raise NoHistory(f"No running pod was sampled on the present nodes in this time.{missing}")
     charts = []
     for (title, unit, _), table in zip(_POD_CHARTS, tables, strict=True):
         masked = {name: [x if keep else None for x, keep in zip(values, shown, strict=True)] for name, values in table.items()}
         charts.append(Chart(title=title, unit=unit, lines=lines.draw_sum(masked)))
     charts[-1].lines[0].name = "Running"
     gaps = [gap for gap in gaps if gap.end >= first]
-    gaps += _name_absence(samples, [count == 0 for count in counts], first, "No running pod was sampled")
-    note = "The pod's containers are added up; peaks between samples are not seen." if node else _REMOVED
-    return Graphs(span=span, times=samples.times, charts=charts[:2] if node else charts, gaps=gaps, notes=[note])
+    gaps += _name_absence(samples, [count == 0 for count in counts], first, "No running pod was sampled on the present nodes")
+    if node:
+        note = "The pod's containers are added up; peaks between samples are not seen."
+        return Graphs(span=span, times=samples.times, charts=charts[:2], gaps=gaps, notes=[note])
+    return _name_coverage(Graphs(span=span, times=samples.times, charts=charts, gaps=gaps), samples, named=named)
+
+
+def _name_coverage(graphs: Graphs, samples: Samples, *, named: bool) -> Graphs:
+    """Say which nodes a sum covers. Nothing remembers a removed node, so its absence cannot be drawn as a gap."""
+    graphs.covers = f"on the {pluralize(len(samples.nodes), 'present node')} only" if named else "on the present nodes only"
+    graphs.notes.append(_REMOVED)
+    return graphs
 
 
 def _sum_pods(sample: Sample | None, owns: Callable[[str], bool]) -> Values:
@@ -101,16 +110,32 @@ def _draw_machines(span: Span, samples: Samples, aligned: _Aligned, busiest: int
     return Graphs(span=span, times=samples.times, charts=lines.draw_nodes(tables, busiest), gaps=gaps)
 
 
+def _draw_disk(title: str, row: Sequence[Sample | None], key: str) -> Chart:
+    """Draw what `df` calls used, and where the disk is full: its size without the blocks that the file system reserves."""
+    taken, sizes, reserves = (_read_column(row, key, column) for column in range(3))
+    first = next((reserve for reserve in reserves if reserve is not None), None)
+
+    def subtract_reserve(values: Values) -> Values:
+        # Older samples lack the reserve, which hardly changes.
+        known = ((first or 0) if reserve is None else reserve for reserve in reserves)
+        return [value and max(0, value - reserve) for value, reserve in zip(values, known, strict=True)]
+
+    drawn = [Line(name="Used or reserved" if first is None else "Used", values=subtract_reserve(taken))]
+    if any(reserves):
+        drawn.append(Line(name="Full at", role="limit", values=subtract_reserve(sizes)))
+    return Chart(title=title, unit="bytes", lines=[*drawn, Line(name="Capacity", role="capacity", values=sizes)])
+
+
 def _tabulate(aligned: _Aligned, key: str) -> tuple[lines.Table, lines.Table]:
     """Return the used and the total amounts."""
-
-    def read(sample: Sample | None, column: int) -> float | None:
-        numbers = (sample or {}).get(key, ())
-        value = numbers[column] if len(numbers) == 2 else None
-        return value and value * (1 if key == "cpu" else _KIB)
-
-    used, totals = ({node: [read(sample, column) for sample in row] for node, row in aligned.items()} for column in (0, 1))
+    used, totals = ({node: _read_column(row, key, column) for node, row in aligned.items()} for column in (0, 1))
     return used, totals
+
+
+def _read_column(row: Iterable[Sample | None], key: str, column: int) -> Values:
+    found = ((sample or {}).get(key, ()) for sample in row)
+    values = (numbers[column] if len(numbers) > column else None for numbers in found)
+    return [value and value * (1 if key == "cpu" else _KIB) for value in values]
 
 
 def _list_mounts(row: Iterable[Sample | None]) -> list[str]:

@@ -59,3 +59,30 @@ def test_samples_are_missed_only_since_the_node_exists(created, early):
     graphs = past.draw_node("hour", Samples(Selection("nodes", 3600, 300), 10_000, {"a": text}, {}), "a")
     drop_gaps_before(graphs, created)
     assert [(gap.start, gap.end) for gap in graphs.gaps] == [*early, (9400, 9400)]
+
+
+@pytest.mark.parametrize("step", [300, 3600])
+def test_used_space_is_that_of_df_and_forecasts_count_as_the_kubelet_does(tmp_path, step):
+    node = Node(tmp_path)
+    (node.bin / "df").write_text("#!/bin/sh\necho /dev/vda 252 57 35 62% /\n")
+    (node.bin / "df").chmod(0o755)
+    for _ in range(2):
+        assert node.sample().stderr == ""
+    disk = past.draw_node("hour", node.read_samples("nodes", step=step), "node").charts[-1]
+    assert {line.name: line.values[-1] / 1024 for line in disk.lines} == {"Used": 57, "Full at": 92, "Capacity": 252}
+    assert node.read().nodes["node"].series["disk:/"].points[-1][1] == 217 * 1024
+
+
+@pytest.mark.parametrize(("reserve", "name", "values"), [("/4", "Used", [1024, 2048]), ("", "Used or reserved", [5120, 6144])])
+def test_older_samples_without_a_reserve_leave_no_step_and_no_wrong_name(reserve, name, values):
+    texts = {"a": f"sample 300 volume:pv=5/9\nsample 0 volume:pv=6/9{reserve}"}
+    line = past.draw_volume("hour", Samples(Selection("volumes", 300, 300), 2000, texts, {}), "pv", 0).charts[0].lines[0]
+    assert (line.name, line.values) == (name, values)
+
+
+def test_every_sum_says_which_nodes_it_covers():
+    samples = Samples(Selection("nodes", 300, 300), 2000, dict.fromkeys("ab", "sample 0 cpu=1/2 memory=1/2 web=1/1/1"), {})
+    assert past.draw_cluster("hour", samples, 0).covers == "on the 2 present nodes only"
+    assert past.draw_pods("hour", samples, bool, 0, named=False).covers == "on the present nodes only"
+    assert past.draw_pods("hour", samples, bool, 0, node="a", named=True).covers == ""
+    assert past.draw_cluster("hour", samples, 8).covers == ""

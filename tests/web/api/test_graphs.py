@@ -81,7 +81,9 @@ def test_workload_has_its_former_pods_and_no_others(record_site, asked, create):
     create(0, "apps/v1", "Deployment", "web-api", spec={})
     assert get(record_site.http, "deployments/web-api")["charts"] == [], "those pods were of an earlier Deployment"
     create(600, "apps/v1", "Deployment", "idle", spec={})
-    assert get(record_site.http, "deployments/idle")["notes"][0] == "No running pod was sampled in this time."
+    assert (
+        get(record_site.http, "deployments/idle")["notes"][0] == "No running pod was sampled on the present nodes in this time."
+    )
 
 
 def test_silent_and_foreign_nodes_are_named_and_leave_no_sum(record_site, toy_cluster, asked, create):

@@ -33,7 +33,7 @@ def test_recorded_history_has_gaps_marks_and_whole_labels(record_site, toy_clust
     page.add_init_script(WATCH_LABELS)
     page.goto(record_site.entry("/clusters/demo/objects/deployments.apps/web?namespace=shop"))
     card = page.locator(".graphs")
-    for text in ("No samples from work-2", "Used 180 MiB", "Limits now 512 MiB", "Without missing nodes"):
+    for text in ("No samples from work-2", "Used 180 MiB", "Limits now 512 MiB", "Without missing nodes", "3 present nodes only"):
         expect(card).to_contain_text(text)
     card.get_by_text("Restarts").click()
     expect(card.get_by_text(f"{NEW} restarted 2 times")).to_be_visible()
@@ -67,6 +67,11 @@ def test_demo_keeps_the_chosen_time_from_page_to_page(demo, page):
         check_graphs(page, name)
     page.locator(".graphs").get_by_text("Rollouts").click()
     expect(page.locator(".graphs").get_by_text("image 2.4.0 → 2.4.1")).to_be_visible()
+    for span in ("Day", "Hour"):
+        with page.expect_response(f"**/graphs?*span={span.lower()}*"):
+            page.get_by_role("button", name=span).click()
+        expect(page.locator(".graphs")).to_contain_text("A sample every five minutes.")
+        check_graphs(page, span.lower())
 
 
 def test_foreign_cluster_is_live_and_says_why(site, client, page, monkeypatch):
@@ -75,3 +80,8 @@ def test_foreign_cluster_is_live_and_says_why(site, client, page, monkeypatch):
     expect(page.get_by_role("button", name="Live", pressed=True)).to_be_visible()
     expect(page.locator(".graphs")).to_contain_text("sloth has no record of this cluster")
     check_graphs(page, "foreign")
+
+
+def test_list_of_nodes_names_the_free_space_of_a_disk(demo, page):
+    page.goto(demo.entry("/clusters/demo/nodes"))
+    expect(page.get_by_title("used or reserved").first).to_contain_text("GiB free of")

@@ -22,15 +22,20 @@ const LONGEST_NAME = 36 // characters
 const MOST_ROWS = 200
 
 /** A bar of what is used, or else requested; a mark shows the requests.
- * @param {{amount: {total: number | null, used: number | null, requested: number | null}, format: (value: number) => string}} props */
-function Meter({ amount: { total, used, requested }, format }) {
+ * A disk names its free space: the rest includes reserved blocks, which `df` does not call used.
+ * @param {{amount: {total: number | null, used: number | null, requested: number | null}, format: (value: number) => string,
+ *   isDisk?: boolean}} props */
+function Meter({ amount: { total, used, requested }, format, isDisk }) {
   const value = used ?? requested
   if (!total || value === null) return html`<span class="soft">${total ? format(total) : "unknown"}</span>`
   const width = (/** @type {number} */ part) => `${Math.min(100, (100 * part) / total)}%`
-  const words = [used !== null && `${format(used)} used`, requested !== null && `${format(requested)} requested`]
+  const words = [
+    used !== null && `${format(used)} ${isDisk ? "used or reserved" : "used"}`,
+    requested !== null && `${format(requested)} requested`,
+  ]
   const tone = value / total > 0.95 ? "bad" : value / total > 0.85 ? "warning" : used === null ? "neutral" : "good"
   return html`<div class="meter ${tone}" title=${words.filter(Boolean).join(", ")}>
-    <span>${formatPercent(value / total)} <span class="soft">of ${format(total)}${used === null && " requested"}</span></span>
+    <span>${isDisk ? `${format(total - value)} free` : formatPercent(value / total)} <span class="soft">of ${format(total)}${used === null && " requested"}</span></span>
     <div><i style=${{ width: width(value) }} />${used !== null && requested !== null && html`<b style=${{ left: width(requested) }} />`}</div>
   </div>`
 }
@@ -66,7 +71,7 @@ function Table({ cluster, rows, operable, byApi, managed }) {
       <td>${namePlace(node)}</td>
       <td><${Meter} amount=${node.cpu} format=${formatCores} /></td>
       <td><${Meter} amount=${node.memory} format=${formatBytes} /></td>
-      ${disks && html`<td><${Meter} amount=${node.disk} format=${formatBytes} /></td>`}
+      ${disks && html`<td><${Meter} amount=${node.disk} format=${formatBytes} isDisk /></td>`}
       <td>${node.pods.requested !== null && formatNumber(node.pods.requested)}</td>
       ${
         operable &&
