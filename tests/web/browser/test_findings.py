@@ -31,6 +31,7 @@ def test_overview_leads_to_evidence_and_to_the_approval_of_a_fix(site, page, hur
     expect(problems).to_have_count(3)
     problems.filter(has_text="crash/web").get_by_text("Evidence").click()
     expect(page.get_by_text(LINE)).to_be_visible()
+    expect(page.locator(".timeline")).to_contain_text("Back-off restarting failed container app (5 times)")
     check_screen(page, "findings-overview")
 
     page.get_by_role("button", name="Plan the fix: Service selector/web").click()

@@ -41,6 +41,7 @@ def test_edit_outlives_a_conflict_and_its_loss_needs_consent(monkeypatch, tmp_pa
         press(page, "Show the plan")
         expect(page.get_by_role("region", name="Plan")).to_contain_text("default/orders")
         expect(page.get_by_role("button", name="Save and apply the spec")).to_be_disabled()
+        expect(page.get_by_role("button", name="Save and apply the spec")).to_be_in_viewport()
         check_screen(page, "spec-plan")
         content += b"# a colleague's\r\n"
         file.write_bytes(content)

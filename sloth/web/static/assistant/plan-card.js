@@ -35,7 +35,7 @@ export function PlanCard({ cluster, plan, children }) {
   return html`<article class="card plan-card" aria-labelledby=${id}>
     <header>
       <strong id=${id} tabindex="-1">${plan.title}</strong>
-      <code class="badge" title=${plan.digest}>${plan.digest.slice(0, 4)}</code>
+      <code class="badge neutral" title=${plan.digest}>${plan.digest.slice(0, 4)}</code>
     </header>
     <${OnCluster} name=${plan.cluster} />
     ${plan.risks.length > 0 && html`<ul class="notice warning" aria-label="Risks">${plan.risks.map((risk) => html`<li>${risk}</li>`)}</ul>`}

@@ -46,6 +46,10 @@ function labelTimes(times, step) {
   return times.map((time) => format.format(time * 1000))
 }
 
+/** The pixels between two labels of time. Those without seconds or days are short.
+ * @param {uPlot} _plot @param {number} _axis @param {number} start @param {number} end */
+const chooseSpace = (_plot, _axis, start, end) => (end - start >= 3600 && end - start <= DAY ? 50 : 65)
+
 /** The width that an axis needs for its labels. @param {string[] | null} labels @param {string} font */
 function measureAxis(labels, font) {
   const ruler = /** @type {CanvasRenderingContext2D} */ (document.createElement("canvas").getContext("2d"))
@@ -103,10 +107,17 @@ function configure(box, latest) {
     },
     scales: {
       x: { range: ({ data: [times] }) => [Math.min(times[0], times[times.length - 1] - SHORTEST), times[times.length - 1]] },
-      y: { range: (_, _least, most) => [0, most * 1.15 || 1] },
+      y: { range: (_, _least, most) => [0, most * 1.15 || (unit === "bytes" ? 2 ** 30 : 1)] },
     },
     axes: [
-      { ...axis, size: 22, space: 70, grid: { show: false }, values: (_, times, _axis, _space, step) => labelTimes(times, step) },
+      {
+        ...axis,
+        size: 26,
+        gap: 9,
+        space: chooseSpace,
+        grid: { show: false },
+        values: (_, times, _axis, _space, step) => labelTimes(times, step),
+      },
       {
         ...axis,
         ...(STEPS[unit] && { incrs: STEPS[unit] }),

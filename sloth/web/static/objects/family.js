@@ -8,8 +8,8 @@ import { html } from "../vendor/ui.js"
 /** @typedef {{relatives: Relative[], relations: Relation[], left_out: string[]}} Family */
 
 const [WIDTH, HEIGHT, ACROSS, DOWN] = [14.5, 3.5, 16.8, 4.1] // rem
-// Pods differ at the end of their names: of a long one, only so many letters of its owner's name are shown.
-const [LONG, SHARED] = [22, 10]
+// Pods and ReplicaSets differ at the end of their names: of a long one, only so many letters are shown.
+const [LONG, ENDING] = [22, 20]
 
 /** Each box beside the one that leads to it, or below the last of its column. @param {Family} family */
 function arrange({ relatives, relations }) {
@@ -50,11 +50,10 @@ function Picture({ cluster, family }) {
   function box({ id, kind, resource, namespace, name, tone, state, column }) {
     const { x, y } = places.get(id) ?? { x: 0, y: 0 }
     const said = family.relations.filter(({ source }) => source === id).map(({ verb, target }) => `${verb} ${names.get(target)}`)
-    const owner = sorted.find((each) => family.relations.some(({ source, target }) => source === each.id && target === id))
-    const shared = name.length > LONG && owner && name.startsWith(`${owner.name}-`) ? owner.name.length - SHARED : 0
+    const hidden = ["Pod", "ReplicaSet"].includes(kind) && name.length > LONG ? name.length - ENDING : 0
     const label =
-      shared > 0
-        ? html`<span class="unseen">${name}</span><span aria-hidden="true">…${name.slice(shared)}</span>`
+      hidden > 0
+        ? html`<span class="unseen">${name}</span><span aria-hidden="true">…${name.slice(hidden)}</span>`
         : html`<span>${name}</span>`
     const content = html`<small>${kind} ${state && html`<span class="status ${tone}">${state}</span>`}</small> ${label}`
     return html`<li key=${id} title=${`${kind} ${name} ${state}`} style=${{ left: `${x}rem`, top: `${y}rem`, width: `${WIDTH}rem`, height: `${HEIGHT}rem` }}>

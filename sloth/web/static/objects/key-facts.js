@@ -55,7 +55,10 @@ function drawTotals(object, totals) {
   const end = totals.last_end
   const lastEnd = end && html`${describeEnd(end)}${Date.parse(end.finishedAt) > 0 && html`, <${Ago} time=${end.finishedAt} />`}`
   return [
-    about.knowsPods && [drawReadiness(object, totals), drawFigure("Restarts", formatNumber(totals.restarts), lastEnd)],
+    about.knowsPods && [
+      drawReadiness(object, totals),
+      drawFigure(about.isNode ? "Pod restarts" : "Restarts", formatNumber(totals.restarts), lastEnd),
+    ],
     (about.isNode || totals.pods > 0) && [
       drawConsumption("CPU", totals.cpu, formatCpu, about),
       drawConsumption("Memory", totals.memory, formatBytes, about),

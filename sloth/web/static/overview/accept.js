@@ -45,8 +45,8 @@ export function AcceptButton({ place: { cluster, source, namespace, onChange }, 
           <label class="field">Reason <input name="reason" required maxlength="300" autocomplete="off" /></label>
           <${Failed} failure=${failure} />
           <div class="actions">
-            <button type="submit" class="primary" disabled=${busy}>Accept</button>
             <button type="button" onClick=${() => setAsking(false)}>Cancel</button>
+            <button type="submit" class="primary" disabled=${busy}>Accept</button>
           </div>
         </form>
       <//>`

@@ -6,6 +6,7 @@ import { html, useState } from "../vendor/ui.js"
 import { Subject } from "./concerns.js"
 
 const STEP = 12
+const POD_AND_UID = / in pod \S+_\S+\([0-9a-f-]{32,36}\)/ // of the kubelet's events, whose subject is that pod
 
 /** The time of today, or the day. @param {string} time */
 function formatMoment(time) {
@@ -24,7 +25,7 @@ export function Timeline({ cluster, namespace }) {
     <time class="soft" datetime=${at} title=${formatTime(at)}>${formatMoment(at)}</time>
     <p>
       ${run ? html`<a class="subject" href=${path`/runs/${run}`}>${subject}</a>` : html`<${Subject} ...${{ cluster, subject, about }} />`}
-      ${" "}${summary}
+      ${" "}${summary.replace(POD_AND_UID, "")}
       <span class="soft">${by && ` · ${by}`}${plan && html` · <a href=${path`/clusters/${cluster}/audit`}>plan ${plan.slice(0, 8)}</a>`}</span>
     </p>
   </li>`
