@@ -12,7 +12,7 @@ from sloth.web.graphs import lines
 from sloth.web.graphs.model import Chart, Gap, Graphs, Line, NoHistory, Span, Unit, Values
 
 _KIB = 1024
-_REMOVED = "A removed node takes its history along, so sums from before its removal are too low."
+_REMOVED = "If a node was removed, its history went with it, and earlier sums are too low."
 _POD_CHARTS: tuple[tuple[str, Unit, float], ...] = (("CPU", "cores", 0.001), ("Memory", "bytes", _KIB), ("Pods", "count", 1))
 _Aligned = dict[str, list[Sample | None]]  # by node
 

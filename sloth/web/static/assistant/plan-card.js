@@ -38,7 +38,7 @@ export function PlanCard({ cluster, plan, children }) {
       <code class="badge neutral" title=${plan.digest}>${plan.digest.slice(0, 4)}</code>
     </header>
     <${OnCluster} name=${plan.cluster} />
-    ${plan.risks.length > 0 && html`<ul class="notice warning" aria-label="Risks">${plan.risks.map((risk) => html`<li>${risk}</li>`)}</ul>`}
+    ${plan.risks.length > 0 && html`<ul class="notice ${plan.confirm ? "bad" : "warning"}" aria-label="Risks">${plan.risks.map((risk) => html`<li>${risk}</li>`)}</ul>`}
     <ul class="plan-lines">${plan.lines.map((line) => html`<li>${line}</li>`)}</ul>
     ${plan.price && html`<p><strong>Price:</strong> ${plan.price}</p>`}
     ${open && nameField}

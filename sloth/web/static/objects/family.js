@@ -8,8 +8,8 @@ import { html } from "../vendor/ui.js"
 /** @typedef {{relatives: Relative[], relations: Relation[], left_out: string[]}} Family */
 
 const [WIDTH, HEIGHT, ACROSS, DOWN] = [14.5, 3.5, 16.8, 4.1] // rem
-// Pods and ReplicaSets differ at the end of their names: of a long one, only so many letters are shown.
-const [LONG, ENDING] = [22, 20]
+// Generated names differ at their end: of a long one, only so many letters are shown.
+const [LONG, ENDING] = [22, 16]
 
 /** Each box beside the one that leads to it, or below the last of its column. @param {Family} family */
 function arrange({ relatives, relations }) {
@@ -50,7 +50,7 @@ function Picture({ cluster, family }) {
   function box({ id, kind, resource, namespace, name, tone, state, column }) {
     const { x, y } = places.get(id) ?? { x: 0, y: 0 }
     const said = family.relations.filter(({ source }) => source === id).map(({ verb, target }) => `${verb} ${names.get(target)}`)
-    const hidden = ["Pod", "ReplicaSet"].includes(kind) && name.length > LONG ? name.length - ENDING : 0
+    const hidden = ["Pod", "ReplicaSet", "Job"].includes(kind) && name.length > LONG ? name.length - ENDING : 0
     const label =
       hidden > 0
         ? html`<span class="unseen">${name}</span><span aria-hidden="true">…${name.slice(hidden)}</span>`
