@@ -183,10 +183,13 @@ def test_scale_and_delete_act_only_on_losses_that_were_shown(site, client, page)
     expect(losses).to_contain_text("disk-pg-1")
 
     client.create(owned_by(client.get("sts", "pg"), make("PersistentVolumeClaim", "disk-pg-0", "default", spec=DISK)))
+    page.get_by_label("Type pg to confirm").fill("pg")
     page.get_by_role("button", name="Scale", exact=True).click()
     expect(losses).to_contain_text("disk-pg-0")
     check_screen(page, "object-losses")
     assert client.get("sts", "pg")["spec"]["replicas"] == 2
+    expect(page.get_by_role("button", name="Scale", exact=True)).to_be_disabled()  # the name was typed for the earlier plan
+    page.get_by_label("Type pg to confirm").fill("pg")
     page.get_by_role("button", name="Scale", exact=True).click()
     expect(page.get_by_role("dialog")).to_have_count(0)
     assert client.get("sts", "pg")["spec"]["replicas"] == 0

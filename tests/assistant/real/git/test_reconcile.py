@@ -8,8 +8,11 @@ import pytest
 
 from sloth.backup.record import with_keys, with_place
 from sloth.cli import git as git_command
+from sloth.fleet.plans.store import PlanStore
 from sloth.gitops import timer
+from sloth.model.options import Options
 from sloth.operations.backup import action_prune
+from sloth.runtime.spec import data_root
 from sloth.testing import FakeMachines
 from tests.assistant.repository import git, read_all, run_commands_on_toys, write_files, write_spec
 from tests.tools import require
@@ -46,6 +49,10 @@ def write_database(namespace, replicas=2, **policy):
     spec = {"replicas": replicas, "selector": {"matchLabels": {"app": "db"}}, "template": pod}
     spec["volumeClaimTemplates"] = [{"metadata": {"name": "data"}, "spec": json.loads(write_claim(namespace))["spec"]}]
     return write_object("StatefulSet", namespace, "db", "apps/v1", spec={**spec, "persistentVolumeClaimRetentionPolicy": policy})
+
+
+def read_typed_name(document):
+    return PlanStore(data_root(Options())).find(document["data"]["waiting"]["digest"]).plan.confirm
 
 
 def fail(envelope, *words):
@@ -104,7 +111,7 @@ def test_a_node_is_removed_only_by_an_approval_of_that_commit(served, sloth, env
     code, first = envelope("reconcile")
     assert (code, list_machines(served)) == (3, ["cp-1", "work-1"])
     assert "work-1" in first["data"]["waiting"]["risks"][0]
-    assert first["data"]["waiting"]["confirm"] == ""
+    assert read_typed_name(first) == ""
     assert client.get("configmaps", "settings", namespace)["data"] == {"color": "blue"}
     assert f"next: sloth approve {first['data']['waiting']['digest'][:4]}" in sloth("reconcile").stdout
 
@@ -165,7 +172,7 @@ def test_what_can_lose_a_volume_waits_and_the_rest_goes_on(served, envelope, cli
     assert sorted({risk.split()[1] for risk in done["data"]["waiting"]["risks"]}) == [
         "ConfigMap", "Namespace", "PersistentVolumeClaim", "StatefulSet",
     ]  # fmt: skip
-    assert done["data"]["waiting"]["confirm"] == served.world.name
+    assert read_typed_name(done) == served.world.name
 
     def read_state():
         marked = [client.get("persistentvolumeclaims", "data", namespace), client.get("namespaces", other)]
