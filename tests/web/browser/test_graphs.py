@@ -80,8 +80,3 @@ def test_foreign_cluster_is_live_and_says_why(site, client, page, monkeypatch):
     expect(page.get_by_role("button", name="Live", pressed=True)).to_be_visible()
     expect(page.locator(".graphs")).to_contain_text("sloth has no record of this cluster")
     check_graphs(page, "foreign")
-
-
-def test_list_of_nodes_names_the_free_space_of_a_disk(demo, page):
-    page.goto(demo.entry("/clusters/demo/nodes"))
-    expect(page.get_by_title("used or reserved").first).to_contain_text("GiB free of")

@@ -39,7 +39,7 @@ def test_demo_answers_three_questions_and_shows_its_mesh(demo, demo_kube, page):
     page.get_by_role("link", name="All nodes").click()
     expect(page.get_by_role("region", name="Round trips").get_by_title(re.compile(r" ms$"))).to_have_count(20)
     expect(page.locator(".matrix .relayed")).to_have_count(2)
-    expect(page.get_by_role("row", name=re.compile("worker-2.*87 %"))).to_be_visible()
+    expect(page.get_by_role("row", name=re.compile("worker-2.*10.3 GiB free"))).to_be_visible()
     expect(page.get_by_role("img", name="Memory over time")).to_be_visible()
     check_screen(page, "nodes")
 
