@@ -9,6 +9,7 @@ import asyncio
 import math
 import os
 import socket
+from functools import cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 from time import monotonic
 
@@ -53,11 +54,11 @@ class _Name:
 
 
 class GatewayPeers:
-    """The gateway's addresses, as the variables of this process name them. `text` is empty if they name none."""
+    """The gateway's addresses, from a list or else the variables of this process. `text` is empty if they name none."""
 
-    def __init__(self) -> None:
+    def __init__(self, text: str = "") -> None:
         namespace = os.environ.get(GATEWAY_NAMESPACE_VARIABLE)
-        self.text = os.environ.get(PEERS_VARIABLE) or (f"{GATEWAY_PODS}.{namespace}.svc" if namespace else "")
+        self.text = text or os.environ.get(PEERS_VARIABLE) or (f"{GATEWAY_PODS}.{namespace}.svc" if namespace else "")
         self._networks: list[IPv4Network | IPv6Network] = []
         self._names: list[_Name] = []
         for entry in self.text.replace(",", " ").split():
@@ -74,3 +75,9 @@ class GatewayPeers:
             return False
         address = getattr(address, "ipv4_mapped", None) or address
         return any(address in each for each in self._networks) or any([await each.has(address) for each in self._names])
+
+
+@cache
+def share_peers(text: str) -> GatewayPeers:
+    """Return the one instance for this list, so that requests share its lookups."""
+    return GatewayPeers(text)

@@ -9,8 +9,9 @@ from sloth.micro.actions import Guard
 from sloth.micro.asgi import VERIFIED_PEER
 from sloth.micro.context import ACTING_AS, Context
 from sloth.micro.faults import Fault
+from sloth.micro.gateway_peers import share_peers
 from sloth.micro.login import BEARER, CROSS_SITE, SAFE_METHODS, Login
-from sloth.micro.routes import Rules
+from sloth.micro.routes import PEERS_VARIABLE, Rules
 
 FORWARDED_CERTIFICATE = "x-forwarded-client-cert"
 
@@ -45,9 +46,16 @@ async def require_certificate(context: Context) -> None:
     """The connection has a client certificate that the server verified, or that a gateway which we trust did."""
     if ACTING_AS.get():
         return
-    forwarded = context.headers.get(FORWARDED_CERTIFICATE) if os.environ.get("SLOTH_AUTH_TRUST_GATEWAY") == "1" else None
-    if not forwarded and not context.scope.get(VERIFIED_PEER):
+    if not context.scope.get(VERIFIED_PEER) and not await _has_forwarded_certificate(context):
         raise Fault(401, "a client certificate is required", code="certificate-required")
+
+
+async def _has_forwarded_certificate(context: Context) -> bool:
+    if os.environ.get("SLOTH_AUTH_TRUST_GATEWAY") != "1" or not context.headers.get(FORWARDED_CERTIFICATE):
+        return False
+    # Only a user's list counts. By default, callers behind an older gateway, a sidecar or a stale DNS cache would get 401.
+    peers = os.environ.get(PEERS_VARIABLE)
+    return not peers or await share_peers(peers).include((context.scope.get("client") or ("",))[0])
 
 
 def guards_for(rules: Rules) -> list[Guard]:

@@ -6,10 +6,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.micro import gateway_peers
+from sloth.micro import Context, Fault, gateway_peers
 from sloth.micro.gateway.tokens import create_key
 from sloth.micro.gateway_headers import GatewayHeaders
 from sloth.micro.gateway_peers import FRESH_SECONDS, IDLE_SECONDS, PAUSE_SECONDS, STALE_SECONDS, GatewayPeers
+from sloth.micro.guards import require_certificate
 from tests.micro.envoy import JWT, bearer
 
 OLD, NEW, STRANGER = "192.0.2.1", "192.0.2.2", "192.0.2.9"
@@ -66,6 +67,21 @@ def test_a_valid_token_proves_its_own_claims_and_no_others(fault, monkeypatch):
     assert list_kept(STRANGER, CLAIMED, query) == list_kept(STRANGER, claims) == []
     monkeypatch.delenv("SLOTH_AUTH_JWKS")
     assert list_kept(STRANGER, claims, query) == []
+
+
+def test_with_a_list_of_peers_only_they_forward_a_certificate(monkeypatch, dns):
+    def forward(peer):
+        asyncio.run(require_certificate(Context({"x-forwarded-client-cert": "Hash=1"}, scope={"client": peer and (peer, 1)})))
+
+    gateway_peers.share_peers.cache_clear()
+    monkeypatch.setenv("SLOTH_AUTH_TRUST_GATEWAY", "1")
+    forward(STRANGER)
+    monkeypatch.setenv("SLOTH_GATEWAY_PEERS", "gateway.test")
+    forward(OLD)
+    for peer in (STRANGER, None):
+        with pytest.raises(Fault, match="certificate is required"):
+            forward(peer)
+    assert dns.asked == ["gateway.test"]
 
 
 def test_the_addresses_follow_a_rollout_and_outlast_only_a_short_failure_of_dns(dns, monkeypatch):
