@@ -237,6 +237,7 @@ SUITES = (
     Suite("micro/orders", "long", 6, ("tests/micro/orders",), needs=("docker",), builds=1),
     on_nodes("micro/cluster", "long", 7, ("tests/micro/cluster/test_tutorial.py",), builds=2),
     on_nodes("micro/move", "long", 7, ("tests/micro/cluster/test_move.py",), builds=2),
+    on_nodes("micro/peers", "long", 4, ("tests/micro/cluster/test_peers.py",), builds=2),
     on_nodes("micro/app", "long", 7, ("tests/micro/cluster/test_app.py",), builds=2),
     Suite("assistant/real", "long", 2, ("tests/assistant/real",), without=ASSISTANT_GUARDS,
           needs=("docker",), workers=2, builds=1),

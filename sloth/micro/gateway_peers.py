@@ -9,7 +9,7 @@ import asyncio
 import math
 import os
 import socket
-from functools import cache
+from functools import cache, lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 from time import monotonic
 
@@ -18,8 +18,9 @@ from sloth.micro.routes import GATEWAY_NAMESPACE_VARIABLE, GATEWAY_PODS, PEERS_V
 FRESH_SECONDS = 5  # after which a name is looked up again, in the background
 IDLE_SECONDS = 30  # without a lookup, after which requests wait for the next
 STALE_SECONDS = 300  # how long addresses count while DNS fails: another pod may get one of them
-PAUSE_SECONDS = 1  # between two lookups, however many strangers call
+PAUSE_SECONDS = 1  # between two lookups of a name, however many strangers call
 WAIT_SECONDS = 1  # from the start of a lookup
+_MAX_POD_NAMES = 256
 
 Address = IPv4Address | IPv6Address
 
@@ -31,8 +32,19 @@ class _Name:
         self._name, self._addresses = name, set[Address]()
         self._read_at = self._began_at = self._ended_at = -math.inf
         self._lookup: asyncio.Task[None] | None = None
+        self._full_name = ""
+        self._find_pod_name = lru_cache(_MAX_POD_NAMES)(_Name)
 
     async def has(self, address: Address) -> bool:
+        if await self._lists(address):
+            return True
+        if not self._full_name.startswith(f"{GATEWAY_PODS}."):
+            return False
+        # A DNS cache hides a new pod for 30 s. CoreDNS also gives each pod of the Service a name, which no cache has yet.
+        label = str(address).replace(".", "-").replace(":", "-")
+        return await self._find_pod_name(f"{label}.{self._full_name}.")._lists(address)  # the last dot: no search domains
+
+    async def _lists(self, address: Address) -> bool:
         age, is_known = monotonic() - self._ended_at, address in self._addresses
         if not self._lookup and age > (FRESH_SECONDS if is_known else PAUSE_SECONDS):
             self._began_at = monotonic()
@@ -43,7 +55,9 @@ class _Name:
 
     async def _look_up(self) -> None:
         try:
-            found = await asyncio.get_running_loop().getaddrinfo(self._name, None, type=socket.SOCK_STREAM)
+            loop = asyncio.get_running_loop()
+            found = await loop.getaddrinfo(self._name, None, type=socket.SOCK_STREAM, flags=socket.AI_CANONNAME)
+            self._full_name = found[0][3].rstrip(".")
             self._addresses = {ip_address(each[4][0]) for each in found}
             self._read_at = monotonic()
         except (OSError, ValueError) as error:

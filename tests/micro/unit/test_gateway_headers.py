@@ -21,7 +21,7 @@ CLAIMED = [(name, "e30=") for name in ("x-sloth-client", "x-sloth-root", "x-slot
 @pytest.fixture(autouse=True)
 def dns(monkeypatch):
     """The cluster's DNS and the clock. `answer` is a list of addresses, an error's number, or None for silence."""
-    dns = SimpleNamespace(answer=[OLD], asked=[], now=0)
+    dns = SimpleNamespace(answer=[OLD], asked=[], now=0, full_name="", pods={})
 
     async def look_up(_, name, *__, **___):
         dns.asked.append(name)
@@ -29,7 +29,9 @@ def dns(monkeypatch):
             await asyncio.Event().wait()
         if isinstance(dns.answer, int):
             raise socket.gaierror(dns.answer, "failed")
-        return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", (each, 0)) for each in dns.answer]
+        if name.endswith(".") and name not in dns.pods:
+            raise socket.gaierror(socket.EAI_NONAME, "not found")
+        return [(socket.AF_INET, socket.SOCK_STREAM, 6, dns.full_name, (each, 0)) for each in dns.pods.get(name, dns.answer)]
 
     monkeypatch.setattr(asyncio.BaseEventLoop, "getaddrinfo", look_up)
     monkeypatch.setattr(gateway_peers, "monotonic", lambda: dns.now)
@@ -82,6 +84,18 @@ def test_with_a_list_of_peers_only_they_forward_a_certificate(monkeypatch, dns):
         with pytest.raises(Fault, match="certificate is required"):
             forward(peer)
     assert dns.asked == ["gateway.test"]
+
+
+def test_a_new_pod_counts_by_its_own_name_while_a_cache_has_the_old_list(dns):
+    async def list_known():
+        return [each for each in (STRANGER, NEW, OLD) if await peers.include(each)]
+
+    peers, dns.full_name = GatewayPeers(), "sloth-gateway-pods.edge.svc.cluster.local"
+    dns.pods = {f"192-0-2-2.{dns.full_name}.": [NEW]}
+    assert asyncio.run(list_known()) == asyncio.run(list_known()) == [NEW, OLD]
+    assert len(dns.asked) == 3
+    dns.now, dns.pods = IDLE_SECONDS + 1, {}
+    assert asyncio.run(list_known()) == [OLD]
 
 
 def test_the_addresses_follow_a_rollout_and_outlast_only_a_short_failure_of_dns(dns, monkeypatch):
