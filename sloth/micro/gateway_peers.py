@@ -71,8 +71,7 @@ class GatewayPeers:
     """The gateway's addresses, from a list or else the variables of this process. `text` is empty if they name none."""
 
     def __init__(self, text: str = "") -> None:
-        namespace = os.environ.get(GATEWAY_NAMESPACE_VARIABLE)
-        self.text = text or os.environ.get(PEERS_VARIABLE) or (f"{GATEWAY_PODS}.{namespace}.svc" if namespace else "")
+        self.text = text or read_peer_list()
         self._networks: list[IPv4Network | IPv6Network] = []
         self._names: list[_Name] = []
         for entry in self.text.replace(",", " ").split():
@@ -89,6 +88,12 @@ class GatewayPeers:
             return False
         address = getattr(address, "ipv4_mapped", None) or address
         return any(address in each for each in self._networks) or any([await each.has(address) for each in self._names])
+
+
+def read_peer_list() -> str:
+    """Return the gateway's names and networks from the variables of this process, or ""."""
+    namespace = os.environ.get(GATEWAY_NAMESPACE_VARIABLE)
+    return os.environ.get(PEERS_VARIABLE) or (f"{GATEWAY_PODS}.{namespace}.svc" if namespace else "")
 
 
 @cache

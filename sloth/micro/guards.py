@@ -9,9 +9,9 @@ from sloth.micro.actions import Guard
 from sloth.micro.asgi import VERIFIED_PEER
 from sloth.micro.context import ACTING_AS, Context
 from sloth.micro.faults import Fault
-from sloth.micro.gateway_peers import share_peers
+from sloth.micro.gateway_peers import read_peer_list, share_peers
 from sloth.micro.login import BEARER, CROSS_SITE, SAFE_METHODS, Login
-from sloth.micro.routes import PEERS_VARIABLE, Rules
+from sloth.micro.routes import Rules
 
 FORWARDED_CERTIFICATE = "x-forwarded-client-cert"
 
@@ -53,8 +53,7 @@ async def require_certificate(context: Context) -> None:
 async def _has_forwarded_certificate(context: Context) -> bool:
     if os.environ.get("SLOTH_AUTH_TRUST_GATEWAY") != "1" or not context.headers.get(FORWARDED_CERTIFICATE):
         return False
-    # Only a user's list counts. By default, callers behind an older gateway, a sidecar or a stale DNS cache would get 401.
-    peers = os.environ.get(PEERS_VARIABLE)
+    peers = read_peer_list()  # none if a NetworkPolicy keeps other proxies out
     return not peers or await share_peers(peers).include((context.scope.get("client") or ("",))[0])
 
 

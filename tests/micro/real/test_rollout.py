@@ -179,6 +179,20 @@ def test_without_a_policy_no_service_believes_a_header_about_a_certificate(shop)
     assert shop.json("deploy", "--render", code=10)["code"] == "micro/no-policy"
 
 
+@pytest.mark.parametrize(
+    ("settings", "is_checked"),
+    [
+        ("", False),
+        ('deploy.allow_from = ["edge"]', True),
+        ('deploy.allow_from = ["edge"]\ndeploy.env.SLOTH_AUTH_TRUST_GATEWAY = "1"', False),
+    ],
+)
+def test_a_service_that_admits_others_checks_who_forwards_a_certificate(shop, settings, is_checked):
+    shop.write(JWT + 'gateway.tls = {secret = "a", client_ca_secret = "b"}\n' + settings, services=["Users"])
+    (shop.folder / "shop.py").write_text(CODE.replace('roles=["admin"]', 'auth="mtls"'))
+    assert ("SLOTH_GATEWAY_NAMESPACE" in shop.run("deploy", "--render").stdout) == is_checked
+
+
 def test_helm_deletes_no_running_migration_and_no_job_of_another(shop, client):
     def install():
         words = ["upgrade", "--install", "shop", "chart", "--create-namespace", "--namespace", shop.name, "--timeout", "1s"]

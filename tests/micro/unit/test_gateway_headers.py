@@ -71,19 +71,19 @@ def test_a_valid_token_proves_its_own_claims_and_no_others(fault, monkeypatch):
     assert list_kept(STRANGER, claims, query) == []
 
 
-def test_with_a_list_of_peers_only_they_forward_a_certificate(monkeypatch, dns):
+def test_a_known_gateway_alone_forwards_a_certificate(monkeypatch, dns):
     def forward(peer):
         asyncio.run(require_certificate(Context({"x-forwarded-client-cert": "Hash=1"}, scope={"client": peer and (peer, 1)})))
 
     gateway_peers.share_peers.cache_clear()
     monkeypatch.setenv("SLOTH_AUTH_TRUST_GATEWAY", "1")
-    forward(STRANGER)
-    monkeypatch.setenv("SLOTH_GATEWAY_PEERS", "gateway.test")
+    with monkeypatch.context() as unset:
+        unset.delenv("SLOTH_GATEWAY_NAMESPACE")
+        forward(STRANGER)
     forward(OLD)
     for peer in (STRANGER, None):
         with pytest.raises(Fault, match="certificate is required"):
             forward(peer)
-    assert dns.asked == ["gateway.test"]
 
 
 def test_a_new_pod_counts_by_its_own_name_while_a_cache_has_the_old_list(dns):

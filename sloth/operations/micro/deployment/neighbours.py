@@ -10,6 +10,7 @@ from msgspec import structs
 from sloth.errors import ConfigError
 from sloth.micro.routes import GATEWAY_PODS, PEERS_VARIABLE, PROJECT_LABEL
 from sloth.operations.micro.deployment.gateway import Installed
+from sloth.operations.micro.deployment.policies import checks_forwarder
 from sloth.operations.micro.deployment.release import Release
 from sloth.operations.micro.deployment.target import Target
 from sloth.operations.micro.deployment.workload import list_variables
@@ -52,12 +53,13 @@ def warn_of_omissions(release: Release, shared: Installed | None) -> None:
 
 def warn_of_unknown_gateway(release: Release) -> None:
     """Name the apps that rely on the gateway's headers, and may not find its pods."""
-    for app in (each for each in release.services if each.is_guest):
-        relies = any(route.owns or route.rules.reads_token for route in app.routes)
+    for app in release.services:
+        reads_headers = app.is_guest and any(route.owns or route.rules.reads_token for route in app.routes)
+        relies = reads_headers or checks_forwarder(release, app)
         if relies and PEERS_VARIABLE not in release.settings.for_service(app.name).env:
             release.options.user.warn(
                 f"{app.name} needs the gateway's Service {GATEWAY_PODS}, which sloth did not see. Without it, the app gets"
-                " no caller's address, and claims only with a token that its pod can verify."
+                " no caller's address or certificate, and claims only with a token that its pod can verify."
                 " Deploy the gateway's project with this version of sloth, and check `gateway_namespace`"
             )
 

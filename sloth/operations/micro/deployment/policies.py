@@ -9,6 +9,7 @@ from sloth.kube.wire import Object
 from sloth.micro.routes import OWNS_VARIABLE, PROJECT_LABEL
 from sloth.operations.micro.deployment.release import Release
 from sloth.operations.micro.deployment.workload import Home
+from sloth.operations.micro.project import Described
 
 TRUST_GATEWAY = "SLOTH_AUTH_TRUST_GATEWAY"
 
@@ -40,6 +41,13 @@ def admits_only_gateway(release: Release) -> bool:
     """Tell whether the policies keep every other ingress from the apps that own a prefix."""
     owners = [each.name for each in release.services if any(route.owns for route in each.routes)]
     return release.settings.network_policy and not any(release.settings.for_service(name).allow_from for name in owners)
+
+
+def checks_forwarder(release: Release, service: Described) -> bool:
+    """Tell whether a service takes a forwarded certificate only from the gateway's pods. `allow_from` may admit another proxy."""
+    workload = release.settings.for_service(service.name)
+    admits_others = bool(workload.allow_from) and TRUST_GATEWAY not in workload.env
+    return (admits_others or service.is_guest) and any(route.rules.auth == "mtls" for route in service.routes)
 
 
 def mark_owner(release: Release, home: Home, name: str) -> dict[str, str]:

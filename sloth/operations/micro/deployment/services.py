@@ -17,6 +17,7 @@ from sloth.operations.micro.deployment.broker import create_broker, create_move_
 from sloth.operations.micro.deployment.key import KEY_FIELD, name_login_key
 from sloth.operations.micro.deployment.policies import (
     TRUST_GATEWAY,
+    checks_forwarder,
     create_policy,
     list_callers,
     mark_owner,
@@ -64,10 +65,10 @@ def create_services(release: Release, home: Home, environment: Mapping[str, str]
         mark = mark_owner(release, home, service.name) if any(route.owns for route in service.routes) else {}
         if "SLOTH_BROKER" in own.env:  # others may use that server too
             mark = {**mark, OWNER_VARIABLE: home.project}
-        if service.is_guest:
+        if service.is_guest or checks_forwarder(release, service):
             mark[routes.GATEWAY_NAMESPACE_VARIABLE] = home.gateway_namespace
-            if home.prefix:
-                mark[routes.PREFIX_VARIABLE] = home.prefix
+        if service.is_guest and home.prefix:
+            mark[routes.PREFIX_VARIABLE] = home.prefix
         found += _create_service(service, own, home, {**environment, **mark}, account)
     return found + (create_broker(release, home, home.broker) if home.broker else [])
 
