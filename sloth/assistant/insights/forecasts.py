@@ -113,13 +113,14 @@ def _rank(outlook: Outlook) -> tuple[bool, float, float, str]:
     return forecast.state != "full", days, -outlook.used / outlook.chart.limit, outlook.node
 
 
-def _describe_use(outlook: Outlook, meaning: str) -> str:
+def _describe_use(outlook: Outlook, meaning: str, *, is_disk: bool) -> str:
     forecast, unit, growth = outlook.forecast, outlook.chart.unit, ""
     if forecast.per_day and forecast.hours is not None:
         growth = f", and lately it grows by {format_amount(forecast.per_day / 24, unit)} an hour"
     elif forecast.per_day:
         growth = f", and it grows by {format_amount(forecast.per_day, unit)} a day"
-    return f"{format_amount(outlook.used, unit)} in use{growth}; at {format_amount(outlook.chart.limit, unit)} {meaning}"
+    use = "used or reserved" if is_disk else "in use"  # the kubelet counts all that is not available
+    return f"{format_amount(outlook.used, unit)} {use}{growth}; at {format_amount(outlook.chart.limit, unit)} {meaning}"
 
 
 def _add_claim(report: Report, outlook: Outlook, claim: Object, classes: Sequence[Object]) -> None:
@@ -129,7 +130,7 @@ def _add_claim(report: Report, outlook: Outlook, claim: Object, classes: Sequenc
         outlook.claim,
         f"{name_series(outlook)} {format_when(outlook.forecast)}",
         mend,
-        evidence=[_describe_use(outlook, "writes fail"), remark],
+        evidence=[_describe_use(outlook, "writes fail", is_disk=True), remark],
         urgent=outlook.urgent,
         command=f"sloth kube describe pvc {claim['metadata']['name']} --namespace {claim['metadata']['namespace']}",
         chart=outlook.chart,
@@ -143,7 +144,7 @@ def _add_finding(report: Report, outlook: Outlook, past: Past, recorded: Recorde
     history = past.history.nodes[node]
     if outlook.mount and outlook.chart.limit >= history.series[f"{what}:{outlook.mount}"].total:
         meaning = "writes fail"
-    lines = [_describe_use(outlook, meaning)]
+    lines = [_describe_use(outlook, meaning, is_disk=what == "disk")]
     mend, price = grow_pool(recorded, node) if what != "etcd" else (None, "")
     command = f"sloth kube get pods --all-namespaces --field-selector spec.nodeName={node}"
     if what == "etcd":

@@ -38,6 +38,7 @@ function listHints({ files, editable, ruled_by_git }, saved, owner) {
     saved.text.includes("(withheld-") && "Secrets are shown as (withheld-N). Leave that in place, and the file keeps the secret.",
     !owner &&
       "You can change pools, the backup schedule, exceptions of the scan and plain addons. The rest is for the server's owner.",
+    !owner && saved.text.includes("(withheld-") && "Beside these secrets, you can change only numbers and switches.",
   ].filter(Boolean)
 }
 
