@@ -15,11 +15,8 @@ Survey = Mapping[str, Mapping[str, Mapping[str, Any]]]  # provider -> node -> id
 
 
 def changed_inputs(then: SavedPlan, now: SavedPlan) -> list[str]:
-    """Differences that need no queries: version, spec, lock file, record."""
-    found = []
-    if then.sloth != now.sloth:
-        found.append(f"sloth: the plan was made with {then.sloth}, this is {now.sloth}")
-    found += [f"spec: {path} {how}" for path, how in _differences(then.spec, now.spec)]
+    """Differences that need no queries: spec, lock file, record."""
+    found = [f"spec: {path} {how}" for path, how in _differences(then.spec, now.spec)]
     if then.kubernetes != now.kubernetes:
         found.append(f"Kubernetes: planned {then.kubernetes}, now {now.kubernetes}")
     if then.artifacts != now.artifacts:

@@ -31,7 +31,6 @@ def test_nothing_moved():
 def test_inputs():
     now = replace(THEN, sloth="0.2.0", spec={"a": "9", "c": "3"}, revision=5, kubernetes="v1.37.0", artifacts="")
     assert describe_changes(THEN, now) == [
-        "sloth: the plan was made with 0.1.0, this is 0.2.0",
         "spec: a has another value",
         "spec: b is gone",
         "spec: c is new",
