@@ -106,6 +106,12 @@ class TooSlow(StepError):
     """A step on a node failed. Its time limit passed on a starved machine: nothing says that anything is broken."""
 
 
+class HostTakenError(StepError):
+    """A step on a node failed. Its host is another node."""
+
+    own_node = ""  # its name, if it is of this cluster
+
+
 class KubernetesError(SlothError):
     """A problem in Kubernetes."""
 

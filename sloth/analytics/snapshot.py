@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 
 from sloth.analytics.money import Money, parse_money
-from sloth.kube.kstatus import conditions
+from sloth.kube.kstatus import reports_ready
 from sloth.kube.losses.mounts import spans_nodes
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
@@ -152,7 +152,7 @@ def read_pod(pod: Object, volumes: Mapping[tuple[str, str], Map], folders: Conta
         labels=part(meta, "labels"),
         node=text(spec, "nodeName"),
         owner=owner.get("kind", ""),
-        ready=conditions(pod).get("Ready", {}).get("status") == "True",
+        ready=reports_ready(pod),
         volumes={each[1]: volumes[each] for each in claims if each in volumes},
         folders=tuple(each[1] for each in claims if each in folders),
     )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -26,6 +25,7 @@ from sloth.contracts.cloud import Cloud
 from sloth.contracts.ownership import KnowsOwners
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, StateError, flat
 from sloth.files.paths import cluster_dir
+from sloth.hints import replace_up
 from sloth.managed.cloud import FindCluster
 from sloth.managed.layout import layout_of, plugins_of
 from sloth.model.options import Options, Outcome
@@ -145,7 +145,7 @@ def _delete(context: RunContext, flow: list[Phase], lost: Sequence[Volume]) -> N
         context.run(flow, replace(context.cluster(as_recorded=True), lost_volumes=tuple(lost)))
     except (SlothError, ManyErrors) as failure:
         for error in flat([failure]):
-            error.hint = re.sub(r"sloth up\b(?! -)", "sloth down", error.hint)
+            error.hint = replace_up(error.hint, "sloth down")
         raise
 
 

@@ -51,6 +51,11 @@ def conditions(item: Item) -> dict[str, Item]:
     return {str(each.get("type")): each for each in listed if isinstance(each, Mapping)}
 
 
+def reports_ready(item: Item) -> bool:
+    """Tell whether the condition Ready of a pod or node is true."""
+    return _is(conditions(item), "Ready")
+
+
 def _is(found: Mapping[str, Item], name: str, value: str = "True") -> bool:
     return name in found and found[name].get("status") == value
 

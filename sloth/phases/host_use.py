@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import IPv4Network
 
-from sloth.errors import SlothError, StepError
+from sloth.errors import HostTakenError, SlothError, StepError
 from sloth.mesh.layout import SHARED, layout_of
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
@@ -51,24 +51,32 @@ def other_owner(node: Node, facts: Facts, cluster: Cluster) -> str:
     """The other node that the host is, in words; "" if it is free or ours."""
     if is_ours(node, facts, cluster):
         return ""
+    if own_node := _name_own_node(node, facts, cluster):
+        return f"this cluster as node {own_node}"
     if noted := facts.get("host.owner").split():
-        name, other = noted[0], " ".join(noted[1:2])
-        same_record = noted[2:] == owner(node, cluster).split()[2:]
-        return f"{'this cluster' if same_record else f'another cluster, {name},'} as node {other}"
+        return f"another cluster, {noted[0]}, as node {' '.join(noted[1:2])}"
     return f"another cluster as node {other}" if (other := facts.get("host.unnoted")) else ""
+
+
+def _name_own_node(node: Node, facts: Facts, cluster: Cluster) -> str:
+    """Return the node of this cluster that the host's mark names, or ""."""
+    noted = facts.get("host.owner").split()
+    return " ".join(noted[1:2]) if noted[2:] == owner(node, cluster).split()[2:] else ""
 
 
 def conflicts(node: Node, facts: Facts, cluster: Cluster) -> Iterator[SlothError]:
     """Why the host cannot become this node without harm."""
     if other := other_owner(node, facts, cluster):
         by_hand = f"; if its record is lost, `sudo {UNINSTALL}` on the host deletes the node" if facts.get("host.owner") else ""
-        yield StepError(
+        error = HostTakenError(
             "node/other-owner",
             f"{node.name}: the host belongs to {other}",
             detail=f"nothing was changed; remove it from there first{by_hand}",
             where=node.name,
             hint="sloth state list",
         )
+        error.own_node = _name_own_node(node, facts, cluster)
+        yield error
         return
     uses = facts.below("host.uses.")
     # Another Kubernetes explains all the rest.

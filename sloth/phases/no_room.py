@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from sloth.errors import ConfigError, SlothError
+from sloth.errors import ConfigError, HostTakenError, SlothError
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.phases.plan import list_leaving
@@ -22,7 +22,7 @@ def advise_removing_first(error: SlothError, spec: ClusterSpec, record: Record) 
     with suppress(ConfigError):
         old = [lease.name for lease in list_leaving(spec, record) if record.node(lease.name).joined]
     if error.code == "node/other-owner":
-        old = [name for name in old if error.summary.endswith(f"this cluster as node {name}")]
+        old = [name for name in old if isinstance(error, HostTakenError) and name == error.own_node]
     if not old:
         return
     order = f"new nodes join before {', '.join(old)} can leave, and no old node was changed"

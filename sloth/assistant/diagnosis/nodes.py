@@ -16,7 +16,7 @@ from sloth.assistant.names import Target
 from sloth.assistant.probing.kubelet import reach_kubelet
 from sloth.health.pods import CONTROLLERS
 from sloth.health.system import find_dns_outage
-from sloth.kube.kstatus import conditions
+from sloth.kube.kstatus import conditions, reports_ready
 from sloth.kube.wire import Object
 from sloth.kube.workloads.verdict import count_pods
 from sloth.kube.workloads.view import number, part, text
@@ -68,7 +68,7 @@ def _list_oddities(node: Object) -> list[Cause]:
 async def examine_kubelet(reader: Reader, name: str) -> list[Cause]:
     """A kubelet reports over a connection of its own, so its node is Ready also while nothing reaches it."""
     node = await reader.get("nodes", "", name)
-    if node is None or conditions(node).get("Ready", {}).get("status") != "True":
+    if node is None or not reports_ready(node):
         return []
     outcome = await reader.attempt(f"the API server's path to the kubelet of {name}", lambda: reach_kubelet(reader.client, node))
     if outcome is None or outcome.works:

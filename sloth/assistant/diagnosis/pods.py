@@ -21,7 +21,7 @@ from sloth.assistant.diagnosis.references import explain_reference
 from sloth.assistant.diagnosis.rollouts import consider_revisions
 from sloth.assistant.diagnosis.symptoms import Symptom, find_pod_symptoms
 from sloth.assistant.names import Target
-from sloth.kube.kstatus import conditions
+from sloth.kube.kstatus import conditions, reports_ready
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
 from sloth.kube.workloads.verdict import find_awaited_init, is_left_over, is_sick, judge, list_looping, list_statuses
@@ -34,7 +34,7 @@ _RECENT, _SLOW = 600, 300  # seconds: an eviction is news for ten minutes; a sta
 async def examine_pods(reader: Reader, pods: Sequence[Object]) -> list[Cause]:
     suspects = [(pod, state) for pod in pods if (state := _name_trouble(reader, pod))]
     nodes = await reader.list("nodes") if suspects else []
-    down = {x["metadata"]["name"] for x in nodes if conditions(x).get("Ready", {}).get("status") != "True"}
+    down = {x["metadata"]["name"] for x in nodes if not reports_ready(x)}
     groups = defaultdict(list)
     for pod, state in sorted(suspects, key=lambda each: text(each[0]["metadata"], "creationTimestamp")):
         node = text(pod["spec"], "nodeName")

@@ -9,8 +9,9 @@ from dataclasses import dataclass
 from sloth.assistant.diagnosis.cause import Evidence, quote
 from sloth.assistant.diagnosis.ports import find_listening
 from sloth.assistant.diagnosis.reader import Reader
+from sloth.assistant.probing.outcome import ProbeTimeout
 from sloth.assistant.probing.pods import Socket
-from sloth.errors import SlothError
+from sloth.errors import ConnectError, SlothError
 from sloth.kube.workloads.view import Map
 
 _LOOPBACK = re.compile(r"127\.0\.0\.1|localhost|::1\b")
@@ -46,12 +47,12 @@ async def find_sockets(
 
 
 async def _probe_ports(reader: Reader, pod: Map, *, optional: bool) -> list[Socket]:
-    """Run the probe, and note it as checked or not. The failure of an `optional` one rules out health only if it timed out."""
+    """Run the probe, and note it as checked or not. A failed `optional` one rules out health only if nothing answered."""
     what = f"the listening ports of pod {pod['metadata']['name']}"
     try:
         sockets = await reader.once((what, pod["metadata"]["namespace"]), lambda: reader.list_sockets(pod))
     except SlothError as error:
-        unchecked = reader.trusted_ports if optional and "timed out" not in error.summary else reader.gaps
+        unchecked = reader.trusted_ports if optional and not isinstance(error, ProbeTimeout | ConnectError) else reader.gaps
         unchecked.append(f"{what} ({error.summary})")
         return []
     reader.checked.append(what)

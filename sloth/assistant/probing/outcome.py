@@ -16,5 +16,12 @@ class Outcome:
     detail: str = ""
 
 
+class ProbeTimeout(UsageError):
+    """A probe that was allowed, and gave no answer."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__("assistant/no-probe", reason, hint="sloth ask what is wrong")
+
+
 def refuse(reason: str, hint: str = "sloth ask what is wrong") -> UsageError:
     return UsageError("assistant/no-probe", reason, hint=hint)

@@ -10,7 +10,7 @@ import re
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv6Address, ip_address
 
-from sloth.assistant.probing.outcome import Outcome, refuse
+from sloth.assistant.probing.outcome import Outcome, ProbeTimeout, refuse
 from sloth.errors import KubernetesError
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.workloads.view import Map, part, parts, text
@@ -114,7 +114,7 @@ async def _run(client: AsyncClient, pod: Map, *command: str) -> tuple[int, str]:
             async with asyncio.timeout(_SECONDS):
                 code, output = await _run_in(client, pod, container, command)
         except TimeoutError:
-            raise refuse(f"the probe in pod {name} timed out after {_SECONDS} s") from None
+            raise ProbeTimeout(f"the probe in pod {name} timed out after {_SECONDS} s") from None
         except ApiError:
             raise
         except KubernetesError:  # the program did not start

@@ -8,6 +8,7 @@ from typing import Any
 
 from sloth.errors import KubernetesError
 from sloth.kube.api import selector_text
+from sloth.kube.kstatus import reports_ready
 from sloth.kube.resource import Resource
 from sloth.kube.streams.handshake import Upgrade, upgrade
 from sloth.kube.streams.ports import PROTOCOL
@@ -50,8 +51,7 @@ def best(pods: Sequence[Object]) -> Object | None:
 
 def _fitness(pod: Object) -> tuple[bool, bool, str]:
     status = pod.get("status") or {}
-    ready = any(each.get("type") == "Ready" and each.get("status") == "True" for each in status.get("conditions") or ())
-    return ready, status.get("phase") == "Running", pod["metadata"].get("creationTimestamp") or ""
+    return reports_ready(pod), status.get("phase") == "Running", pod["metadata"].get("creationTimestamp") or ""
 
 
 def selector(item: Object) -> str:

@@ -11,6 +11,7 @@ from pydantic import BaseModel, Field
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient, Resource
 from sloth.kube.api import Select
 from sloth.kube.describing.other_kinds import list_claims
+from sloth.kube.kstatus import reports_ready
 from sloth.kube.streams.pod_requests import selector
 from sloth.kube.wire import Object
 from sloth.kube.workloads.quantity import quantity
@@ -79,7 +80,7 @@ async def sum_pods(client: AsyncClient, item: Object) -> Totals:
         choice=choice,
         left_out=left_out or _name_unmeasured(item, active, usage),
         pods=len(active),
-        ready=sum(map(_is_ready, active)),
+        ready=sum(map(reports_ready, active)),
         restarts=sum(map(count_restarts, pods)),
         last_end=max(filter(None, ends), key=lambda end: text(end, "finishedAt"), default=None),
         images=Counter(image for pod in active for image in sorted({text(each, "image") for each in list_lasting(pod["spec"])})),
@@ -157,7 +158,3 @@ def _sum_consumption(item: Object, pods: Sequence[Object], usage: Sequence[Usage
 
 def _list_owners(item: Object) -> set[str]:
     return {text(owner, "uid") for owner in parts(item["metadata"], "ownerReferences")}
-
-
-def _is_ready(pod: Object) -> bool:
-    return any(each.get("type") == "Ready" and each.get("status") == "True" for each in parts(part(pod, "status"), "conditions"))

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.config.load import from_document
-from sloth.errors import StepError
+from sloth.errors import HostTakenError
 from sloth.model.node import Login, Node
 from sloth.model.record import Record
 from sloth.phases.clean import recall_login, recall_machine
@@ -40,10 +40,9 @@ def test_an_old_host_keeps_its_addresses_and_its_key(record):
     assert recall_login(lambda *_: bare, Node(lease=lease, machine=machine), record) == replace(bare, host_keys=(KEY,))
 
 
-@pytest.mark.parametrize(
-    ("owner", "hint"), [("this cluster as node old-b", "sloth up --remove-first"), ("another cluster, x, as node old-b", "other")]
-)
-def test_only_a_host_of_a_leaving_node_can_be_freed_first(record, owner, hint):
-    error = StepError("node/other-owner", f"new-b: the host belongs to {owner}", hint="other")
+@pytest.mark.parametrize(("own_node", "hint"), [("old-b", "sloth up --remove-first"), ("", "other")])
+def test_only_a_host_of_a_leaving_node_can_be_freed_first(record, own_node, hint):
+    error = HostTakenError("node/other-owner", "new-b: the host is another node", hint="other")
+    error.own_node = own_node
     advise_removing_first(error, load("new").spec, record)
     assert error.hint == hint
