@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import os
+import stat
+import sys
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -15,6 +19,8 @@ from sloth.runtime.duration_option import Duration
 if TYPE_CHECKING:
     from sloth.model.record import Record
     from sloth.operations.logins.actions import Kubeconfig
+
+_NOT_OWNER = stat.S_IRWXG | stat.S_IRWXO
 
 Merge = Annotated[bool, typer.Option("--merge", help="Merge into $KUBECONFIG or ~/.kube/config; other contexts stay.")]
 User = Annotated[str | None, typer.Option("--user", help="Create a short-lived login for this user.", show_default=False)]
@@ -71,7 +77,7 @@ def register(app: typer.Typer) -> None:
             made = create_oidc_login(options, namespace=namespace or "")
         else:
             made = create_login(options, user, group or (), ttl=ttl or 0, tenant=tenant or "", namespace=namespace or "")
-        return _give_login(options, made, merge=merge)
+        return _give_login(options, made, merge=merge, has_key=not oidc)
 
 
 def _check_options(given: Mapping[str, object], *, oidc: bool) -> None:
@@ -88,12 +94,14 @@ def _check_options(given: Mapping[str, object], *, oidc: bool) -> None:
     raise UsageError("kubeconfig/options", summary, hint="sloth kubeconfig --help")
 
 
-def _give_login(options: Options, made: Kubeconfig, *, merge: bool) -> Outcome:
+def _give_login(options: Options, made: Kubeconfig, *, merge: bool, has_key: bool) -> Outcome:
     _note_closed_api(options, made.record)
     for note in made.notes:
         options.user.notify(note)
     data = {"cluster": made.record.cluster, "context": made.context, **made.facts}
     if not merge:
+        if has_key:
+            _make_output_private(options)
         return Outcome("Kubeconfig", data={**data, "kubeconfig": made.text}, text=made.text)
     path = _merge(options, made.record.cluster, made.text)
     text = f"context {made.context} is now current in {path}\nnext: kubectl auth whoami"
@@ -109,6 +117,7 @@ def give_kubeconfig(options: Options, *, merge: bool) -> Outcome:
     name = record.cluster
     _note_closed_api(options, record)
     if not merge:
+        _make_output_private(options)
         return Outcome("Kubeconfig", data={"cluster": name, "kubeconfig": text}, text=text)
     path = _merge(options, name, text)
     over = unfit(connection_in(text).client_certificate)
@@ -116,6 +125,21 @@ def give_kubeconfig(options: Options, *, merge: bool) -> Outcome:
     return Outcome(
         "Kubeconfig", data={"cluster": name, "merged": str(path)}, text=f"context {name} is now current in {path}\n{after}"
     )
+
+
+def _make_output_private(options: Options) -> None:
+    """Close the file behind stdout to other users before a key is written: a shell's `>` usually lets everybody read it."""
+    try:
+        descriptor = sys.stdout.fileno()
+        mode = os.fstat(descriptor).st_mode
+    except (OSError, ValueError):  # a stream in memory, or a closed one
+        return
+    if not stat.S_ISREG(mode) or not mode & _NOT_OWNER:
+        return
+    with suppress(OSError):
+        os.fchmod(descriptor, mode & stat.S_IRWXU)
+    if os.fstat(descriptor).st_mode & _NOT_OWNER:  # some file systems accept the change and ignore it
+        options.user.warn("the output file cannot be made private, so other users may read this kubeconfig")
 
 
 def _note_closed_api(options: Options, record: Record) -> None:

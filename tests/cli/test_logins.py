@@ -1,12 +1,16 @@
-"""What `sloth kubeconfig` refuses before it asks a cluster. tests/observe/real has the logins themselves."""
+"""What `sloth kubeconfig` refuses, and who can read its output. tests/observe/real has the logins themselves."""
 
 import json
+import os
+from contextlib import redirect_stdout
+from types import SimpleNamespace
 
 import pytest
 
+from sloth.cli.main import app
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import OidcSpec
-from sloth.operations.logins import oidc
+from sloth.operations.logins import actions, oidc
 
 REFUSED = {
     "kubeconfig/name": [
@@ -67,3 +71,29 @@ def test_oidc_provider_that_does_not_answer_is_a_warning(monkeypatch):
     user = oidc.describe_user(OidcSpec(issuer="https://127.0.0.1:1", client_id="sloth"), warnings.append)
     assert user["exec"]["args"][-2:] == ["--oidc-extra-scope=email", "--oidc-extra-scope=profile"]
     assert "set spec.access.oidc.scopes" in warnings[0]
+
+
+def redirect_kubeconfig(path, *words):
+    """Run the command as a shell does for `> path`, and return the file's permissions."""
+    with path.open("w") as file, redirect_stdout(file):
+        path.chmod(0o664)
+        app(["kubeconfig", *words], standalone_mode=False)
+    assert "current-context" in path.read_text()
+    return path.stat().st_mode & 0o777
+
+
+def test_redirected_kubeconfig_is_private_if_it_has_a_key(sloth, world, tmp_path, monkeypatch):
+    sloth("up", "--yes")
+    login = SimpleNamespace(record=world.state.load(), notes=(), context="ana", facts={}, text="current-context: ana")
+    for name in ("create_login", "create_oidc_login"):
+        monkeypatch.setattr(actions, name, lambda *_, **__: login)
+    for words in ([], ["--json"], ["--user", "ana"]):
+        assert redirect_kubeconfig(tmp_path / "out", *words) == 0o600
+    assert redirect_kubeconfig(tmp_path / "out", "--oidc") == 0o664
+
+
+def test_file_that_stays_readable_is_a_warning(sloth, tmp_path, monkeypatch, capsys):
+    sloth("up", "--yes")
+    monkeypatch.setattr(os, "fchmod", lambda *_: None)
+    redirect_kubeconfig(tmp_path / "out")
+    assert "cannot be made private" in capsys.readouterr().err

@@ -84,7 +84,9 @@ def _announce_restarts(options: Options, *, asks: bool) -> str:
 
 
 def _describe(name: str, data: dict[str, Any], but: str = "") -> Outcome:
-    return Outcome("Rotated", data=data, text=f"{data['cluster']}: {WORDS[name].done}{but}\nnext: {WORDS[name].next}")
+    words = WORDS[name]
+    text = f"{data['cluster']}: {words.done}{but}\nstill valid: {words.still_valid}\nnext: {words.next}"
+    return Outcome("Rotated", data={**data, "still_valid": words.still_valid}, text=text)
 
 
 def _rotate(options: Options, name: str) -> tuple[Outcome, Cluster]:
@@ -122,6 +124,7 @@ class Words(NamedTuple):
 
     asked: str
     done: str
+    still_valid: str  # what somebody who rotates after a leak could take for revoked
     next: str
 
 
@@ -129,6 +132,7 @@ WORDS = {
     "certificates": Words(
         "All control planes restart one after the other. Existing kubeconfigs stay valid until they expire.",
         "all certificates except authorities are renewed",
+        "all old certificates and kubeconfigs, until they expire",
         "sloth kubeconfig --merge",
     ),
     "ca": Words(
@@ -137,14 +141,16 @@ WORDS = {
             "workloads are rolled. Existing kubeconfigs stop working."
         ),
         (
-            "all certificates are signed by new authorities, and the old ones are no longer trusted; older backups "
-            "contain the old ones"
+            "all certificates are signed by new authorities, and the old ones are no longer trusted; restoring an "
+            "older backup brings them back"
         ),
+        "tokens of service accounts, join tokens, single sign-on and SSH keys",
         "sloth kubeconfig --merge",
     ),
     "encryption-key": Words(
         "All API servers restart up to three times, one after the other, and all Secrets are rewritten.",
         "all Secrets are encrypted with a new key",
+        "the passwords and tokens in the Secrets, and the old key for older backups",
         "sloth health",
     ),
     "join-tokens": Words(
@@ -153,21 +159,25 @@ WORDS = {
             "service restarts in turn."
         ),
         "old tokens no longer let a node join; with K3s and RKE2, older backups contain the old token",
+        "the certificates of nodes that have joined, kubeconfigs, and tokens of service accounts",
         "sloth backup create",
     ),
     "mesh-keys": Words(
         "Every node gets a new WireGuard key in turn. Its connections to other nodes pause briefly.",
         "every node has a new mesh key",
+        "the keys of the clients in spec.mesh.clients",
         "sloth health",
     ),
     "ssh-key": Words(
         "Every machine that sloth created gets a new SSH key and removes the old one.",
         "the cluster has a new SSH key",
+        "your own keys for existing hosts, spec.host.authorizedKeys, and open SSH sessions",
         "sloth health",
     ),
     "passphrase": Words(
         "The record is encrypted with the new passphrase; older revisions keep the old one.",
         "the record has a new passphrase: use it from now on",
+        "all keys in older revisions and exports of the record; their backup key also opens later backups",
         "sloth state list",
     ),
 }

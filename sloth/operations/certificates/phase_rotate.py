@@ -10,7 +10,6 @@ from sloth.errors import UsageError
 from sloth.mesh.layout import layout_of
 from sloth.model import missed
 from sloth.model.cluster import Cluster
-from sloth.model.gone_node import REPLACING_DELETES
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import once
@@ -111,9 +110,9 @@ def _refuse_clouds(cluster: Cluster, names: list[str]) -> None:
     if clouds:
         raise UsageError(
             "certs/ssh-key-at-cloud",
-            f"cannot change the SSH key of machines at {', '.join(clouds)} in place",
-            detail=f"the key is a property of the server there, and changing it would recreate the server\n{REPLACING_DELETES}",
-            hint="fill in `sloth nodes replace NODE`",
+            f"cannot change the SSH key of machines at {', '.join(clouds)}",
+            detail="the key is a property of the server there, and a replaced node gets the same key",
+            hint="sloth explain certs/ssh-key-at-cloud",
         )
 
 

@@ -76,6 +76,7 @@ NOT_HERE = {
         TOY,
         "unit/certificates/test_rotate.py::test_another_control_plane_that_is_not_well_stops_it_unless_they_expired",
     ),
+    "certs/ssh-key-at-cloud": (TOY, "unit/certificates/test_rotate.py::test_it_is_refused_for_machines_at_clouds"),
     "cloud/other-account": (
         "it takes the engine and a cloud",
         "clouds/runs/test_accounts.py::test_a_cluster_that_the_shell_s_key_created_is_not_created_again_by_the_profile",

@@ -226,6 +226,8 @@ def test_a_record_gets_another_passphrase(world, monkeypatch, tmp_path):
     before = world.state.load()
     monkeypatch.setenv("SLOTH_NEW_PASSPHRASE", "swordfish and friends")
     outcome = rotate_keys(world.options, ["passphrase"], yes=True)
+    assert "later backups" in outcome.data["still_valid"]
+    assert f"still valid: {outcome.data['still_valid']}" in outcome.text.splitlines()
     assert outcome.data["revision"] == before.revision + 1
     monkeypatch.delenv("SLOTH_NEW_PASSPHRASE")
     with pytest.raises(Exception, match="passphrase") as failure:

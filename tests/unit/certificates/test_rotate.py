@@ -81,6 +81,7 @@ def test_it_is_refused_for_machines_at_clouds(answers):
     with pytest.raises(UsageError) as failure:
         rotate(placed)[1]()
     assert failure.value.code == "certs/ssh-key-at-cloud"
+    assert failure.value.hint == "sloth explain certs/ssh-key-at-cloud", "a replaced node loses its disk and keeps the key"
 
 
 def test_a_new_mesh_key_reaches_every_peer_and_the_record():
