@@ -10,6 +10,7 @@ from sloth.api import Abilities, Cloud, ClusterSpec, ConfigError, Credential, Li
 from .login import Profile, read_profile
 
 _VARIABLE = "LINODE_TOKEN"
+_SCOPES_HINT = "create a token with the scopes in docs/clouds/linode.md"
 _LABEL = 64  # characters of a Linode's label; tags hold 50, of which `sloth:cluster:` and `sloth:node:` take 14 and 11
 _CLUSTER, _NODE = 36, 39
 
@@ -28,15 +29,16 @@ class Linode(Cloud):
     finds_image_ids = True
     limits = Limits(min_volume=10)
     default_network = "10.160.0.0/16"
-    example = {"size": "g6-standard-2", "location": "eu-central"}
+    example = {"size": "g6-standard-2", "location": "de-fra-2"}
     sealed = {"linode:index/instance:Instance": ("metadatas",)}
     credentials = (Credential(_VARIABLE, "token", "Personal access token with the scopes of docs/clouds/linode.md"),)
     starts = {"linode:index/instance:Instance": ("booted", True, False)}
     power_on = "linode-cli linodes boot {id}"
     faults = (
         (r"not currently available in", "capacity", "use a list of sizes in the pool"),  # it comes as a 403
+        (r"token is not authorized", "credentials", _SCOPES_HINT),  # it comes as a 401
         (r"invalid token|\[401\]", "credentials", f"create a token in Cloud Manager, then: export {_VARIABLE}=…"),
-        (r"\[403\]|unauthorized|oauth scope", "credentials", "create a token with the scopes in docs/clouds/linode.md"),
+        (r"\[403\]|unauthorized|oauth scope", "credentials", _SCOPES_HINT),
         (r"\[429\]|too many requests|rate limit", "rate-limit", "wait a few minutes: the limit is per account"),
         (
             r"limit.*(reached|exceeded)|exceed.*limit|quota",

@@ -23,13 +23,15 @@ BALANCER, PORT = "linode:index/nodeBalancer:NodeBalancer", "linode:index/nodeBal
 TARGET = "linode:index/nodeBalancerNode:NodeBalancerNode"
 
 USUAL = ("Linodes", "NodeBalancers", "Block Storage", "VPCs", "Metadata", "Cloud Firewall", "Placement Group")
-# What each region can do; the last two are one without placement groups and an old one without VPCs.
+WITHOUT_VPCS = tuple(ability for ability in USUAL if ability != "VPCs")
+# What each region can do; `no-group` is made up.
+# source: linode/linodego, test/integration/fixtures/TestVPC_WithRDMAType.yaml
 REGIONS = {
-    "eu-central": USUAL,
-    "us-east": (*USUAL, "Premium Plans"),
+    "de-fra-2": (*USUAL, "Premium Plans"),
     "nl-ams": (*USUAL, "Premium Plans"),
     "no-group": USUAL[:-1],
-    "us-old": ("Linodes",),
+    "eu-central": WITHOUT_VPCS,
+    "us-east": WITHOUT_VPCS,
 }
 # Type -> CPUs, MiB, class, price per month (made up), prices of single regions.
 TYPES: dict[str, tuple[int, int, str, float, dict[str, float]]] = {

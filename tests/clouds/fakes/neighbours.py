@@ -151,14 +151,14 @@ def _digitalocean(who: Neighbour) -> None:
 
 
 def _linode(who: Neighbour) -> None:
-    named = {"label": who.name, "region": "eu-central", "tags": who.words}
-    vpc = who.add(linode.VPC, label=who.name, region="eu-central")
+    named = {"label": who.name, "region": "de-fra-2", "tags": who.words}
+    vpc = who.add(linode.VPC, label=who.name, region="de-fra-2")
     subnet = who.add(linode.SUBNET, label=who.name, vpcId=int(vpc.id), ipv4=who.cidr)
     machine = {"type": "g6-nanode-1", "image": who.fake.image, "authorizedKeys": [who.name]}
     server = who.add(linode.INSTANCE, interfaces=[{"purpose": "vpc", "subnetId": int(subnet.id)}], **machine, **named)
     who.add(linode.FIREWALL, label=who.name, tags=who.words, inboundPolicy="DROP", outboundPolicy="ACCEPT")
     who.add(linode.VOLUME, size=500, **named)
-    who.add(linode.VOLUME, label=f"pvc-{server.id}", region="eu-central", size=10, linodeId=int(server.id))
+    who.add(linode.VOLUME, label=f"pvc-{server.id}", region="de-fra-2", size=10, linodeId=int(server.id))
     who.add(linode.BALANCER, vpcs=[{"subnetId": int(subnet.id)}], **named)
 
 

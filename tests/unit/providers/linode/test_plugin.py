@@ -21,7 +21,7 @@ fit = import_module(f"{type(CLOUD).__module__}.program").fit
 
 
 def spec(*pools, name="shop", balanced=False, **options):
-    given = {"size": "g6-standard-2", "location": "eu-central", **options}
+    given = {"size": "g6-standard-2", "location": "de-fra-2", **options}
     kubernetes = KubernetesSpec(load_balancer="provider" if balanced else "none")
     return ClusterSpec(name=name, providers={"linode": given}, pools=pools, kubernetes=kubernetes)
 
@@ -35,12 +35,12 @@ def survey(fake, made=None):
 
 
 def linode(fake, name="work-1", *, tags=(TAG, "sloth:node:work-1"), **more):
-    given = {"label": f"shop-{name}", "region": "eu-central", "type": "g6-standard-2", "image": "linode/debian13"}
+    given = {"label": f"shop-{name}", "region": "de-fra-2", "type": "g6-standard-2", "image": "linode/debian13"}
     return fake.create(fakes.INSTANCE, name, {**given, "authorizedKeys": ["ssh-ed25519 AAAA"], "tags": [*tags], **more})
 
 
 def subnet(fake, label="shop-network"):
-    vpc = fake.create(fakes.VPC, "network", {"label": label, "region": "eu-central"}).id
+    vpc = fake.create(fakes.VPC, "network", {"label": label, "region": "de-fra-2"}).id
     return vpc, fake.create(fakes.SUBNET, "subnet", {"label": "shop-subnet", "vpcId": int(vpc), "ipv4": "10.160.0.0/16"}).id
 
 
@@ -142,7 +142,7 @@ def test_a_cut_label_is_found_under_the_name_that_it_stands_for():
     made = spec(pool(volumes=[{"name": "data", "size": "10Gi"}]), name="a-cluster-with-a-long-name")
     name = "a-cluster-with-a-long-name-work-2-data"
     tags = ["sloth:cluster:a-cluster-with-a-long-name", "sloth:node:work-2"]
-    fake.create(fakes.VOLUME, "work-2-data", {"label": fit(name), "region": "eu-central", "size": 10, "tags": tags})
+    fake.create(fakes.VOLUME, "work-2-data", {"label": fit(name), "region": "de-fra-2", "size": 10, "tags": tags})
     assert [(item.name, item.node) for item in survey(fake, made)] == [(name, "work-2")]
 
 
@@ -150,7 +150,7 @@ def test_volumes_of_our_linodes_are_found_whoever_attached_them():
     fake = fakes.Fake()
     ours, other = linode(fake), linode(fake, "other", tags=())
     for name, holder in (("pvc-1", ours), ("pvc-2", other)):
-        fake.create(fakes.VOLUME, name, {"label": name, "region": "eu-central", "size": 10, "linodeId": int(holder.id)})
+        fake.create(fakes.VOLUME, name, {"label": name, "region": "de-fra-2", "size": 10, "linodeId": int(holder.id)})
     assert [item.name for item in survey(fake) if item.kind == "volume"] == ["pvc-1"]
 
 
@@ -159,7 +159,7 @@ def test_balancers_in_our_network_are_found_whoever_made_them():
     _, mine = subnet(fake)
     _, other = subnet(fake, "blog-network")
     for name, net in (("ccm-1", mine), ("ccm-2", other)):
-        fake.create(fakes.BALANCER, name, {"label": name, "region": "eu-central", "vpcs": [{"subnetId": int(net)}]})
+        fake.create(fakes.BALANCER, name, {"label": name, "region": "de-fra-2", "vpcs": [{"subnetId": int(net)}]})
     assert [item.name for item in survey(fake) if item.kind == "load balancer"] == ["ccm-1"]
 
 
@@ -173,9 +173,9 @@ def test_a_subnet_is_known_by_the_id_that_it_is_imported_by():
 def test_the_catalogue_knows_regions_that_can_do_all_and_their_prices():
     wanted = Wanted(sizes=(), locations=(), images=("debian-13", "ubuntu-24.04", "linode/debian13", "plan9"))
     offer = asked(CLOUD, lambda: CLOUD.catalogue(spec(), wanted))
-    assert offer.locations == {"eu-central", "us-east", "nl-ams", "no-group"}
-    assert offer.sizes["g6-standard-2"].prices == {"eu-central": 12.0, "us-east": 12.0, "nl-ams": 14.0, "no-group": 12.0}
-    assert offer.sizes["g7-premium-4"].locations == {"us-east", "nl-ams"}
+    assert offer.locations == {"de-fra-2", "nl-ams", "no-group"}
+    assert offer.sizes["g6-standard-2"].prices == {"de-fra-2": 12.0, "nl-ams": 14.0, "no-group": 12.0}
+    assert offer.sizes["g7-premium-4"].locations == {"de-fra-2", "nl-ams"}
     assert offer.images == {
         "debian-13": "linode/debian13", "ubuntu-24.04": "linode/ubuntu24.04", "linode/debian13": "linode/debian13",
     }  # fmt: skip
@@ -183,5 +183,11 @@ def test_the_catalogue_knows_regions_that_can_do_all_and_their_prices():
 
 @pytest.mark.parametrize("kind", ["credentials", "quota", "capacity", "rate-limit", "in-use", "not-found", "conflict"])
 def test_what_the_cloud_says_is_understood(kind):
-    words = {"size": "g6-standard-2", "location": "eu-central", "seconds": 5, "what": "VPC 4", "by": "Linode 1"}
+    words = {"size": "g6-standard-2", "location": "de-fra-2", "seconds": 5, "what": "VPC 4", "by": "Linode 1"}
     assert classify(fakes.Fake.texts[kind].format(**words), CLOUD.faults).kind == kind
+
+
+def test_a_missing_scope_is_told_from_an_invalid_token():
+    refusal = "failed to initialize event poller: [401] Your OAuth token is not authorized to use this endpoint."
+    assert "scopes" in classify(refusal, CLOUD.faults).hint
+    assert "export LINODE_TOKEN" in classify(fakes.Fake.texts["credentials"], CLOUD.faults).hint
