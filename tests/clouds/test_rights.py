@@ -34,6 +34,7 @@ UNSENT = {
         "elasticloadbalancing:SetSecurityGroups",
     ),
     "eks": (
+        "ec2:DeleteVolume",  # for `down`, if the driver has left a volume whose reclaim policy is Delete
         "ec2:DeleteRoute",
         "ec2:ReplaceRoute",
         # To upgrade.
@@ -81,3 +82,8 @@ def test_a_page_allows_no_more_than_a_cluster_takes(name):
     assert not any(
         map(policy(name), ("iam:PassRole", "iam.serviceAccounts.actAs", "Microsoft.Authorization/roleAssignments/write"))
     )
+
+
+@pytest.mark.parametrize("action", ["extensions/write", "runCommand/action", "runCommands/write"])
+def test_the_role_at_azure_has_no_action_that_runs_commands(action):
+    assert not policy("azure")(f"Microsoft.Compute/virtualMachines/{action}")

@@ -36,10 +36,7 @@ def page() -> Iterator[str]:
     for data in found:
         yield from (f"| `{data['name']}` | `{each['name']}` | {each['description']} |" for each in data["credentials"])
     yield "\n## Install\n"
-    yield "Install the SDK of each cloud you use.\n"
-    yield "```"
-    yield from (f"pip install '.[{data['name']}]'" for data in clouds)
-    yield "```"
+    yield "Each cloud's SDK is an [extra](install.md#extras) with the cloud's name."
 
 
 def test_the_page_is_current(golden: Callable[[Path, str], None]) -> None:
