@@ -52,6 +52,14 @@ def group_volumes(volumes: Iterable[Volume], wanted: BackupVolumesSpec) -> list[
     return [Group(hook, members) for (hook, _), members in groups.items()]
 
 
+def describe_idle_hooks(volumes: Iterable[Volume], wanted: BackupVolumesSpec) -> list[str]:
+    """Give a sentence for each pattern of a hook that fits no claim. A claim that the selection leaves out still counts."""
+    claims = [volume.claim for volume in volumes if volume.bound and volume.can_be_copied]
+    patterns = dict.fromkeys(pattern for hook in wanted.hooks for pattern in hook.claims)
+    idle = [pattern for pattern in patterns if not any(matches(claim, [pattern]) for claim in claims)]
+    return [f"no backup hook runs for `{pattern}`, which fits no claim that can be copied" for pattern in idle]
+
+
 def write_settings(wanted: BackupVolumesSpec) -> str:
     """Write the selection as JSON for `select_volumes.jq`."""
     settings = {

@@ -37,6 +37,7 @@ def addon_warnings(spec: ClusterSpec, version: str) -> list[str]:
     for addon_spec in spec.addons:
         warnings.append(_ignored_settings(addon_spec, spec, version))
         warnings.append(_missing_balancer(addon_spec, spec, version))
+        warnings.append(_missing_bucket(addon_spec))
         warnings += [_competition(addon_spec, rival, spec) for rival in rivals_of(addon_spec, spec, version)]
     warnings += [_unenforced(spec), _closed_kubelet_port(spec), closed_ingress_warning(spec)]
     warnings.append(taken_address_warning(spec))
@@ -55,6 +56,19 @@ def _missing_balancer(addon_spec: AddonSpec, spec: ClusterSpec, version: str) ->
     return (
         f"addon {addon_spec.name}: `loadBalancer: true` gets no address unless you run a load balancer of your own: "
         "add `metallb` or your cloud's controller manager to spec.addons"
+    )
+
+
+def _missing_bucket(addon_spec: AddonSpec) -> str:
+    """Name a schedule with nowhere to write. It is no error: the cluster may have a location that the spec does not show."""
+    if addon_spec.name != "velero" or not addon_spec.enabled:
+        return ""
+    is_scheduled = addon_spec.values.get("schedule") != ""  # it has a default
+    if addon_spec.values.get("bucket") or not is_scheduled:
+        return ""
+    return (
+        "addon velero: every scheduled backup fails unless you have a BackupStorageLocation of your own: "
+        "set its values `bucket`, `accessKey` and `secretKey`"
     )
 
 

@@ -11,7 +11,7 @@ from sloth.backup.protection import EXPLAIN, SHARED_KEY, describe_open_bucket
 from sloth.backup.recent import summarize
 from sloth.backup.record import dated_in_future, has_backups, installed_schedule, place_used
 from sloth.backup.scripts import LIST_SENT, PROTECTION
-from sloth.backup.selection import is_selected, list_required, scheduled_volumes
+from sloth.backup.selection import describe_idle_hooks, is_selected, list_required, scheduled_volumes
 from sloth.backup.state import good_copies
 from sloth.backup.timer import SEND, UNIT
 from sloth.health import volumes
@@ -186,6 +186,16 @@ def check_claims(view: View) -> Iterator[Finding]:
         elif taken < due:
             summary = f"the newest good copy of this claim is {format_age(int(view.now - taken))} old"
             yield warning(AREA, claim, summary, BACK_UP, code="backup-claim-stale")
+
+
+def check_hooks(view: View) -> Iterator[Finding]:
+    """Name the hooks that fit no claim. It is only a risk, because their workload may be yet to come."""
+    wanted = view.spec.backup.volumes
+    listed = volumes.read(view)
+    if wanted is None or listed is None:
+        return
+    for summary in describe_idle_hooks(listed, wanted):
+        yield warning(AREA, "", summary, "sloth volumes list", code="backup-hook-unused")
 
 
 def check_drill(view: View) -> Iterator[Finding]:

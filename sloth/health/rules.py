@@ -80,6 +80,7 @@ RULES = (
     Rule(operations.check_restores),
     Rule(risks.check_control_plane_count, counts=False),
     Rule(backups.check_unscheduled, counts=False),
+    Rule(backups.check_hooks, counts=False),
     Rule(backups.check_location, counts=False),
     Rule(backups.check_protection, probe=backups.TIMER_PROBE, counts=False),
     Rule(check_crashes, counts=False),  # a restart at start-up must not hold a gate for minutes

@@ -9,7 +9,7 @@ from sloth.backup.manifest import ALL_VOLUMES
 from sloth.backup.names import volume_file
 from sloth.backup.place import Place
 from sloth.backup.record import keys_of
-from sloth.backup.selection import ABSENT, Group, group_volumes, is_selected, list_required, matches
+from sloth.backup.selection import ABSENT, Group, describe_idle_hooks, group_volumes, is_selected, list_required, matches
 from sloth.errors import Interrupted, SlothError, StepError, UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
@@ -113,6 +113,7 @@ def copy_volumes(
     for volume in volumes:
         if is_selected(volume.id, wanted) and not volume.can_be_copied:
             done.warnings.append(f"not in the backup, because it is no provisioner's folder on one node: {volume}")
+    done.warnings += [f"{text}: sloth volumes list" for text in describe_idle_hooks(volumes, wanted)]
     for claim in list_required(wanted):
         if not any(volume.id == claim and volume.can_be_copied for volume in volumes):
             absent = StepError("volumes/not-copied", f"cannot copy claim {claim}", detail=ABSENT, hint="sloth volumes list")
