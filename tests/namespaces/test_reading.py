@@ -20,6 +20,7 @@ import yaml
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from sloth import registry
+from sloth.backup.cluster_keys import read_published_authorities
 from sloth.k3s_family.distribution import K3sFamily
 from sloth.operations.backup.snapshot import programs, reader
 from sloth.operations.backup.snapshot.objects import Snapshot
@@ -226,3 +227,14 @@ def test_kill_9_leaves_no_process_and_no_data(kube, tmp_path):
         assert any(words[0] == "etcd" for words in list_readers(root).values())
         os.killpg(child.pid, signal.SIGKILL)
     eventually(lambda: not list_readers(root) and not list(root.iterdir()))
+
+
+def test_published_authorities_are_found_in_a_real_snapshot(shop, tmp_path):
+    bodies = [base64.b64encode(os.urandom(4000)) for _ in range(2)]  # each is longer than a page of etcd
+    old, new = (f"-----BEGIN CERTIFICATE-----\n{body.decode()}\n-----END CERTIFICATE-----\n" for body in bodies)
+    shop.create("ConfigMap", "kube-root-ca.crt", meta={"namespace": "kube-system"}, data={"ca.crt": old})
+    for bundle, trusted in ((new + old, bodies), (new, bodies[1:])):
+        shop.client.patch("configmaps", "kube-root-ca.crt", {"data": {"ca.crt": bundle}}, namespace="kube-system")
+        shop.etcd("snapshot", "save", tmp_path / "etcd.db")
+        with (tmp_path / "etcd.db").open("rb") as snapshot:
+            assert read_published_authorities(snapshot) == {hashlib.sha256(body).hexdigest() for body in trusted}

@@ -41,6 +41,7 @@ from sloth.operations.backup.phase_create import CreatedBackup
 from sloth.operations.backup.phase_etcd_version import NewerRelease
 from sloth.operations.backup.phase_lineage import noting_lineage
 from sloth.operations.backup.phase_restore import BeginRestore, RestoreData
+from sloth.operations.backup.replaced_keys import describe_replaced_keys
 from sloth.operations.backup.restore_volumes import RestoreVolumes, VolumeReport
 from sloth.phases.inspect import Inspect
 from sloth.phases.plan import plan
@@ -80,6 +81,7 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
         live = Loss() if under_way else find_live_claims(context, manifest)
         flaws += describe_setbacks(live, manifest, _plan(context, manifest))
         flaws += check_longhorn(context, manifest, has_api=not (under_way or live.error), allowed=allow_data_loss or going_on)
+        flaws += describe_replaced_keys(context, place, manifest, has_api=not (under_way or live.error))
         for text in () if going_on else describe_unrecorded_nodes(context, _WITHOUT_UNRECORDED):
             context.warn(text)
         if not yes and not going_on:

@@ -1,0 +1,103 @@
+"""Reads which authorities and keys a backup would make valid, in a form that can be compared with the cluster's."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import re
+import tarfile
+from collections.abc import Iterable, Mapping
+from pathlib import PurePosixPath
+from shlex import quote
+from typing import IO
+
+import yaml
+
+from sloth.model.secret import Secret
+
+AUTHORITIES = "certificate authorities"
+SIGNING_KEY = "signing key of service accounts"
+JOIN_TOKENS = "join tokens"
+Digests = Mapping[str, set[str]]  # kind -> those of its valid keys; empty or absent if unknown
+
+# One file stands for each kind, because a rotation replaces all files of a kind.
+_FILES = {AUTHORITIES: "pki/ca.crt", SIGNING_KEY: "pki/sa.pub", JOIN_TOKENS: "server-token"}
+_CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----([A-Za-z0-9+/=\s]+)-----END CERTIFICATE-----")
+_PUBLISHED = b"/registry/configmaps/kube-system/kube-root-ca.crt"
+_VARINT = rb"[\x80-\xff]{0,9}[\x00-\x7f]"
+# etcd's `mvccpb.KeyValue` in Protocol Buffers: key, create_revision, mod_revision, version, and the value's length.
+_ENTRY = re.compile(rb"%b\x10%b\x18(%b)\x20%b\x2a(%b)" % (re.escape(_PUBLISHED), _VARINT, _VARINT, _VARINT, _VARINT))
+_BLOCK = 2 << 20  # bytes; more than a ConfigMap can have
+
+
+def find_key_files(backup_paths: Iterable[str]) -> dict[str, str]:
+    """Map kinds of keys to their files, among those that a distribution backs up."""
+    return {kind: path for path in backup_paths for kind, name in _FILES.items() if PurePosixPath(path).match(name)}
+
+
+def read_archive(path: str, files: Mapping[str, str]) -> Digests:
+    """Read the keys of a decrypted backup. Raises TarError."""
+    found: dict[str, set[str]] = {}
+    with tarfile.open(path, "r|gz") as archive:
+        for member in archive:
+            stream = archive.extractfile(member)
+            if stream and member.name == "files.tar":
+                found.update(_read_files(stream, files))
+            elif stream and member.name == "etcd.db" and AUTHORITIES not in files:
+                found[AUTHORITIES] = read_published_authorities(stream)
+    return found
+
+
+def read_published_authorities(snapshot: IO[bytes]) -> set[str]:
+    """Read the authorities that pods trust from etcd's snapshot. K3s and RKE2 back up no file with them.
+
+    The snapshot also has the ConfigMap's earlier revisions, in any order.
+    """
+    revisions = {0: b""}
+    previous = b""
+    while block := snapshot.read(_BLOCK):
+        window = previous + block  # an entry that the last window cut off is whole in this one
+        for entry in _ENTRY.finditer(window):
+            value = window[entry.end() : entry.end() + _read_varint(entry[2])]
+            revisions[_read_varint(entry[1])] = value
+        previous = block
+    return _digest_certificates(revisions[max(revisions)])
+
+
+def read_trusted_authorities(kubeconfig: Secret | None) -> set[str]:
+    """Read the authorities that the record's kubeconfig trusts."""
+    if kubeconfig is None:
+        return set()
+    server = yaml.safe_load(kubeconfig.reveal())["clusters"][0]["cluster"]
+    return _digest_certificates(base64.b64decode(server.get("certificate-authority-data", "")))
+
+
+def write_digest_command(path: str) -> str:
+    """Write the shell's counterpart of `_digest_key`, so that no key leaves its node. It prints nothing without the file."""
+    return f"test -s {quote(path)} && tr -d '[:space:]' <{quote(path)} | sed 's/.*://' | tr -d '\\n' | sha256sum | cut -d' ' -f1"
+
+
+def _read_files(stream: IO[bytes], files: Mapping[str, str]) -> Digests:
+    kinds = {path.lstrip("/"): kind for kind, path in files.items()}
+    found = {}
+    with tarfile.open(fileobj=stream, mode="r|") as archive:
+        for member in archive:
+            kind = kinds.get(member.name)
+            file = archive.extractfile(member) if member.isfile() else None
+            if kind and file:
+                text = file.read()
+                found[kind] = _digest_certificates(text) if kind == AUTHORITIES else {_digest_key(text)}
+    return found
+
+
+def _digest_certificates(text: bytes) -> set[str]:
+    return {_digest_key(body) for body in _CERTIFICATE.findall(text)}
+
+
+def _digest_key(text: bytes) -> str:
+    """Hash a key without its layout. Servers that have joined write the same token as `K10HASH::server:TOKEN`."""
+    return hashlib.sha256(b"".join(text.split()).rpartition(b":")[2]).hexdigest()
+
+
+def _read_varint(encoded: bytes) -> int:
+    return sum((byte & 0x7F) << (7 * position) for position, byte in enumerate(encoded))
