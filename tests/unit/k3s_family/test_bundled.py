@@ -61,7 +61,8 @@ def test_the_advice_gives_the_addon_without_a_rival_or_another_warning(distribut
     for declared in catalogue():
         if CNI in declared.provides:
             continue
-        entry = AddonSpec(name=declared.name, patches=({"kind": "Service"},))
+        values = {"bucket": "backups"} if declared.name == "velero" else {}
+        entry = AddonSpec(name=declared.name, values=values, patches=({"kind": "Service"},))
         disable = []
         for _ in range(2):
             disable += re.findall(r"add `(\S+)` to spec.kubernetes", said(spec_of(distribution, entry, disable=disable), minor))
