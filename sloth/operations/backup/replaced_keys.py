@@ -35,7 +35,7 @@ from sloth.runtime.context import RunContext
 _EFFECTS = {
     AUTHORITIES: "old kubeconfigs work again: run `sloth certs rotate --ca` afterwards",
     JOIN_TOKENS: "old tokens let nodes join again: run `sloth certs rotate --join-tokens` afterwards",
-    SIGNING_KEY: "their old tokens work again: sloth cannot replace that key, so restore with `--namespace` if it has leaked",
+    SIGNING_KEY: "their old tokens work again: replace that key again afterwards, or restore with `--namespace`",
 }
 
 
