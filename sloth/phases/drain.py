@@ -11,6 +11,7 @@ from sloth.catalogue.longhorn.rebuilding import wait_for_replicas
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError, SlothError
 from sloth.model.cluster import Cluster
+from sloth.model.limits import stretched
 from sloth.model.node import Node
 from sloth.model.phase import Api, Each, Order
 from sloth.model.words import name_some
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from sloth.kube.workloads.drain_rules import Rules
 
 SECONDS = 300.0  # that a drain may take where the spec does not know the node's pool any more
+_CONTROL_PLANE_SECONDS = 60.0
 
 
 def drain_if_alive(
@@ -102,11 +104,11 @@ def empty(nodes: Mapping[str, Rules], why: str, then: str, client: Client, say: 
     """
     from sloth.kube.threads import outcomes
 
-    client.maintenance.wait_for_api()
+    client.maintenance.wait_for_api(stretched(_CONTROL_PLANE_SECONDS))
     _wait_for_storage(nodes, then, client, say)
     if why:
         _all_well(nodes, outcomes([partial(_hold, client, name, why) for name in nodes], SlothError), then)
-    client.maintenance.wait_for_leaders()
+    client.maintenance.wait_for_leaders(stretched(_CONTROL_PLANE_SECONDS))
     _all_well(nodes, outcomes([partial(_drained, client, name, how, say) for name, how in nodes.items()], SlothError), then)
     return True
 

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
 
 COMPONENTS = ("kube-controller-manager", "kube-scheduler")
+_USUAL_LEASE_SECONDS = 15
 _POLL_SECONDS = 0.5  # seconds from one look to the next
 
 
@@ -47,6 +48,9 @@ def wait_leaders(client: Core, seconds: float = 60.0) -> None:
     (kube-controller-manager reference, `--leader-elect-*`). Raises KubernetesError after `seconds`, ApiError.
     """
     before = _leases(client)
+    # No successor is elected before a lease ends, and sloth gives slow machines longer leases.
+    durations = [(lease.get("spec") or {}).get("leaseDurationSeconds", 0) for lease in before.values()]
+    seconds += max([_USUAL_LEASE_SECONDS, *durations]) - _USUAL_LEASE_SECONDS
     still = set(before)
     spent = 0.0
     while still:

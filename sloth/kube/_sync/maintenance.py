@@ -31,6 +31,8 @@ class Maintenance:
     def wait_for_leaders(self, seconds: float = 60.0) -> None:
         """Wait until scheduler and controller manager have renewed their leases. Raises KubernetesError, ApiError.
 
+        If a lease lasts longer than the usual 15 s, the difference is added to `seconds`.
+
         >>> client.maintenance.wait_for_leaders(30)
         """
         wait_leaders(self._client, seconds)

@@ -15,13 +15,13 @@ def played(monkeypatch):
     """Each look is a pair of versions, None for a lease that does not exist; the last one stays. Gives the seconds that
     passed."""
 
-    def wait(looks, seconds=10.0):
+    def wait(looks, seconds=10.0, duration=15):
         versions = [pair for pair in looks for _ in COMPONENTS]
 
         def answer(request):
             name = request.path.rpartition("/leases/")[2]
             pair = versions.pop(0) if len(versions) > 2 else versions[COMPONENTS.index(name)]
-            return _lease(name, pair[COMPONENTS.index(name)])
+            return _lease(name, pair[COMPONENTS.index(name)], duration)
 
         server = Played(monkeypatch, answer)
         wait_leaders(server.client, seconds)
@@ -30,10 +30,10 @@ def played(monkeypatch):
     return wait
 
 
-def _lease(name, version):
+def _lease(name, version, duration):
     if version is None:
         return Answer(404, b'{"kind": "Status", "reason": "NotFound", "code": 404}')
-    spec = {"holderIdentity": "control-1", "renewTime": "2026-01-01T00:00:00Z"}
+    spec = {"holderIdentity": "control-1", "renewTime": "2026-01-01T00:00:00Z", "leaseDurationSeconds": duration}
     return Answer(200, json.dumps({"metadata": {"name": name, "resourceVersion": str(version)}, "spec": spec}).encode())
 
 
@@ -71,6 +71,13 @@ def test_leaders_that_do_not_are_named(played, looks, missing):
     assert caught.value.code == "kubernetes/not-led"
     assert [line.split()[0] for line in caught.value.detail.splitlines()] == list(missing)
     assert "held by control-1, renewed 2026" in caught.value.detail
+
+
+def test_a_successor_has_the_same_time_after_a_long_lease(played):
+    looks = [*[(10, 20)] * 160, (11, 21)]
+    assert played(looks, seconds=60, duration=75) == 80
+    with pytest.raises(KubernetesError):
+        played(looks, seconds=60)
 
 
 def test_an_api_server_that_starts_is_waited_for(monkeypatch):
