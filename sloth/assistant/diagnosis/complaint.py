@@ -34,6 +34,10 @@ class Complaint:
     def words(self) -> list[str]:
         return re.findall(r"[a-z0-9]+(?:-[a-z0-9]+)*", self.text.lower())
 
+    @property
+    def asks_if_well(self) -> bool:
+        return bool(_CHECK.fullmatch(simplify(self.text).lower()))
+
     @cached_property
     def names_symptom(self) -> bool:
         """Whether it tells of trouble that no state can disprove. A sentence that the grammar does not know counts as such."""
@@ -43,7 +47,7 @@ class Complaint:
         if request and not request.unsure and request.intent in ("why", "health", "fix", "again"):
             names = {request.namespace, *request.words.split()}
             plain = " ".join("it" if word in names else word for word in plain.split())
-        elif not _CHECK.fullmatch(plain):
+        elif not self.asks_if_well:
             return True
         said = Complaint(plain)
         return said.is_about_speed or said.is_about_calls or said.is_about_updates or said._has(_UNSEEN)

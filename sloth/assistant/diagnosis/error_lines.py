@@ -26,11 +26,11 @@ _FAILURE = re.compile(
     r"(?<![/\w.-])(?:error|fatal|panic|exception|fail(?:ed|ure|s)|refused|denied|forbidden|unauthori[sz]ed|unreachable"
     r"|unavailable|timed out|exhausted|exceeded|cannot|can't|could ?n[o']t|unable to|no such|no space left|no route to|deadlock"
     r"|segmentation fault|out of memory|too many|bad address|has expired|read-only file system|not permitted|invalid|undefined"
-    r"|is not set|not defined|must be set|is required|missing|rejected|authentication required"
+    r"|is not set|not defined|must be set|is required|missing|rejected|authentication required|(?<!method )not allowed"
     r"|(?:connection|connect|i/o|read|request) timeout(?![=:] ?\d)"
     r"|timeout (?:after|while|connecting|waiting)|connection reset|not known)(?![\w/-])|: not found|^Killed$"
     r"|(?-i:[a-z](?:Error|Exception)\b|\b(?:OSError|IOError|ECONN[A-Z]+|ENOTFOUND|ETIMEDOUT|EACCES|NXDOMAIN"
-    r"|WRONGPASS|NOAUTH|NOPERM|MISCONF)\b)",
+    r"|WRONGPASS|NOAUTH|NOPERM|MISCONF|WRONGTYPE|CLUSTERDOWN|MASTERDOWN|NOREPLICAS|CROSSSLOT)\b)",
     re.IGNORECASE,
 )
 _NO_FAILURE = re.compile(

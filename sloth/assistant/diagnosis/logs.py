@@ -63,6 +63,10 @@ _SIGNS = (
     ("too-many-files", r"too many open files", "runs out of file descriptors", "Look for a leak, or raise the limit."),
     ("rate-limited", r"too many requests|rate.?limit(?:ed| exceeded)", "is held back by a rate limit", ""),
 )  # fmt: skip
+# PostgreSQL's and MySQL's own logs have the words that their clients print, after a prefix of the server.
+_REFUSES_CLIENT = re.compile(
+    r"[A-Z]{3} \[\d+\] (?:\S+@\S+ )?FATAL: +\w+ authentication failed|\d \[(?:Note|Warning)\] (?:\[\S+\] )*Access denied for user"
+)
 _TELEMETRY = re.compile(
     r"jaeger|zipkin|(?<![a-z])(?:otel|otlp|tracing|traces|spans)(?![a-z])|telemetry|statsd|sentry", re.IGNORECASE
 )
@@ -87,6 +91,8 @@ def is_about_telemetry(case: Case, line: str) -> bool:
 
 def name_error(line: str) -> tuple[str, str, str] | None:
     """Return code, words and advice for a well-known error."""
+    if _REFUSES_CLIENT.search(line[:_LONGEST]):
+        return None
     known = ((code, words, advice) for code, sign, words, advice in _SIGNS if re.search(sign, line[:_LONGEST], re.IGNORECASE))
     return next(known, None)
 

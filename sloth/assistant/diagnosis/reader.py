@@ -86,6 +86,7 @@ class Reader:
         self.limits: builtins.list[str] = []  # what is left out by design
         self.logs_read: set[tuple[str, str, str]] = set()
         self.silent_kubelets: set[str] = set()
+        self._heard_kubelets: set[str] = set()
         self._chosen_pods: set[tuple[str, str]] = set()
         self._tasks: dict[Hashable, asyncio.Task[Any]] = {}
 
@@ -242,8 +243,11 @@ class Reader:
 
     async def read_dated_log(self, pod: Map, container: str, *, previous: bool = False) -> builtins.list[DatedLine]:
         name, place = pod["metadata"]["name"], pod["metadata"]["namespace"]
+        node = part(pod, "spec").get("nodeName", "")
 
         async def read() -> builtins.list[DatedLine]:
+            if self.surveyed and node in self.silent_kubelets - self._heard_kubelets:  # each try would wait as long
+                return []
             lines = self.client.with_timeout(2 * _LOG_SECONDS).logs(
                 name, place, container=container, previous=previous, timestamps=True, tail=self.log_lines, limit=_LOG_BYTES
             )
@@ -256,6 +260,7 @@ class Reader:
                 if not (previous and isinstance(error, ApiError) and error.status == 400):  # there was no earlier run
                     self._note_unread_log(pod, error)
             else:
+                self._heard_kubelets.add(node)
                 self.logs_read.add((place, name, container))
                 if len("\n".join(texts).encode()) > 0.95 * _LOG_BYTES:
                     self.gaps.append(f"the end of the log of {place}/{name}, whose lines are very long")

@@ -8,7 +8,7 @@ from typing import Literal
 
 from sloth.assistant.diagnosis.cause import Cause
 from sloth.assistant.diagnosis.certainty import MAY_BE_MEANT, REPLACED, SYMPTOM, settle
-from sloth.assistant.diagnosis.facts import Facts, gather_facts
+from sloth.assistant.diagnosis.facts import Facts
 from sloth.assistant.diagnosis.headline import describe_subject
 from sloth.assistant.diagnosis.reader import Ages, Reader
 from sloth.kube.workloads.runs import is_run
@@ -51,8 +51,7 @@ class Report:
     ages: Ages = field(default_factory=Ages)
 
 
-async def build_report(reader: Reader, found: Sequence[Cause]) -> Report:
-    facts = await gather_facts(reader)
+async def build_report(reader: Reader, found: Sequence[Cause], facts: Facts) -> Report:
     state = await describe_subject(reader)
     causes = _put_causes_first([settle(each) for each in _choose_causes(reader, found)])
     weight = "choice" if reader.surveyed else "passing"

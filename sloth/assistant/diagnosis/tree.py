@@ -14,6 +14,7 @@ from sloth.assistant.diagnosis.access import examine_account, examine_binding
 from sloth.assistant.diagnosis.admission import examine_webhooks
 from sloth.assistant.diagnosis.case import CONTROL_PLANE, DNS, DNS_LOGS, KUBELET, MACHINES, NETWORK, refer
 from sloth.assistant.diagnosis.cause import Cause, quote
+from sloth.assistant.diagnosis.facts import Facts, gather_facts
 from sloth.assistant.diagnosis.ingresses import examine_ingress
 from sloth.assistant.diagnosis.objects import agree_with_judge, examine_conditions, examine_deletion
 from sloth.assistant.diagnosis.pods import examine_pods
@@ -81,7 +82,10 @@ async def investigate_with(reader: Reader, start: Callable[[Reader], Awaitable[S
             *(_trace(reader, lead, ()) for lead in first.leads),
             *(_follow(reader, cause, ()) for cause in first.causes),
         ])  # fmt: skip
-        return await build_report(reader, _merge(found))
+        facts = await gather_facts(reader)
+        # A routine look reads most logs only now. They fail before Kubernetes misses a node.
+        found += await gather_lists(_trace(reader, replace(KUBELET, name=node), ()) for node in sorted(reader.silent_kubelets))
+        return await build_report(reader, _merge(found), facts)
 
 
 async def _report_outage(reader: Reader, outage: SlothError) -> Report:
@@ -93,7 +97,7 @@ async def _report_outage(reader: Reader, outage: SlothError) -> Report:
             Cause(code="api-down", subject="API server", summary="it cannot be used from here", evidence=evidence, advice=advice),
         )
     reader.gaps.append(f"everything in Kubernetes ({outage.summary})")
-    return replace(await build_report(reader, causes), api_is_down=True)
+    return replace(await build_report(reader, causes, Facts()), api_is_down=True)
 
 
 def _is_harmless(cause: Cause) -> bool:

@@ -6,6 +6,7 @@ import re
 from dataclasses import replace
 
 from sloth.assistant.answer import Answer
+from sloth.assistant.diagnosis.complaint import Complaint
 from sloth.assistant.diagnosis.explain import explain
 from sloth.assistant.english.grammar import Request, restore_spaces
 from sloth.assistant.english.question_rules import BROKEN
@@ -55,14 +56,14 @@ def _has_order(text: str, mentions: Mentions) -> bool:
 
 
 async def answer_complaint(question: Question, mentions: Mentions) -> Answer | None:
-    """None unless the text speaks of trouble, or tells of an object that has some. Raises SlothError."""
+    """None unless the text speaks of trouble, asks if an object is well, or tells of one that is not. Raises SlothError."""
     plain = simplify(question.text).lower()
     if _has_order(question.text, mentions) or _OTHER_QUESTION.match(plain):
         return None
     if len(mentions.objects[0] if mentions.objects else mentions.namespaces) > 1:
         return None
     named = next(iter(mentions.targets), None)
-    complains = bool(_TROUBLE.search(restore_spaces(plain)))
+    complains = bool(_TROUBLE.search(restore_spaces(plain)) or (named and Complaint(question.text).asks_if_well))
     if not complains and (not named or _QUESTION.match(plain)):
         return None
     answer = await explain(question.scope, named, complaint=question.text)

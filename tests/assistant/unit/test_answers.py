@@ -6,6 +6,7 @@ import pytest
 
 from sloth.assistant.diagnosis.explain import explain
 from sloth.testing import kube_logs
+from sloth.testing.kube_serve import Reply
 from tests.assistant.cluster.tasks import job, make, service
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_diagnosis import containers, healthy, inside, say
@@ -74,6 +75,8 @@ BROKEN = {
     "silence after errors": {"log": RETRIES},
     "a wait without end": {"log": [(age, "Waiting for rabbitmq...") for age, _ in WORK]},
     "a refused login": {"log": [(age, "NOAUTH Authentication required.") for age, _ in WORK]},
+    "a full store": {"log": [*RETRIES, (5, "OOM command not allowed when used memory > 'maxmemory'.")]},
+    "a store that is down": {"log": [(5, "CLUSTERDOWN Hash slot not served")]},
     "it gave up": {"log": [*RETRIES, (590, "giving up")]},
     "a page that nobody asked for again": {"log": request(590, "/cart", 500) + request(5, "/", 200)},
     "no front page": {"log": request(9, "/logo.png", 200) + request(1, "/", 403) * 3},
@@ -94,6 +97,39 @@ def test_only_noise_is_called_healthy(load, name):
         lines = answer.text.splitlines()
         assert ("is healthy" in lines[0]) == (answer.data["verdict"] == "healthy") == (name in NOISE), answer.text
         assert "1 of 1 ready" in lines[0] and len(set(lines)) == len(lines) <= 10
+
+
+@pytest.mark.parametrize(("log", "verdict"), [(WORK, "healthy"), (RETRIES, "possible")])
+def test_a_check_that_fits_no_rule_is_answered(load, log, verdict):
+    assert say(stage(load, log), "is the web deployment running fine").data["verdict"] == verdict
+
+
+@pytest.mark.parametrize(
+    ("line", "code"),
+    [
+        ('19:16:37.110 UTC [40] FATAL:  password authentication failed for user "shop"', "log-errors"),
+        ("19:16:37 8 [Warning] Access denied for user 'shop'@'10.42.1.9'", "log-errors"),
+        ('psql: error: FATAL:  password authentication failed for user "shop"', "login-refused"),
+    ],
+)
+def test_a_server_is_not_blamed_for_the_password_of_its_client(load, line, code):
+    assert [each["code"] for each in say(stage(load, [(1, line)]), "check target/web").data["causes"]] == [code]
+
+
+def test_a_routine_look_names_a_ready_node_whose_logs_fail_and_stops_reading_them(load):
+    kube, reads = stage(load, WORK), set()
+    serve = kube.answer
+
+    def answer(method, target, headers, body):
+        if "/log?" not in target:
+            return serve(method, target, headers, body)
+        reads.add(target)
+        return Reply(500, b'{"kind": "Status", "message": "dial tcp 10.0.0.2:10250: connect: no route to host"}')
+
+    kube.answer = answer
+    kube.find("Pod")[0]["status"]["containerStatuses"][0] |= {"state": {"waiting": {}}, "lastState": {"terminated": {}}}
+    assert "kubelet-unreachable" in [each["code"] for each in say(kube, "what is wrong").data["causes"]]
+    assert sum("tailLines" in target for target in reads) == 1
 
 
 def test_one_lucky_start_does_not_clear_a_probe_that_kills(load):
