@@ -52,7 +52,8 @@ async def _probe_ports(reader: Reader, pod: Map, *, optional: bool) -> list[Sock
     try:
         sockets = await reader.once((what, pod["metadata"]["namespace"]), lambda: reader.list_sockets(pod))
     except SlothError as error:
-        unchecked = reader.trusted_ports if optional and not isinstance(error, ProbeTimeout | ConnectError) else reader.gaps
+        is_silent = isinstance(error, ProbeTimeout | ConnectError) and error.code != "kube/no-websocket"  # a proxy's answer
+        unchecked = reader.trusted_ports if optional and not is_silent else reader.gaps
         unchecked.append(f"{what} ({error.summary})")
         return []
     reader.checked.append(what)
