@@ -7,6 +7,7 @@ from typing import Any
 
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
+from sloth.model.packet_filter import BYPASS_TEST, bypasses_filter
 from sloth.model.step import Do, Put, Step, Wait
 from sloth.node_setup.hardening import private_mode
 from sloth.node_setup.kube_proxy import MARK as KUBE_PROXY_MARK
@@ -20,6 +21,7 @@ CONF_DIR = "/etc/cni/net.d"
 _NAME = "10-sloth.conflist"
 _SCRIPT = "/usr/local/lib/sloth/pod-network"
 _DNS_SCRIPT = "/usr/local/lib/sloth/pod-dns"
+_POD_INTERFACES = {"mesh": ("cni0",), "calico": ("cali*",), "cilium": ("lxc*", "cilium_*")}
 # In mode iptables, kube-proxy writes all its rules again once its canary in the table mangle is gone (Kubernetes'
 # pkg/util/iptables, `Monitor`). A firewall that replaces only the table nat leaves that chain, and Services stay broken.
 WAKE_KUBE_PROXY = (
@@ -59,6 +61,13 @@ def cni_path(conf_dir: str = CONF_DIR) -> str:
     return f"{conf_dir}/{_NAME}"
 
 
+def _render_pod_rules(cluster: Cluster) -> str:
+    """Render the nftables rules that admit the pod network's own traffic on a host that drops forwarded traffic."""
+    if bypasses_filter(cluster.spec):
+        return "accept"  # once eBPF has translated a published port, the call looks like one to the pod's own address
+    return "; ".join(f'iifname "{name}" accept' for name in _POD_INTERFACES[cluster.spec.network.cni])
+
+
 def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR, *, restart: str = "") -> list[Step]:
     """Steps for the CNI configuration, and the units for traffic and DNS between pods and the outside.
 
@@ -75,6 +84,9 @@ def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR, *,
         MESH=cluster.spec.mesh.cidr,
         NODE_PODS=node.lease.pod_cidr,
         FORWARDING=HOSTING.text("forwarding.sh"),
+        INTERFACE=cluster.record.mesh_interface,
+        BYPASS_TEST=BYPASS_TEST,
+        POD_RULES=_render_pod_rules(cluster),
         RESTART=restart,
         # In mode iptables, kube-proxy itself notices a flush.
         SERVICES_INTACT="*'ip kube-proxy'*" if has_table else "*",

@@ -6,9 +6,11 @@ from collections.abc import Iterator
 
 from sloth.errors import ConnectError, SlothError, StepError
 from sloth.model.architecture import ARCHITECTURES
+from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.host_needs import MIN_FREE_DISK, OLDEST_SYSTEMS, SUPPORTED_SYSTEMS, HostNeeds
 from sloth.model.node import Node
+from sloth.model.packet_filter import bypasses_filter
 
 CLOCK_LIMIT = 30.0  # seconds; certificates and tokens of a new cluster are valid from "now" on
 # TCP ports that Kubernetes listens on (kubernetes.io, "Ports and Protocols"), kube-proxy's and the local API balancer's.
@@ -39,6 +41,20 @@ def list_ports(node: Node, needs: HostNeeds) -> list[int]:
 def problems(node: Node, facts: Facts) -> list[SlothError]:
     """All problems, each with cause and solution."""
     return [problem for rule in _RULES for problem in rule(node, facts)]
+
+
+def list_firewall_warnings(cluster: Cluster) -> list[str]:
+    """Say what will pass the firewalls that drop forwarded traffic."""
+    names = [name for name, facts in cluster.facts.items() if facts.get("forwarding") == "dropped"]
+    if not names:
+        return []
+    published = "host ports (such as Traefik's 80 and 443), NodePorts and load balancers pass the host's firewall"
+    direct = (
+        "with this pod network, so does traffic that is routed to pods and ClusterIPs"
+        if bypasses_filter(cluster.spec)
+        else "other traffic from outside the cluster to pods and ClusterIPs is dropped after `sloth up`"
+    )
+    return [f"{', '.join(names)}: {published}; {direct}"]
 
 
 def _root(node: Node, facts: Facts) -> Iterator[SlothError]:

@@ -65,6 +65,10 @@ firewall() { # what one of the host's own does not let in of all that mesh and p
     [ -z "$shut" ] || echo firewall.firewalld=$shut
   fi
 }
+# Only until the host has the script that limits forwarding, so that the warning does not come with every command.
+if iptables -w 2 -S FORWARD 2>/dev/null | grep -q '^-P FORWARD DROP'; then
+  grep -qs print_limits /usr/local/lib/sloth/pod-network || echo forwarding=dropped
+fi
 case $seen in
 *kube.state=joined*)
   for script in kernel cloud-filter pod-network; do [ ! -x /usr/local/lib/sloth/$script ] || /usr/local/lib/sloth/$script state; done

@@ -61,11 +61,14 @@ class Town(Site):
         for host in hosts:
             values = {"PODS": spec.network.pods, "SERVICES": spec.network.services, "MESH": spec.mesh.cidr}
             host(
-                "sh -s up",
+                "cat >/run/pod-network; sh /run/pod-network up",
                 stdin=HOSTING.text(
                     "pod-network.sh",
                     SERVICES_INTACT="*",
                     FORWARDING=HOSTING.text("forwarding.sh"),
+                    INTERFACE="sloth0",
+                    POD_RULES="iifname cni0 accept",
+                    BYPASS_TEST="false",
                     RESTART="",
                     WAKE="",
                     NODE_PODS=host.node.lease.pod_cidr,

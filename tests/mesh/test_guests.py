@@ -157,7 +157,7 @@ def a_laptop_reaches_what_it_may_until_it_is_removed(lab):
     town, laptop = Town(lab, "east", 1, 0), lab.host("laptop").behind(lab.nat("cafe", 40, random=True))
     policy = "iptables -N KUBE-ROUTER-FORWARD; iptables -A FORWARD -j KUBE-ROUTER-FORWARD; iptables -A KUBE-ROUTER-FORWARD"
     town.first(f"{policy} -d {town.first.pod_ip} -j DROP")  # where kube-router enforces a NetworkPolicy
-    town.first("iptables -P FORWARD DROP; for side in -s -d; do iptables -A FORWARD $side 10.42.0.0/16 -j ACCEPT; done")
+    town.first("iptables -P FORWARD DROP; sh /run/pod-network up")
     town.up()
     before = traces(town.first)
     private = laptop("wg genkey")

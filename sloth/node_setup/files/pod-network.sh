@@ -7,7 +7,28 @@ pods=@PODS@
 seen=/run/sloth/rules # what other programs have written since the boot
 first_pause=120 max_pause=3600 # seconds between restarts for the same loss
 @FORWARDING@
+is_filter_bypassed() { @BYPASS_TEST@; }
+needs_limits() { case $forward in *'-P FORWARD DROP'*) ! is_filter_bypassed ;; *) false ;; esac; }
+has_limits() { nft list chain ip sloth_pods forward 2>/dev/null | grep -q 'hook forward'; }
+# Limits what passes a closed host to what the cluster needs. A narrower rule in FORWARD would not do: before it, kube-router
+# accepts everything for pods that no NetworkPolicy forbids. `accept` ends only this chain, so policies still apply.
+print_limits() {
+  cat <<NFT
+  chain forward {
+    type filter hook forward priority filter - 1; policy accept;
+    ct state established,related accept
+    iifname { "@INTERFACE@", "tailscale0", "sloth-probe" } accept # both meshes carry traffic while spec.mesh.kind changes
+    meta mark & 0x20 != 0 accept # set by sloth-mesh-trusted, or by the host's owner
+    @POD_RULES@
+    ip saddr $pods drop
+    ct original ip daddr @SERVICES@ drop
+    ct status dnat accept # host ports, NodePorts and load balancers
+    ip daddr $pods drop
+  }
+NFT
+}
 up() {
+  forward=$(iptables -w -S FORWARD 2>/dev/null)
   nft -f - <<NFT || return
 table ip sloth_pods {}
 delete table ip sloth_pods
@@ -18,6 +39,7 @@ table ip sloth_pods {
     ip daddr @SERVICES@ oifname != lo drop
     ip saddr @NODE_PODS@ ip daddr != { @PODS@, @SERVICES@, @MESH@, 224.0.0.0/4 } masquerade
   }
+$(! needs_limits || print_limits)
 }
 NFT
   allow_forwarding "$pods"
@@ -32,7 +54,8 @@ look() {
   case $tables in @SERVICES_INTACT@) ;; *) [ ! -e $seen.services ] || lost="$lost services" ;; esac
   case $forward in *KUBE-ROUTER-FORWARD*) ;; *) [ ! -e $seen.policies ] || lost="$lost policies" ;; esac
   has_calico || [ ! -e $seen.calico ] || lost="$lost calico"
-  [ -z "$(printf '%s\n' "$forward" | plan_forwarding "$pods")" ] || lost="$lost forwarding"
+  if needs_limits; then has_limits; else ! has_limits; fi &&
+    [ -z "$(printf '%s\n' "$forward" | plan_forwarding "$pods")" ] || lost="$lost forwarding"
   case $ports in *'-A PREROUTING'*) ;; *) [ ! -s $seen.ports ] || lost="$lost ports" ;; esac
 }
 # Restarts kube-proxy or kube-router, which would write their rules again only after up to an hour. Fails if it does not run.

@@ -41,17 +41,28 @@ def lan_address(bed, node):
     return ip_interface(bed.inside(node, "ip -o -4 address show dev eth0").split()[3])
 
 
+def run_on_lan(bed, script):
+    """Run the script in a container beside the nodes, and return the words that it prints."""
+    (seen,) = json.loads(docker("inspect", bed.container(CONTROL)))
+    address = str(lan_address(bed, CONTROL).network[-2])
+    network = ("--network", seen["HostConfig"]["NetworkMode"], "--ip", address, "--cap-add", "NET_ADMIN")
+    return tuple(docker("run", "--rm", *network, "--entrypoint", "sh", seen["Image"], "-c", f"{script}true").split())
+
+
 def answering(bed):
     """Return the nodes whose NodePort answers a container beside them."""
-    (seen,) = json.loads(docker("inspect", bed.container(CONTROL)))
     script = "".join(f"curl -sf -m 3 -o /dev/null {lan_address(bed, node).ip}:{NODE_PORT} && echo {node}; " for node in NODES)
-    network = seen["HostConfig"]["NetworkMode"]
-    address = str(lan_address(bed, CONTROL).network[-2])
-    return tuple(
-        docker(
-            "run", "--rm", "--network", network, "--ip", address, "--entrypoint", "sh", seen["Image"], "-c", f"{script}true"
-        ).split()
-    )
+    return run_on_lan(bed, script)
+
+
+def call_by_route(bed):
+    """Return which of the pod and its ClusterIP answer a container that routes them to the pod's node."""
+    script = ""
+    for kind, field in (("pod", "status.podIP"), ("service", "spec.clusterIP")):
+        address = bed.kubectl("get", kind, "web", "-o", f"jsonpath={{.{field}}}")
+        script += f"ip route add {address} via {lan_address(bed, WORKER).ip} && "
+        script += f"curl -sf -m 3 -o /dev/null {address}:{PORT} && echo {kind}; "
+    return run_on_lan(bed, script)
 
 
 def expect(bed, on_lan):
@@ -62,6 +73,10 @@ def expect(bed, on_lan):
         assert answering(bed) == on_lan
 
     eventually(check, 90)
+
+
+def expect_limits(bed, node):
+    assert "hook forward" in bed.inside(node, "nft list table ip sloth_pods")
 
 
 def edit_kube_proxy(bed, **fields):
@@ -119,11 +134,16 @@ def test_an_interrupted_change_opens_the_ports_and_keeps_the_owners_settings(bed
         assert client.recv(512).endswith(socket.inet_aton("10.43.0.1"))
 
 
-def test_a_closed_host_firewall_needs_no_rule(bed, lan):
+def test_a_closed_host_firewall_needs_no_rule_and_keeps_neighbours_from_pods(bed, lan):
+    assert call_by_route(bed) == ("pod", "service")
     for node in NODES:
         bed.inside(node, f"iptables -P FORWARD DROP && iptables -A INPUT -i eth0 -p tcp --dport {NODE_PORT} -j DROP")
     try:
+        for node in NODES:
+            eventually(lambda node=node: expect_limits(bed, node))
         expect(bed, NODES)
+        assert call_by_route(bed) == ()
+        assert bed.kubectl("exec", "web", "--", "/probe", "lookup", f"{NAME}.") == "10.43.0.1"
     finally:
         for node in NODES:
             bed.inside(node, f"iptables -P FORWARD ACCEPT && iptables -D INPUT -i eth0 -p tcp --dport {NODE_PORT} -j DROP")

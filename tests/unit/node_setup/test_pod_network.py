@@ -13,7 +13,7 @@ from tests.unit.k3s_family.clusters import K3S, cluster, files
 ACCEPTS = ["-s 10.42.0.0/16 -j ACCEPT", "-d 10.42.0.0/16 -j ACCEPT"]
 TOOLS = """
 mkdir() { :; }
-nft() { [ "$1" != list ] || echo table ip sloth_pods; }
+nft() { [ "$1" != list ] || echo table ip sloth_pods hook forward; }
 iptables() { case $2 in -S) echo "$LISTING" ;; -I | -D) echo "$*" ;; esac; }
 """
 

@@ -10,6 +10,7 @@ from sloth.errors import ConnectError, ManyErrors, StepError
 from sloth.model.facts import Facts
 from sloth.model.phase import Say
 from sloth.model.step import Result
+from sloth.node_setup.network import pod_network_steps
 from sloth.phases.host_requirements import problems
 from sloth.phases.inspect import Inspect, parse, question
 from sloth.testing.contract import reads_only
@@ -82,17 +83,18 @@ Anywhere on cni0           ALLOW IN    Anywhere
 """
 
 
-def firewall(tmp_path, **programs):
+def firewall(tmp_path, prefix="firewall", **programs):
     """The facts of a host with these programs."""
     (tmp_path / "ufw.conf").write_text("# Set to yes to start on boot.\nENABLED=yes\n" if "ufw" in programs else "ENABLED=no\n")
     for name, script in programs.items():
         (tmp_path / name.replace("_", "-")).write_text(f"#!/bin/sh\n{script}\n")
         (tmp_path / name.replace("_", "-")).chmod(0o755)
     asked = question(node("a-1"), cluster([]), Bare().probe()).replace("/etc/ufw/ufw.conf", f"{tmp_path}/ufw.conf")
+    asked = asked.replace("/usr/local/lib/sloth/pod-network", f"{tmp_path}/pod-network")
     path = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
     done = subprocess.run(["sh", "-s"], input=asked, capture_output=True, text=True, check=True, timeout=30, env=path)
     assert done.stderr == ""
-    return {key: value for key, value in parse(Result(out=done.stdout), 0.0).values.items() if key.startswith("firewall")}
+    return {key: value for key, value in parse(Result(out=done.stdout), 0.0).values.items() if key.startswith(prefix)}
 
 
 @pytest.mark.parametrize(
@@ -140,6 +142,26 @@ def test_a_firewall_in_the_way_is_refused_with_the_commands_that_open_it():
     )
     member = Facts(values={**GOOD, "firewall.ufw": "sloth0", "kube.state": "joined"}, asked_at=1000.0)
     assert problems(WORKER, member) == []  # it works with rules of its own
+
+
+def test_dropped_forwarding_is_seen_until_the_host_has_the_limits(tmp_path):
+    closed = {"prefix": "forwarding", "iptables": "echo -P FORWARD DROP"}
+    assert firewall(tmp_path, "forwarding", iptables="echo -P FORWARD ACCEPT") == {}
+    assert firewall(tmp_path, **closed) == {"forwarding": "dropped"}
+    assert firewall(tmp_path, **closed, pod_network="# of an earlier release") == {"forwarding": "dropped"}
+    [script] = (step for step in pod_network_steps(WORKER, cluster([])) if getattr(step, "path", "").endswith("/pod-network"))
+    assert firewall(tmp_path, **closed, pod_network=script.content) == {}
+
+
+@pytest.mark.parametrize(("cni", "words"), [("mesh", "is dropped"), ("none", "so does traffic that is routed to pods")])
+def test_the_owner_is_told_what_passes_the_firewall(cni, words):
+    hosts = cluster([node("a-1", 1), node("a-2", 2)])
+    hosts = replace(hosts, spec=replace(hosts.spec, network=replace(hosts.spec.network, cni=cni)))
+    driver = Driver(record=None, answer=lambda name, step: text(GOOD | ({"forwarding": "dropped"} if name == "a-2" else {})))
+    driver.follow(inspect().run(hosts))
+    [warning] = (order.text for order in driver.orders if isinstance(order, Say) and order.warning)
+    assert warning.startswith("a-2: host ports")
+    assert words in warning
 
 
 def test_one_round_trip_to_each_node():
