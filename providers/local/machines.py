@@ -73,10 +73,20 @@ class LocalMachines(Machines):
         """Remove containers, volumes and networks with the cluster's label."""
         self._remove(self._containers())
         links.remove_unused(self.docker, self.spec.name)
+        self._disconnect_other_containers()
         for kind in ("volume", "network"):
             ids = self._labelled(kind)
             if ids:
                 self._tolerant(kind, "rm", *ids)
+
+    def _disconnect_other_containers(self) -> None:
+        """Disconnect the user's containers from the cluster's network.
+
+        Docker refuses to remove the network of a running container, and a stopped one cannot start without its network.
+        """
+        for name in self._labelled("network"):
+            for container in self.docker.call("ps", "--all", "--quiet", "--filter", f"network={name}").split():
+                self.docker.attempt("network", "disconnect", name, container)
 
     def leftovers(self) -> Sequence[str]:
         """Containers, networks and volumes with the cluster's label."""

@@ -79,10 +79,17 @@ def find(state, key):
     return fail(f"Error response from daemon: No such container: {key}")
 
 
+def list_connected(state, name):
+    return [item for item in state["containers"] if name in item.get("options", {}).get("--network", [])]
+
+
 def ps(state, options, rest):
     def mounts(item):  # docker/cli: cli/command/formatter/container.go, `Mounts`
         return ",".join(each["name"] for each in state["volumes"] if each["owner"] == item["id"])
 
+    key, _, name = options.get("--filter", [""])[0].partition("=")
+    if key == "network":
+        return "\n".join(item["id"] for item in list_connected(state, name))
     found = [item for item in state["containers"] if matches(item["labels"], options)]
     return "\n".join(render(options["--format"][0], {**item, "mounts": mounts(item)}) for item in found)
 
@@ -183,6 +190,14 @@ def container(state, options, rest):
     return "\n".join(json.dumps({"CpuQuota": 0, "Memory": 0, "MemorySwap": 0}) for key in rest if find(state, key))
 
 
+def create_network(state, options, rest):
+    if options["--subnet"][0] in state["foreign"]:
+        fail("Pool overlaps with other one on this address space")
+    if state["network_fault"]:
+        fail(state["network_fault"])
+    state["networks"].append({"name": rest[0], "subnet": options["--subnet"][0], "labels": labels_of(options)})
+
+
 def network(state, options, rest):
     verb, *rest = rest
     options, rest = parse(rest)
@@ -194,16 +209,16 @@ def network(state, options, rest):
     elif verb == "inspect" and rest == ["bridge"]:
         return state["mtu"]
     elif verb == "create":
-        if options["--subnet"][0] in state["foreign"]:
-            fail("Pool overlaps with other one on this address space")
-        if state["network_fault"]:
-            fail(state["network_fault"])
-        nets.append({"name": rest[0], "subnet": options["--subnet"][0], "labels": labels_of(options)})
+        create_network(state, options, rest)
     elif verb == "ls":
         return "\n".join(net["name"] for net in nets if matches(net["labels"], options))
     elif verb == "inspect":
         return "\n".join(json.dumps([{"Subnet": net["subnet"]}]) for net in nets if net["name"] in rest)
+    elif verb == "disconnect":
+        find(state, rest[1])["options"]["--network"].remove(rest[0])
     elif verb == "rm":
+        if any(item["state"] == "running" for name in rest for item in list_connected(state, name)):
+            fail("error while removing network: network has active endpoints")  # as Docker 20.10 does
         state["networks"] = [net for net in nets if net["name"] not in rest]
     else:
         raise Unexpected(verb)

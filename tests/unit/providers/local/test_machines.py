@@ -155,6 +155,16 @@ def test_destroy_leaves_nothing_of_this_cluster_and_all_of_the_other(baked: Engi
     one.machines.destroy()
 
 
+def test_destroy_disconnects_the_users_container_and_leaves_it_running(baked: Engine, delivery: Delivery) -> None:
+    cluster = Cluster(delivery)
+    cluster.up("control-1")
+    client = {"id": "c1", "name": "client", "state": "running", "labels": {}, "options": {"--network": ["own", "sloth-demo"]}}
+    baked.set(containers=[*baked.state["containers"], client])
+    cluster.machines.destroy()
+    assert cluster.machines.leftovers() == []
+    assert baked.state["containers"] == [{**client, "options": {"--network": ["own"]}}]
+
+
 def test_clusters_share_no_port_and_no_subnet(baked: Engine, delivery: Delivery) -> None:
     ports, networks = [], set()
     for name in ("a", "b", "c"):
