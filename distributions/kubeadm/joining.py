@@ -43,6 +43,13 @@ _CERTIFICATE_KEY = re.compile(r"^([0-9a-f]{64})$", re.M)
 _END_NUDGE = '[ -z "$nudge" ] || kill $nudge 2>/dev/null; '
 _KUBELET_CERTIFICATE = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 AS_KUBELET = "--kubeconfig /etc/kubernetes/kubelet.conf --cache-dir /run/sloth/kubectl --request-timeout=3s"
+# kubeadm creates it only on control-plane nodes. Without it, the kubelet logs an error every second.
+_CREATE_MANIFEST_FOLDER = Do(
+    title="create the folder of static pods",
+    unless="test -d /etc/kubernetes/manifests",
+    run="install -d -m 700 /etc/kubernetes/manifests",
+    hint="ls -l /etc/kubernetes",
+)
 
 
 def join_info(node: Node, cluster: Cluster) -> Script[JoinInfo]:
@@ -180,6 +187,7 @@ def _join(node: Node, cluster: Cluster, info: JoinInfo, *, title: str = "kubeadm
             hint="sloth status",
         ),
         *(encryption.files(cluster) if node.is_control_plane else []),
+        *([] if node.is_control_plane else [_CREATE_MANIFEST_FOLDER]),
         Put(path=ATTEMPT, content=f"{info.ca_hash}\n"),
         Put(path=JOIN_CONFIG, content=join_text(node, cluster, info), mode=0o600),
         kubeadm(
