@@ -179,6 +179,9 @@ def refuse_loss(
         hint = f"copy the data that you need, then {'run the command again with' if late else 'add'} --allow-data-loss"
         if not late and {view.volume.name for view in copied} >= {volume.name for volume in intact}:
             hint = shlex.join(["sloth", *command, ALLOW_DATA_LOSS]) if command else "add --allow-data-loss"
+        is_replacement = tuple(command[:2]) == ("nodes", "replace")
+        if is_replacement and not late and not {"--add-first", "--keep-volumes"}.intersection(command):
+            hint = f"if the node still runs, add --keep-volumes; otherwise: {hint}"
         raise KubernetesError(
             "volumes/would-be-lost",
             f"the data of {pluralize(len(intact), 'volume')} would be lost with {', '.join(nodes)}",

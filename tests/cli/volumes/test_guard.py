@@ -58,6 +58,7 @@ def test_loss_is_refused_before_any_change_and_allowed_by_the_flag(world, storag
     code, document = envelope(*command.split(), "--yes")
     assert failure((code, document)) == REFUSED
     assert document["errors"][0]["detail"] == f"claim default/orders on work-2 (1Gi, {storage.folder}/orders)"
+    assert ("--keep-volumes" in document["errors"][0]["hint"]) == command.startswith("nodes replace")
     assert "--allow-data-loss" in document["errors"][0]["hint"]
     assert state(world, storage) == before
 
