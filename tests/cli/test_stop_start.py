@@ -98,3 +98,10 @@ def test_replace_deletes_nothing_if_the_provider_cannot_make_the_new_machine(wor
     world.machines.preflight = refuse
     assert envelope("nodes", "replace", "work-1", "--yes")[1]["errors"][0]["code"] == "local/mount-missing"
     assert world.machines.survey() == before
+
+
+def test_recover_does_not_call_a_cluster_without_nodes_fine(world, sloth):
+    said = sloth("recover", "--dry-run").stdout
+    assert "nothing was checked" in said and "no problems" not in said
+    assert sloth("up", "--yes").exit_code == 0
+    assert "no problems found" in sloth("recover", "--dry-run").stdout

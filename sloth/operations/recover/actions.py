@@ -283,6 +283,13 @@ def _outcome(
         "left": [asdict(problem) for problem in left],
         "seconds": round(context.elapsed, 1),
     }
+    if not found and not context.record.leases:
+        text = (
+            f"{data['cluster']}: no nodes are recorded here, so nothing was checked\n"
+            "if another computer created the cluster: sloth state import FILE\n"
+            "next: sloth state list"
+        )
+        return Outcome("Recovery", data=data, text=text)
     if not found:
         return Outcome("Recovery", data=data, text=f"{data['cluster']}: no problems found\nnext: sloth health")
     if left:
