@@ -27,6 +27,7 @@ from sloth.api import (
     Secret,
     SlothError,
     Step,
+    TokenKeys,
     audit_log_path,
 )
 
@@ -48,6 +49,7 @@ from . import (
     reset,
     restore,
     server,
+    service_accounts,
     serving,
     settings,
     settle,
@@ -180,6 +182,21 @@ class Kubeadm(Distribution):
 
     def spread_authorities(self, server: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
         return authorities.spread(server, cluster, rotation)
+
+    def read_token_keys(self) -> Script[TokenKeys]:
+        return service_accounts.read_keys()
+
+    def apply_token_keys(self, node: Node, trusted: frozenset[str], key: Secret | None) -> Script[None]:
+        return service_accounts.apply_keys(node, trusted, key)
+
+    def renew_token_secrets(self) -> Script[list[str]]:
+        return service_accounts.renew_secrets()
+
+    def renew_pod_tokens(self, node: Node, cluster: Cluster) -> Script[list[str]]:
+        return service_accounts.renew_pods(node, cluster)
+
+    def restart_network_pods(self, node: Node, *, waits: bool) -> Script[None]:
+        return service_accounts.restart_network_pods(node, waits=waits)
 
     def upgrade(self, node: Node, cluster: Cluster, *, first: bool) -> Script[None]:
         return upgrade.upgrade(node, cluster, first=first)

@@ -7,6 +7,7 @@ from sloth.backup.record import revision_bump
 from sloth.certificates.file import CertificateFile
 from sloth.certificates.rotation import Rotation
 from sloth.certificates.steps import published, restart_workloads
+from sloth.certificates.token_keys import TokenKeys
 from sloth.contracts.distribution import Distribution, JoinInfo
 from sloth.etcd.access import POD_WORDS, EtcdAccess
 from sloth.etcd.versions import etcd_version
@@ -95,6 +96,7 @@ __all__ = [
     "Rotation",
     "Settling",
     "Texts",
+    "TokenKeys",
     "Unit",
     "api_server_files",
     "audit_log_path",

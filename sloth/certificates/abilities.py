@@ -7,8 +7,10 @@ from typing import Protocol, runtime_checkable
 
 from sloth.certificates.file import CertificateFile
 from sloth.certificates.rotation import Rotation
+from sloth.certificates.token_keys import TokenKeys
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
+from sloth.model.secret import Secret
 from sloth.model.step import Ask, Script, Step
 
 
@@ -74,3 +76,23 @@ class CrossSigns(Protocol):
 
     def authority_keys(self) -> Mapping[str, str]:
         """Name of each, as in `authorities` -> path of its signing key on control-plane nodes."""
+
+
+@runtime_checkable
+class RotatesTokenKey(Protocol):
+    """The key that signs the tokens of service accounts can be replaced. All scripts are safe to repeat."""
+
+    def read_token_keys(self) -> Script[TokenKeys]:
+        """On a control-plane node: read its keys."""
+
+    def apply_token_keys(self, node: Node, trusted: frozenset[str], key: Secret | None) -> Script[None]:
+        """Have this control plane trust these public keys, and sign with `key` if one is given."""
+
+    def renew_token_secrets(self) -> Script[list[str]]:
+        """On a control-plane node: renew the tokens in Secrets. Returns a warning for each Secret."""
+
+    def renew_pod_tokens(self, node: Node, cluster: Cluster) -> Script[list[str]]:
+        """Renew the token files of this node's pods. Returns the pods that keep an old token."""
+
+    def restart_network_pods(self, node: Node, *, waits: bool) -> Script[None]:
+        """On a control-plane node: restart the pods that may have copied a token for the network of `node`."""

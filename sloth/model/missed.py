@@ -13,6 +13,7 @@ RESTORE = "restore"  # of a worker; the value names the restore, for its rollbac
 ETCD_DATA = "etcd-data"  # the same of a control-plane node: its etcd has data that was discarded
 UPGRADE = "upgrade"
 CERTIFICATES = "certificates"
+POD_TOKENS = "pod-tokens"
 MESH_KEY = "mesh-key"
 SSH_KEY = "ssh-key"  # the value has the public keys to remove, one a line
 IMAGE = "image "  # and the image's name; the value is LOAD or REMOVE
@@ -23,6 +24,7 @@ _WORDS = {
     ETCD_DATA: "its join with the restored data; until then it is shut out of the mesh",
     UPGRADE: "its upgrade",
     CERTIFICATES: "the renewal of its certificates",
+    POD_TOKENS: "new tokens for its pods; until then the API may refuse them",
     MESH_KEY: "its new mesh key; until then its peers refuse it",
     SSH_KEY: "its new SSH key; until then the old key still opens it",
 }

@@ -90,6 +90,7 @@ class Record:
     encryption: Secret | None = None  # keys of Kubernetes Secrets at rest: sloth.model.encryption
     authorities: Secret | None = None  # the rotation of certificate authorities under way: sloth.certificates.rotation
     join_tokens: Secret | None = None  # the rotation of join tokens under way: sloth.model.join_tokens
+    service_account_key: Secret | None = field(default=None, metadata={"optional": True})  # the new one, during its rotation
     hardening: str = field(default="", metadata={"optional": True})  # the level that nodes get: sloth.model.hardening
     hardening_under_way: bool = field(default=False, metadata={"optional": True})  # some nodes may still have the former one
     addons: Mapping[str, str] = field(default_factory=lambda: EMPTY)  # installed ones -> version

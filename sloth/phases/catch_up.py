@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
+from sloth.certificates.pod_tokens import renew_pod_tokens
 from sloth.certificates.renew import RenewCertificates
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import Recognizes
@@ -66,7 +67,8 @@ class CatchUp:
         if working_server(cluster) is None:
             return cluster
         # The restore comes first: the others need a node that the control plane knows.
-        for what, work in ((missed.RESTORE, self._rejoin), (missed.UPGRADE, self._upgrade)):
+        tasks = ((missed.RESTORE, self._rejoin), (missed.POD_TOKENS, self._renew_tokens), (missed.UPGRADE, self._upgrade))
+        for what, work in tasks:
             nodes = _find_behind(cluster, what)
             cluster = yield from work(_members(nodes, cluster), cluster)
             cluster = yield from _forget(cluster, nodes, [what])
@@ -85,6 +87,12 @@ class CatchUp:
         scripts = {node.name: require_backups(distribution).revive(node, cluster) for node in workers if node not in strangers}
         yield Each(title="rejoin the restored cluster", scripts=scripts)
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
+
+    def _renew_tokens(self, workers: Sequence[Node], cluster: Cluster) -> PhaseRun:
+        """Renew their pods' tokens without waiting for restarted pods: a later phase of this run may be what repairs one."""
+        for node in workers:
+            cluster = yield from renew_pod_tokens(self.tools.distribution, node, server_of(cluster), cluster, waits=False)
+        return cluster
 
     def _upgrade(self, workers: Sequence[Node], cluster: Cluster) -> PhaseRun:
         """One after the other. Workloads hold nothing up: nobody knows how many failed while the node was away."""

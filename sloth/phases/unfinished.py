@@ -31,6 +31,7 @@ class Kind(Flag):
     AUTHORITIES = auto()  # a kubeconfig that is written now would trust only one of them
     TOKENS = auto()  # a snapshot may need a token that only another server has
     SSH_KEY = auto()
+    TOKEN_KEY = auto()  # of service accounts
     UPGRADE = auto()
     UPDATE = auto()  # of the operating system
 
@@ -71,6 +72,7 @@ WAITS_FOR: Mapping[str, Kind] = {
     "rotate-encryption-key": _NODES_MISSING,
     "rotate-join-tokens": _NODES_MISSING | Kind.AUTHORITIES,
     "rotate-mesh-keys": _NODES_MISSING,
+    "rotate-service-account-key": _NODES_MISSING | Kind.AUTHORITIES,
     "rotate-ssh-key": _NODES_MISSING,
     "self-heal": Kind.RESTORE | Kind.UPGRADE | Kind.UPDATE,  # they stop services on purpose
     "autoscale": _EVERYTHING,  # a node that joins meanwhile would be left behind
@@ -127,6 +129,7 @@ def find_unfinished(spec: ClusterSpec, record: Record) -> Iterator[Unfinished]:
         (Kind.AUTHORITIES, record.authorities, "certificate authorities", "sloth certs rotate --ca"),
         (Kind.TOKENS, record.join_tokens, "join tokens", "sloth certs rotate --join-tokens"),
         (Kind.SSH_KEY, record.ssh_next or record.ssh_old_public or None, "the SSH key", "sloth certs rotate --ssh-key"),
+        (Kind.TOKEN_KEY, record.service_account_key, "the service account key", "sloth certs rotate --service-account-key"),
     )
     for kind, new_keys, what, command in rotations:
         if new_keys is not None:

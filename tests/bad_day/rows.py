@@ -79,6 +79,7 @@ CHANGING = [
     Row(
         "certs rotate --yes --ca", refuses=refuse(WORKER_AWAY, "certs/nodes-absent") | refuse(SERVER_AWAY, "certs/servers-absent")
     ),
+    Row("certs rotate --yes --service-account-key", refuses=refuse(SERVER_AWAY, "certs/servers-absent")),
     Row("certs rotate --yes --ssh-key"),
     Row("certs rotate --yes --join-tokens"),
     Row("nodes exec hostname"),

@@ -11,6 +11,7 @@ from tests.bad_day.test_returning import RESTORE, ROTATE_SSH_KEY, assert_only_pr
 pytestmark = [pytest.mark.filterwarnings("ignore:This process:DeprecationWarning"), pytest.mark.no_cover]
 MOMENT = re.compile(
     r"saved|.*: (halt|restore|join|revive|renew|upgrade|generate a new mesh key|.* (new|old) key|import .*|.*peers.*)"
+    r"|.* token keys"
 )
 # Command -> the nodes that miss it.
 COMMANDS = {
@@ -18,6 +19,7 @@ COMMANDS = {
     "upgrade apply --yes": ("work-1",),
     "certs rotate --yes": ("work-1",),
     "certs rotate --yes --mesh-keys": ("work-1",),
+    "certs rotate --yes --service-account-key": ("work-1",),
     ROTATE_SSH_KEY: ("work-1",),
     "images load new.tar": ("work-1",),
 }

@@ -8,13 +8,16 @@ from __future__ import annotations
 import json
 import re
 
+from sloth.certificates.token_keys import TokenKeys
 from sloth.model.step import Ask, Do, Put, Wait
+from sloth.operations.certificates.authority import derive_public_key
 from tests.unit.app import restore_flow, toy, toy_nodes
 from tests.unit.app.restore_flow import API, DATA, MEMBER, UNPACKED, Saving
 
 OLD, NEW = "v1.36.3", "v1.36.4"
 VERSION = "/etc/toy.version"
 FIRST, RESTORED = "first", "of the backup"  # names of etcd's data; a worker has the name of the data whose pods it runs
+FIRST_KEYS = {"trusted": [FIRST], "signer": FIRST}  # for tokens of service accounts
 KUBE = re.escape(toy_nodes.KUBECTL)
 
 
@@ -52,6 +55,26 @@ class Able(Saving):
 
     def spread_authorities(self, server, cluster, rotation):
         yield Do(title="spread", run="true")
+
+    def read_token_keys(self):
+        written, loaded = json.loads((yield Ask(title="read the keys", run="toy token keys")).out)
+        return TokenKeys(trusted=frozenset(written["trusted"]), signer=written["signer"], is_loaded=written == loaded)
+
+    def apply_token_keys(self, node, trusted, key):
+        keys = {"trusted": sorted(trusted), **({"signer": derive_public_key(key)} if key else {})}
+        yield Do(title="write token keys", run=f"toy write token keys {json.dumps(keys)}")
+        yield Do(title="load token keys", run="toy load token keys")
+
+    def renew_token_secrets(self):
+        yield Do(title="renew Secrets", run="true")
+        return ["the Secret default/ci has a new token"]
+
+    def renew_pod_tokens(self, node, cluster):
+        yield Do(title="renew", run="toy renew tokens")
+        return []
+
+    def restart_network_pods(self, node, *, waits):
+        yield Do(title="restart pods", run="true")
 
     def revoke_tokens(self, server, cluster):
         yield Do(title="revoke", run="toy revoke")
@@ -203,6 +226,36 @@ def _restart_with(host, match):
     return None
 
 
+def token_keys(host, state="loaded"):
+    return host.facts.get(f"{state} token keys", FIRST_KEYS)
+
+
+def token_signer(host):
+    """The key that has signed the tokens of the host's pods."""
+    return host.facts.get("token signer", FIRST)
+
+
+def _write_token_keys(host, match):
+    host.facts["written token keys"] = {**token_keys(host, "written"), **json.loads(match[1])}
+
+
+def _load_token_keys(host, _match):
+    """Refused if an API server would then refuse another's tokens, or those of a node that `up` is not going to renew."""
+    keys = token_keys(host, "written")
+    servers = [keys, *(token_keys(other) for other in _servers(host) if other is not host)]
+    record = host.world.state.load()
+    in_use = {token_signer(other) for name, other in host.others().items() if not record.node(name).missed}
+    in_use |= {server["signer"] for server in servers}
+    if not _may_stop(host) or not all(in_use <= set(server["trusted"]) for server in servers):
+        return 9
+    host.facts["loaded token keys"] = keys
+    return None
+
+
+def _renew_tokens(host, _match):
+    host.facts["token signer"] = token_keys(_servers(host)[-1])["signer"]
+
+
 def _url(host, name, port):
     return f"https://{host.world.mesh_address(name)}:{port}"
 
@@ -315,6 +368,10 @@ _OWN = [
     (r"toy ready (?P<names>.*)", _are_ready),
     (r"toy restart with (\S+) (\S+)", _restart_with),
     (r"toy tell (\S+)", lambda host, match: host.facts.get(match[1], "")),
+    (r"toy token keys", lambda host, _: json.dumps([token_keys(host, "written"), token_keys(host)])),
+    (r"toy write token keys (.*)", _write_token_keys),
+    (r"toy load token keys", _load_token_keys),
+    (r"toy renew tokens", _renew_tokens),
     (r"toy revoke", lambda host, _: host.world.shared.update(tokens="revoked")),
     (r"toy upgrade \S+", _while_drained("upgraded")),
     (r"listed=.* get nodes -o name.*", _forget_others),

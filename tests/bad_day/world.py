@@ -285,6 +285,7 @@ class BadDay(World):
             "members": {name: (x.joined, x.leaving, dict(x.missed), x.ssh_key) for name, x in record.nodes.items()},
             "version": (record.kubernetes_version, dict(record.upgrade), record.update),
             "rotations": (record.authorities, record.join_tokens, record.ssh_next, record.ssh_old_public),
+            "service account key": record.service_account_key,
             "encryption": bool(record.encryption) and _encryption(record),
             "invitations": [(each.node, each.state) for each in record.invitations],
             "addons": dict(record.addons),
@@ -306,6 +307,8 @@ def _describe(host, record):
     return {
         "running": host.world.machines._machine(host.name).running,
         "data": toy.data_of(host),
+        "trusts only its pods' token key": toy.token_keys(host)["trusted"] == [toy.token_signer(host)],
+        "has the first tokens": toy.token_signer(host) == toy.FIRST,
         "etcd": list(toy.voters(host)),
         "registered": list(host.members()),
         "version": host.has(toy.VERSION) and host.text(toy.VERSION),

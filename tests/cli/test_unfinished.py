@@ -28,6 +28,7 @@ STATES = {
     "ca": lambda record: replace(record, authorities=KEY),
     "tokens": lambda record: replace(record, join_tokens=KEY),
     "ssh": lambda record: replace(record, ssh_next=KEY),
+    "accounts": lambda record: replace(record, service_account_key=KEY),
     "upgrade": lambda record: replace(record, upgrade={"to": "v1.36.3"}),
     "update": lambda record: replace(record, update=UpdateProgress(note="update-1", remaining=("work-1",))),
 }
@@ -57,7 +58,7 @@ TABLE = {
         nodes remove work-2 --lose-volumes, certs rotate --ca --yes, certs rotate --ssh-key --yes, certs rotate --mesh-keys --yes,
         certs rotate --encryption-key --yes
     """,
-    "restore leaving deleted ca": "certs rotate --join-tokens --yes",
+    "restore leaving deleted ca": "certs rotate --join-tokens --yes, certs rotate --service-account-key --yes",
     "restore leaving deleted ca tokens": "upgrade apply",
     "restore leaving deleted ca tokens upgrade": "nodes update",
     "ca": "certs rotate --yes",

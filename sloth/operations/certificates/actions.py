@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from sloth.certificates.pod_tokens import require_token_key_rotation
 from sloth.certificates.renew import require_renewal
 from sloth.cluster.imported import settle_import
 from sloth.errors import UsageError
@@ -63,6 +64,8 @@ def rotate_keys(options: Options, what: list[str], *, yes: bool) -> Outcome:
     loaded = known_spec(options)  # what is wrong with it is said before anything is asked
     if name != "passphrase":
         settle_import(options, loaded)
+    if name == "service-account-key":
+        _announce_token_key(options, asks=not yes)
     shut_out = list_shut_out(options, loaded.spec, name)
     preface = _announce_restarts(options, asks=not yes) if name == "ca" else describe_shut_out(shut_out)
     if not yes:
@@ -83,6 +86,14 @@ def _announce_restarts(options: Options, *, asks: bool) -> str:
         return announce_outages(context, Outages(unknown=failure) if failure else prediction.outages, asks=asks)
 
 
+def _announce_token_key(options: Options, *, asks: bool) -> None:
+    """Refuse before the question if the distribution cannot replace the key. Without a question, warn of the restarts."""
+    with run_context(options, known_spec(options), "certs", operation="rotate-service-account-key", lock=False) as context:
+        require_token_key_rotation(context.tools.distribution)
+    if not asks:
+        options.user.warn(WORDS["service-account-key"].asked)
+
+
 def _describe(name: str, data: dict[str, Any], but: str = "") -> Outcome:
     words = WORDS[name]
     text = f"{data['cluster']}: {words.done}{but}\nstill valid: {words.still_valid}\nnext: {words.next}"
@@ -95,6 +106,7 @@ def _rotate(options: Options, name: str) -> tuple[Outcome, Cluster]:
         "certificates": certs.leaves,
         "encryption-key": certs.encryption_key,
         "join-tokens": certs.join_tokens,
+        "service-account-key": certs.service_account_key,
         "ssh-key": certs.ssh_key,
     }
     with run_context(options, known_spec(options), "certs", operation=f"rotate-{name}") as context:
@@ -167,6 +179,16 @@ WORDS = {
         "every node has a new mesh key",
         "the keys of the clients in spec.mesh.clients",
         "sloth health",
+    ),
+    "service-account-key": Words(
+        (
+            "All API servers and controller managers restart up to three times, one after the other. Kubelets, and DaemonSets "
+            "on the host's network, restart node by node. All existing tokens of service accounts stop working, also outside "
+            "the cluster. Other pods get a new token while they run: restart those that read it only at their start."
+        ),
+        "old tokens of service accounts are refused; restoring an older backup makes them valid again",
+        "kubeconfigs with certificates, join tokens, single sign-on, and the new tokens of all pods",
+        "sloth backup create",
     ),
     "ssh-key": Words(
         "Every machine that sloth created gets a new SSH key and removes the old one.",

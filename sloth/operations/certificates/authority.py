@@ -1,4 +1,4 @@
-"""Creates certificate authorities, self-signed or signed by an old one."""
+"""Creates certificate authorities, self-signed or signed by an old one, and the key for tokens of service accounts."""
 
 from __future__ import annotations
 
@@ -40,6 +40,21 @@ def cross_sign(name: str, old: str, old_key: Secret) -> Authority:
     crossed = _signed(f"{name} root", root_key, by=signer, with_key=signing)
     own = _signed(name, key, by=root, with_key=root_key)
     return Authority(old=_pem(crossed) + old, new=_pem(own) + _pem(root), key=_key_pem(key))
+
+
+def make_token_key() -> Secret:
+    """Return a private key as PEM. It is RSA, as by kubeadm's default, because verifiers outside the cluster expect RS256."""
+    from cryptography.hazmat.primitives.asymmetric import rsa
+
+    return _key_pem(rsa.generate_private_key(public_exponent=65537, key_size=2048))
+
+
+def derive_public_key(key: Secret) -> str:
+    """Return the public half of a private key, both PEM."""
+    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
+
+    public = load_pem_private_key(key.reveal().encode(), None).public_key()
+    return public.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo).decode()
 
 
 def _signed(
@@ -104,7 +119,7 @@ def _pem(certificate: Certificate) -> str:
     return certificate.public_bytes(Encoding.PEM).decode()
 
 
-def _key_pem(key: EllipticCurvePrivateKey) -> Secret:
+def _key_pem(key: CertificateIssuerPrivateKeyTypes) -> Secret:
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
     return Secret(key.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption()).decode())

@@ -16,6 +16,9 @@ Authorities = Annotated[bool, typer.Option("--ca", help="The certificate authori
 EncryptionKey = Annotated[bool, typer.Option("--encryption-key", help="The key that encrypts Kubernetes Secrets at rest.")]
 JoinTokens = Annotated[bool, typer.Option("--join-tokens", help="Revoke all tokens that let nodes join.")]
 MeshKeys = Annotated[bool, typer.Option("--mesh-keys", help="The WireGuard keys, node by node.")]
+ServiceAccountKey = Annotated[
+    bool, typer.Option("--service-account-key", help="Revoke all tokens of service accounts (kubeadm).")
+]
 SshKey = Annotated[bool, typer.Option("--ssh-key", help="The key that sloth uses to log in to machines that it created.")]
 Passphrase = Annotated[bool, typer.Option("--passphrase", help="The record's passphrase, to $SLOTH_NEW_PASSPHRASE(_FILE).")]
 
@@ -38,6 +41,7 @@ def register(group: typer.Typer) -> None:
         encryption_key: EncryptionKey = False,
         join_tokens: JoinTokens = False,
         mesh_keys: MeshKeys = False,
+        service_account_key: ServiceAccountKey = False,
         ssh_key: SshKey = False,
         passphrase: Passphrase = False,
         yes: Yes = False,
@@ -52,6 +56,7 @@ def register(group: typer.Typer) -> None:
             "encryption-key": encryption_key,
             "join-tokens": join_tokens,
             "mesh-keys": mesh_keys,
+            "service-account-key": service_account_key,
             "ssh-key": ssh_key,
             "passphrase": passphrase,
         }

@@ -12,6 +12,7 @@ from sloth.operations.certificates.phase_authorities import CrossSign, MakeAutho
 from sloth.operations.certificates.phase_await_servers import AwaitServers
 from sloth.operations.certificates.phase_rotate import RevokeTokens, RotateMeshKey, RotateSshKey
 from sloth.operations.certificates.phase_secrets_key import RotateOwnKeys
+from sloth.operations.certificates.phase_token_key import RotateTokenKey
 from sloth.operations.certificates.phase_tokens import RotateTokens
 from sloth.phases.encryption import EncryptionKey, EncryptSecrets
 from sloth.phases.inspect import Inspect
@@ -39,6 +40,11 @@ def authorities(tools: Tools, make: MakeAuthority, sign: CrossSign) -> list[Phas
         RotateAuthorities(tools.distribution, make, sign),
         ReadKubeconfig(tools.distribution),
     ]
+
+
+def service_account_key(tools: Tools) -> list[Phase]:
+    """Replace the key that signs the tokens of service accounts, or continue an interrupted rotation."""
+    return [*_before_restarts(tools), RotateTokenKey(tools.distribution)]
 
 
 def join_tokens(tools: Tools) -> list[Phase]:

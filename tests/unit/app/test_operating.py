@@ -211,6 +211,9 @@ def test_what_a_distribution_cannot_is_said(world):
         rotate_keys(world.options, ["ca"], yes=True)
     assert failure.value.code == "certs/authorities-stay"
     with pytest.raises(UsageError) as failure:
+        rotate_keys(world.options, ["service-account-key"], yes=False)
+    assert failure.value.code == "certs/service-account-key-stays", "before any question"
+    with pytest.raises(UsageError) as failure:
         rotate_keys(world.options, ["encryption-key"], yes=True)
     assert failure.value.code == "certs/not-supported", "no success is told where nothing was done"
 

@@ -1,0 +1,90 @@
+"""Phase: replace the key that signs the tokens of service accounts, so that all older tokens are refused.
+
+The record has only the new key. How far the rotation has come is read from the control-plane nodes, because a restore can take
+them back to the old key between two runs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Generator
+from dataclasses import dataclass, replace
+from typing import Any
+
+from sloth.certificates.pod_tokens import renew_pod_tokens, require_token_key_rotation
+from sloth.certificates.renew import refuse_absent
+from sloth.certificates.token_keys import TokenKeys
+from sloth.contracts.distribution import Distribution
+from sloth.model import missed
+from sloth.model.cluster import Cluster
+from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
+from sloth.model.secret import Secret
+from sloth.operations.certificates.authority import derive_public_key, make_token_key
+from sloth.phases.catch_up import note_missed
+from sloth.phases.quorum import guard_restart, other_server
+from sloth.phases.rolling.turn import pause_on
+from sloth.phases.server import server_of
+
+_AGAIN = "sloth certs rotate --service-account-key"
+_REREAD = 60  # seconds for which a client keeps its token file's content (kubernetes/client-go, transport/token_source.go)
+
+
+@dataclass(frozen=True)
+class RotateTokenKey:
+    """All API servers trust the new key before one signs with it, and pods have new tokens before the old key goes."""
+
+    distribution: Distribution
+    title: str = "Rotate the service account key"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        """Raises UsageError if the distribution cannot do this, KubernetesError while a control-plane node is unhealthy."""
+        refuse_absent(cluster, "cannot replace the service account key")
+        found = yield from self._read_keys(cluster)
+        key = cluster.record.service_account_key or make_token_key()
+        cluster = yield from _keep(key, cluster)
+        only_new = frozenset({derive_public_key(key)})
+        is_dropping = any(keys.trusted == only_new for keys in found.values())
+        if not is_dropping:
+            both = only_new.union(*(keys.trusted for keys in found.values()))
+            if len(found) > 1:
+                cluster = yield from self._apply("trust", both, None, cluster)
+            cluster = yield from self._apply("sign", both, key, cluster)
+            cluster = yield from self._renew_tokens(cluster)
+        cluster = yield from self._apply("drop", only_new, key, cluster)
+        return (yield from _keep(None, cluster))
+
+    def _read_keys(self, cluster: Cluster) -> Generator[Order, Any, dict[str, TokenKeys]]:
+        plugin = require_token_key_rotation(self.distribution)
+        scripts = {node.name: plugin.read_token_keys() for node in cluster.control_plane}
+        found: dict[str, TokenKeys] = yield Each(title="read the service account keys", scripts=scripts)
+        return found
+
+    def _apply(self, stage: str, trusted: frozenset[str], key: Secret | None, cluster: Cluster) -> PhaseRun:
+        """Give these keys to one control plane after the other. Without `key`, each signs as before."""
+        plugin = require_token_key_rotation(self.distribution)
+        found = yield from self._read_keys(cluster)
+        for node in cluster.control_plane:
+            signer = derive_public_key(key) if key else found[node.name].signer
+            if found[node.name] == TokenKeys(trusted=trusted, signer=signer):
+                continue
+            yield from guard_restart(self.distribution, cluster, other_server(node, cluster), node, then=_AGAIN)
+            yield Each(title=f"{stage}: {node.name}", scripts={node.name: plugin.apply_token_keys(node, trusted, key)})
+            cluster = replace(cluster, changed=cluster.changed | {node.name})
+        return cluster
+
+    def _renew_tokens(self, cluster: Cluster) -> PhaseRun:
+        server = server_of(cluster)
+        cluster = yield from note_missed(cluster, missed.POD_TOKENS)
+        script = require_token_key_rotation(self.distribution).renew_token_secrets()
+        answers = yield Each(title="renew the tokens in Secrets", scripts={server.name: script})
+        for line in answers[server.name]:
+            yield Say(text=line, warning=True)
+        for node in cluster.answering:
+            if cluster.fact(node.name).get("kube.state") == "joined":
+                cluster = yield from renew_pod_tokens(self.distribution, node, server, cluster, waits=True)
+        yield from pause_on(server, _REREAD)
+        return cluster
+
+
+def _keep(key: Secret | None, cluster: Cluster) -> PhaseRun:
+    record = yield UpdateRecord(change=lambda record: replace(record, service_account_key=key))
+    return replace(cluster, record=record)
