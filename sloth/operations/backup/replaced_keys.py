@@ -35,7 +35,7 @@ from sloth.runtime.context import RunContext
 _EFFECTS = {
     AUTHORITIES: "old kubeconfigs work again: run `sloth certs rotate --ca` afterwards",
     JOIN_TOKENS: "old tokens let nodes join again: run `sloth certs rotate --join-tokens` afterwards",
-    SIGNING_KEY: "their old tokens work again: replace that key again afterwards, or restore with `--namespace`",
+    SIGNING_KEY: "their old tokens work again: run `sloth certs rotate --service-account-key` afterwards",
 }
 
 
@@ -53,8 +53,8 @@ def describe_replaced_keys(context: RunContext, place: Place, manifest: Manifest
         is_known = saved.get(kind) and present.get(kind)
         if is_known and saved[kind] - present[kind]:
             lines.append(f"{manifest.name} brings back the replaced {kind}, so {_EFFECTS[kind]}")
-        elif not is_known and kind != SIGNING_KEY:  # which no command replaces
-            lines.append(f"the {kind} cannot be compared with the backup's; if you have replaced them since, {_EFFECTS[kind]}")
+        elif not is_known:
+            lines.append(f"the {kind} cannot be compared with the backup's; if there was a rotation since, {_EFFECTS[kind]}")
     return lines
 
 

@@ -92,9 +92,11 @@ def test_k3s_is_judged_by_its_snapshot_and_token(world, shop, back_up, question)
 
 
 def test_without_a_cluster_the_answer_is_unknown(back_up, data, question):
-    back_up({"ca.crt": OLD})
+    back_up({"ca.crt": OLD, "sa.pub": "key"})
     data("down --yes")
-    assert f"if you have replaced them since, {ROTATE}" in question()
+    text = question()
+    assert f"if there was a rotation since, {ROTATE}" in text
+    assert "sloth certs rotate --service-account-key" in text
 
 
 def test_resumed_restore_does_not_take_the_restored_authorities_for_the_present(world, back_up, envelope, monkeypatch):
