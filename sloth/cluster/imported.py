@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import re
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -20,6 +21,7 @@ from sloth.cluster.rehearsal import Rehearsed, rehearse
 from sloth.config.load import Loaded, from_document
 from sloth.errors import ConnectError, Interrupted, KubernetesError, ManyErrors, SlothError, StateError, flat
 from sloth.health.nodes import readiness
+from sloth.model.gone_node import EXPLAIN_IMPORT, IMPORT_DOUBT
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.volume import Volume
@@ -137,6 +139,21 @@ def describe_import(record: Record) -> list[str]:
     if not is_unchecked_import(record):
         return []
     return ["the record was imported, and may be outdated. If this plan shows only what you want: sloth up --trust-import"]
+
+
+@contextmanager
+def name_import_as_cause(options: Options, cluster: str) -> Iterator[None]:
+    """Add the likely cause to errors about host keys, while the record has its mark."""
+    try:
+        yield
+    except (ConnectError, ManyErrors) as failure:
+        errors = [error for error in flat([failure]) if error.code == "connect/host-key-mismatch"]
+        record = peek_record(options, cluster) if errors else None
+        if record and is_unchecked_import(record):
+            for error in errors:
+                error.detail = "\n".join([error.detail, error.hint, IMPORT_DOUBT]).strip()
+                error.hint = EXPLAIN_IMPORT
+        raise
 
 
 def drop_mark_unchecked(options: Options) -> None:

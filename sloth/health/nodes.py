@@ -6,7 +6,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from sloth.health.finding import RECOVER, UP, Repair, critical, healthy, repair, unknown, warning
-from sloth.health.view import NODES, SILENT, View
+from sloth.health.silence import describe_silence
+from sloth.health.view import NODES, View
 from sloth.kube.workloads.verdict import list_pressures
 from sloth.model.finding import Finding
 
@@ -93,9 +94,8 @@ def _node(view: View, name: str, ready: str, seen: KubeNode | None) -> Iterator[
         yield unknown("nodes", name, "its machine is stopped, so nothing else could be checked", UP)
         return
     if not view.answered(name):
-        yield critical(
-            "nodes", name, f"it does not answer: {fact.get(SILENT) or 'unknown reason'}", "sloth recover", code="node-silent"
-        )
+        cause, hint = describe_silence(view, name)
+        yield critical("nodes", name, cause, hint or "sloth recover", code="node-silent")
         return
     yield from _member(name, fact.get("kube.state"))
     yield from _services(name, view)

@@ -28,6 +28,7 @@ NONE: Mapping[str, str] = MappingProxyType({})
 
 # Keys of facts that a look adds to those of the inspection. Raw answers: rules read them.
 SILENT = "vitals.silent"  # why a node did not answer
+SILENT_CODE = "vitals.silent_code"  # the code of that error
 NODES = "vitals.nodes"  # nodes as Kubernetes has them
 PODS = "vitals.pods"  # system pods
 SYSTEM = "vitals.system"  # workloads and Services of kube-system

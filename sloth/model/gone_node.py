@@ -7,6 +7,11 @@ from sloth.model.node import Lease
 # Stands beside every advice to replace a node or a pool.
 REPLACING_DELETES = "a node that is replaced or removed loses the data on its disks and volumes"
 
+# These take the place of that advice where the record may be wrong and the node healthy.
+IMPORT_DOUBT = "the imported record may be older than the node: look for a newer export"
+EXPLAIN_IMPORT = "sloth explain state/outdated-import"
+EXPLAIN_HOST_KEY = "sloth explain connect/host-key-mismatch"
+
 
 def advise_replacement(lease: Lease, *, has_volumes: bool = False) -> str:
     """Return the way to a successor. It ends with a command that asks before it changes anything."""

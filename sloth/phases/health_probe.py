@@ -33,6 +33,7 @@ from sloth.health.view import (
     PODS,
     RESTORING,
     SILENT,
+    SILENT_CODE,
     STATUS,
     SYSTEM,
     VOLUMES,
@@ -150,7 +151,9 @@ def _of_use(key: str, result: Result) -> bool:
 def _facts(answer: Facts | Exception) -> Facts:
     if isinstance(answer, Facts):
         return answer
-    return Facts(values={SILENT: answer.summary if isinstance(answer, SlothError) else str(answer)})
+    if isinstance(answer, SlothError):
+        return Facts(values={SILENT: answer.summary, SILENT_CODE: answer.code})
+    return Facts(values={SILENT: str(answer)})
 
 
 def files_of(distribution: Distribution) -> tuple[CertificateFile, ...]:

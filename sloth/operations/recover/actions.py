@@ -52,7 +52,7 @@ def recover_cluster(
     loaded = known_spec(options)
     operation = "up" if to_replace else "repair"
     with run_context(options, loaded, "recover", lock=not dry_run, operation="" if dry_run else operation) as context:
-        found = _diagnosis(context)
+        found = _diagnosis(context, to_replace)
         plan = [problem for problem in found if _doable(problem, to_replace)]
         if not found and not dry_run:  # an interrupted run may have left claims without their copies
             return with_advice(_outcome(context, found, left=found), restore_lost(context, []))
@@ -166,9 +166,11 @@ def _doable(problem: Problem, to_replace: Sequence[str]) -> bool:
     return problem.is_repairable or (problem.cure == "replace" and problem.node in to_replace)
 
 
-def _diagnosis(context: RunContext) -> list[Problem]:
+def _diagnosis(context: RunContext, to_replace: Sequence[str] = ()) -> list[Problem]:
     found: list[Problem] = []
     context.run(diagnosis(context.tools, found.extend), context.cluster(as_recorded=True))
+    # sloth never offers to replace a node that may be healthy. The user can still name it.
+    found = [replace(each, cure="by-hand") if each.may_be_healthy and each.node not in to_replace else each for each in found]
     if replacement := find_replacement(context.loaded.spec, context.record):
         # Only the replacement may touch these nodes: a repair would remove them without a successor.
         found = [problem for problem in found if problem.node not in replacement.nodes]
@@ -218,6 +220,8 @@ def _listed(context: RunContext, found: Sequence[Problem]) -> str:
 
 def _name_cure(context: RunContext, problem: Problem) -> str:
     """The machine of an existing host is not sloth's to delete."""
+    if problem.may_be_healthy and problem.cure == "by-hand":
+        return "left as it is"
     is_host = any(lease.name == problem.node and not lease.ordinal for lease in context.record.leases)
     if problem.cure != "replace" or not is_host:
         return _WORDS[problem.cure]
@@ -298,6 +302,8 @@ def _outcome(
         refused = f"the real run is refused ({refusal.code}): {refusal.summary}\n" if refusal else ""
         listed = _listed(context, found)
         step = refusal.hint if refusal and refusal.code == "state/outdated-import" else "sloth recover"
+        if refusal:
+            step = next((each.command for each in found if each.may_be_healthy and each.cure == "by-hand"), step)
         text = f"{data['cluster']}: found problems\n{listed}\n{loss.text if loss else ''}{refused}next: {step}"
         return Outcome("Recovery", data=data, text=text, exit=3)
     return Outcome("Recovery", data=data, text=f"{data['cluster']}: recovered\n{_listed(context, found)}\nnext: sloth health")

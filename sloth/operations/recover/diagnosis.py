@@ -14,9 +14,10 @@ from sloth.health import certificates
 from sloth.health.damage import damage
 from sloth.health.etcd import find_member, members, responding_nodes
 from sloth.health.finding import RECOVER
-from sloth.health.view import SILENT, WORDS, View
+from sloth.health.silence import describe_silence, is_login_refused
+from sloth.health.view import WORDS, View
 from sloth.model.finding import Finding
-from sloth.model.gone_node import advise_replacement
+from sloth.model.gone_node import EXPLAIN_HOST_KEY, EXPLAIN_IMPORT, advise_replacement
 from sloth.model.severity import Severity
 
 Kind = Literal[
@@ -44,6 +45,11 @@ class Problem:
     def is_repairable(self) -> bool:
         """Whether `sloth recover` repairs it without further options."""
         return self.cure in ("services", "certificates", "member", "up")
+
+    @property
+    def may_be_healthy(self) -> bool:
+        """Whether the fault may be the record's, and not the node's."""
+        return self.command in (EXPLAIN_HOST_KEY, EXPLAIN_IMPORT)
 
     def as_finding(self) -> Finding:
         """Return it for other parts of sloth. Its own fields are the released JSON of `sloth recover`."""
@@ -101,6 +107,10 @@ def _quorum(case: Snapshot) -> list[Problem]:
         restore = f"sloth backup restore --survivor {alive}" if alive else "sloth backup restore"
         return [Problem(kind="quorum-lost", node="", cause=cause, cure="by-hand", command=restore)]
     if servers and not voters and not back and not any(case.view.answered(name) for name in servers):
+        if refusing := [name for name in servers if is_login_refused(case.view, name)]:
+            cause = f"etcd's quorum is unknown: sloth cannot log in to {', '.join(refusing)}"
+            _, hint = describe_silence(case.view, refusing[0])
+            return [Problem(kind="quorum-lost", node="", cause=cause, cure="by-hand", command=hint)]
         cause = f"no control-plane node answers: {', '.join(servers)}"
         return [Problem(kind="quorum-lost", node="", cause=cause, cure="by-hand", command="sloth backup restore")]
     return []
@@ -202,10 +212,10 @@ def _joins(case: Snapshot, *, quorum: bool) -> list[Problem]:
             continue
         fact = case.view.fact(name)
         if not case.view.answered(name):
-            cause = f"it does not answer: {fact.get(SILENT) or 'unknown reason'}"
+            cause, hint = describe_silence(case.view, name)
             cure: Repair = "replace" if quorum else "by-hand"
             command = advise_replacement(lease) if quorum else f"sloth ssh {name}"
-            found.append(Problem(kind="node-silent", node=name, cause=cause, cure=cure, command=command))
+            found.append(Problem(kind="node-silent", node=name, cause=cause, cure=cure, command=hint or command))
         elif fact.get("kube.state") in ("broken", "none"):
             word = "its join was interrupted" if fact.get("kube.state") == "broken" else "it is not a member"
             found.append(

@@ -197,7 +197,7 @@ def test_an_export_that_is_older_than_the_cluster(demo):
     demo.world.write(workers=2)
     demo.works("sloth state import kept --yes")
     demo.fails("sloth up", "state/outdated-import")
-    demo.follow("state/outdated-import", leave=("sloth backup prune --trust-import",))
+    demo.follow("state/outdated-import", leave=("sloth backup prune --trust-import", "sloth state import FILE"))
     demo.works("sloth up")
 
 

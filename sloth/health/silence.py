@@ -1,0 +1,25 @@
+"""Tells a node that may be dead from one that only this record cannot log in to."""
+
+from __future__ import annotations
+
+from sloth.backup.record import is_unchecked_import
+from sloth.health.view import SILENT, SILENT_CODE, View
+from sloth.model.gone_node import EXPLAIN_HOST_KEY, EXPLAIN_IMPORT, IMPORT_DOUBT
+
+
+def is_login_refused(view: View, name: str) -> bool:
+    """Whether a host answers at the node's address, but with keys that the record may be too old to know."""
+    code = view.fact(name).get(SILENT_CODE)
+    return code == "connect/host-key-mismatch" or (code == "connect/auth-refused" and is_unchecked_import(view.record))
+
+
+def describe_silence(view: View, name: str) -> tuple[str, str]:
+    """Return why the node was not read, and a harmless hint if it may be healthy; otherwise the hint is empty."""
+    reason = view.fact(name).get(SILENT) or "unknown reason"
+    is_refused = is_login_refused(view, name)
+    cause = f"sloth cannot log in: {reason}" if is_refused else f"it does not answer: {reason}"
+    if is_unchecked_import(view.record):
+        return f"{cause}; {IMPORT_DOUBT}", EXPLAIN_IMPORT
+    if is_refused:
+        return f"{cause}; the node may be healthy, with a key that this record lacks", EXPLAIN_HOST_KEY
+    return cause, ""
