@@ -28,7 +28,7 @@ from sloth.cluster.versions import Versions, refuse_other_version
 from sloth.cluster.volume_loss import Aftermath, Loss, announce_strays, list_loss, lost_earlier, restore_lost, with_advice
 from sloth.config.load import Loaded
 from sloth.errors import KubernetesError
-from sloth.model.addon_plan import AddonLosses, result_lines
+from sloth.model.addon_plan import AddonLosses, describe_kept_rollback, result_lines
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options, Outcome
 from sloth.model.outage import read_pending
@@ -127,6 +127,8 @@ def _describe(
     more = f" and {len(changed) - _NAMED} more" if len(changed) > _NAMED else ""
     news = f"changed: {', '.join(changed[:_NAMED])}{more}" if changed else "nothing to change"
     warnings = (*read_pending(data["pending"]).lines, *_without_schedule(loaded, cluster.record))
+    enabled = {addon.name for addon in cluster.spec.addons if addon.enabled}
+    warnings += tuple(describe_kept_rollback(name) for name in cluster.record.rolled_back_addons if name in enabled)
     if gap := find_export_gap(options, cluster.record):
         warnings += (f"{gap.text}: {gap.hint}",)
     objects = [line for each in data["addons"] if each["name"] in data["changed_addons"] for line in result_lines(each)]

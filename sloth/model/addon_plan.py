@@ -117,6 +117,11 @@ def describe_tested(tested: Mapping[str, str]) -> list[str]:
     return lines
 
 
+def describe_kept_rollback(name: str) -> str:
+    """Say that a run does not apply the spec to this addon."""
+    return f"{name} is left as it is, because it was rolled back: sloth addons plan {name}"
+
+
 def result_lines(result: Mapping[str, Any]) -> list[str]:
     """`shop: deleted Secret shop/db` for each object of `AddonPlan.as_result`."""
     return [

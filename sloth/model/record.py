@@ -94,6 +94,7 @@ class Record:
     hardening: str = field(default="", metadata={"optional": True})  # the level that nodes get: sloth.model.hardening
     hardening_under_way: bool = field(default=False, metadata={"optional": True})  # some nodes may still have the former one
     addons: Mapping[str, str] = field(default_factory=lambda: EMPTY)  # installed ones -> version
+    rolled_back_addons: tuple[str, ...] = field(default=(), metadata={"optional": True})  # until they are as in the spec again
     links: tuple[Mapping[str, Any], ...] = field(default=(), metadata={"optional": True})  # as last read: sloth.model.link
     invitations: tuple[Invitation, ...] = field(default=(), metadata={"optional": True})  # until their entry nodes close them
     invited_until: int = field(default=0, metadata={"optional": True})  # Unix seconds at which the last one-time key expires
@@ -144,6 +145,12 @@ class Record:
 
     def without_loaded_image(self, name: str) -> Record:
         return replace(self, loaded_images=tuple(each for each in self.loaded_images if each != name))
+
+    def with_rollback(self, addon: str) -> Record:
+        return replace(self, rolled_back_addons=tuple(sorted({*self.rolled_back_addons, addon})))
+
+    def without_rollbacks(self, addons: Collection[str]) -> Record:
+        return replace(self, rolled_back_addons=tuple(name for name in self.rolled_back_addons if name not in addons))
 
     def architecture(self, name: str) -> str:
         """That of the node's machine type, else what the node last reported."""

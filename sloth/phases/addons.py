@@ -11,7 +11,7 @@ from sloth.catalogue.choice import Chosen, chosen, waves
 from sloth.catalogue.consent import Consent
 from sloth.catalogue.installation import Installation
 from sloth.catalogue.source import Fetcher
-from sloth.model.addon_plan import AddonPlan
+from sloth.model.addon_plan import AddonPlan, describe_kept_rollback
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Api, Order, PhaseRun, Prefetch, Say, UpdateRecord
@@ -36,6 +36,7 @@ class Addons:
     insist: bool = False  # wait until they are ready, and fail otherwise; else a slow one is a note
     title: str = "Addons"
     wait: bool = True  # false: only create their objects
+    keeps_rollbacks: bool = True  # in a repair, or in work on nodes
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """No addon is removed: `sloth addons remove` does that. Raises KubernetesError if there is no way to the API."""
@@ -59,6 +60,7 @@ class Addons:
             found = yield from _compare(order_comparison(wanted, server, cluster, work), cluster)
         if cluster.confirm:
             installer.consent.require_all({name: comparison.plan.losses for name, comparison in found.items()})
+        wanted = yield from self._skip_rolled_back(wanted, found, cluster)
         for name, comparison in found.items():
             losses = [loss.text for loss in comparison.plan.losses if loss.needs]
             if losses and not cluster.confirm:  # a repair, or work on nodes, must not stop halfway for this
@@ -81,6 +83,17 @@ class Addons:
                 plans |= {each.name: found[each.name].plan if each.name in found else _not_compared(each) for each in changing}
         cluster = _with_plans(cluster, (plans | installer.applied).values())  # a rehearsal has applied nothing
         return replace(cluster, record=(yield UpdateRecord(change=partial(_installed, wanted))))
+
+    def _skip_rolled_back(
+        self, wanted: list[Chosen], found: Mapping[str, Comparison], cluster: Cluster
+    ) -> Generator[Order, Any, list[Chosen]]:
+        """Name the addons whose rollback this run must keep, and return the others."""
+        if cluster.confirm or not self.keeps_rollbacks:
+            return wanted
+        names = _find_rolled_back(wanted, found, cluster)
+        for name in names:
+            yield Say(text=describe_kept_rollback(name), warning=True)
+        return [addon for addon in wanted if addon.name not in names]
 
 
 @dataclass(frozen=True)
@@ -138,6 +151,14 @@ def had_api(server: Node | None, cluster: Cluster) -> bool:
     return not (server and server.name in cluster.fresh) and kubeconfig is not None and "clusters" in kubeconfig.reveal()
 
 
+def _find_rolled_back(wanted: Iterable[Chosen], found: Mapping[str, Comparison], cluster: Cluster) -> list[str]:
+    """Return the addons whose rollback the spec may undo."""
+    if cluster.control_plane and all(node.name in cluster.fresh for node in cluster.control_plane):
+        return []  # the record has outlived the cluster that had them
+    names = [addon.name for addon in wanted if addon.name in cluster.record.rolled_back_addons]
+    return [name for name in names if name not in found or found[name].plan.changes]
+
+
 def _find_unready(wanted: Iterable[Chosen], found: Mapping[str, Comparison]) -> list[str]:
     """Return the unchanged addons with `wait` that are not ready: the run after a failed one must not succeed at once."""
     required = {addon.name for addon in wanted if addon.spec.wait}
@@ -170,4 +191,5 @@ def _name_leftovers(cluster: Cluster, wanted: Iterable[Chosen]) -> PhaseRun:
 
 
 def _installed(addons: Iterable[Chosen], record: Record) -> Record:
-    return replace(record, addons={**record.addons, **{each.name: each.release.version for each in addons}})
+    versions = {each.name: each.release.version for each in addons}
+    return replace(record.without_rollbacks(versions), addons={**record.addons, **versions})

@@ -46,6 +46,7 @@ def parse(text: bytes) -> Record:
     values["links"] = tuple(values.get("links", ()))
     values["runs"] = tuple(values["runs"])
     values["default_addons"] = tuple(values.get("default_addons", ()))
+    values["rolled_back_addons"] = tuple(values.get("rolled_back_addons", ()))
     values["loaded_images"] = tuple(values.get("loaded_images", ()))
     values["mesh_relays"] = tuple(values.get("mesh_relays", ()))
     values["invitations"] = tuple(map(_invitation, values.get("invitations", ())))

@@ -70,6 +70,8 @@ class RollBack:
         work = partial(
             go_back, self.spec, self.target, seal=self.seal, key=key, consent=Consent.of(cluster), silent=cluster.silent_members
         )
+        # Saved first: a rollback that does not become ready has changed the objects too.
+        yield UpdateRecord(change=lambda record: record.with_rollback(self.spec.name))
         yield api_order(f"install {self.spec.name} {self.target.version}", None, cluster, work, awaits=True)
         return replace(cluster, record=(yield UpdateRecord(change=partial(_noted, self.spec.name, self.target.version))))
 

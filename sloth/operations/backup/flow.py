@@ -113,7 +113,7 @@ def restore_addons(tools: Tools) -> list[Phase]:
     """After a restore, which has brought back the addons of the backup's time: those of the spec."""
     found = inspect_phases(tools)
     remove_kube_proxy = KubeProxy(tools.distribution, title="Remove kube-proxy", removes=True)
-    return [*found, RecordRestoredAddons(), Addons(tools.seal, tools.fetcher), remove_kube_proxy]
+    return [*found, RecordRestoredAddons(), Addons(tools.seal, tools.fetcher, keeps_rollbacks=False), remove_kube_proxy]
 
 
 def _found(tools: Tools) -> list[Phase]:

@@ -14,7 +14,8 @@ from sloth.operations.addons.action_upgrade import roll_back
 from sloth.operations.addons.actions import plan_addons
 from sloth.operations.backup.action_restore import _restore_addons
 from sloth.operations.health.drift_action import show_drift
-from sloth.operations.nodes.action_add_remove import add_nodes
+from sloth.operations.nodes.action_add_remove import add_nodes, remove_nodes, replace_nodes
+from sloth.operations.recover.flow import again
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load
 from tests.kube.addons.test_catalogue import definition
@@ -56,6 +57,39 @@ def test_work_on_nodes_neither_stops_for_the_loss_of_an_addon_nor_allows_it(shop
     add_nodes(shop.options, load(shop.options).spec.pools[-1].name, 1, yes=True, lose_volumes=True)
     assert "shop is left as it is" in capsys.readouterr().err
     assert fake_client.get("secrets", "db", "shop")["data"] == theirs
+
+
+@pytest.fixture
+def rolled_back(shop):
+    write(shop, config("shop", "two"), config("orders"))
+    up(shop)
+    roll_back(shop.options, "shop", yes=True)
+    return shop
+
+
+@pytest.mark.parametrize(
+    ("command", "arguments"), [(add_nodes, ("work", 1)), (remove_nodes, (["work-1"],)), (replace_nodes, (["work-1"],))]
+)
+def test_work_on_nodes_keeps_a_rollback_and_up_ends_it(rolled_back, fake_client, command, arguments):
+    assert "shop is left as it is, because it was rolled back" in command(rolled_back.options, *arguments, yes=True).text
+    assert fake_client.get("configmaps", "shop", "shop")["data"] == {"text": "one"}
+    text = bring_up(rolled_back.options, yes=True).text
+    assert "addon shop" in text and "rolled back" not in text
+    assert fake_client.get("configmaps", "shop", "shop")["data"] == {"text": "two"}
+
+
+def test_repair_keeps_a_rollback_and_a_restore_ends_it(rolled_back, fake_client):
+    with run_context(rolled_back.options, load(rolled_back.options), "up") as context:
+        context.run(again(context.tools), context.cluster())
+        assert fake_client.get("configmaps", "shop", "shop")["data"] == {"text": "one"}
+        _restore_addons(context)
+    assert fake_client.get("configmaps", "shop", "shop")["data"] == {"text": "two"}
+
+
+def test_rollback_is_forgotten_when_the_spec_agrees(rolled_back):
+    write(rolled_back, config("shop"), config("orders"))
+    assert "rolled back" not in add_nodes(rolled_back.options, "work", 1, yes=True).text
+    assert rolled_back.state.load().rolled_back_addons == ()
 
 
 def test_plan_summary_and_result_name_each_object(shop, tmp_path, capsys):
