@@ -20,6 +20,7 @@ from sloth.health.view import View
 from sloth.model.finding import Finding
 from sloth.model.severity import Severity
 from sloth.model.spec import BackupSpec, BackupVolumesSpec
+from sloth.model.volume_view import BackupCopy, Sources
 from sloth.model.words import format_age, format_size, name_some, pluralize
 
 AREA = "backup"
@@ -40,6 +41,19 @@ def list_claims(view: View, backup: BackupSpec) -> dict[str, str]:
     wanted = backup.volumes or BackupVolumesSpec()
     found = {volume.claim: volume.name for volume in listed if volume.bound and is_selected(volume.claim, wanted)}
     return {**dict.fromkeys(list_required(wanted), ""), **found}
+
+
+def find_copy_times(view: View) -> dict[str, int]:
+    """Map the claims of `list_claims` to the time of their newest good copy, or to 0.
+
+    Until a restored volume has a copy of its own, the one counts that a restore would choose again.
+    """
+    times = {claim: view.backups.copied_at(volume) for claim, volume in list_claims(view, view.spec.backup).items()}
+    copies = [BackupCopy(stored.manifest.name, stored.copy) for stored in good_copies(view.backups.rows)]
+    for volume in volumes.read(view) or ():
+        if volume.bound and volume.continues and times.get(volume.claim) == 0:
+            times[volume.claim] = Sources(machines=volume.nodes, backups=copies).view(volume).taken
+    return times
 
 
 def list_sent(view: View) -> list[str]:
@@ -177,11 +191,12 @@ def check_claims(view: View) -> Iterator[Finding]:
     if backup.volumes is None or not view.backups.rows:
         return
     due = due_time(_find_schedule(view) if scheduled_volumes(backup) else "", view.now)
-    for claim, volume in _list_copyable(view).items():
-        taken = view.backups.copied_at(volume)
+    for claim, taken in _list_copyable(view).items():
         if not taken:
             had_other = any(stored.copy.claim == claim for stored in good_copies(view.backups.rows))
-            summary = "no backup has a good copy of this claim" + (" since it was created again" if had_other else "")
+            summary = "no backup has a good copy of this claim"
+            if had_other:
+                summary = "this claim was created again: a restore would bring the data of the earlier claim of that name"
             yield warning(AREA, claim, summary, BACK_UP, code="backup-claim-missing")
         elif taken < due:
             summary = f"the newest good copy of this claim is {format_age(int(view.now - taken))} old"
@@ -217,15 +232,17 @@ def check_unscheduled(view: View) -> Iterator[Finding]:
         yield warning(AREA, "", summary, BACK_UP, code="backup-old")
     if view.backups.rows and view.spec.backup.volumes is None:
         due = due_time("", view.now)
-        left_out = [claim for claim, volume in _list_copyable(view).items() if view.backups.copied_at(volume) < due]
+        left_out = [claim for claim, taken in _list_copyable(view).items() if taken < due]
         if left_out:
             summary = f"spec.backup.volumes is not set, and no recent backup has {name_some(left_out)}"
             yield warning(AREA, "", summary, "sloth backup create --volumes", code="backup-without-volumes")
 
 
-def _list_copyable(view: View) -> dict[str, str]:
+def _list_copyable(view: View) -> dict[str, int]:
+    """Map the claims that sloth can copy to the time of their copy."""
+    times = find_copy_times(view)
     by_hand = {volume.name for volume in volumes.read(view) or () if not volume.can_be_copied}
-    return {claim: volume for claim, volume in list_claims(view, view.spec.backup).items() if volume not in by_hand}
+    return {claim: times[claim] for claim, volume in list_claims(view, view.spec.backup).items() if volume not in by_hand}
 
 
 def _find_schedule(view: View) -> str:

@@ -14,7 +14,7 @@ from sloth.backup.scripts import JUDGED, RUN, SPOOL, fill
 from sloth.backup.state import STATES
 from sloth.backup.timer import UNIT, UNITS
 from sloth.health import certificates, etcd, gauges
-from sloth.health.backups import list_claims
+from sloth.health.backups import find_copy_times
 from sloth.health.nodes import readiness
 from sloth.health.report import assess
 from sloth.health.view import View
@@ -77,7 +77,7 @@ class Sample(NamedTuple):
 
 def list_samples(view: View) -> list[Sample]:
     """List all gauges. What is unknown has no sample."""
-    backups = [*_backups(view, view.record, view.backups), *_claims(view.backups, list_claims(view, view.spec.backup))]
+    backups = [*_backups(view, view.record, view.backups), *_claims(find_copy_times(view))]
     return [*_health(view), *_mesh(view), *_etcd(view), *_certificates(view), *backups]
 
 
@@ -149,7 +149,7 @@ def _backups(view: View, record: Record, recent: Recent) -> Iterator[Sample]:
         yield Sample("sloth_backup_timestamp_seconds", {}, max(times))
 
 
-def _claims(recent: Recent, claims: Mapping[str, str]) -> Iterator[Sample]:
+def _claims(copy_times: Mapping[str, int]) -> Iterator[Sample]:
     """A copy that cannot be seen counts as none, so that an alert fires."""
-    for claim, volume in claims.items():
-        yield Sample("sloth_backup_claim_timestamp_seconds", {"claim": claim}, recent.copied_at(volume))
+    for claim, taken in copy_times.items():
+        yield Sample("sloth_backup_claim_timestamp_seconds", {"claim": claim}, taken)
