@@ -11,6 +11,7 @@ from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import selects
 from sloth.kube.workloads.owners import Key, key_of, name_subject
 from sloth.kube.workloads.view import Map, number, part, parts
+from sloth.model.outage import NO_CONTROLLER
 
 _MOST_TRIED = 12  # nodes of a pool whose loss is simulated: the fullest
 
@@ -108,7 +109,7 @@ def move_pods(scheduler: Scheduler, pods: Collection[Pod]) -> dict[Pod, Stranded
         if claims := _list_unreachable_claims(scheduler, pod):
             stranded[pod] = Stranded(pod=name, why=f"no other node reaches its volume {claims[0]}")
         elif not pod.owner:
-            stranded[pod] = Stranded(pod=name, why="no controller recreates it")
+            stranded[pod] = Stranded(pod=name, why=NO_CONTROLLER)
         elif why := scheduler.place(pod):
             stranded[pod] = Stranded(pod=name, why=why, needs_room=True)
     return stranded

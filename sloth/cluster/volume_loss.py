@@ -17,7 +17,7 @@ from sloth.errors import Interrupted, ManyErrors, SlothError, flat
 from sloth.model.addon_plan import AddonLosses
 from sloth.model.event import Event
 from sloth.model.options import Outcome
-from sloth.model.outage import Outages, describe_lost_volume
+from sloth.model.outage import NO_CONTROLLER, Downtime, Outages, describe_lost_volume
 from sloth.model.record import Record
 from sloth.model.volume import Volume, reset_command
 from sloth.model.volume_view import Sources, VolumeView, advise, describe_predecessor, find_pool_mounts, is_on_pool_volume
@@ -110,10 +110,16 @@ def shorten_outages(outages: Outages, loss: Loss) -> Outages:
         if namespace not in in_doubt
     }
     workloads = [
-        replace(each, fate="moves", why=why) if (why := returning.get((each.namespace, each.why))) else each
+        _with_restored_volume(each, why) if (why := returning.get((each.namespace, each.why))) else each
         for each in outages.workloads
     ]
     return replace(outages, workloads=workloads) if returning else outages
+
+
+def _with_restored_volume(downtime: Downtime, why: str) -> Downtime:
+    if downtime.kind == "Pod":  # its data comes back, but that starts no pod
+        return replace(downtime, why=NO_CONTROLLER)
+    return replace(downtime, fate="moves", why=why)
 
 
 def find_loss(

@@ -16,6 +16,7 @@ _WORDS: dict[Fate, str] = {  # the worst first
     "moves": "is down until its pods start on another node",
     "restarts": "is down while its pods restart",
 }
+NO_CONTROLLER = "no controller recreates it"
 _MOST_BRIEF = 10  # outages that end by themselves, and are named in text
 _MOST_PENDING = 10  # pods that are named in text
 
@@ -67,6 +68,8 @@ class Downtime:
 
     @property
     def consequence(self) -> str:
+        if self.fate == "stays-down" and self.why == NO_CONTROLLER:  # an addon or a pipeline may apply it, even in this run
+            return f"is down until its manifest is applied again: {self.why}"
         return printable(f"{_WORDS[self.fate]}: {self.why}" if self.why else _WORDS[self.fate])
 
     def __str__(self) -> str:

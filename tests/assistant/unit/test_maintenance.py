@@ -1,6 +1,7 @@
 """Which workloads a sequence of drains takes down, and for how long."""
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
@@ -8,8 +9,10 @@ from sloth.analytics import scheduling
 from sloth.analytics.maintenance import predict_outages
 from sloth.analytics.restarts import predict_restarts
 from sloth.analytics.snapshot import Node, Pod, Snapshot, build_snapshot
+from sloth.cluster.volume_loss import shorten_outages
 from sloth.kube.workloads.owners import Key
 from sloth.model.outage import Join, Leave, Outages, in_turn, read_outages
+from sloth.model.volume import Volume
 
 HOST, POOL = "kubernetes.io/hostname", "sloth.dev/pool"
 GPU = {"key": "gpu", "effect": "NoSchedule"}
@@ -89,6 +92,15 @@ def test_the_fate_of_a_workload(case):
     assert bool(outages.text) == bool(fate)
 
 
+def test_a_bare_pod_is_neither_given_up_nor_promised_back():
+    expected = ["Pod shop/web is down until its manifest is applied again: no controller recreates it"]
+    bare = replace(bound("a"), owner="", workload=Key("pods", "shop", "web"))
+    assert predict("ab", [bare], [REBOOT]).lines == expected
+    volume = Volume(name="pv", claim="shop/data", nodes=("a",), bound=True)
+    loss = Mock(volumes=[volume], copied=[Mock(volume=volume)])
+    assert shorten_outages(predict("ab", [bare], [REMOVE]), loss).lines == expected
+
+
 def test_a_budget_prevents_the_outage_unless_it_is_overruled():
     assert not predict("abc", PAIR, [BOTH], [budget()]).workloads
     assert predict("abc", PAIR, [replace(BOTH, forced_budgets=["shop/web"])], [budget()]).workloads
@@ -112,7 +124,7 @@ def test_an_unknown_outage_is_never_none():
 def test_long_lists_are_cut_but_name_all_that_stay_down():
     pods = [*(pod("a", f"brief-{x}", 1) for x in range(30)), *(pod("a", f"bare-{x}", 1, owner="") for x in range(15))]
     lines = predict("ab", pods, [DRAIN]).lines
-    assert (sum("stays down" in line for line in lines), len(lines)) == (15, 26)
+    assert (sum("applied again" in line for line in lines), len(lines)) == (15, 26)
     assert lines[-1] == "20 more workloads will be down for a while"
 
 
