@@ -151,9 +151,19 @@ def proven(data: dict[str, Any], options: Options) -> None:
         free = "free space unknown" if known["free"] is None else f"{format_size(known['free'])} free"
         words.append(f"{format_size(known['stored'])} stored, {free}")
     lines = ["", f"backup: {'; '.join(words)}", f"last drill: {_describe_drill(known.get('drill'))}"]
-    risks = [row["summary"] for row in data.get("risks", ()) if row["area"] == "backup"]
-    answer = "ready" if known.get("protected") else "; ".join(["at risk", *risks])
+    answer = "ready" if known.get("protected") else "; ".join(["at risk", *_explain_risk(data)])
     stdout(options).print("\n".join([*lines, f"restore without this machine: {answer}"]), soft_wrap=True, markup=False)
+
+
+def _explain_risk(data: dict[str, Any]) -> list[str]:
+    """Return at least one reason why `backup.protected` is false."""
+    rows = [*data.get("risks", ()), *data.get("findings", ())]
+    rows = fold_findings([row for row in rows if row["area"] == "backup" and row["severity"] != "healthy"])
+    if rows:
+        return [f"{row['subject']}: {row['summary']}" if row["subject"] else row["summary"] for row in rows]
+    if data["backup"].get("state") != "whole":
+        return ["no backup is known to be whole"]
+    return ["the backups are only on this machine"]  # which is no finding if the cluster runs here too
 
 
 def _describe_drill(drill: dict[str, Any] | None) -> str:
