@@ -6,7 +6,7 @@ from sloth.certificates.file import CertificateFile
 from sloth.errors import ConnectError
 from sloth.etcd.access import EtcdAccess
 from sloth.health.report import assess
-from sloth.health.view import MEMBERS, NODES, PODS, SILENT, STATUS
+from sloth.health.view import MEMBERS, NODES, PODS, SILENT, SILENT_CODE, STATUS
 from sloth.model.node import Profile
 from sloth.model.step import Result
 from sloth.phases.health_probe import HealthProbe, view_of
@@ -105,7 +105,7 @@ def test_a_node_that_cannot_be_reached_says_why():
         return ConnectError("connect/refused", "work-1 refuses", hint="wait") if name == "work-1" else say(name, step)
 
     _, end = look(Tells(), refuse)
-    assert end.facts["work-1"].values == {SILENT: "work-1 refuses"}
+    assert end.facts["work-1"].values == {SILENT: "work-1 refuses", SILENT_CODE: "connect/refused"}
     assert not view_of(end, Tells(), 0.0).answered("work-1")
 
 
