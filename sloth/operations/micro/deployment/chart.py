@@ -16,6 +16,7 @@ from sloth.operations.micro.deployment import gateway
 from sloth.operations.micro.deployment.broker import name_plain, write_plain_url
 from sloth.operations.micro.deployment.migration import create_job
 from sloth.operations.micro.deployment.policies import admits_only_gateway
+from sloth.operations.micro.deployment.prefixes import write_prefix_guard
 from sloth.operations.micro.deployment.release import Release
 from sloth.operations.micro.deployment.services import create_environment, create_services
 from sloth.operations.micro.deployment.workload import Home
@@ -107,12 +108,12 @@ def create_chart(release: Release, home: Home, registry: str) -> dict[str, str]:
     about = {"apiVersion": "v2", "name": home.project, "version": "0.1.0", "appVersion": names["services"].rpartition("-")[2]}
     values = _list_values(release, home, registry, environment["SLOTH_REGISTRY"])
     objects = create_services(release, marked, environment | marks)
-    guard = ""
+    guard = write_prefix_guard(release)
     if release.project.migrate:
         job = create_job(release, marked)
         job["metadata"]["annotations"] = {"helm.sh/hook": "pre-install,pre-upgrade"}
         objects.insert(0, job)
-        guard = _MIGRATION_GUARD % {"job": job["metadata"]["name"], "label": PROJECT_LABEL, "project": home.project}
+        guard += _MIGRATION_GUARD % {"job": job["metadata"]["name"], "label": PROJECT_LABEL, "project": home.project}
     if home.broker and home.broker.stage == "jetstream":
         guard += _MOVE_GUARD % {"server": name_plain(home.project), "url": write_plain_url(home.project)}
     files = {

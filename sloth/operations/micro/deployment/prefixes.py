@@ -27,6 +27,14 @@ def check_prefixed_apps(release: Release, target: Target | None) -> None:
         release.options.user.warn(f"{fault}: {hint}")
 
 
+def write_prefix_guard(release: Release) -> str:
+    """Return the template with which Helm refuses to install apps below a prefix that the export has not warned of."""
+    if release.prefix or release.settings.accept_stripped_prefix or not any(each.is_guest for each in release.services):
+        return ""
+    message = f"links of ASGI apps can lack the prefix: {_ADVICE} in [tool.sloth.micro.deploy], and export the chart again"
+    return '{{- if and .Release.IsInstall .Values.prefix }}{{ fail "' + message + '" }}{{ end }}\n'
+
+
 def _has_prefix(target: Target, name: str, namespace: str) -> bool:
     service = target.find("services", name, namespace)
     return bool(service and service["metadata"].get("annotations", {}).get(PREFIX_ANNOTATION))
