@@ -78,7 +78,7 @@ def secrets_of_a_test_are_not_masked_in_the_next() -> Iterator[None]:
         secret._known.intersection_update(known)
         secret._by_head.clear()
         secret._by_head.update(heads)
-        secret.mask.cache_clear()
+        secret._mask_for_owner.cache_clear()
 
 
 @pytest.fixture(autouse=True)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import sys
 from contextlib import ExitStack
+from contextvars import Context
 from dataclasses import asdict, replace
 
 from sloth.cli.browser import open_browser
@@ -86,4 +87,5 @@ class _LogToUser(logging.Handler):
         self._user = options.user
 
     def emit(self, record: logging.LogRecord) -> None:
-        self._user.notify(redact(self.format(record)))
+        # Outside the context of a member's request, in which short secrets are not masked.
+        self._user.notify(Context().run(redact, self.format(record)))

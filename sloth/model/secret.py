@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from typing import Any
 
+from sloth.model.secret_guesses import MIN_UNGUESSABLE, is_for_member, may_be_guess, note_read
+
 MASK = "***"
 _SHORTEST_MASKED = 6  # characters; masking shorter values would eat ordinary words
 # Base64, hex, tokens: long, without spaces, with a digit. Ordinary words and lines of such a text stay readable.
@@ -19,6 +21,7 @@ _UNRESERVED = re.compile(r"[A-Za-z0-9_.~-]")  # in addresses (RFC 3986)
 _IN_ADDRESS = [chr(byte) if _UNRESERVED.match(chr(byte)) else f"%{byte:02X}" for byte in range(256)]
 _known: set[str] = set()
 _by_head: dict[str, list[str]] = {}  # first characters -> values and their encodings that begin so, longest first
+_guessable: dict[str, str] = {}  # each encoding of a short value -> that value
 _learning = threading.Lock()  # nodes are prepared in threads, and their keys all begin alike
 
 
@@ -37,6 +40,7 @@ class Secret:
 
     def reveal(self) -> str:
         """The value itself, for code that sends or encrypts it."""
+        note_read(self._value)
         return self._value
 
     def __str__(self) -> str:
@@ -67,16 +71,19 @@ class Reference:
 def learn(value: str) -> None:
     """Mask this value and its usual encodings from now on; of several lines (a key, a kubeconfig), also random-looking parts."""
     whole = value.strip()
+    note_read(whole)
     with _learning:
         if len(whole) < _SHORTEST_MASKED or whole in _known:
             return
         _known.update(_list_parts(whole))
         for form in list_forms(whole):
+            if len(whole) < MIN_UNGUESSABLE:
+                _guessable[form] = whole
             forms = _by_head.setdefault(form[:_SHORTEST_MASKED], [])
             at = bisect(forms, (-len(form), form), key=lambda each: (-len(each), each))
             if not at or forms[at - 1] != form:
                 forms.insert(at, form)  # a search under way may see a form twice, but misses none
-        mask.cache_clear()
+        _mask_for_owner.cache_clear()
 
 
 def list_forms(value: str) -> set[str]:
@@ -103,11 +110,15 @@ def _encode(text: str) -> Iterator[str]:
         yield encoded[(0, 2, 3)[before] : (before + len(data)) * 4 // 3]
 
 
-@lru_cache(maxsize=2048)  # a step's title comes again for every node
 def mask(text: str) -> str:
     """Replace every known secret in `text` with `***`. The time depends on the length of the text, not on the number of
     secrets.
     """
+    return mask_spans(text, find_known(text)) if is_for_member() else _mask_for_owner(text)
+
+
+@lru_cache(maxsize=2048)  # a step's title comes again for every node
+def _mask_for_owner(text: str) -> str:
     return mask_spans(text, find_known(text))
 
 
@@ -116,10 +127,15 @@ def find_known(text: str) -> Iterator[tuple[int, int]]:
     at = 0
     while at <= len(text) - _SHORTEST_MASKED:
         candidates = _by_head.get(text[at : at + _SHORTEST_MASKED])
-        found = next((x for x in candidates if text.startswith(x, at)), "") if candidates else ""
+        found = next((x for x in candidates if text.startswith(x, at) and not _confirms_guess(x)), "") if candidates else ""
         if found:
             yield at, at + len(found)
         at += len(found) or 1
+
+
+def _confirms_guess(form: str) -> bool:
+    value = _guessable.get(form)
+    return value is not None and is_for_member() and may_be_guess(value, list_forms(value))
 
 
 def mask_spans(text: str, spans: Iterable[tuple[int, int]]) -> str:

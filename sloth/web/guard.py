@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import secrets
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from urllib.parse import urlsplit
 
 from starlette.datastructures import Headers, MutableHeaders
@@ -14,6 +14,7 @@ from starlette.requests import HTTPConnection
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from sloth.errors import SlothError
+from sloth.model.secret_guesses import work_for_member
 from sloth.web.failures import LARGEST_BODY, Refusal, respond, too_large
 from sloth.web.login.logins import Logins
 
@@ -58,7 +59,9 @@ class Guard:
             await send(message)
 
         refusal = None if scope["path"] == _PROBE else self._check(scope)
-        return await (respond(refusal) if refusal else self._app)(scope, self._limit_body(scope, receive), send_with_headers)
+        app = respond(refusal) if refusal else self._app
+        with work_for_member() if self._logins.team else nullcontext():
+            return await app(scope, self._limit_body(scope, receive), send_with_headers)
 
     def _check(self, scope: Scope) -> Refusal | None:
         headers, hint = Headers(scope=scope), f"open {self._origins[0]}{self._base_path}"

@@ -34,6 +34,8 @@ def install(patch, folder, kind, server="", token="", ca="", name="", tick=lambd
     world = KINDS[kind](folder, tick, control=3 if kind == "etcd" else 1, name="shop" if kind == "etcd" else "demo").install(
         patch
     )
+    if (folder / "passphrase").exists():
+        patch.setenv("SLOTH_PASSPHRASE", (folder / "passphrase").read_text())
     if kind == "etcd":
         saving = Saving()
         patch.setattr(registry, "distribution", lambda name: saving)

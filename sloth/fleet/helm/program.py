@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine, Sequence
+from contextvars import copy_context
 from pathlib import Path
 from typing import Any
 
@@ -34,4 +35,5 @@ async def run_as_user(client: AsyncClient, words: Sequence[str], write: Writer) 
             run_helm(words, settings)
 
     # Not in the loop's pool: the writes that it waits for need threads of that pool.
-    await run_detached(run, "helm")
+    context = copy_context()  # Helm's errors quote the release, which a member may have written
+    await run_detached(lambda: context.run(run), "helm")

@@ -15,11 +15,13 @@ from sloth import errors
 from sloth.fleet.plans.part import Command
 from sloth.model import limits, own_secrets
 from sloth.model.options import Options
+from sloth.model.secret_guesses import MEMBER_WORDS, is_for_member, list_member_words
 from sloth.model.user import CONFIRMED, SHOWN_LOSSES
 from sloth.runtime.api_transport import AUDIT_USER
 from sloth.runtime.spec import data_root
 
 PROGRAM = (sys.executable, "-P", "-m", "sloth")
+_MAX_WORDS = 120 << 10  # bytes; Linux allows 128 KiB for one variable
 _BY_EXIT = {each.exit: each for each in errors.SlothError.__subclasses__() if each.__module__ == errors.__name__}
 
 
@@ -34,7 +36,17 @@ def build_environment(options: Options, by: str, confirmed: Sequence[str], shown
     own = {"SLOTH_DATA_DIR": str(data_root(options).absolute()), AUDIT_USER: by, CONFIRMED: " ".join(confirmed)}
     if shown_losses is not None:
         own[SHOWN_LOSSES] = " ".join(shown_losses)
+    if is_for_member():
+        own[MEMBER_WORDS] = _encode_member_words()
     return {**own_secrets.environment(), **{name: value for name, value in given.items() if value}, **own}
+
+
+def _encode_member_words() -> str:
+    text = json.dumps(list_member_words())
+    if len(text) > _MAX_WORDS:
+        summary = f"the request and the spec's open fields have more than {_MAX_WORDS >> 10} KiB of text"
+        raise errors.UsageError("web/too-large", summary, hint="shorten them, or run the command in a terminal")
+    return text
 
 
 async def run_command(options: Options, command: Command, *, by: str = "", lock: int | None = None) -> dict[str, Any]:

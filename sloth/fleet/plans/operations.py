@@ -15,6 +15,7 @@ from msgspec import Meta
 from sloth.fleet.plans.part import refuse_change
 from sloth.fleet.review import Subject
 from sloth.model.change import RunOperation
+from sloth.model.secret_guesses import note_member_words
 
 if TYPE_CHECKING:
     from sloth.fleet.spec_source import Need
@@ -152,6 +153,9 @@ class Request:
 
     operation: Operation
     given: Mapping[str, Any]
+
+    def __post_init__(self) -> None:
+        note_member_words(self.given.values())
 
     @property
     def verb(self) -> str:

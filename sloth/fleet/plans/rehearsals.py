@@ -27,12 +27,12 @@ from sloth.fleet.plans.operations import LOSE_VOLUMES, LOSS_CODES, Request, read
 from sloth.fleet.plans.part import Command, Part, refuse_change
 from sloth.fleet.plans.price import describe_price
 from sloth.fleet.plans.shown import list_shown_losses
-from sloth.fleet.plans.spec_edits import count_pool, plan_change, require_nodes
+from sloth.fleet.plans.spec_edits import count_pool, open_source, plan_change, require_nodes
 from sloth.fleet.plans.spec_fields import check_edit, is_resize
 from sloth.fleet.plans.spec_guesses import check_planned_values
 from sloth.fleet.preview import OUTAGE, present_plan
 from sloth.fleet.scope import Scope
-from sloth.fleet.spec_source import Change, Need, Source, choose_source, list_edits, write_edit
+from sloth.fleet.spec_source import Change, Need, Source, list_edits, write_edit
 from sloth.kube import AsyncClient
 from sloth.model.change import EditSpec, RunOperation
 from sloth.model.user import digest_losses, digest_question
@@ -94,7 +94,7 @@ def _list_keys(source: Source, name: str) -> list[str]:
 
 
 async def _find_source(scope: Scope, need: Need) -> Source:
-    return await asyncio.to_thread(choose_source, scope.options, scope.cluster.name_in_source, need)
+    return await asyncio.to_thread(open_source, scope.options, scope.cluster.name_in_source, need)
 
 
 def _digest_spec(loaded: Loaded | None) -> str:

@@ -3,12 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextvars import copy_context
 
 from sloth.config.edit import edit
 from sloth.config.load import Loaded
 from sloth.fleet.plans.operations import Request
 from sloth.fleet.plans.part import refuse_change
-from sloth.fleet.spec_source import Change, Source, list_addons, switch_addon
+from sloth.fleet.plans.spec_fields import note_open_fields
+from sloth.fleet.spec_source import Change, Need, Source, choose_source, list_addons, switch_addon
+from sloth.model.options import Options
+
+
+def open_source(options: Options, cluster: str, need: Need) -> Source:
+    """Choose the spec for an operation, whose output must confirm no member's guess at a secret. Raises SlothError."""
+    # In a context of its own: the caller does not get the passphrase, so it need not mask it.
+    source = copy_context().run(choose_source, options, cluster, need)
+    note_open_fields(source.record.document)
+    if source.loaded:
+        note_open_fields(source.loaded.raw)
+    return source
 
 
 def plan_change(source: Source, request: Request) -> Change:

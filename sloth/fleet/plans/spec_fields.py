@@ -18,6 +18,7 @@ from sloth.errors import UsageError
 from sloth.fleet.plans.part import refuse_change
 from sloth.model.change import EditSpec
 from sloth.model.redaction import contains_mask
+from sloth.model.secret_guesses import is_for_member, note_member_words
 
 Fields: TypeAlias = Mapping[Path, Any]  # plain values, with pools and addons by name
 
@@ -89,6 +90,16 @@ def check_edit(before: object, after: object, *, by_owner: bool) -> None:
     if lines:
         summary = "only the owner of the server may make this edit of the spec"
         raise UsageError("web/spec-field", summary, detail="\n".join(lines[:_SHOWN]), hint="undo the edit of these fields")
+    note_open_fields(after)
+
+
+def note_open_fields(document: object) -> None:
+    """Tell the masker which names and values of a spec may be a member's."""
+    if not is_for_member():
+        return
+    for path, value in list_fields(document).items():
+        if may_change(path, by_owner=False):
+            note_member_words([*path, value])
 
 
 def list_fields(document: object) -> Fields:

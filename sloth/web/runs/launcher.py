@@ -24,10 +24,10 @@ from sloth.fleet.plans import commands
 from sloth.fleet.plans.operations import LOSS_CODES, Request
 from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.shown import list_shown_losses
-from sloth.fleet.plans.spec_edits import count_pool, plan_change
+from sloth.fleet.plans.spec_edits import count_pool, open_source, plan_change
 from sloth.fleet.plans.spec_text import FileText, prepare_edit
 from sloth.fleet.plans.store import Origin, PlanStore, StoredPlan, has_expired
-from sloth.fleet.spec_source import Source, choose_source, list_edits, write_edit
+from sloth.fleet.spec_source import Source, list_edits, write_edit
 from sloth.model.options import Options
 from sloth.model.user import digest_question
 from sloth.runtime.spec import data_root
@@ -138,7 +138,7 @@ class Launcher:
         return commands.PROGRAM
 
     def _choose_source(self, cluster: str, request: Request) -> Source:
-        return choose_source(self._options, cluster, request.operation.spec)
+        return open_source(self._options, cluster, request.operation.spec)
 
     def _add_plan(self, run: str, start: Start) -> str:
         """Let a run wait for a confirmation, and return the digest. Any run can end at a question."""

@@ -198,7 +198,7 @@ def test_addon_gets_consent_only_for_losses_that_its_plan_shows(world, monkeypat
     losses = [{"addon": "db", "text": "data goes", "needs": need} for need in needs]
     envelope = {"kind": "AddonsPlan", "data": {"changes": [], "not_compared": [], "losses": losses}}
     monkeypatch.setattr(rehearsals, "run_command", AsyncMock(return_value=envelope))
-    monkeypatch.setattr(rehearsals, "choose_source", lambda *_: Source(Record(cluster="shop")))
+    monkeypatch.setattr(rehearsals, "open_source", lambda *_: Source(Record(cluster="shop")))
     part = asyncio.run(
         rehearsals.try_operation(world.scope, RunOperation(verb="addons-install", values={"name": "db"}), tmp_path)
     )

@@ -77,3 +77,30 @@ def test_members_get_nothing_of_the_server(monkeypatch, tmp_path, kube):
         toys.world.spec.write_text(toys.world.spec.read_text() + "  git: {manifests: [apps]}\n")
         assert alice.get(f"{SPEC}/files").json()["editable"] == []
         assert code_of(alice.post(f"{SPEC}/plans", json=retype(alice, "count: 3", "count: 4"))) == (409, "web/spec-in-git")
+
+
+def test_right_guess_at_the_passphrase_comes_back_as_it_was_typed(monkeypatch, tmp_path, kube, client):
+    async def is_allowed(*_):
+        return True
+
+    guess = "summer-sun"
+    (tmp_path / "passphrase").write_text(guess)
+    monkeypatch.setattr(review, "is_allowed", is_allowed)
+    options = Options(state_dir=tmp_path / "data")
+    with serve_toys(monkeypatch, tmp_path, "api", kube=kube) as toys, serve(ClusterManager(options), team=True) as site:
+        assert "***" in toys.http.get(f"/clusters/{guess}/spec/files").text
+        team = Toys(toys.world, site)
+        team.http = alice = site.log_in("alice")
+        client.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": guess, "namespace": "default"}})
+        answers = [
+            alice.get(f"/clusters/{guess}/spec/files"),
+            alice.post("/clusters/demo/ask", json={"text": "list configmaps in default"}),
+            alice.post("/clusters/demo/ask", json={"text": f"add 1 node to pool {guess}"}),
+            alice.post("/clusters/demo/runs", json={"verb": "nodes-remove", "nodes": [guess]}),
+            alice.post("/clusters/demo/runs", json={"verb": "addons-install", "name": guess}),
+            alice.post(f"{SPEC}/plans", json=retype(alice, "count: 2", f"count: {guess}")),
+            alice.post(f"{SPEC}/plans", json=retype(alice, "  pools:", f"  {guess}: 1\n  pools:")),
+        ]
+        run = team.finish(team.start("nodes-cordon", nodes=[guess]))
+        for text in [*(answer.text for answer in answers), str(run["errors"])]:
+            assert guess in text and "***" not in text
