@@ -12,6 +12,7 @@ from sloth.model.addon_plan import AddonLoss, AddonPlan, ObjectChange
 from sloth.model.cluster import Cluster
 from sloth.model.outage import Outages, read_outages
 from sloth.model.plan import SERVER, Action, MachineChange, Plan
+from sloth.model.secret import mask
 from sloth.model.up_plan import (
     Counts,
     ManagedPlan,
@@ -140,7 +141,7 @@ def write_plan(plan: UpPlan) -> dict[str, Any]:
         "machines": [_write_machine(change) for change in plan.machines],
         "mesh": asdict(plan.mesh),
         "objects": [asdict(change) for change in plan.objects],
-        "steps": [{"phase": x.phase, "node": x.node, "title": x.title, "predicted": x.predicted} for x in plan.steps],
+        "steps": [{"phase": x.phase, "node": x.node, "title": mask(x.title), "predicted": x.predicted} for x in plan.steps],
         "summary": _write_counts(plan.summary),
         "volumes": [volume.as_dict() for volume in plan.volumes],
         "outage": plan.outage.as_dict(),

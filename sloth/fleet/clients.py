@@ -6,6 +6,7 @@ import asyncio
 import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, nullcontext
+from contextvars import copy_context
 from dataclasses import dataclass, replace
 from pathlib import Path
 from weakref import WeakValueDictionary
@@ -82,7 +83,8 @@ class ClientCache:
         entry = self._entries.get(key)
         if entry is None or now - entry.compared >= self._refresh:
             connection = await asyncio.to_thread(connect)
-            credentials = replace(connection, route=None).key()  # a route is a new object each time
+            # In a context of its own: the borrower gets no password, so it need not mask one.
+            credentials = copy_context().run(replace(connection, route=None).key)  # a route is a new object each time
             if entry is None or entry.evicted or entry.credentials != credentials:
                 self._evict(key)
                 counter = FailureCounter()

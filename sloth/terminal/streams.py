@@ -9,6 +9,7 @@ import os
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from contextvars import Context
 from dataclasses import asdict
 from functools import lru_cache
 from pathlib import Path
@@ -297,4 +298,5 @@ class _Handler(logging.Handler):
             text = self.format(record)
         except Exception:  # a log call with wrong arguments must not end a run
             text = f"{record.msg} {record.args}"
-        self._to(_format_line(record.created, redact(f"{record.levelname.lower()} {record.name}: {text}")))
+        # Outside the context of a member's request, in which short secrets are not masked.
+        self._to(_format_line(record.created, Context().run(redact, f"{record.levelname.lower()} {record.name}: {text}")))

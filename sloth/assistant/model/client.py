@@ -8,6 +8,7 @@ import re
 import time
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
+from contextvars import copy_context
 from typing import Any
 
 import httpx2
@@ -33,6 +34,8 @@ class ModelClient:
         self._model = model
         self._limit_field, self._asks_usage = "max_tokens", True
         self._most_tokens = 1 << 30
+        # Only refusals mask a short key: in the result of a tool, that would confirm a member's guess.
+        self._key_context = copy_context()
 
     async def complete(
         self, messages: Sequence[Message], tools: Sequence[Message], most_tokens: int, reply: Reply
@@ -61,7 +64,7 @@ class ModelClient:
 
     def _connect(self) -> httpx2.AsyncClient:
         model = self._model
-        key = model.key.reveal() if model.key else ""
+        key = self._key_context.run(model.key.reveal) if model.key else ""
         if not (key.isascii() and key.isprintable()):
             summary = "the model's key has characters that a header cannot have"
             raise UsageError("assistant/model-settings", summary, hint="copy the key again")
@@ -89,7 +92,7 @@ class ModelClient:
                 continue
             wait = _choose_wait(response, attempt)
             if attempt == ATTEMPTS or wait > _LONGEST_WAIT or not is_passing(status, text):
-                raise explain_refusal(self._model.url, status, text)
+                raise self._key_context.run(explain_refusal, self._model.url, status, text)
             await asyncio.sleep(wait)
             attempt += 1
 
@@ -123,7 +126,7 @@ class ModelClient:
         try:
             chunk = json.loads(text)
             if chunk.get("error"):
-                raise explain_refusal(self._model.url, 200, text)
+                raise self._key_context.run(explain_refusal, self._model.url, 200, text)
             return reply.add(chunk)
         except (ValueError, TypeError, AttributeError, LookupError, RecursionError):
             raise self._refuse_answer("the answer is not that of OpenAI's chat API") from None

@@ -21,9 +21,10 @@ _ACCESS = ("KUBECONFIG", "KUBECACHEDIR", "NO_PROXY", "no_proxy")
 async def run_as_user(client: AsyncClient, words: Sequence[str], write: Writer) -> None:
     """Run Helm with the client's identity, route and audit log. Raises KubernetesError, whose detail may quote values."""
     loop = asyncio.get_running_loop()
+    context = copy_context()  # Helm's errors quote the release, which a member may have written
 
     def send_write(request: Request) -> Answer:
-        return asyncio.run_coroutine_threadsafe(write(request), loop).result()
+        return context.copy().run(lambda: asyncio.run_coroutine_threadsafe(write(request), loop)).result()
 
     def run() -> None:
         with (
@@ -35,5 +36,4 @@ async def run_as_user(client: AsyncClient, words: Sequence[str], write: Writer) 
             run_helm(words, settings)
 
     # Not in the loop's pool: the writes that it waits for need threads of that pool.
-    context = copy_context()  # Helm's errors quote the release, which a member may have written
     await run_detached(lambda: context.run(run), "helm")

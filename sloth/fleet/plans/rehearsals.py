@@ -13,7 +13,7 @@ from typing import Any
 
 from msgspec.structs import replace as replace_fields
 
-from sloth.cluster.plan_file import spec_digests
+from sloth.cluster.plan_file import masked, spec_digests
 from sloth.config.edit import Edit
 from sloth.config.edit_values import edit_values
 from sloth.config.load import Loaded, load
@@ -168,13 +168,19 @@ async def _write_edit(scope: Scope, edit: Edit | None, client: AsyncClient, done
 
 async def try_reconcile(scope: Scope) -> Part:
     """Bound to the branch's newest commit and its outcome. Raises SlothError, ManyErrors."""
+    return await asyncio.to_thread(_describe_waiting, scope)
+
+
+def _describe_waiting(scope: Scope) -> Part:
     from sloth.operations.reconcile.preview import find_waiting  # the phases are slow to import
 
-    waiting = await asyncio.to_thread(find_waiting, scope.options)
+    waiting = find_waiting(scope.options)
     if waiting is None:
         return Part(lines=[], marks=[])
     command = Command(words=["reconcile", f"--approved={waiting.digest}"])
-    return Part(lines=waiting.lines, risks=waiting.risks, marks=[waiting.digest], command=command, loses_data=waiting.loses_data)
+    # For a member, only this thread masks the short secrets that the rehearsal has read.
+    lines, risks = masked(waiting.lines), masked(waiting.risks)
+    return Part(lines=lines, risks=risks, marks=[waiting.digest], command=command, loses_data=waiting.loses_data)
 
 
 def _describe_rehearsal(

@@ -17,7 +17,8 @@ from sloth.config.tree import Path, show_path
 from sloth.errors import UsageError
 from sloth.fleet.plans.part import refuse_change
 from sloth.model.change import EditSpec
-from sloth.model.redaction import contains_mask
+from sloth.model.redaction import contains_mask, find_secrets
+from sloth.model.redaction.forms import is_ordinary_word
 from sloth.model.secret_guesses import is_for_member, note_member_words
 
 Fields: TypeAlias = Mapping[Path, Any]  # plain values, with pools and addons by name
@@ -97,9 +98,11 @@ def note_open_fields(document: object) -> None:
     """Tell the masker which names and values of a spec may be a member's."""
     if not is_for_member():
         return
+    # Loading the spec masks these, whoever wrote them, so their masks confirm nothing.
+    secrets = {secret for _, secret in find_secrets(document) if not is_ordinary_word(secret)}
     for path, value in list_fields(document).items():
         if may_change(path, by_owner=False):
-            note_member_words([*path, value])
+            note_member_words(path if str(value) in secrets else [*path, value])
 
 
 def list_fields(document: object) -> Fields:

@@ -23,6 +23,7 @@ from joserfc.jws import JWSRegistry
 
 from sloth.errors import CredentialsError
 from sloth.kube.tls import trusting
+from sloth.model.secret_guesses import note_member_words
 from sloth.model.spec import LOCAL_USER_PREFIX, OidcSpec
 from sloth.web.login.grant import Grant, GrantEnded
 
@@ -61,7 +62,7 @@ class Provider:
 
     def __init__(self, spec: OidcSpec) -> None:
         self.spec = spec
-        self._secret = spec.client_secret.value.reveal() if spec.client_secret else None
+        self._secret = spec.client_secret.value if spec.client_secret else None
         self._trust = trusting(spec.read_authority().encode())
         self._metadata: Mapping[str, Any] = {}
         self._discovered = 0.0
@@ -83,6 +84,7 @@ class Provider:
         return address, Attempt(state, nonce, verifier, callback, target, time.time())
 
     def finish(self, attempt: Attempt, code: str) -> Grant:
+        note_member_words([code])  # a refusal may quote it
         with self._connect() as (client, metadata):
             tokens = client.fetch_token(
                 metadata["token_endpoint"],
@@ -163,12 +165,13 @@ class Provider:
     @contextmanager
     def _connect(self) -> Iterator[tuple[OAuth2Client, Mapping[str, Any]]]:
         settings: dict[str, Any] = {"code_challenge_method": "S256", "verify": self._trust, "timeout": _TIMEOUT}
+        secret = self._secret.reveal() if self._secret else None  # in each request, so that its errors mask it
         try:
-            with OAuth2Client(self.spec.client_id, self._secret, **settings) as client:
+            with OAuth2Client(self.spec.client_id, secret, **settings) as client:
                 if time.time() > self._discovered + _DISCOVERY_AGE:
                     self._metadata, self._discovered = self._discover(client), time.time()
                 methods = self._metadata.get("token_endpoint_auth_methods_supported") or ["client_secret_basic"]
-                if self._secret and "client_secret_basic" not in methods:
+                if secret and "client_secret_basic" not in methods:
                     client.token_endpoint_auth_method = client.revocation_endpoint_auth_method = "client_secret_post"  # noqa: S105
                 yield client, self._metadata
         except (httpx2.HTTPError, AuthlibBaseError, JoseError, ValueError, LookupError, TypeError) as error:

@@ -11,6 +11,7 @@ from sloth.assistant.model.settings import Model
 from sloth.errors import SlothError
 from sloth.kube import Client
 from sloth.model.secret import Secret
+from sloth.model.secret_guesses import work_for_member
 from sloth.testing.kube import FakeKube
 from tests.assistant.replay import Raw, Replay, call, call_many, converse, refuse, say, stream
 
@@ -243,3 +244,13 @@ def test_question_larger_than_the_context_is_refused_unsent(ask):
     with Replay(say("hi")) as server, pytest.raises(SlothError) as caught:
         ask(server.model, "words " * 5000, context=4096)
     assert (caught.value.code, server.requests) == ("assistant/model-context", [])
+
+
+def test_member_gets_the_key_neither_from_a_refusal_nor_by_a_guess(ask):
+    key = Secret("summer-sun")
+    with work_for_member():
+        with Replay(call("look", {"kind": "summer-sun"}), say("None.")) as server:
+            ask(server.model, "show it", key=key)
+        error, _ = fail(ask, Raw(400, "bad request with summer-sun"), key=key)
+    assert "summer-sun" in server.results[0]
+    assert error.detail == "bad request with ***"

@@ -11,6 +11,8 @@ from joserfc.jwk import ECKey
 from joserfc.jws import JWSRegistry
 
 from sloth.errors import CredentialsError
+from sloth.model.secret import MASK, Reference, Secret
+from sloth.model.secret_guesses import work_for_member
 from sloth.model.spec import OidcSpec
 from sloth.web.login import provider
 from sloth.web.login.grant import GrantEnded
@@ -106,3 +108,12 @@ def test_user_is_told_of_linked_groups_and_of_a_missing_refresh_token(fake):
     fake.claims, fake.tokens = {"_claim_names": {"groups": "src1"}}, {}  # MicrosoftDocs/azure-docs#39289
     notice = fake.log_in().notice
     assert "fewer groups" in notice and "no refresh token" in notice
+
+
+@pytest.mark.parametrize(("code", "shown"), [("code", MASK), ("summer-sun", "summer-sun")])
+def test_refusal_quotes_the_clients_secret_only_to_a_caller_who_sent_it(fake, code, shown):
+    client = Provider(OidcSpec(issuer=fake.issuer, client_id="sloth", client_secret=Reference("summer-sun", Secret)))
+    fake.refusal = (401, "summer-sun is not valid")
+    with work_for_member(), pytest.raises(CredentialsError) as caught:
+        client.finish(Attempt("state", "nonce", "v" * 43, "https://ui.example.com", "/", 0), code)
+    assert caught.value.detail.startswith(f"{shown} is not valid")
