@@ -303,6 +303,7 @@ SUITES = (
     long("air_gap", 1),
     long("autoscaler", 2),
     long("backup", 11),
+    long("backup_key", 5),
     long("chaos", 33, builds=8),
     long("company_network", 2),
     long("conformance", 40, builds=5),

@@ -80,7 +80,7 @@ line=$(printf '{"schema": 1, "name": "%s", "cluster": "%s", "taken": %s, "node":
   "$name" @CLUSTER@ "$taken" @NODE@ @DISTRIBUTION@ @KUBERNETES@)
 line=$line$(printf ', "etcd": "%s", "revision": %s, "compacted": %s, "hash": %s, "keys": %s' "$(echo "$status" | field Version)" \
   "$revision" "${compacted:-0}" "$(echo "$hash" | number hash)" "$keys")
-line="$line, \"lineage\": \"$lineage\""
+line="$line, \"lineage\": \"$lineage\"@REPLACES@"
 line=$line$(printf ', "data_size": %s, "data_sha256": "%s", "files_sha256": "%s"' "$(size "$work/etcd.db")" \
   "$(digest "$work/etcd.db")" "$(digest "$work/files.tar")")
 

@@ -202,8 +202,9 @@ def read_row(place: Place, name: str, keys: Sequence[Keys], files: Mapping[str, 
         pin(place, manifest, text)
         replaced = find_replaced_files(place, manifest, files)
     except KubernetesError as error:
-        lacks_key = error.code in ("backup/no-key", "backup/other-key")
-        return Row(name, taken_at(name), problem=error.summary, lacks_key=lacks_key, size=_add_sizes(name, files))
+        row = Row(name, taken_at(name), problem=error.summary, size=_add_sizes(name, files))
+        is_newer = error.code == "backup/key-replaced"
+        return replace(row, has_newer_key=is_newer, lacks_key=is_newer or error.code in ("backup/no-key", "backup/other-key"))
     except StateError as error:
         if error.code == "backup/versioning":  # else a restore would pass over this backup
             raise

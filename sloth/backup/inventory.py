@@ -88,6 +88,8 @@ class Inventory:
         for name in self._present - set(self._rows):
             if name in stored.manifests or name not in stored.names or not find_pin(self._place, name, self._ring):
                 self._judge(name)
+        if any(row.has_newer_key for row in self._rows.values()):
+            return  # this record cannot read the pins of the newer one, and would drop them
         dismissed = {*going, *(self._gone if acknowledge else self._gone - set(self.find_vanished()))}
         foreign = {name for name, row in self._rows.items() if row.lacks_key} - self._known
         self._present -= dismissed

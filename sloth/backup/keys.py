@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import base64
 import datetime
-import hashlib
+from collections.abc import Sequence
 
+from sloth.backup.certificate import REPLACES
+from sloth.backup.certificate import fingerprint as fingerprint  # noqa: PLC0414
 from sloth.backup.record import Keys
 from sloth.errors import KubernetesError
 from sloth.model.secret import Secret
@@ -14,12 +16,19 @@ _BITS = 3072  # as strong as AES-128 (NIST SP 800-57 part 1, table 2)
 _YEARS = 100  # it only carries a public key: nothing looks at its dates
 
 
-def make_keys(cluster: str) -> Keys:
+def make_keys(cluster: str, replacing: Sequence[Keys] = ()) -> Keys:
     """New keys for a cluster."""
     from cryptography.hazmat.primitives.asymmetric import ec, rsa
     from cryptography.hazmat.primitives.hashes import SHA256
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
-    from cryptography.x509 import CertificateBuilder, Name, NameAttribute, random_serial_number
+    from cryptography.x509 import (
+        CertificateBuilder,
+        Name,
+        NameAttribute,
+        SubjectAlternativeName,
+        UniformResourceIdentifier,
+        random_serial_number,
+    )
     from cryptography.x509.oid import NameOID
 
     key = rsa.generate_private_key(65537, _BITS)
@@ -27,6 +36,9 @@ def make_keys(cluster: str) -> Keys:
     now = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
     builder = CertificateBuilder().subject_name(name).issuer_name(name).public_key(key.public_key())
     builder = builder.serial_number(random_serial_number()).not_valid_before(now)
+    if replacing:
+        replaced = [UniformResourceIdentifier(REPLACES + fingerprint(keys.certificate)) for keys in replacing]
+        builder = builder.add_extension(SubjectAlternativeName(replaced), critical=False)
     certificate = builder.not_valid_after(now.replace(year=now.year + _YEARS)).sign(key, SHA256())
     signer = ec.generate_private_key(ec.SECP256R1())
 
@@ -39,12 +51,6 @@ def make_keys(cluster: str) -> Keys:
         signing_key=private(signer),
         signing_public=signer.public_key().public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo).decode(),
     )
-
-
-def fingerprint(certificate: str) -> str:
-    """SHA-256 of a certificate (PEM), in hexadecimal."""
-    body = "".join(line for line in certificate.splitlines() if "-----" not in line)
-    return hashlib.sha256(base64.b64decode(body)).hexdigest()
 
 
 def sign(line: bytes, signing_key: Secret) -> bytes:

@@ -40,6 +40,7 @@ class Manifest:
     sealed_for: str  # fingerprint (SHA-256) of the certificate that it was sealed for
     schema: int = SCHEMA
     lineage: str = ""  # see sloth.backup.lineage
+    replaced_keys: str = ""  # fingerprints of the keys before `sealed_for`, with blanks between them
     volumes: tuple[VolumeCopy, ...] = ()
     missing_volumes: tuple[str, ...] = ()  # IDs of those that could not be read
     volume_scope: str = ""  # `spec`: the volumes that the spec selects; `chosen`: those that flags named

@@ -14,6 +14,8 @@ from sloth.errors import KubernetesError
 
 def find_ambiguity(rows: Sequence[Row], lineages: Lineages) -> str:
     """Return the first reason, or "". `rows` are newest first."""
+    if newer := next((row for row in rows if row.has_newer_key), None):
+        return newer.problem
     if lineages.unreadable:
         return f"{lineages.unreadable[0]}, the note of a restore, is damaged or was not sealed by this record's owner"
     manifests = [row.contents for row in rows if row.contents]

@@ -5,13 +5,14 @@ from __future__ import annotations
 from shlex import quote
 
 from sloth.backup import scripts
+from sloth.backup.certificate import list_replaced
 from sloth.backup.record import Keys
 from sloth.backup.scripts import CERTIFICATE, PROGRAM, RUN, SIGNING_KEY, Origin, Sending, fill
 from sloth.backup.selection import ABSENT, write_settings
 from sloth.backup.timer import CURL, OWN, SEND, UNIT, UNITS
 from sloth.model.node import Node
 from sloth.model.spec import BackupVolumesSpec
-from sloth.model.step import Do, Put, Step
+from sloth.model.step import Ask, Do, Put, Step
 from sloth.node_setup.inventory import note_paths
 from sloth.node_setup.packages import install_packages
 
@@ -20,6 +21,7 @@ VOLUMES_PORT = 659
 HOLD = f"{OWN}/hold"
 COPY_VOLUMES = f"{OWN}/volumes"
 _SERVER = f"{UNIT}-volumes.service"
+_SIGNER = f"{OWN}/signer.pem"
 _RELEASE = f"{UNIT}-release"
 _RELOAD = "systemctl daemon-reload"
 _VOLUME_FILES = ("volumes", "volumes.json", "select.jq", "serve", "pack", "signer.pem")
@@ -32,7 +34,7 @@ def program_steps(origin: Origin, keys: Keys) -> list[Step]:
         _MAKE_FOLDER,
         Put(path=CERTIFICATE, content=keys.certificate, mode=0o600),
         Put(path=SIGNING_KEY, content=keys.signing_key, mode=0o600),
-        Put(path=PROGRAM, content=scripts.program(origin), mode=0o700),
+        Put(path=PROGRAM, content=scripts.program(origin, list_replaced(keys.certificate)), mode=0o700),
     ]
 
 
@@ -54,12 +56,33 @@ def server_steps(node: Node, keys: Keys, mesh: str) -> list[Step]:
     unit = fill(_SERVER, PORT=str(VOLUMES_PORT), ADDRESS=node.mesh_address, MESH=mesh)
     return [
         *note_paths("backup", node, [f"{UNITS}/{_SERVER}"]),
-        _MAKE_FOLDER,
-        Put(path=CERTIFICATE, content=keys.certificate, mode=0o600),
-        Put(path=f"{OWN}/signer.pem", content=keys.signing_public, mode=0o600),
+        *public_key_steps(keys),
         Put(path=f"{OWN}/pack", content=fill("pack_volume.sh"), mode=0o700),
         Put(path=f"{OWN}/serve", content=fill("serve_volume.sh", NODE=quote(node.name)), mode=0o700),
         *_unit_steps(_SERVER, unit, "serve copies of volumes to the control plane"),
+    ]
+
+
+def public_key_steps(keys: Keys) -> list[Step]:
+    """Install the keys of a node that serves volumes."""
+    return [
+        _MAKE_FOLDER,
+        Put(path=CERTIFICATE, content=keys.certificate, mode=0o600),
+        Put(path=_SIGNER, content=keys.signing_public, mode=0o600),
+    ]
+
+
+def ask_for_server() -> Ask:
+    """Ask whether a node serves volumes."""
+    return Ask(title="check whether it serves volumes", run=f"test -e {UNITS}/{_SERVER}", check=False)
+
+
+def revoke_steps() -> list[Step]:
+    """Remove a node's keys, and end a backup that has begun with them. One that mixes old and new keys could not be restored."""
+    service = f"{UNIT}.service"
+    return [
+        Do(title="remove the old backup key", run=f"rm -f {SIGNING_KEY} {_SIGNER} {CERTIFICATE}"),
+        Do(title="stop a running backup", unless=f"[ ! -e {UNITS}/{service} ]", run=f"systemctl stop {service}", timeout=240),
     ]
 
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, fields, replace
 from secrets import token_hex
 from typing import Any
 
+from sloth.backup.certificate import list_replaced, replaces
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 
@@ -54,14 +55,20 @@ class Proof:
 
 def keys_of(record: Record) -> Keys | None:
     """The cluster's backup keys, if any."""
-    values: Mapping[str, Any] | None = record.backup.get("keys")
-    return Keys(**values) if values else None
+    return next(iter(keyring(record)), None)
 
 
 def keyring(record: Record) -> tuple[Keys, ...]:
-    """All keys that decrypt backups of this cluster: the current ones, then those of replaced records."""
-    now = keys_of(record)
-    return (*([now] if now else []), *(Keys(**values) for values in record.backup.get("older", ())))
+    """All keys that decrypt backups of this cluster: the current ones, then replaced ones and those of replaced records."""
+    stored = [record.backup.get("keys"), *record.backup.get("older", ())]
+    return _put_newest_first([Keys(**values) for values in stored if values])  # a rollback by an older sloth does not
+
+
+def _put_newest_first(ring: Sequence[Keys]) -> tuple[Keys, ...]:
+    """Move the last successor of the first keys to the front, so that replaced keys never encrypt again."""
+    successors = [keys for keys in ring[1:] if replaces(keys.certificate, ring[0].certificate)]
+    newest = max(successors, key=lambda keys: len(list_replaced(keys.certificate)), default=None)
+    return tuple(sorted(ring, key=lambda keys: keys is not newest))
 
 
 def unfinished_restore(record: Record) -> Restoring | None:
@@ -87,9 +94,9 @@ def with_keys(record: Record, keys: Keys) -> Record:
 
 
 def with_keyring(record: Record, others: Iterable[Keys]) -> Record:
-    """Add these keys for decryption. If there were none, the first becomes the current one."""
+    """Add these keys for decryption. If there were none, the first becomes the current one; else only its successor does."""
     have = keyring(record)
-    ring = list({keys.certificate: keys for keys in (*have, *others)}.values())
+    ring = _put_newest_first(list({keys.certificate: keys for keys in (*have, *others)}.values()))
     if len(ring) == len(have):
         return record
     return _with(with_keys(record, ring[0]), older=[_plain(keys) for keys in ring[1:]])

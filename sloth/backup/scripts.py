@@ -55,7 +55,7 @@ def fill(name: str, **values: str) -> str:
     return _PLACE.sub(lambda found: values[found[1]], _text(name))
 
 
-def program(origin: Origin) -> str:
+def program(origin: Origin, replaced_keys: Sequence[str] = ()) -> str:
     """Script that creates a backup on a control-plane node. Raises ValueError for a relative path."""
     odd = [path for path in origin.paths if not path.startswith("/") or len(path.split()) != 1]
     if odd:
@@ -67,6 +67,7 @@ def program(origin: Origin) -> str:
         DISTRIBUTION=quote(origin.distribution),
         KUBERNETES=quote(origin.kubernetes),
         LINEAGE=quote(origin.lineage),
+        REPLACES=rf", \"replaced_keys\": \"{' '.join(replaced_keys)}\"" if replaced_keys else "",
         ETCD=origin.etcd_flags,
         FILES=" ".join(quote(path.lstrip("/")) for path in origin.paths),
     )

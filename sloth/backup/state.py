@@ -65,6 +65,7 @@ class Row:
     copies: tuple[StoredCopy, ...] = ()
     superseded: str = ""  # why it never counts as the newest: a former node made it after a restore
     lacks_key: bool = False  # the record cannot open it, which says nothing about its files
+    has_newer_key: bool = False  # the key that it lacks has replaced the record's
     size: int = 0  # bytes of its files, if its manifest cannot tell
     is_replaced: bool = False  # one of its files is another than sloth has seen, or than a node has sent
     is_manual: bool = False  # a command has stored it, which no node can pretend

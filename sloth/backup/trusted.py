@@ -41,6 +41,13 @@ def check_manifest(text: bytes, name: str, ring: Sequence[Keys], address: str) -
         signed = split(text)
         manifest = signed.manifest
         keys = next((keys for keys in ring if fingerprint(keys.certificate) == manifest.sealed_for), None)
+        if keys is None and fingerprint(ring[0].certificate) in manifest.replaced_keys.split():
+            raise KubernetesError(
+                "backup/key-replaced",
+                f"{name} has a newer key: this record is from before a `sloth certs rotate --backup-key`",
+                where=address,
+                hint="sloth explain backup/key-replaced",
+            )
         if keys is None:
             raise KubernetesError(
                 "backup/other-key",

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from sloth.backup.certificate import fingerprint
 from sloth.backup.due import UNSCHEDULED_DAYS, due_time
 from sloth.backup.last_drill import last_drill
 from sloth.backup.protection import EXPLAIN, SHARED_KEY, describe_open_bucket
 from sloth.backup.recent import summarize
-from sloth.backup.record import dated_in_future, has_backups, installed_schedule, place_used
-from sloth.backup.scripts import LIST_SENT, PROTECTION
+from sloth.backup.record import dated_in_future, has_backups, installed_schedule, keys_of, place_used
+from sloth.backup.scripts import CERTIFICATE, LIST_SENT, PROTECTION
 from sloth.backup.selection import describe_idle_hooks, is_selected, list_required, scheduled_volumes
 from sloth.backup.state import good_copies
 from sloth.backup.timer import SEND, UNIT
@@ -27,6 +28,7 @@ AREA = "backup"
 TIMER_PROBE = f"""echo "backup.result=$(systemctl show --value -p Result {UNIT}.service 2>/dev/null)"
 echo "backup.timer=$(systemctl is-active {UNIT}.timer 2>/dev/null)"
 echo "backup.sent=$({{ {LIST_SENT}; }} 2>/dev/null | tr '\\n' ' ')"
+[ ! -e {CERTIFICATE} ] || echo "backup.key=$(grep -v -e ----- {CERTIFICATE} | base64 -d | sha256sum | cut -c1-64)"
 [ {SEND} -nt {PROTECTION} ] || echo "backup.protection=$(cat {PROTECTION} 2>/dev/null)"
 """
 # A folder is filling up if it has room for few backups, or for some and is nearly full.
@@ -169,7 +171,7 @@ def check_age(view: View) -> Iterator[Finding]:
 
 
 def check_timer(view: View) -> Iterator[Finding]:
-    """Name the control-plane nodes whose timer does not run, or whose last scheduled backup failed."""
+    """Name the control-plane nodes whose timer does not run or has another key, or whose last scheduled backup failed."""
     backup, installed = view.spec.backup, installed_schedule(view.record)
     if backup.schedule and installed != (backup.schedule, backup.to):
         summary = "the nodes do not have the schedule and place of the spec"
@@ -179,6 +181,11 @@ def check_timer(view: View) -> Iterator[Finding]:
     for name, state in view.spoken("backup.timer"):
         if state != "active":
             yield warning(AREA, name, f"its backup timer is {state}", UP, code="backup-not-scheduled")
+    keys = keys_of(view.record)
+    for name, held in view.spoken("backup.key"):
+        if keys and held != fingerprint(keys.certificate):
+            summary = "its backup timer encrypts with another key than the record's newest"
+            yield warning(AREA, name, summary, "sloth backup schedule", code="backup-not-scheduled")
     for name, result in view.spoken("backup.result"):
         if result != "success":
             hint = f"sloth ssh {name} -- journalctl -u {UNIT} -n 50"

@@ -14,6 +14,7 @@ ETCD_DATA = "etcd-data"  # the same of a control-plane node: its etcd has data t
 UPGRADE = "upgrade"
 CERTIFICATES = "certificates"
 POD_TOKENS = "pod-tokens"
+BACKUP_KEY = "backup-key"
 MESH_KEY = "mesh-key"
 SSH_KEY = "ssh-key"  # the value has the public keys to remove, one a line
 IMAGE = "image "  # and the image's name; the value is LOAD or REMOVE
@@ -25,6 +26,7 @@ _WORDS = {
     UPGRADE: "its upgrade",
     CERTIFICATES: "the renewal of its certificates",
     POD_TOKENS: "new tokens for its pods; until then the API may refuse them",
+    BACKUP_KEY: "the new backup key; until then the old key opens what its timer backs up",
     MESH_KEY: "its new mesh key; until then its peers refuse it",
     SSH_KEY: "its new SSH key; until then the old key still opens it",
 }

@@ -8,19 +8,20 @@ from typing import Any
 
 from sloth.backup import node_files
 from sloth.backup.keys import make_keys
-from sloth.backup.record import Keys, founding_lineage, installed_schedule, keys_of, with_keys, with_scheduled
-from sloth.backup.scripts import Origin, Sending
+from sloth.backup.record import Keys, installed_schedule, keys_of, with_keys, with_scheduled
+from sloth.backup.scripts import Sending
 from sloth.backup.selection import scheduled_volumes
 from sloth.backup.timer import SEND, remove_timer
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.saves import require_backups
-from sloth.errors import SlothError
+from sloth.errors import ManyErrors, SlothError, flat
 from sloth.model.calendar import calendar
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
 from sloth.model.step import Ask, Do, Step, once, run_step
 from sloth.node_setup.inventory import written_paths
+from sloth.phases.backup_key import KEY_REPLACED, program_steps, update_keys
 from sloth.phases.server import kubectl_of
 from sloth.phases.silence import ask_answering
 from sloth.phases.stamp import FOLDER, digest, with_stamp
@@ -63,6 +64,14 @@ class BackupSchedule:
         if sending and any(node.name in scripts for node in cluster.control_plane):
             for risk in sending.list_risks():
                 yield Say(text=risk, warning=True)
+        try:
+            cluster = yield from update_keys(cluster, self.distribution, scripts if backup.schedule else ())
+        except (SlothError, ManyErrors) as failure:
+            errors = flat([failure])
+            if self.uninspected or any(error.code != KEY_REPLACED for error in errors):
+                raise
+            yield _warn_of_skip(errors[0])  # a restore with an old export must come to its end
+            return cluster
         if scripts and self.uninspected:  # nobody knows yet which workers answer
             cluster, scripts = yield from ask_answering(cluster, self.title, scripts)
         elif scripts:
@@ -80,7 +89,7 @@ class BackupSchedule:
             require_backups(self.distribution)
             return self.find_sending()
         except SlothError as error:
-            yield Say(text=f"the backup schedule is not installed or updated: {error.summary}; {error.hint}", warning=True)
+            yield _warn_of_skip(error)
             return None
 
     def _plan(self, node: Node, cluster: Cluster, sending: Sending | None) -> list[Step]:
@@ -125,21 +134,8 @@ class BackupSchedule:
         return [remove_timer(), node_files.remove_volumes_step(), forget]
 
 
-def program_steps(node: Node, cluster: Cluster, distribution: Distribution) -> list[Step]:
-    """Install what a control-plane node needs to create backups. Unchanged files are not touched."""
-    saves = require_backups(distribution)
-    keys = keys_of(cluster.record)
-    assert keys is not None  # noqa: S101  BackupKeys comes first
-    origin = Origin(
-        cluster=cluster.spec.name,
-        node=node.name,
-        distribution=distribution.name,
-        kubernetes=cluster.version,
-        etcd_flags=saves.etcd_access().flags(node.mesh_address, seconds=600),
-        paths=tuple(saves.backup_paths()),
-        lineage=founding_lineage(cluster.record),
-    )
-    return node_files.program_steps(origin, keys)
+def _warn_of_skip(error: SlothError) -> Say:
+    return Say(text=f"the backup schedule is not installed or updated: {error.summary}; {error.hint}", warning=True)
 
 
 def _warn_of_missing_mounts(cluster: Cluster) -> Generator[Order, Any, None]:

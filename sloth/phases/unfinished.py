@@ -67,6 +67,7 @@ WAITS_FOR: Mapping[str, Kind] = {
     "backup-schedule": Kind.NOTHING,
     "upgrade": _NODES_MISSING | Kind.AUTHORITIES | Kind.TOKENS,
     "nodes-update": _NODES_MISSING | Kind.AUTHORITIES | Kind.TOKENS | Kind.UPGRADE,
+    "rotate-backup-key": Kind.RESTORE,
     "rotate-certificates": Kind.AUTHORITIES,
     "rotate-ca": _NODES_MISSING,
     "rotate-encryption-key": _NODES_MISSING,

@@ -10,7 +10,7 @@ import json
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from sloth.backup.record import keyring
+from sloth.backup.record import Keys, keyring, keys_of
 from sloth.backup.volumes import kept_volumes
 from sloth.files.durable import explain_write_errors, replace_file
 from sloth.files.folders import private
@@ -28,10 +28,14 @@ class ExportNote:
 
     def list_lacking(self, record: Record) -> list[str]:
         """Name the parts of the record that the export does not have."""
-        return [name for name, digests in digest_parts(record).items() if not set(digests) <= set(self.parts.get(name, ()))]
+        # The note may be from before a rotation of the backup key.
+        return min((self._compare(digest_parts(record, keys)) for keys in keyring(record) or [None]), key=len)
+
+    def _compare(self, parts: dict[str, list[str]]) -> list[str]:
+        return [name for name, digests in parts.items() if not set(digests) <= set(self.parts.get(name, ()))]
 
 
-def digest_parts(record: Record) -> dict[str, list[str]]:
+def digest_parts(record: Record, keyed_with: Keys | None = None) -> dict[str, list[str]]:
     """Return digests of what a recovery needs, by the words that name each part to the user."""
     nodes = record.nodes.items()
     parts = {
@@ -45,8 +49,8 @@ def digest_parts(record: Record) -> dict[str, list[str]]:
         "the Kubernetes version": [record.kubernetes_version] if record.kubernetes_version else [],
     }
     # Keyed with a secret of the record, so that the note cannot be used to guess a password in the spec.
-    ring = keyring(record)
-    key = ring[0].signing_key.reveal().encode() if ring else b""
+    keyed_with = keyed_with or keys_of(record)
+    key = keyed_with.signing_key.reveal().encode() if keyed_with else b""
     return {name: [hmac.new(key, text.encode(), "sha256").hexdigest() for text in texts] for name, texts in parts.items()}
 
 

@@ -82,6 +82,7 @@ CHANGING = [
     Row("certs rotate --yes --service-account-key", refuses=refuse(SERVER_AWAY, "certs/servers-absent")),
     Row("certs rotate --yes --ssh-key"),
     Row("certs rotate --yes --join-tokens"),
+    Row("certs rotate --yes --backup-key"),
     Row("nodes exec hostname"),
     Row("mesh client laptop"),
     Row("addons apply --yes", OTHER_GREETING),

@@ -10,7 +10,7 @@ from tests.bad_day.test_returning import RESTORE, ROTATE_SSH_KEY, assert_only_pr
 
 pytestmark = [pytest.mark.filterwarnings("ignore:This process:DeprecationWarning"), pytest.mark.no_cover]
 MOMENT = re.compile(
-    r"saved|.*: (halt|restore|join|revive|renew|upgrade|generate a new mesh key|.* (new|old) key|import .*|.*peers.*)"
+    r"saved|.*: (halt|restore|join|revive|renew|upgrade|generate a new mesh key|.* (new|old) (backup )?key|import .*|.*peers.*)"
     r"|.* token keys"
 )
 # Command -> the nodes that miss it.
@@ -18,6 +18,7 @@ COMMANDS = {
     RESTORE: ("cp-1", "work-1"),
     "upgrade apply --yes": ("work-1",),
     "certs rotate --yes": ("work-1",),
+    "certs rotate --yes --backup-key": ("cp-1", "work-1"),
     "certs rotate --yes --mesh-keys": ("work-1",),
     "certs rotate --yes --service-account-key": ("work-1",),
     ROTATE_SSH_KEY: ("work-1",),

@@ -19,7 +19,10 @@ def list_backups(options: Options) -> Outcome:
     place = place_of(options, spec)
     record = state_of(options, spec.name).load() or Record(cluster=spec.name)
     now = time.time()
-    rows = [row.as_dict(now) for row in catalogue(place, spec.name, record)]
+    found = catalogue(place, spec.name, record)
+    if newer := next((row for row in found if row.has_newer_key), None):
+        options.user.warn(newer.problem)
+    rows = [row.as_dict(now) for row in found]
     data = {"cluster": spec.name, "place": place.address, "backups": rows, "has_record": bool(record.revision)}
     if elsewhere := other_place(record, place.address):
         data["elsewhere"] = elsewhere  # of an earlier spec, or another machine's own directory

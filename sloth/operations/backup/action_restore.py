@@ -223,6 +223,8 @@ def _describe_state(context: RunContext, place: Place, manifest: Manifest | None
     chosen = next(row for row in rows if row.name == manifest.name)
     passed_over = [row for row in rows if row.taken > chosen.taken and row.problem and not named]
     flaws = [f"{row.name} is {row.state}: {'; '.join(row.reasons)}" for row in (*passed_over, chosen) if row.reasons]
+    if newer := next((row for row in rows if row.has_newer_key), None):
+        flaws.append(f"{newer.problem}. Run that again afterwards, or new machines encrypt with the replaced key")
     stale = [chosen] if named else [row for row in rows if row.taken > chosen.taken]
     flaws += [f"{row.name} is {row.superseded}" for row in stale if row.superseded][:3]
     for stored in chosen.copies:

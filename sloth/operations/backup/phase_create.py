@@ -12,7 +12,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, Do, Script, run_step, run_steps
-from sloth.phases.backup_schedule import program_steps
+from sloth.phases.backup_key import program_steps, update_key
 from sloth.phases.server import server_of
 
 _SECONDS = 900.0
@@ -53,6 +53,7 @@ class MakeBackup:
             expected=f"{cluster.spec.name}-20000101T000000Z",
             hint=f"sloth ssh {node.name} -- df -h /var/lib",
         )
+        yield from update_key(node, cluster, self.distribution)
         made = (yield from run_steps([*program_steps(node, cluster, self.distribution), make]))[-1]
         name = made.out.splitlines()[-1] if made.out else ""
         if cluster_of(name) != cluster.spec.name:

@@ -28,7 +28,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import Do, Retry, once
-from sloth.phases.backup_schedule import program_steps
+from sloth.phases.backup_key import update_program
 from sloth.runtime.context import RunContext
 
 
@@ -61,7 +61,7 @@ class BeginLineage:
         yield from _put_key(self.distribution, cluster, required=True)
         if installed_schedule(cluster.record)[0]:  # the program of an earlier release does not read the key
             servers = cluster.answering_control_plane
-            scripts = {node.name: once(program_steps(node, cluster, self.distribution)) for node in servers}
+            scripts = {node.name: update_program(node, cluster, self.distribution) for node in servers}
             yield Each(title="update the backup program", scripts=scripts)
         lineage = start_lineage(restore, cluster.record, self.earlier, self.backups)
         return replace(cluster, record=(yield UpdateRecord(change=partial(with_lineage, lineage=lineage))))

@@ -66,6 +66,8 @@ def rotate_keys(options: Options, what: list[str], *, yes: bool) -> Outcome:
         settle_import(options, loaded)
     if name == "service-account-key":
         _announce_token_key(options, asks=not yes)
+    if name == "backup-key" and yes:
+        options.user.warn(WORDS[name].asked)
     shut_out = list_shut_out(options, loaded.spec, name)
     preface = _announce_restarts(options, asks=not yes) if name == "ca" else describe_shut_out(shut_out)
     if not yes:
@@ -102,6 +104,7 @@ def _describe(name: str, data: dict[str, Any], but: str = "") -> Outcome:
 
 def _rotate(options: Options, name: str) -> tuple[Outcome, Cluster]:
     flows: dict[str, Callable[[Tools], list[Phase]]] = {
+        "backup-key": lambda tools: certs.backup_key(tools, is_spec_applied=context.record.document == dict(context.loaded.raw)),
         "ca": lambda tools: certs.authorities(tools, make_authority, cross_sign),
         "certificates": certs.leaves,
         "encryption-key": certs.encryption_key,
@@ -118,7 +121,8 @@ def _rotate(options: Options, name: str) -> tuple[Outcome, Cluster]:
         cluster = context.run(phases, context.cluster(as_recorded=True))
         changed = sorted(cluster.changed)
         data = {"cluster": cluster.spec.name, "rotated": name, "changed": changed, "seconds": round(context.elapsed, 1)}
-    but = f", except on {', '.join(sorted(cluster.silent))}" if cluster.silent and name in ("certificates", "mesh-keys") else ""
+    is_partial = bool(cluster.silent) and name in ("certificates", "mesh-keys", "backup-key")
+    but = f", except on {', '.join(sorted(cluster.silent))}" if is_partial else ""
     if name == "ssh-key" and (behind := sorted(x for x, known in cluster.record.nodes.items() if SSH_KEY in known.missed)):
         but = f", but the old one still opens {', '.join(behind)}"
     return _describe(name, data, but), cluster
@@ -158,6 +162,15 @@ WORDS = {
         ),
         "tokens of service accounts, join tokens, single sign-on and SSH keys",
         "sloth kubeconfig --merge",
+    ),
+    "backup-key": Words(
+        (
+            "Existing exports of the record will not open new backups: export it again afterwards. The record keeps the old "
+            "key for older backups. A scheduled backup that is running is stopped."
+        ),
+        "new backups are encrypted with a new key",
+        "the old key, which opens older backups and can sign false ones; the record's passphrase; credentials for the backups",
+        "fill in `sloth state export FILE`",
     ),
     "encryption-key": Words(
         "All API servers restart up to three times, one after the other, and all Secrets are rewritten.",
@@ -199,7 +212,7 @@ WORDS = {
     "passphrase": Words(
         "The record is encrypted with the new passphrase; older revisions keep the old one.",
         "the record has a new passphrase: use it from now on",
-        "all keys in older revisions and exports of the record; their backup key also opens later backups",
+        "all keys in older revisions and exports of the record; their backup key opens later backups until you rotate it too",
         "sloth state list",
     ),
 }

@@ -13,6 +13,7 @@ from sloth.runtime.destructive import run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
 Authorities = Annotated[bool, typer.Option("--ca", help="The certificate authorities; continues an interrupted rotation.")]
+BackupKey = Annotated[bool, typer.Option("--backup-key", help="The key that opens backups; older backups keep theirs.")]
 EncryptionKey = Annotated[bool, typer.Option("--encryption-key", help="The key that encrypts Kubernetes Secrets at rest.")]
 JoinTokens = Annotated[bool, typer.Option("--join-tokens", help="Revoke all tokens that let nodes join.")]
 MeshKeys = Annotated[bool, typer.Option("--mesh-keys", help="The WireGuard keys, node by node.")]
@@ -38,6 +39,7 @@ def register(group: typer.Typer) -> None:
         options: Options,
         *,
         ca: Authorities = False,
+        backup_key: BackupKey = False,
         encryption_key: EncryptionKey = False,
         join_tokens: JoinTokens = False,
         mesh_keys: MeshKeys = False,
@@ -53,6 +55,7 @@ def register(group: typer.Typer) -> None:
 
         flags = {
             "ca": ca,
+            "backup-key": backup_key,
             "encryption-key": encryption_key,
             "join-tokens": join_tokens,
             "mesh-keys": mesh_keys,

@@ -10,10 +10,12 @@ from sloth.model.phase import Phase
 from sloth.operations.certificates.phase_absent import DeferMeshKeys, DeferRenewal
 from sloth.operations.certificates.phase_authorities import CrossSign, MakeAuthority, RotateAuthorities
 from sloth.operations.certificates.phase_await_servers import AwaitServers
+from sloth.operations.certificates.phase_backup_key import RotateBackupKey
 from sloth.operations.certificates.phase_rotate import RevokeTokens, RotateMeshKey, RotateSshKey
 from sloth.operations.certificates.phase_secrets_key import RotateOwnKeys
 from sloth.operations.certificates.phase_token_key import RotateTokenKey
 from sloth.operations.certificates.phase_tokens import RotateTokens
+from sloth.phases.backup_schedule import BackupSchedule
 from sloth.phases.encryption import EncryptionKey, EncryptSecrets
 from sloth.phases.inspect import Inspect
 from sloth.phases.kubeconfig import ReadKubeconfig
@@ -45,6 +47,12 @@ def authorities(tools: Tools, make: MakeAuthority, sign: CrossSign) -> list[Phas
 def service_account_key(tools: Tools) -> list[Phase]:
     """Replace the key that signs the tokens of service accounts, or continue an interrupted rotation."""
     return [*_before_restarts(tools), RotateTokenKey(tools.distribution)]
+
+
+def backup_key(tools: Tools, *, is_spec_applied: bool) -> list[Phase]:
+    """Replace the backup key. The schedule's stamps follow, unless that would apply a change of the spec."""
+    stamps = [BackupSchedule(tools.distribution, tools.backup_sending)] if is_spec_applied else []
+    return [*inspect_phases(tools), RotateBackupKey(tools.distribution), *stamps]
 
 
 def join_tokens(tools: Tools) -> list[Phase]:

@@ -20,6 +20,7 @@ from sloth.operations.state import transfer
 from sloth.operations.state.differences import differences, lines
 from sloth.operations.state.export_keys import VARIABLE, choose_keys
 from sloth.operations.state.record_file import read_export, refuse_existing, write_export
+from sloth.operations.state.unopened import keep_unopened
 from sloth.operations.state.unpack import plan_unpacking
 from sloth.runtime.cloud_engine import unlock_engine, write_engine_state
 from sloth.runtime.confirmation import confirm
@@ -182,6 +183,7 @@ def import_record(options: Options, file: Path, *, yes: bool, passphrase_file: P
     becomes = f"The record from {file} becomes the newest revision of {name}."
     end_dry_run(options, *warnings, becomes, *(f"{path} is created." for path in written))
     with _locked(state, "state import"):
+        keep_unopened(options, state, name)
         saved = state.restore(transfer.mark_imported(options, record))
         write_engine_state(name, data_root(options), options.state, export.stacks)
     more = transfer.unpack_files(options, name, unpacking)
@@ -230,6 +232,7 @@ def roll_back(options: Options, revision: int, *, yes: bool) -> Outcome:
         confirm(options.user, f"Restore revision {revision} of the record of {name}? Machines and nodes are not changed.")
     end_dry_run(options, *warnings)
     with _locked(state, "state rollback"):
+        keep_unopened(options, state, name)
         saved = state.restore(record)
     data = {"cluster": name, "revision": saved.revision, "from": revision}
     text = f"{name}: restored revision {revision} as revision {saved.revision}"

@@ -48,6 +48,10 @@ NOT_HERE = {
         "no field has been renamed",
         "cli/test_migrate.py::test_then_it_is_refused_but_migration_and_records_still_work",
     ),
+    "backup/key-replaced": (
+        "toy nodes make no backups",
+        "cli/backups/test_key_rotation.py::test_old_record_names_the_cause_and_changes_neither_place_nor_nodes",
+    ),
     "backup/not-made": (
         "toy nodes make no backups",
         "e2e/long/test_backup.py::test_a_backup_is_made_sealed_and_brought_off_the_nodes",

@@ -91,3 +91,12 @@ class Site:
         )
         assert done.returncode == code, done.stdout + done.stderr
         return done
+
+
+def list_opened(place: Path, held: Keys) -> list[str]:
+    """Name the backup of each file that openssl decrypts with this key."""
+    words = ["openssl", "cms", "-decrypt", "-inform", "DER", "-inkey", "/dev/stdin", "-in"]
+    key = held.key.reveal().encode()
+    files = sorted(place.glob("*.cms"))
+    done = {file: subprocess.run([*words, str(file)], input=key, capture_output=True, check=False) for file in files}
+    return [file.name.partition(".")[0] for file in files if done[file].returncode == 0]

@@ -1,9 +1,11 @@
 """Keys to backups outlive the records that they were made with."""
 
 from dataclasses import replace
+from itertools import permutations
 
 import pytest
 
+from sloth.backup.certificate import replaces
 from sloth.backup.keys import make_keys
 from sloth.backup.record import (
     Restoring,
@@ -61,3 +63,18 @@ def test_a_record_that_cannot_be_opened_has_older_ones_that_can(state, tmp_path)
     state.save(saved)
     (tmp_path / "clusters" / "shop" / "record.sloth").write_bytes(b"noise")
     assert keyring(state.restore(BARE)) == (ONE,)
+
+
+def test_no_order_of_imports_makes_a_replaced_key_current_or_loses_one():
+    second = make_keys("shop", replacing=[ONE])
+    third = make_keys("shop", replacing=[second, ONE])
+    for first, *others in permutations([ONE, second, third]):
+        record = with_keyring(with_keys(BARE, first), [TWO, *others])
+        assert record.backup["keys"]["certificate"] == third.certificate, "where an older sloth looks"
+        assert len(keyring(record_after_delete(record))) == 4
+        by_older_sloth = replace(BARE, backup={"keys": vars(first), "older": [vars(keys) for keys in others]})
+        assert keys_of(by_older_sloth) == third
+
+
+def test_damaged_certificate_on_a_node_replaces_nothing():
+    assert not replaces("cut o", ONE.certificate) and not replaces("é", ONE.certificate)

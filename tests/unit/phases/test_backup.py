@@ -341,7 +341,7 @@ def test_worker_of_the_autoscaler_serves_its_volumes_without_the_buckets_key():
     [phase] = [phase for phase in grow(Mock(distribution=Toy()), ["work-1"], []) if phase.title == BackupSchedule.title]
     driver = Driver(start.record, lambda _node, _step: "")
     driver.follow(phase.run(replace(start, spec=replace(start.spec, backup=backup))))
-    assert [name for name, _ in driver.trips] == ["work-1"]
+    assert {name for name, _ in driver.trips} == {"work-1"}
     assert ("work-1", "write /etc/sloth/backup/serve") in flat(driver)
 
 

@@ -1,0 +1,36 @@
+"""Reads the certificate of a backup key.
+
+It names the keys that it has replaced. So that fact goes wherever the key goes: no rollback, import or older sloth can drop it.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import re
+
+REPLACES = "urn:sloth:replaces:"  # and a fingerprint, as an alternative name of the subject
+_REPLACED = re.compile(REPLACES.encode() + rb"([0-9a-f]{64})")
+
+
+def fingerprint(certificate: str) -> str:
+    """SHA-256 of a certificate (PEM), in hexadecimal."""
+    return hashlib.sha256(_decode(certificate)).hexdigest()
+
+
+def list_replaced(certificate: str) -> list[str]:
+    """List the fingerprints of all keys that the record had before this one. A damaged certificate names none."""
+    try:
+        return [found.decode() for found in _REPLACED.findall(_decode(certificate))]
+    except ValueError:
+        return []
+
+
+def replaces(certificate: str, other: str) -> bool:
+    """Tell whether a rotation has made the first certificate after the other one."""
+    replaced = list_replaced(certificate)
+    return bool(replaced) and fingerprint(other) in replaced
+
+
+def _decode(certificate: str) -> bytes:
+    return base64.b64decode("".join(line for line in certificate.splitlines() if "-----" not in line))

@@ -1,0 +1,36 @@
+"""Keeps a copy of a record that a rollback or an import replaces without being able to take over its backup keys."""
+
+from __future__ import annotations
+
+import hashlib
+from shlex import quote
+
+from sloth.contracts.state import StoredState
+from sloth.errors import StateError
+from sloth.files.durable import explain_write_errors, replace_file
+from sloth.files.folders import private
+from sloth.model.options import Options
+from sloth.runtime.spec import data_root
+
+
+def keep_unopened(options: Options, state: StoredState, cluster: str) -> None:
+    """Copy the current record if it has another passphrase. As a revision, it would go after ten saves. Raises StateError."""
+    if not _has_other_passphrase(state):
+        return
+    sealed = state.sealed()
+    file = data_root(options) / "replaced" / f"{cluster}-{hashlib.sha256(sealed).hexdigest()[:12]}.sloth"
+    with explain_write_errors(file.parent):
+        private(file.parent)
+        replace_file(file, sealed)
+    options.user.warn(
+        "the replaced record has another passphrase, and may have a newer backup key. "
+        f"To get it back with that passphrase: sloth state import --backup-keys {quote(str(file))}"
+    )
+
+
+def _has_other_passphrase(state: StoredState) -> bool:
+    try:
+        state.load()
+    except StateError as error:
+        return error.code == "state/wrong-passphrase"
+    return False

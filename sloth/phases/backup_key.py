@@ -1,0 +1,93 @@
+"""Gives nodes the backup key after a rotation, and keeps an outdated record from giving them the replaced one again."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from sloth.backup import node_files
+from sloth.backup.certificate import list_replaced, replaces
+from sloth.backup.record import founding_lineage, keys_of
+from sloth.backup.scripts import CERTIFICATE, Origin
+from sloth.contracts.distribution import Distribution
+from sloth.contracts.saves import require_backups
+from sloth.errors import KubernetesError
+from sloth.model.cluster import Cluster
+from sloth.model.missed import BACKUP_KEY, without_missed
+from sloth.model.node import Node
+from sloth.model.phase import PhaseRun, UpdateRecord
+from sloth.model.step import Ask, Script, Step, run_step
+from sloth.phases.silence import ask_answering
+
+KEY_REPLACED = "backup/key-replaced"
+
+
+def update_keys(cluster: Cluster, distribution: Distribution, names: Collection[str] = ()) -> PhaseRun:
+    """Run `update_key` on these nodes, and on those that have missed a rotation. Raises SlothError."""
+    in_reach = [node for node in cluster.answering if not cluster.fact(node.name).is_untouched]
+    nodes = [node for node in in_reach if node.name in names or _has_missed(node.name, cluster)]
+    if not nodes:
+        return cluster
+    scripts = {node.name: update_key(node, cluster, distribution) for node in nodes}
+    cluster, answers = yield from ask_answering(cluster, "update the backup key", scripts)
+    if done := [name for name in answers if _has_missed(name, cluster)]:
+        record = yield UpdateRecord(change=lambda record: without_missed(record, done, [BACKUP_KEY]))
+        cluster = replace(cluster, record=record)
+    return replace(cluster, changed=cluster.changed | {name for name, is_changed in answers.items() if is_changed})
+
+
+def update_key(node: Node, cluster: Cluster, distribution: Distribution) -> Script[bool]:
+    """Replace a node's older key, and return whether it was due. Raises KubernetesError if the node has a newer one."""
+    keys = keys_of(cluster.record)
+    if keys is None:
+        return False
+    held = yield from run_step(Ask(title="read the public backup key", run=f"cat {CERTIFICATE}", check=False))
+    if replaces(held.out, keys.certificate):
+        raise KubernetesError(
+            "backup/key-replaced",
+            f"{node.name} has a newer backup key: this record is from before a `sloth certs rotate --backup-key`",
+            where=node.name,
+            hint=f"sloth explain {KEY_REPLACED}",
+        )
+    is_outdated = bool(list_replaced(keys.certificate)) and held.out.strip() not in ("", keys.certificate.strip())
+    if not is_outdated and not _has_missed(node.name, cluster):
+        return False
+    serves = yield from run_step(node_files.ask_for_server())
+    yield [
+        *node_files.revoke_steps(),
+        *(node_files.public_key_steps(keys) if serves.ok else []),
+        *(program_steps(node, cluster, distribution) if node.is_control_plane else []),
+    ]
+    return serves.ok or node.is_control_plane
+
+
+def update_program(node: Node, cluster: Cluster, distribution: Distribution) -> Script[None]:
+    """Install the backup program, unless the node has a newer key than the record."""
+    try:
+        yield from update_key(node, cluster, distribution)
+    except KubernetesError as error:
+        if error.code != KEY_REPLACED:
+            raise
+        return
+    yield program_steps(node, cluster, distribution)
+
+
+def program_steps(node: Node, cluster: Cluster, distribution: Distribution) -> list[Step]:
+    """Install what a control-plane node needs to create backups. Run `update_key` first: these steps write the key too."""
+    saves = require_backups(distribution)
+    keys = keys_of(cluster.record)
+    assert keys is not None  # noqa: S101  BackupKeys comes first
+    origin = Origin(
+        cluster=cluster.spec.name,
+        node=node.name,
+        distribution=distribution.name,
+        kubernetes=cluster.version,
+        etcd_flags=saves.etcd_access().flags(node.mesh_address, seconds=600),
+        paths=tuple(saves.backup_paths()),
+        lineage=founding_lineage(cluster.record),
+    )
+    return node_files.program_steps(origin, keys)
+
+
+def _has_missed(name: str, cluster: Cluster) -> bool:
+    return BACKUP_KEY in cluster.record.node(name).missed

@@ -1,0 +1,136 @@
+"""`certs rotate --backup-key`. The nodes' programs are real, and openssl judges what a key opens."""
+
+import json
+import re
+from dataclasses import replace
+
+import pytest
+
+from sloth.backup.record import keyring, keys_of
+from sloth.backup.scripts import CERTIFICATE
+from sloth.backup.timer import UNITS
+from sloth.health.backups import TIMER_PROBE, check_timer
+from sloth.health.view import View
+from sloth.model.facts import Facts
+from sloth.runtime.export_gap import find_export_gap
+from tests.unit.backup.material import keys, list_opened
+
+pytestmark = pytest.mark.needs("openssl", "socat", "jq")
+ROTATE = "certs rotate --backup-key --yes"
+
+
+@pytest.fixture
+def old(shop, data):
+    """A backup with a volume from before the rotation."""
+    shop.configure(schedule="@daily", volumes={}, keep={"last": 1, "hourly": 0, "daily": 0, "weekly": 0})
+    data("up")
+    shop.start_worker()
+    shop.claim("db")
+    return data("backup create")["name"]
+
+
+def upload(shop):
+    shop.shell("work-1", "true")  # writes its files
+    done = shop.fire_timer()
+    assert done.ok, done.err
+    return done.out.splitlines()[-1]
+
+
+def list_timer_findings(shop, record):
+    held = Facts.parse(shop.shell("cp-1", TIMER_PROBE).out).get("backup.key")
+    facts = {"cp-1": Facts(values={"backup.key": held})}
+    view = View(leases=record.leases, running=frozenset(facts), version="", now=0, facts=facts, record=record)
+    return [finding.code for finding in check_timer(view)]
+
+
+def test_old_key_opens_only_old_backups_whatever_is_brought_back(shop, world, data, sloth, old):
+    data("state export old.json --show-secrets --yes")
+    before = world.state.load()
+    data(f"{ROTATE} --dry-run")
+    assert keyring(world.state.load()) == (keys(),)
+    assert "will not open new backups" in " ".join(sloth(*ROTATE.split()).output.split())
+    new = keys_of(world.state.load())
+    assert find_export_gap(world.options, world.state.load()).text.endswith("changed since: a backup key")
+    data("state export new.json --show-secrets --yes")
+    assert find_export_gap(world.options, world.state.load()) is None
+    made = [upload(shop), data("backup create")["name"]]
+    assert list_opened(shop.place, new) == sorted(made * 2)
+    assert data("up")["changed"] == []
+    for line in (f"state rollback {before.revision}", "state import old.json", f"backup restore {old} --allow-data-loss"):
+        data(f"{line} --yes")
+        assert keyring(world.state.load()) == (new, keys())
+    data(f"backup verify {old}")
+    data(f"backup verify {data('backup create')['name']}")
+    assert list_opened(shop.place, keys()) == [old] * 2
+    assert {row["state"] for row in data("backup list")["backups"]} == {"whole"}
+
+
+def test_old_record_names_the_cause_and_changes_neither_place_nor_nodes(shop, world, data, envelope, sloth, old):
+    before = world.state.load()
+    data(ROTATE)
+    new, rotated = data("backup create")["name"], world.state.load()
+    assert (list_timer_findings(shop, rotated), list_timer_findings(shop, before)) == ([], ["backup-not-scheduled"])
+    world.state.save(replace(before, revision=rotated.revision))
+    shop.change_machine()
+    files = {path: path.read_bytes() for path in shop.place.iterdir()}
+    refused = [
+        f"restore {new} --yes",
+        "restore --yes",
+        f"verify {new}",
+        "prune --yes",
+        "prune --unattended",
+        "create",
+        "schedule",
+    ]
+    for line in refused:
+        code, document = envelope("backup", *line.split())
+        assert code == 15 and "rotate --backup-key" in json.dumps(document["errors"]), line
+    for line in ("backup list", "up", f"backup restore {old} --yes --allow-data-loss"):
+        done = sloth(*line.split())
+        assert done.exit_code == 0 and "rotate --backup-key" in " ".join(done.output.split()), line
+        assert {host.text(CERTIFICATE) for host in world.living().values()} == {keys_of(rotated).certificate}, line
+    world.host("cp-1").write(CERTIFICATE, "")  # as on a new machine
+    data("backup create")
+    assert {path: path.read_bytes() for path in files} == files
+    data(ROTATE)  # the way on, if the newer record is lost
+    data("backup create")
+    assert new not in data("backup prune --yes --allow-data-loss")["deleted"]
+
+
+def test_node_that_was_off_is_named_and_gives_no_volume_until_up(shop, world, data, old):
+    world.refused.add("work-1")
+    [silent] = data(ROTATE, 13)["silent"]
+    assert "the new backup key" in silent["waiting"][0]
+    world.refused.clear()
+    assert "the new backup key" in json.dumps(data("health", None))
+    assert "no valid signature" in shop.fire_timer().err
+    assert data("up")["changed"] == ["work-1"]
+    assert list_opened(shop.place, keys()) == [old] * 2
+    name = upload(shop)
+    assert list_opened(shop.place, keys_of(world.state.load())).count(name) == 2
+    assert not world.state.load().node("work-1").missed
+    assert old in data("backup prune --yes --allow-data-loss")["deleted"]
+
+
+def test_timers_get_the_key_although_the_spec_no_longer_has_them(shop, world, data, old):
+    shop.configure()
+    data(ROTATE)
+    assert world.host("cp-1").has(f"{UNITS}/sloth-backup.timer")
+    name = upload(shop)
+    assert list_opened(shop.place, keys_of(world.state.load())) == [name] * 2
+
+
+def test_rollback_to_a_former_passphrase_does_not_lose_the_new_key(shop, world, data, sloth, monkeypatch):
+    before = world.state.load()
+    with monkeypatch.context() as changed:
+        changed.setenv("SLOTH_NEW_PASSPHRASE", "the one after the leak")
+        data("certs rotate --passphrase --yes")
+        changed.setenv("SLOTH_PASSPHRASE", "the one after the leak")
+        data(ROTATE)
+    said = sloth("state", "rollback", str(before.revision), "--yes").output
+    monkeypatch.setenv("SLOTH_EXPORT_PASSPHRASE", "the one after the leak")
+    data(re.search(r"state import --backup-keys \S+", said)[0])
+    assert [each.certificate for each in keyring(world.state.load())] == [
+        world.host("cp-1").text(CERTIFICATE),
+        keys().certificate,
+    ]
