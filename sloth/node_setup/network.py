@@ -8,6 +8,7 @@ from typing import Any
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.packet_filter import BYPASS_TEST, bypasses_filter
+from sloth.model.spec import ClusterSpec
 from sloth.model.step import Do, Put, Step, Wait
 from sloth.node_setup.hardening import private_mode
 from sloth.node_setup.kube_proxy import MARK as KUBE_PROXY_MARK
@@ -21,7 +22,11 @@ CONF_DIR = "/etc/cni/net.d"
 _NAME = "10-sloth.conflist"
 _SCRIPT = "/usr/local/lib/sloth/pod-network"
 _DNS_SCRIPT = "/usr/local/lib/sloth/pod-dns"
-_POD_INTERFACES = {"mesh": ("cni0",), "calico": ("cali*",), "cilium": ("lxc*", "cilium_*")}
+_POD_INTERFACES = {"mesh": ("cni0",), "calico": ("cali*", "bpfin.cali", "bpfout.cali"), "cilium": ("lxc*", "cilium_*")}
+# Calico's eBPF programs mark what they have seen, and what they have approved for its whole way, such as their tunnel to another
+# node's pod (calico v3.32.1, felix/bpf/tc/defs/defs.go). A FelixConfiguration turns them on, whatever the spec says.
+_CALICO_SEEN = "meta mark & 0x1000000 != 0"
+_CALICO_APPROVED = "meta mark & 0x3000000 == 0x3000000"
 # In mode iptables, kube-proxy writes all its rules again once its canary in the table mangle is gone (Kubernetes'
 # pkg/util/iptables, `Monitor`). A firewall that replaces only the table nat leaves that chain, and Services stay broken.
 WAKE_KUBE_PROXY = (
@@ -63,9 +68,18 @@ def cni_path(conf_dir: str = CONF_DIR) -> str:
 
 def _render_pod_rules(cluster: Cluster) -> str:
     """Render the nftables rules that admit the pod network's own traffic on a host that drops forwarded traffic."""
-    if bypasses_filter(cluster.spec):
-        return "accept"  # once eBPF has translated a published port, the call looks like one to the pod's own address
-    return "; ".join(f'iifname "{name}" accept' for name in _POD_INTERFACES[cluster.spec.network.cni])
+    cni = cluster.spec.network.cni
+    rules = ["$(print_all_but_uplinks)"] if cni == "none" else [f'iifname "{name}" accept' for name in _POD_INTERFACES[cni]]
+    if cni in ("calico", "none"):
+        rules += [f'{_CALICO_SEEN} oifname "cali*" accept', f"{_CALICO_APPROVED} accept"]
+    return "; ".join(rules)
+
+
+def _render_bypass_test(spec: ClusterSpec) -> str:
+    """Render the shell test for a node on which eBPF may translate published ports without leaving a mark."""
+    if spec.network.cni == "none" and spec.network.kube_proxy.enabled:
+        return "[ -e /sys/class/net/cilium_host ]"  # of a Cilium whose version and values are not known
+    return "true" if bypasses_filter(spec) else BYPASS_TEST
 
 
 def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR, *, restart: str = "") -> list[Step]:
@@ -85,7 +99,7 @@ def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR, *,
         NODE_PODS=node.lease.pod_cidr,
         FORWARDING=HOSTING.text("forwarding.sh"),
         INTERFACE=cluster.record.mesh_interface,
-        BYPASS_TEST=BYPASS_TEST,
+        BYPASS_TEST=_render_bypass_test(cluster.spec),
         POD_RULES=_render_pod_rules(cluster),
         RESTART=restart,
         # In mode iptables, kube-proxy itself notices a flush.

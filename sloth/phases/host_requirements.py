@@ -45,16 +45,19 @@ def problems(node: Node, facts: Facts) -> list[SlothError]:
 
 def list_firewall_warnings(cluster: Cluster) -> list[str]:
     """Say what will pass the firewalls that drop forwarded traffic."""
-    names = [name for name, facts in cluster.facts.items() if facts.get("forwarding") == "dropped"]
-    if not names:
-        return []
     published = "host ports (such as Traefik's 80 and 443), NodePorts and load balancers pass the host's firewall"
-    direct = (
-        "with this pod network, so does traffic that is routed to pods and ClusterIPs"
-        if bypasses_filter(cluster.spec)
-        else "other traffic from outside the cluster to pods and ClusterIPs is dropped after `sloth up`"
-    )
-    return [f"{', '.join(names)}: {published}; {direct}"]
+    limits = {
+        "dropped": "other traffic from outside the cluster to pods and ClusterIPs is dropped after `sloth up`",
+        "firewalld": "traffic from outside the cluster to ClusterIPs is dropped after `sloth up`, also from trusted zones",
+    }
+    ebpf = "; a pod network that serves Services with eBPF can still let neighbours reach the host's pods"
+    exception = ebpf if bypasses_filter(cluster.spec) else ""
+    warnings = []
+    for firewall, limit in limits.items():
+        names = [name for name, facts in cluster.facts.items() if facts.get("forwarding") == firewall]
+        if names:
+            warnings.append(f"{', '.join(names)}: {published}; {limit}{exception}")
+    return warnings
 
 
 def _root(node: Node, facts: Facts) -> Iterator[SlothError]:

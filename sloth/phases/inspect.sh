@@ -66,8 +66,10 @@ firewall() { # what one of the host's own does not let in of all that mesh and p
   fi
 }
 # Only until the host has the script that limits forwarding, so that the warning does not come with every command.
-if iptables -w 2 -S FORWARD 2>/dev/null | grep -q '^-P FORWARD DROP'; then
-  grep -qs print_limits /usr/local/lib/sloth/pod-network || echo forwarding=dropped
+if ! grep -qs print_pod_limits /usr/local/lib/sloth/pod-network; then
+  if iptables -w 2 -S FORWARD 2>/dev/null | grep -Eq '^-(P FORWARD DROP|A FORWARD -j (DROP|REJECT))( |$)'; then echo forwarding=dropped
+  elif command -v firewall-cmd >/dev/null && firewall-cmd -q --state 2>/dev/null; then echo forwarding=firewalld
+  fi
 fi
 case $seen in
 *kube.state=joined*)

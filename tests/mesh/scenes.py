@@ -83,7 +83,10 @@ def two_strict_nats(lab: Lab) -> Figures:
     """NATs that cannot be punched. The relay sees only WireGuard's messages, also behind a firewall such as Docker's."""
     (relay,), (a, _), (b, _) = public(lab, "r"), at_home(lab, "a", 11, random=True), at_home(lab, "b", 12, random=True)
     relay("iptables -P FORWARD DROP; sysctl -qw net.ipv4.ip_forward=0")
-    lab.up()
+    cluster = lab.up()
+    for host in (relay, a, b):
+        script = next(step for step in pod_network_steps(host.node, cluster) if step.title.endswith("/pod-network"))
+        host("iptables -P FORWARD DROP; sh -s up", stdin=script.content)
     assert lab.record.mesh_relays == ("r",)
     restart_cold(a, b)
     seconds = talk(a, b)

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.node_setup.network import pod_network_steps
+from tests.mesh.firewalls import start_firewalld, unpack_firewalls
 from tests.mesh.lab import Lab, install, until
 
 HOST, NEIGHBOUR, BALANCER = "192.168.77.1", "192.168.77.2", "192.168.77.200"
@@ -12,16 +13,35 @@ POD, CLUSTER_IP = "10.42.1.2", "10.43.0.20"
 PUBLISHED = {HOST, BALANCER}
 EVERYTHING = {*PUBLISHED, POD, CLUSTER_IP}
 SCRIPT = "/usr/local/lib/sloth/pod-network"
+API_SERVICE, EBPF_BALANCER, FAR_POD = "10.43.0.1", "192.168.88.1", "10.42.2.2"
+# Not in iptables, which firewalld empties.
+KUBE_PROXY = f"""table ip proxy {{ chain in {{ type nat hook prerouting priority dstnat
+  ip daddr {{ {HOST}, {BALANCER}, {CLUSTER_IP} }} tcp dport 80 dnat to {POD}
+  ip daddr {API_SERVICE} tcp dport 80 dnat to {HOST}:6443; }}; }}
+"""
+# As a program at tc does: on the interface, and unknown to connection tracking (cilium, bpf/lib/nodeport.h).
+EBPF = f"""table netdev ebpf {{
+  chain in {{ type filter hook ingress device eth1 priority 0; ip daddr {EBPF_BALANCER} ip daddr set {POD} tcp dport set 81; }}
+  chain out {{ type filter hook egress device eth1 priority 0; tcp sport 81 ip saddr set {EBPF_BALANCER} tcp sport set 80; }}
+}}
+"""
 
 
-def list_reached(caller, addresses=EVERYTHING):
-    calls = (f"socat -u TCP4:{address}:80,connect-timeout=2 - 2>/dev/null && echo {address} &" for address in addresses)
+def serve(host, port=80):
+    host.start(f"exec socat TCP4-LISTEN:{port},fork,reuseaddr /dev/null")
+    until(lambda: host(f"ss -Hltn sport {port}"))
+
+
+def list_reached(caller, addresses=EVERYTHING, port=80):
+    calls = (f"socat -u TCP4:{address}:{port},connect-timeout=2 - 2>/dev/null && echo {address} &" for address in addresses)
     return set(caller(f"{' '.join(calls)} wait").split())
 
 
-def start_pod_network(host, cni="mesh"):
+def start_pod_network(host, cni="mesh", *, kube_proxy=True):
     cluster = host.lab.cluster()
-    cluster = replace(cluster, spec=replace(cluster.spec, network=replace(cluster.spec.network, cni=cni)))
+    network = cluster.spec.network
+    network = replace(network, cni=cni, kube_proxy=replace(network.kube_proxy, enabled=kube_proxy))
+    cluster = replace(cluster, spec=replace(cluster.spec, network=network))
     [script] = (step for step in pod_network_steps(host.node, cluster) if getattr(step, "path", "") == SCRIPT)
     host.put(SCRIPT, script.content, 0o755)
     host(f"{SCRIPT} up")
@@ -41,15 +61,15 @@ def hosts():
         host = lab.member(lab.host("a").plug(switch, HOST))
         neighbour = lab.host("neighbour").plug(switch, NEIGHBOUR)
         neighbour(f"ip route add default via {HOST}; ip route add {BALANCER} via {HOST}")
-        for server in (host.pod, neighbour):
-            server.start("exec socat TCP4-LISTEN:80,fork,reuseaddr /dev/null")
-        host(f"iptables -t nat -A PREROUTING -d {HOST},{BALANCER},{CLUSTER_IP} -p tcp -j DNAT --to {POD}")
+        serve(host.pod)
+        serve(neighbour)
+        host(f"ip route add default via {NEIGHBOUR}; nft -f -", stdin=KUBE_PROXY)
         until(lambda: list_reached(neighbour) == EVERYTHING)
         host("iptables -P FORWARD DROP")
         yield host, neighbour
 
 
-@pytest.mark.parametrize(("cni", "link"), [("mesh", "cni0"), ("calico", "cali12ab"), ("cilium", "lxc12ab")])
+@pytest.mark.parametrize(("cni", "link"), [("mesh", "cni0"), ("calico", "cali12ab"), ("cilium", "lxc12ab"), ("none", "any0")])
 def test_a_neighbour_reaches_only_published_ports(hosts, cni, link):
     host, neighbour = hosts
     rename_link(host, "cni0", link)
@@ -61,7 +81,6 @@ def test_a_neighbour_reaches_only_published_ports(hosts, cni, link):
 
 def test_an_address_of_the_pod_range_does_not_make_a_pod(hosts):
     host, neighbour = hosts
-    host(f"ip route add default via {NEIGHBOUR}")
     neighbour(f"ip address add 10.42.9.9/32 dev eth1; ip route replace default via {HOST} src 10.42.9.9")
     start_pod_network(host)
     assert list_reached(neighbour, {POD, CLUSTER_IP}) == set()
@@ -77,13 +96,119 @@ def test_the_mesh_passes_and_another_network_only_with_the_mark(hosts, link, rea
     assert list_reached(neighbour) == EVERYTHING
 
 
-def test_nothing_is_dropped_where_ebpf_may_translate_ports(hosts):
+def add_far_pod(host):
+    """Put a pod behind the mesh's interface. Unlike WireGuard, this link carries every source address."""
+    far = host.lab.host("far")
+    far._link(host, "", "sloth0")
+    host("ip address add 10.42.2.1/24 dev sloth0")
+    far(f"ip address add {FAR_POD}/24 dev eth0; ip route add default via 10.42.2.1")
+    serve(far)
+    return far
+
+
+CILIUM_HEADER = "mkdir -p /run/cilium/state/globals; echo '#define DSR_ENCAP_NONE 2' >/run/cilium/state/globals/node_config.h"
+CALICO_MARK = "nft insert rule netdev ebpf in meta mark set 0x1000000"
+
+
+@pytest.mark.parametrize(
+    ("cni", "kube_proxy", "link", "start"),
+    [
+        ("cilium", False, "lxc1", ":"),
+        ("cilium", True, "lxc1", CILIUM_HEADER),
+        ("calico", True, "cali1", CALICO_MARK),
+        ("none", False, "any0", ":"),
+        ("none", True, "lxc1", "ip link add cilium_host type veth peer name cilium_net"),
+        ("none", True, "cali1", CALICO_MARK),
+    ],
+    ids=["cilium", "cilium-rolled-back", "calico", "own", "own-cilium", "own-calico"],
+)
+def test_ports_that_ebpf_translates_pass_and_other_nodes_pods_do_not(hosts, cni, kube_proxy, link, start):
     host, neighbour = hosts
+    rename_link(host, "cni0", link)
+    add_far_pod(host)
+    serve(host.pod, 81)
+    start_pod_network(host, cni, kube_proxy=kube_proxy)
+    host(f"nft -f -; {start}; {SCRIPT} repair", stdin=EBPF)
+    assert list_reached(neighbour, {*PUBLISHED, EBPF_BALANCER, FAR_POD}) == {*PUBLISHED, EBPF_BALANCER}
+    host("iptables -t raw -A PREROUTING -s 10.42.0.0/16 -j NOTRACK; iptables -t raw -A PREROUTING -d 10.42.0.0/16 -j NOTRACK")
+    assert list_reached(neighbour, {EBPF_BALANCER}) == {EBPF_BALANCER}
+    assert list_reached(host.pod, {NEIGHBOUR, FAR_POD}) == {NEIGHBOUR, FAR_POD}
+
+
+def test_an_address_of_the_mesh_passes_only_in_calicos_tunnel(hosts):
+    host, neighbour = hosts
+    node, client = "10.90.0.2", "10.90.255.9"
+    add_far_pod(host)(f"ip address add {node}/32 dev eth0")
+    host(f"ip route add {node} dev sloth0; for side in -s -d; do iptables -A FORWARD $side {client} -j ACCEPT; done")
+    neighbour(f"ip address add {client}/32 dev eth1; ip route replace default via {HOST} src {client}")
+    start_pod_network(host, "calico")
+    assert list_reached(neighbour, {node}) == set()
+    host("iptables -t raw -A PREROUTING -i eth1 -j MARK --set-mark 0x3300000")
+    assert list_reached(neighbour, {node}) == {node}
+
+
+def test_an_own_pod_network_is_limited_on_network_cards_that_lead_to_no_pods(hosts):
+    host, neighbour = hosts
+    host("ip route delete default; mount -t tmpfs none /sys/class/net")
     start_pod_network(host, "none")
     assert list_reached(neighbour) == EVERYTHING
-    host.put("/run/cilium/state/globals/node_config.h", "#define DSR_ENCAP_NONE 2\n")
-    start_pod_network(host, "cilium")
+    host(f"mkdir -p /sys/class/net/eth1/lower_bond0/lower_eno1/device; {SCRIPT} repair")
+    assert list_reached(neighbour) == PUBLISHED
+    host(f"ip route add 10.42.7.0/24 via {NEIGHBOUR}; {SCRIPT} repair")
     assert list_reached(neighbour) == EVERYTHING
+
+
+@pytest.fixture
+def joined(hosts):
+    """The same hosts, with the watcher running before any firewall."""
+    host, _ = hosts
+    host("iptables -P FORWARD ACCEPT")
+    rename_link(host, "cni0", "cali1")
+    serve(host, 6443)
+    unpack_firewalls(host)
+    start_pod_network(host, "calico")
+    host.start(f"exec {SCRIPT} watch")
+    return hosts
+
+
+def expect_closed(host, neighbour):
+    until(lambda: host(f"{SCRIPT} state") == "")
+    assert list_reached(neighbour, {*EVERYTHING, API_SERVICE}) == PUBLISHED
+    assert list_reached(host.pod, {NEIGHBOUR, API_SERVICE}) == {NEIGHBOUR, API_SERVICE}
+
+
+def test_ufw_that_is_enabled_later(joined):
+    host, neighbour = joined
+    for command in ("ufw allow in on cali+; ufw --force enable", "ufw reload"):
+        host(command)
+        expect_closed(host, neighbour)
+    host("ufw disable")
+    until(lambda: list_reached(neighbour) == EVERYTHING)
+
+
+@pytest.mark.parametrize("backend", ["nftables", "iptables"])
+def test_firewalld_that_is_enabled_later(joined, backend):
+    host, neighbour = joined
+    start_firewalld(host, backend)
+    host("firewall-cmd --permanent --zone=trusted --add-interface=cali+; firewall-cmd --reload")
+    host(f"iptables -I FORWARD -d {POD} -j ACCEPT")  # as a pod network does
+    expect_closed(host, neighbour)
+    host("firewall-cmd --zone=trusted --add-source=192.168.77.0/24")
+    assert list_reached(neighbour, {POD, CLUSTER_IP}) == ({POD} if backend == "nftables" else set())
+    rule = "rule family=ipv4 source address=192.168.77.0/24 destination address=10.43.0.0/16 mark set=0x20"
+    host(f"firewall-cmd --zone=trusted --add-rich-rule='{rule}'")
+    assert list_reached(neighbour, {CLUSTER_IP, API_SERVICE}) == {CLUSTER_IP, API_SERVICE}
+
+
+def test_the_dns_cache_answers_only_the_cluster(hosts):
+    host, neighbour = hosts
+    dns = "10.43.0.10"
+    serve(host, 53)
+    # As its program does (kubernetes/dns, cmd/node-cache/app/cache_app.go).
+    host(f"ip address add {dns}/32 dev lo; iptables -t raw -I PREROUTING -d {dns} -j NOTRACK")
+    host(f"iptables -t raw -I OUTPUT -s {dns} -j NOTRACK; iptables -I INPUT -d {dns} -j ACCEPT")
+    start_pod_network(host)
+    assert [list_reached(caller, {dns}, 53) for caller in (host, host.pod, neighbour)] == [{dns}, {dns}, set()]
 
 
 def test_the_limits_follow_the_firewall_and_end_with_down(hosts):

@@ -12,6 +12,7 @@ from sloth.mesh.clients import client_address, client_file
 from sloth.mesh.guests import SCRIPT
 from sloth.mesh.links import transit_range
 from sloth.model.spec import ClientSpec, LinkSpec
+from tests.mesh.firewalls import start_firewalld, unpack_firewalls
 from tests.mesh.guests import API, KUBELET, Town, call, coredns, look_up
 from tests.mesh.lab import Host, Lab, install, until
 
@@ -209,7 +210,33 @@ def a_dns_cache_on_the_node_answers_links(lab):
     assert not call(east.first.pod, dns, KUBELET)
 
 
+def firewalls_pass_links_and_no_neighbour(lab):
+    east, west, north = Town(lab, "east", 1, 1), Town(lab, "west", 2, 0), Town(lab, "north", 3, 0)
+    unpack_firewalls(east.first)
+    start_firewalld(east.first)
+    east.first("firewall-cmd --add-port=51820/udp; firewall-cmd --zone=trusted --add-interface=sloth0 --add-interface=cni0")
+    east.first("sh /run/pod-network up")
+    for host in (east.last, *west.members.values(), *north.members.values()):
+        host("iptables -P FORWARD DROP; sh /run/pod-network up")
+    east.up(), west.up(), north.up()
+    east.link(west, north, links=(*to("west"), aliased("north", "only-north")))
+    west.link(east, links=to("east")), north.link(east, links=to("east"))
+    east.start_dns(), west.start_dns(), north.start_dns()
+    until(lambda: call(east.first.pod, f"only-north.{SET}").startswith("north"))
+    addresses = (look_up(east.first.pod, f"only-north.{SET}"), west.last.pod_ip, f"{west.net}.20", f"{east.net}.20")
+    for address in addresses:
+        until(partial(call, east.first.pod, address))
+    until(partial(call, east.last.pod, addresses[0]))
+
+    switch = lab.switch("switch")
+    east.first.plug(switch, "192.168.77.1")
+    neighbour = lab.host("neighbour").plug(switch, "192.168.77.2")
+    neighbour("ip route add default via 192.168.77.1")
+    assert [address for address in addresses if call(neighbour, address)] == []
+
+
 SCENES = (
+    firewalls_pass_links_and_no_neighbour,
     a_dns_cache_on_the_node_answers_links,
     pods_and_services_and_nothing_else,
     a_link_has_no_gaps,

@@ -8,27 +8,77 @@ seen=/run/sloth/rules # what other programs have written since the boot
 first_pause=120 max_pause=3600 # seconds between restarts for the same loss
 @FORWARDING@
 is_filter_bypassed() { @BYPASS_TEST@; }
-needs_limits() { case $forward in *'-P FORWARD DROP'*) ! is_filter_bypassed ;; *) false ;; esac; }
-has_limits() { nft list chain ip sloth_pods forward 2>/dev/null | grep -q 'hook forward'; }
+has_firewalld() { case $tables$forward in *'inet firewalld'* | *FORWARD_ZONES* | *FORWARD_POLICIES*) ;; *) false ;; esac; }
+# Prints what refuses forwarded traffic on this host, if anything: iptables (by its policy or a rule for all) or firewalld's table.
+name_firewall() {
+  if printf '%s\n' "$forward" | grep -Eq '^-(P FORWARD DROP|A FORWARD -j (DROP|REJECT))( |$)'; then echo iptables; return; fi
+  ! has_firewalld || echo firewalld
+}
+list_route_devices() { ip -4 route show "$@" | sed -n 's/.* dev \([^ ]*\).*/\1/p'; }
+# Interfaces with the default route, or with a network card below them (bridge, VLAN, bond), unless they lead to pods.
+list_uplinks() {
+  {
+    list_route_devices default
+    for card in /sys/class/net/*/device /sys/class/net/*/lower_*/device /sys/class/net/*/lower_*/lower_*/device \
+      /sys/class/net/*/lower_*/lower_*/lower_*/device; do
+      [ ! -e "$card" ] || echo "$card"
+    done | cut -d/ -f5
+  } | grep -vxF -e "$(list_route_devices root "$pods")" | sort -u
+}
+# The interfaces of the user's own pod network can have any name.
+print_all_but_uplinks() {
+  uplinks=$(list_uplinks | sed 's/.*/"&"/' | paste -sd, -)
+  if [ -n "$uplinks" ]; then echo "iifname != { $uplinks } accept"; else echo accept; fi
+}
 # Limits what passes a closed host to what the cluster needs. A narrower rule in FORWARD would not do: before it, kube-router
-# accepts everything for pods that no NetworkPolicy forbids. `accept` ends only this chain, so policies still apply.
+# accepts everything for pods that no NetworkPolicy forbids. `accept` ends only this table's part, so policies still apply.
 print_limits() {
+  firewall=$(name_firewall)
+  [ -n "$firewall" ] || return 0
+  # firewalld lets in whatever was translated, and a ClusterIP can lead to the host itself, as that of the API does.
+  local_services='ct status dnat ct original ip daddr @SERVICES@ goto only_cluster'
   cat <<NFT
-  chain forward {
-    type filter hook forward priority filter - 1; policy accept;
+  chain admit {
     ct state established,related accept
-    iifname { "@INTERFACE@", "tailscale0", "sloth-probe" } accept # both meshes carry traffic while spec.mesh.kind changes
+    iifname { "lo", "@INTERFACE@", "tailscale0", "sloth-probe" } accept # both meshes carry traffic while spec.mesh.kind changes
     meta mark & 0x20 != 0 accept # set by sloth-mesh-trusted, or by the host's owner
     @POD_RULES@
-    ip saddr $pods drop
-    ct original ip daddr @SERVICES@ drop
-    ct status dnat accept # host ports, NodePorts and load balancers
-    ip daddr $pods drop
   }
+  chain forward {
+    type filter hook forward priority filter - 1; policy accept;
+    jump admit
+    ct original ip daddr @SERVICES@ drop
+    oifname "@INTERFACE@" ip daddr 240.0.0.0/5 ip daddr != { $pods, @MESH@ } drop # where the aliases of linked Services lead
+    oifname "@INTERFACE@" ip saddr @MESH@ drop # FORWARD accepts the mesh's clients by their addresses
+$(print_pod_limits)
+  }
+  chain input {
+    type filter hook input priority filter - 1; policy accept;
+    ip daddr @SERVICES@ meta l4proto { tcp, udp } th dport 53 goto only_cluster # node-local-dns accepts it in INPUT
+$(! has_firewalld || echo "$local_services")
+  }
+  chain only_cluster { jump admit; drop; }
 NFT
 }
+print_pod_limits() {
+  published='ct status dnat accept' # host ports, NodePorts and load balancers
+  if is_filter_bypassed; then
+    # eBPF translates before every hook of netfilter, so a NodePort looks like a call to one of this node's pods. It sends calls
+    # for other nodes' pods there itself (cilium, bpf/lib/nodeport.h), and may leave pods' calls to other hosts unmasqueraded.
+    echo "$published; ip saddr $pods drop; oifname != { \"@INTERFACE@\", \"tailscale0\" } accept"
+  else
+    echo "ip saddr $pods drop; $published"
+  fi
+  # No rule of sloth's or of a pod network overrules firewalld's table, so its zones decide.
+  [ "$firewall" = firewalld ] || echo "ip daddr $pods drop"
+}
+# LIMITS: the name of an empty chain that tells which limits are loaded.
+name_limits() { echo "limits_$(echo "$1" | cksum | cut -d' ' -f1)"; }
+has_limits() { nft list chain ip sloth_pods forward 2>/dev/null | grep -q 'hook forward'; }
+has_current_limits() { nft list chain ip sloth_pods "$(name_limits "$(print_limits)")" >/dev/null 2>&1; }
 up() {
-  forward=$(iptables -w -S FORWARD 2>/dev/null)
+  tables=$(nft list tables) forward=$(iptables -w -S FORWARD 2>/dev/null)
+  limits=$(print_limits)
   nft -f - <<NFT || return
 table ip sloth_pods {}
 delete table ip sloth_pods
@@ -39,7 +89,8 @@ table ip sloth_pods {
     ip daddr @SERVICES@ oifname != lo drop
     ip saddr @NODE_PODS@ ip daddr != { @PODS@, @SERVICES@, @MESH@, 224.0.0.0/4 } masquerade
   }
-$(! needs_limits || print_limits)
+  chain $(name_limits "$limits") {}
+$limits
 }
 NFT
   allow_forwarding "$pods"
@@ -54,7 +105,7 @@ look() {
   case $tables in @SERVICES_INTACT@) ;; *) [ ! -e $seen.services ] || lost="$lost services" ;; esac
   case $forward in *KUBE-ROUTER-FORWARD*) ;; *) [ ! -e $seen.policies ] || lost="$lost policies" ;; esac
   has_calico || [ ! -e $seen.calico ] || lost="$lost calico"
-  if needs_limits; then has_limits; else ! has_limits; fi &&
+  if [ -n "$(name_firewall)" ]; then has_current_limits; else ! has_limits; fi &&
     [ -z "$(printf '%s\n' "$forward" | plan_forwarding "$pods")" ] || lost="$lost forwarding"
   case $ports in *'-A PREROUTING'*) ;; *) [ ! -s $seen.ports ] || lost="$lost ports" ;; esac
 }

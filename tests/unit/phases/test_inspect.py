@@ -147,17 +147,22 @@ def test_a_firewall_in_the_way_is_refused_with_the_commands_that_open_it():
 def test_dropped_forwarding_is_seen_until_the_host_has_the_limits(tmp_path):
     closed = {"prefix": "forwarding", "iptables": "echo -P FORWARD DROP"}
     assert firewall(tmp_path, "forwarding", iptables="echo -P FORWARD ACCEPT") == {}
+    assert firewall(tmp_path, "forwarding", firewall_cmd="exit 0") == {"forwarding": "firewalld"}
+    assert firewall(tmp_path, "forwarding", iptables="echo -A FORWARD -j REJECT") == {"forwarding": "dropped"}
     assert firewall(tmp_path, **closed) == {"forwarding": "dropped"}
     assert firewall(tmp_path, **closed, pod_network="# of an earlier release") == {"forwarding": "dropped"}
     [script] = (step for step in pod_network_steps(WORKER, cluster([])) if getattr(step, "path", "").endswith("/pod-network"))
     assert firewall(tmp_path, **closed, pod_network=script.content) == {}
 
 
-@pytest.mark.parametrize(("cni", "words"), [("mesh", "is dropped"), ("none", "so does traffic that is routed to pods")])
-def test_the_owner_is_told_what_passes_the_firewall(cni, words):
+@pytest.mark.parametrize(
+    ("cni", "kind", "words"),
+    [("mesh", "dropped", "pods and ClusterIPs is dropped"), ("mesh", "firewalld", "trusted zones"), ("none", "dropped", "eBPF")],
+)
+def test_the_owner_is_told_what_passes_the_firewall(cni, kind, words):
     hosts = cluster([node("a-1", 1), node("a-2", 2)])
     hosts = replace(hosts, spec=replace(hosts.spec, network=replace(hosts.spec.network, cni=cni)))
-    driver = Driver(record=None, answer=lambda name, step: text(GOOD | ({"forwarding": "dropped"} if name == "a-2" else {})))
+    driver = Driver(record=None, answer=lambda name, step: text(GOOD | ({"forwarding": kind} if name == "a-2" else {})))
     driver.follow(inspect().run(hosts))
     [warning] = (order.text for order in driver.orders if isinstance(order, Say) and order.warning)
     assert warning.startswith("a-2: host ports")
