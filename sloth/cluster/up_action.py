@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from types import MappingProxyType
@@ -52,6 +52,15 @@ from sloth.runtime.silent_ending import explain_silence, name_silent
 from sloth.runtime.spec import load
 
 _NAMED = 10  # changes in the last line; the JSON has all
+
+
+@dataclass(frozen=True)
+class _Removals:
+    """The result of taking out the nodes that are replaced."""
+
+    lost: Sequence[Volume] = ()
+    silent: Mapping[str, Exception] = field(default_factory=dict)  # nodes that stay
+    runs: Sequence[Cluster] = ()
 
 
 def bring_up(
@@ -176,9 +185,10 @@ def _run(
                 context, to_replace, yes=yes, lose_volumes=lose_volumes, as_planned=checked is not None, for_nodes=for_nodes
             )
             return data | describe_outage(context), rows, context.cluster(as_recorded=True), Aftermath()
-        lost: list[Volume] = []
+        earlier = _Removals()
         if to_replace:
-            lost, silent = _take_out(context, to_replace, agreed, yes=yes, lose_volumes=lose_volumes, keep=keep_volumes)
+            earlier = _take_out(context, to_replace, agreed, yes=yes, lose_volumes=lose_volumes, keep=keep_volumes)
+            silent = earlier.silent
         cluster, phases = flow(context.cluster().with_silent(silent), context.tools, targets)
         cluster, phases = _ask(context, cluster, phases, agreed, yes=yes, lose=lose_volumes, for_nodes=for_nodes)
         if not context.record.founded:
@@ -190,12 +200,12 @@ def _run(
         end_dry_run(options)
         context.remember_document()
         remember_admitted(context)
-        lost += cluster.lost_volumes
+        lost = [*earlier.lost, *cluster.lost_volumes]
         lost += lost_earlier(context, before, {volume.name for volume in lost} | cluster.kept_volumes)
         after = restore_lost(context, [volume for volume in lost if volume.name not in cluster.kept_volumes])
         if cluster.kept_volumes:
             mark_kept_folders(context)
-        data = _build_data(context, cluster, before)
+        data = _build_data(context, [*earlier.runs, cluster], before)
     rows = [
         {"node": x.name, "role": x.role, "provider": x.lease.provider, "address": x.machine.address, "mesh": x.mesh_address}
         for x in cluster.nodes
@@ -203,9 +213,10 @@ def _run(
     return data, rows, replace(cluster, record=context.record), after
 
 
-def _build_data(context: RunContext, cluster: Cluster, before: Record) -> dict[str, Any]:
-    """Return the JSON of a finished run."""
-    addons = [each for each in cluster.addon_plans.values() if each.changes]
+def _build_data(context: RunContext, runs: Sequence[Cluster], before: Record) -> dict[str, Any]:
+    """Return the JSON of a finished command. A replacement runs the flow several times, and the first changes the addons."""
+    cluster = runs[-1]
+    addons = list({each.name: each for run in runs for each in run.addon_plans.values() if each.changes}.values())
     return {
         "cluster": cluster.spec.name,
         "changed": sorted(cluster.changed),
@@ -274,8 +285,8 @@ def confirm_removals(
 
 def _take_out(
     context: RunContext, names: Sequence[str], agreed: set[str], *, yes: bool, lose_volumes: bool, keep: bool
-) -> tuple[list[Volume], Mapping[str, Exception]]:
-    """Remove the nodes that will be replaced; return the volumes that are lost with them, and the silent nodes that stay.
+) -> _Removals:
+    """Remove the nodes that will be replaced.
 
     Its question also covers the nodes that have left the spec, which it adds to `agreed`.
     """
@@ -285,7 +296,7 @@ def _take_out(
     coming = context.cluster().plan.add  # an earlier run was cut off between taking out and recreating
     names = [name for name in names if name not in coming]
     if not names:
-        return [], {}
+        return _Removals()
     cluster = plan_removal(context.cluster(), names)
     going = dict.fromkeys([*names, *(lease.name for lease in context.cluster().plan.remove)])
     check_protections(context, going)
@@ -330,20 +341,23 @@ def _list_turns(context: RunContext, seen: Cluster, names: Sequence[str], *, kee
 
 def _remove_in_turns(
     context: RunContext, turns: Sequence[Sequence[str]], lost: Sequence[Volume], *, lose_volumes: bool, kept: frozenset[str]
-) -> tuple[list[Volume], Mapping[str, Exception]]:
-    """Remove each group when the one before is back; the caller recreates the last. Return lost volumes and silent nodes."""
+) -> _Removals:
+    """Remove each group when the one before is back; the caller recreates the last."""
     silent: Mapping[str, Exception] = {}
+    runs = []
     for number, names in enumerate(turns):
         if number:
             back = run_past_silence(context, phases(context.tools), context.cluster().with_silent(silent))
+            runs.append(back)
             if not all(back.answers(name) and back.record.node(name).joined for name in turns[number - 1]):
                 refuse_silent(back, f"{', '.join(names)} stays until {', '.join(turns[number - 1])} is back", "sloth up")
         cluster = replace(context.cluster(), lose_volumes=lose_volumes, kept_volumes=kept, lost_volumes=tuple(lost))
         done = run_past_silence(context, phases(context.tools), plan_removal(cluster, names).with_silent(silent))
+        runs.append(done)
         lost = done.lost_volumes
         silent = {name: error for name, error in done.silent.items() if name not in names}
     end_dry_run(context.options)  # a rehearsal would still find the old machines under these names
-    return list(lost), silent
+    return _Removals(lost, silent, runs)
 
 
 def describe_other_removals(names: Sequence[str]) -> str:

@@ -78,6 +78,12 @@ def test_work_on_nodes_keeps_a_rollback_and_up_ends_it(rolled_back, fake_client,
     assert fake_client.get("configmaps", "shop", "shop")["data"] == {"text": "two"}
 
 
+def test_replacement_names_the_addons_that_it_changes(shop):
+    write(shop, config("shop", "two"), config("orders"))
+    done = replace_nodes(shop.options, ["work-1"], yes=True)
+    assert "addon shop" in done.text and done.data["changed_addons"] == ["shop"]
+
+
 def test_repair_keeps_a_rollback_and_a_restore_ends_it(rolled_back, fake_client):
     with run_context(rolled_back.options, load(rolled_back.options), "up") as context:
         context.run(again(context.tools), context.cluster())
