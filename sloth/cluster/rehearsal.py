@@ -41,6 +41,7 @@ from sloth.phases.pod_security import REFUSED
 from sloth.phases.survey import providers
 from sloth.phases.tools import Tools
 from sloth.runtime.addon_notices import check_addons
+from sloth.runtime.artifacts import refuse_unbuildable
 from sloth.runtime.context import run_context
 
 if TYPE_CHECKING:
@@ -86,6 +87,7 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = (), *, r
             cluster, order = context.cluster(), managed.phases(context, (), lambda nodes, _: losses.extend(nodes))
         else:
             cluster, order = flow(context.cluster(), context.tools, targets)
+            refuse_unbuildable(cluster.spec, cluster.version, cluster.delivery)
             check_protections(context, [lease.name for lease in cluster.plan.remove])  # also of nodes that would go later
         context.rehearsal.leaving = cluster.plan.leaving
         hosts = [name for name in cluster.plan.later if cluster.record.node(name).host]

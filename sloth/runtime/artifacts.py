@@ -327,6 +327,17 @@ def known(loaded: Loaded, version: str = "", arch: str = AMD64, components: Comp
     )
 
 
+def refuse_unbuildable(spec: ClusterSpec, version: str, delivery: Delivery) -> None:
+    """Raise the MachinesError with which `up` would stop at an artifact that it must build, and has no recipe for."""
+    if spec.artifacts.source != "build":
+        return
+    from sloth.artifacts.build_from_source.source import require_recipes
+
+    present = {artifact.name for artifact in delivery.artifacts if artifact.sha256 and artifact.origin == "source"}
+    missing = [need for need in _own_needs(spec, version, delivery.components) if not need.optional and need.name not in present]
+    require_recipes(missing, source_dirs(registry.distribution(spec.kubernetes.distribution)))
+
+
 def _needs(
     loaded: Loaded, version: str, components: Components | None = None, *, older: bool = False, update: Sequence[str] = ()
 ) -> list[Need]:

@@ -118,14 +118,7 @@ class GoBuilder:
         return _key(_REVISION, parts, texts)
 
     def _folder(self, need: Need) -> Path:
-        folder = self._sources / need.source
-        if not need.source or not (folder / "go.mod").is_file():
-            raise MachinesError(
-                "artifacts/no-recipe",
-                f"cannot build {need.name} {need.version} from source: no recipe for it",
-                hint="set spec.artifacts.source to upstream, or spec.artifacts.mirror",
-            )
-        return folder
+        return _find_folder(need, self._sources)
 
     def _recall(self, keys: Mapping[str, str]) -> dict[str, Stored]:
         return {package: blob for package, key in keys.items() if (blob := self._store.recall(key))}
@@ -216,6 +209,24 @@ class GoBuilder:
 def _batch(need: Need) -> tuple[bool, str, str, str, bool]:
     """Needs with the same key are built by one command. Addons come last: Kubernetes has then compiled what they share."""
     return Path(need.source).is_absolute(), need.source, need.tags, need.ldflags, is_test(need.package)
+
+
+def require_recipes(needs: Sequence[Need], sources: Path) -> None:
+    """Raise MachinesError if one of the needs cannot be built."""
+    for need in needs:
+        if not _without_program(need):
+            _find_folder(need, sources)
+
+
+def _find_folder(need: Need, sources: Path) -> Path:
+    folder = sources / need.source
+    if not need.source or not (folder / "go.mod").is_file():
+        raise MachinesError(
+            "artifacts/no-recipe",
+            f"cannot build {need.name} {need.version} from source: no recipe for it",
+            hint="set spec.artifacts.source to upstream, or spec.artifacts.mirror",
+        )
+    return folder
 
 
 def _without_program(need: Need) -> bool:
