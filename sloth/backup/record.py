@@ -8,6 +8,7 @@ from secrets import token_hex
 from typing import Any
 
 from sloth.backup.certificate import list_replaced, replaces
+from sloth.model.gone_node import EXPLAIN_IMPORT, destroys
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 
@@ -87,6 +88,15 @@ def is_unchecked_import(record: Record) -> bool:
     """Whether the record was imported and may be outdated. A restore makes the cluster as the record says."""
     restored = proof(record, "restored")
     return record.imported_at > (restored.at if restored else 0)
+
+
+def advise_safely(hint: str, record: Record) -> str:
+    """Return the hint, unless it destroys something on the word of a record that may be outdated.
+
+    Every error of a run, every finding and every problem of `recover` passes here.
+    """
+    is_doubtful = is_unchecked_import(record) and not unfinished_restore(record)
+    return EXPLAIN_IMPORT if is_doubtful and destroys(hint) else hint
 
 
 def with_keys(record: Record, keys: Keys) -> Record:

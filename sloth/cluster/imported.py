@@ -9,32 +9,40 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
 from sloth.backup.catalogue import place_of
 from sloth.backup.names import ARCHIVE
+from sloth.backup.record import unfinished_restore
 from sloth.backup.volumes import kept_volumes
+from sloth.cluster.refresh.comparison import Comparison, compare_record
 from sloth.cluster.rehearsal import Rehearsed, rehearse
 from sloth.config.load import Loaded, from_document
-from sloth.errors import ConnectError, Interrupted, KubernetesError, ManyErrors, SlothError, StateError, flat
+from sloth.errors import ConfigError, ConnectError, Interrupted, KubernetesError, ManyErrors, SlothError, StateError, flat
 from sloth.health.nodes import readiness
-from sloth.model.gone_node import EXPLAIN_IMPORT, IMPORT_DOUBT
+from sloth.model.gone_node import REFRESH, TRUST_IMPORT
 from sloth.model.options import Options
+from sloth.model.phase import Phase
 from sloth.model.record import Record
 from sloth.model.volume import Volume
 from sloth.model.words import name_some
+from sloth.phases.connect import Connect
 from sloth.phases.health_probe import HealthProbe, view_of
+from sloth.phases.inspect import Inspect
 from sloth.phases.local_volumes import ListVolumes
 from sloth.phases.looks import connect_phases
+from sloth.phases.machines import Machines
 from sloth.phases.unfinished import find_blocker, is_unchecked_import
-from sloth.runtime.context import RunContext, admit_first
+from sloth.runtime.context import RunContext, admit_first, run_context
 from sloth.runtime.lock_file import spec_folder
+from sloth.runtime.run_errors import withhold_harmful_advice
 from sloth.runtime.spec import load, peek_record, state_of
 
 _SHOWN = 12  # lines of differences
+_MACHINE_DIFFERS = ("plan/machine-fixed", "cloud/would-replace", "cloud/volume-deleted")
 
 
 def check_import(options: Options, loaded: Loaded) -> bool:
@@ -51,12 +59,15 @@ def check_import(options: Options, loaded: Loaded) -> bool:
     if options.dry_run is None:
         admit_first(options, applied)
     try:
+        _refuse_gaps(options, loaded)
         differences = _list_differences(rehearse(replace(options, dry_run=None), applied))
     except (ConnectError, KubernetesError, ManyErrors) as failure:
-        errors = flat([failure])
-        has_other_host = any(error.code == "connect/host-key-mismatch" for error in errors)
-        lines = [error.summary for error in errors]
-        raise _refuse(record, "could not be compared with the cluster", lines, has_other_host=has_other_host) from failure
+        lines = [error.summary for error in flat([failure])]
+        raise _refuse(record, "could not be compared with the cluster", lines, hint=REFRESH) from failure
+    except ConfigError as error:
+        if applied is loaded:
+            raise
+        differences = [f"  stop: {error.summary}"]  # the user may have corrected this very thing in the spec
     if differences:
         raise _refuse(record, "does not match the running cluster", ["by that record, `up` would:", *differences])
     return True
@@ -65,7 +76,7 @@ def check_import(options: Options, loaded: Loaded) -> bool:
 def settle_import(options: Options, loaded: Loaded) -> None:
     """Compare an imported record before a change, and drop its mark. Raises SlothError if the cluster differs."""
     if check_import(options, loaded) and options.dry_run is None:
-        _drop_mark(options, loaded.spec.name)
+        _set_mark(options, loaded.spec.name, 0)
 
 
 def refuse_unrecorded_nodes(context: RunContext) -> None:
@@ -80,12 +91,12 @@ def refuse_unrecorded_nodes(context: RunContext) -> None:
     if not nodes:
         context.warn("the record was imported, and Kubernetes does not answer: nodes that were added after the export may stay")
     if unrecorded := sorted(nodes - {lease.name for lease in record.leases}):
-        advice = "Import a newer export. To delete without one: sloth down --force"
+        advice = "To delete without recording them first: sloth down --force"
         raise StateError(
             "state/outdated-import",
             f"the imported record of {record.cluster} does not match the running cluster: nothing was deleted",
             detail="\n".join([f"it lacks {name_some(unrecorded)}", *_list_claims(context, unrecorded), advice]),
-            hint="sloth status",
+            hint=REFRESH,
         )
 
 
@@ -125,7 +136,7 @@ def _ask_for_nodes(context: RunContext) -> set[str]:
 
 def explain_unchecked(record: Record, repairs: list[str]) -> StateError:
     """Return the refusal of repairs that would make the cluster as an imported record says."""
-    return _refuse(record, "may be outdated", ["by that record, `recover` would repair:", *repairs])
+    return _refuse(record, "may be outdated", ["by that record, `recover` would repair:", *repairs], hint=REFRESH)
 
 
 def drop_import_mark(context: RunContext) -> None:
@@ -134,43 +145,72 @@ def drop_import_mark(context: RunContext) -> None:
         context.record = context.adapters.state.save(replace(context.record, imported_at=0))
 
 
-def describe_import(record: Record) -> list[str]:
-    """Return the warning for a plan with changes, while the record has its mark."""
-    if not is_unchecked_import(record):
+def describe_import(found: Rehearsed) -> list[str]:
+    """Return the warning for a plan that `up` would refuse, because the record has its mark."""
+    record = found.cluster.record
+    is_as_recorded = not found.plan.has_changes and record.document == dict(found.loaded.raw)
+    if is_as_recorded or not is_unchecked_import(record):
         return []
-    return ["the record was imported, and may be outdated. If this plan shows only what you want: sloth up --trust-import"]
+    return [f"the record was imported, and may be outdated: `{REFRESH}` updates it. {TRUST_IMPORT}"]
 
 
 @contextmanager
-def name_import_as_cause(options: Options, cluster: str) -> Iterator[None]:
-    """Add the likely cause to errors about host keys, while the record has its mark."""
+def trusting_import(options: Options, replacing: Collection[str]) -> Iterator[None]:
+    """Drop the mark for a run of `up`, unless the record lacks something that the cluster needs. Raises SlothError."""
+    loaded = load(options)
+    record = peek_record(options, loaded.spec.name)
+    if record is None or not record.imported_at:
+        yield
+        return
+    if is_unchecked_import(record) and not unfinished_restore(record):
+        admit_first(options, loaded)
+        _require_current(options, loaded, record, replacing)
+    for text in _list_unknown_copies(options, loaded, record):
+        options.user.warn(text)
+    _set_mark(options, record.cluster, 0)
     try:
         yield
-    except (ConnectError, ManyErrors) as failure:
-        errors = [error for error in flat([failure]) if error.code == "connect/host-key-mismatch"]
-        record = peek_record(options, cluster) if errors else None
-        if record and is_unchecked_import(record):
-            for error in errors:
-                error.detail = "\n".join([error.detail, error.hint, IMPORT_DOUBT]).strip()
-                error.hint = EXPLAIN_IMPORT
+    except (SlothError, ManyErrors) as failure:
+        for error in flat([failure]):
+            if error.code in _MACHINE_DIFFERS:  # so the trust was misplaced
+                _set_mark(options, record.cluster, record.imported_at)
+                withhold_harmful_advice(error, record)
         raise
 
 
-def drop_mark_unchecked(options: Options) -> None:
-    """Drop the mark without a comparison. Raises SlothError."""
-    loaded = load(options)
-    if record := _drop_mark(options, loaded.spec.name):
-        for text in _list_unknown_copies(options, loaded, record):
-            options.user.warn(text)
+def _require_current(options: Options, loaded: Loaded, record: Record, replacing: Collection[str]) -> None:
+    """Refuse gaps, and a control plane that cannot be asked for them: `up` might reach it a moment later."""
+    found = _refuse_gaps(options, loaded, replacing)
+    has_pools = {lease.pool for lease in record.leases} <= {pool.name for pool in loaded.spec.pools}
+    if found and found.is_control_plane_silent and has_pools:
+        with run_context(options, loaded, "up") as context:  # only this starts servers, and opens firewalls to a new address
+            tools = context.tools
+            phases: list[Phase] = [Machines(tools.make_key), Connect(tools.login_for), Inspect(tools.distribution, lenient=True)]
+            context.run(phases, context.cluster(as_recorded=True))
+        found = _refuse_gaps(options, loaded, replacing)
+    if found and found.is_control_plane_silent:
+        summary = f"the imported record of {record.cluster} could not be compared with the cluster: no control-plane node answers"
+        raise StateError("state/outdated-import", summary, hint=REFRESH)
 
 
-def _drop_mark(options: Options, cluster: str) -> Record | None:
-    """Return the record if it had the mark."""
+def _refuse_gaps(options: Options, loaded: Loaded, replacing: Collection[str] = ()) -> Comparison | None:
+    """Raise StateError if the cluster has nodes or keys that the record lacks. Return None for a managed cluster."""
+    with run_context(replace(options, dry_run=None), loaded, "status", lock=False) as context:
+        if context.is_managed:
+            return None
+        found = compare_record(context)
+    if gaps := found.describe_gaps(ignored=replacing):
+        raise _refuse(context.record, "does not match the running cluster", gaps, hint=REFRESH)
+    return found
+
+
+def _set_mark(options: Options, cluster: str, imported_at: int) -> None:
     state = state_of(options, cluster)
     state.lock("up")
     try:
         record = state.load()
-        return state.save(replace(record, imported_at=0)) if record and record.imported_at else None
+        if record and record.imported_at != imported_at:
+            state.save(replace(record, imported_at=imported_at))
     finally:
         state.unlock()
 
@@ -208,19 +248,14 @@ def _list_unknown_copies(options: Options, loaded: Loaded, record: Record) -> li
     return []
 
 
-def _refuse(record: Record, what: str, lines: list[str], *, has_other_host: bool = False) -> StateError:
+def _refuse(record: Record, what: str, lines: list[str], *, hint: str = "sloth plan") -> StateError:
     more = [f"  and {len(lines) - _SHOWN} more"] if len(lines) > _SHOWN else []
-    advice = ["The export may be outdated: import a newer one. If the machines are lost: sloth backup restore"]
-    if has_other_host:
-        advice.append(
-            "Only a newer export has the host key of a node that was replaced. Without one, copy its data and delete its "
-            "machine, or give an existing host its `hostKey` in the spec. Then: sloth up --trust-import"
-        )
-    else:
-        advice.append("Without one, use the current spec. If the plan shows only what you want: sloth up --trust-import")
+    advice = ["The export may be outdated: import a newer one if there is one."]
+    if hint != REFRESH:
+        advice.append(f"Otherwise use the current spec. {TRUST_IMPORT}")
     return StateError(
         "state/outdated-import",
         f"the imported record of {record.cluster} {what}: nothing was changed",
         detail="\n".join([*lines[:_SHOWN], *more, *advice]),
-        hint="sloth status" if has_other_host else "sloth plan",  # a plan would stop at that host
+        hint=hint,
     )

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth import registry
-from sloth.cluster.imported import describe_import, name_import_as_cause
+from sloth.cluster.imported import describe_import
 from sloth.cluster.plan_file import check_target, save
 from sloth.cluster.rehearsal import Rehearsed, rehearse, saved
 from sloth.cluster.spec_file import read_draft
@@ -37,14 +37,13 @@ def show_plan(
             check_target(out)
         loaded = load(options, texts=read_draft())
         page.cluster = loaded.spec.name
-        with name_import_as_cause(options, loaded.spec.name):
-            found = rehearse(options, loaded, targets)
+        found = rehearse(options, loaded, targets)
         plan = found.plan
         if out:
             content = saved(loaded, revision=found.revision, version=found.version, plan=plan, world=found.world)
             content = replace(content, renderings=found.seal_renderings())
             plan = replace(plan, saved=PlanFile(file=str(out), digest=save(out, content)))
-        doubts = [*_warn_of_stand_in(found), *(describe_import(found.cluster.record) if plan.has_changes else ())]
+        doubts = [*_warn_of_stand_in(found), *describe_import(found)]
         for text in doubts:
             options.user.warn(text)
         warnings = (*found.warnings, *doubts)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 from typing import Annotated
@@ -56,6 +57,7 @@ def register(app: typer.Typer) -> None:
         summary: SummaryFile = None,
     ) -> Outcome:
         """Create or update the cluster as the spec says. You can run it again at any time."""
+        from sloth.cluster.imported import trusting_import
         from sloth.cluster.up_action import bring_up
 
         if dry_run and plan is None and not replace and not remove_first:
@@ -66,18 +68,9 @@ def register(app: typer.Typer) -> None:
         _fit_together(plan, {"--dry-run": only_plans, "--remove-first": remove_first, "--target": target, "--replace": replace})
         refuse_summary(summary, dry_run=dry_run)
         if trust_import:
-            from sloth.cluster.imported import drop_mark_unchecked
-
             _fit_together(plan, {"--trust-import": True})
             if dry_run:
                 raise UsageError("usage/not-together", "--trust-import and --dry-run cannot be combined", hint="sloth plan")
-            drop_mark_unchecked(options)
-        if remove_first:
-            from sloth.cluster.remove_first import remove_then_add
-
-            swap = partial(remove_then_add, yes=yes, lose_volumes=lose_volumes, summary=summary)
-            return run_destructive(options, swap, dry_run=dry_run)
-
         work = partial(
             bring_up,
             yes=yes,
@@ -87,7 +80,12 @@ def register(app: typer.Typer) -> None:
             to_replace=replace or (),
             summary=summary,
         )
-        return run_destructive(options, work, dry_run=dry_run)
+        if remove_first:
+            from sloth.cluster.remove_first import remove_then_add
+
+            work = partial(remove_then_add, yes=yes, lose_volumes=lose_volumes, summary=summary)
+        with trusting_import(options, replace or ()) if trust_import else nullcontext():
+            return run_destructive(options, work, dry_run=dry_run)
 
 
 def _fit_together(plan: Path | None, others: Mapping[str, object]) -> None:

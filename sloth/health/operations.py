@@ -10,6 +10,7 @@ from sloth.health.finding import warning
 from sloth.health.nodes import known_to_kubernetes
 from sloth.health.view import RESTORING, View
 from sloth.model.finding import Finding
+from sloth.model.gone_node import REFRESH
 from sloth.model.missed import describe_missed
 from sloth.model.words import name_some
 
@@ -24,7 +25,7 @@ def check_unfinished(view: View) -> Iterator[Finding]:
     unrecorded = set(known_to_kubernetes(view)) - {lease.name for lease in view.record.leases} if not view.managed else ()
     if unrecorded and view.is_unchecked_import:
         summary = f"the imported record may be outdated: it lacks {name_some(sorted(unrecorded))}"
-        yield warning("operations", "", summary, "sloth explain state/outdated-import", code="operation-unfinished")
+        yield warning("operations", "", summary, REFRESH, code="operation-unfinished")
 
 
 def ask_for_restores(kubectl: str) -> str:

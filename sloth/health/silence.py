@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sloth.backup.record import is_unchecked_import
 from sloth.health.view import SILENT, SILENT_CODE, View
-from sloth.model.gone_node import EXPLAIN_HOST_KEY, EXPLAIN_IMPORT, IMPORT_DOUBT
+from sloth.model.gone_node import IMPORT_DOUBT, REFRESH
 
 
 def is_login_refused(view: View, name: str) -> bool:
@@ -19,7 +19,7 @@ def describe_silence(view: View, name: str) -> tuple[str, str]:
     is_refused = is_login_refused(view, name)
     cause = f"sloth cannot log in: {reason}" if is_refused else f"it does not answer: {reason}"
     if is_unchecked_import(view.record):
-        return f"{cause}; {IMPORT_DOUBT}", EXPLAIN_IMPORT
+        return f"{cause}; {IMPORT_DOUBT}", REFRESH
     if is_refused:
-        return f"{cause}; the node may be healthy, with a key that this record lacks", EXPLAIN_HOST_KEY
+        return f"{cause}; the node may be healthy, with a key that this record lacks", REFRESH
     return cause, ""

@@ -5,14 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from sloth.backup.record import is_unchecked_import
 from sloth.clouds.node_identity import outdated_identity
 from sloth.contracts.cloud_spec import words
 from sloth.errors import ConfigError
 from sloth.model.cluster import Cluster
-from sloth.model.gone_node import EXPLAIN_IMPORT, IMPORT_DOUBT, REPLACING_DELETES
 from sloth.model.node import Machine
 from sloth.model.phase import Say
+
+# Nothing tells an edited spec from one that is older than its machines, so no hint replaces them.
+_EXPLAIN = "sloth explain plan/machine-fixed"
+_CHOICE = "to keep a machine and its data, write what it has into the spec"
 
 
 def report_outdated(cluster: Cluster, machines: Mapping[str, Machine], *, strict: bool) -> Iterator[Say]:
@@ -21,17 +23,16 @@ def report_outdated(cluster: Cluster, machines: Mapping[str, Machine], *, strict
     staying = {lease.name: machines.get(lease.name) for lease in plan.leases}
     outdated = {name: machine.outdated for name, machine in staying.items() if machine and machine.outdated}
     busy = plan.add or plan.remove or not all(machine and machine.running for machine in staying.values())
-    caution = IMPORT_DOUBT if is_unchecked_import(cluster.record) else REPLACING_DELETES
     if outdated and strict and not busy:
         raise ConfigError(
             "plan/machine-fixed",
             f"the spec changes what is immutable on {', '.join(outdated)}; nothing was changed",
-            detail="\n".join([*(f"{name}: {difference}" for name, difference in outdated.items()), caution]),
+            detail="\n".join([*(f"{name}: {difference}" for name, difference in outdated.items()), _CHOICE]),
             where="spec.pools",
-            hint=_remedy(cluster, next(iter(outdated))),
+            hint=_EXPLAIN,
         )
     for name, difference in outdated.items():
-        yield Say(text=f"{name} keeps its {difference}: {_remedy(cluster, name)}; {caution}", warning=True)
+        yield Say(text=f"{name} keeps its {difference}: {_EXPLAIN}", warning=True)
     yield from _report_placements(cluster, machines)
 
 
@@ -49,7 +50,7 @@ def _report_placements(cluster: Cluster, machines: Mapping[str, Machine]) -> Ite
                 nodes.setdefault(", ".join(fields), []).append(lease.name)
         for changed, names in nodes.items():
             text = f"pool {pool.name}: the change of {changed} is only for new machines, not for {', '.join(names)}"
-            yield Say(text=f"{text}; see `sloth nodes replace --help`: {REPLACING_DELETES}", warning=True)
+            yield Say(text=f"{text}: {_EXPLAIN}", warning=True)
 
 
 def list_differences(placement: Mapping[str, Any], options: Mapping[str, Any]) -> list[str]:
@@ -66,13 +67,3 @@ def list_differences(placement: Mapping[str, Any], options: Mapping[str, Any]) -
 
 def _list_mounts(fields: Mapping[str, Any]) -> dict[str, str]:
     return {volume["name"]: volume.get("mount", "") for volume in fields.get("volumes", ())}
-
-
-def _remedy(cluster: Cluster, name: str) -> str:
-    if is_unchecked_import(cluster.record):  # the spec came with the export, so the machine may be the newer of the two
-        return EXPLAIN_IMPORT
-    if [lease.name for lease in cluster.plan.leases if lease.role == "control-plane"] == [name] or not cluster.record.founded:
-        return (
-            "undo the change (a moved spec moves its relative mounts), or recreate the cluster with `sloth down` and `sloth up`"
-        )
-    return f"sloth nodes replace {name}"

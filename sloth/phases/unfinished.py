@@ -54,6 +54,7 @@ WAITS_FOR: Mapping[str, Kind] = {
     "nodes-remove": _NODES_MISSING,
     "nodes-invite": Kind.SSH_KEY,  # the script would let in a key that is about to go
     "start": Kind.RESTORE,
+    "state-refresh": Kind.RESTORE,
     "repair": Kind.RESTORE,
     "addons": Kind.RESTORE,
     "addons-remove": Kind.RESTORE,
@@ -81,7 +82,7 @@ WAITS_FOR: Mapping[str, Kind] = {
 # They must work on a damaged cluster, which no record matches.
 _RECOVERING = "start repair backup-create micro-deploy restore-namespace volumes-adopt volumes-reset volumes-restore"
 # What may run on an imported record that may be outdated. `up` and `down` compare it themselves.
-_WITH_UNCHECKED_IMPORT = frozenset(f"{_READING} {_INDEPENDENT} {_RECOVERING} up".split())
+_WITH_UNCHECKED_IMPORT = frozenset(f"{_READING} {_INDEPENDENT} {_RECOVERING} state-refresh up".split())
 
 
 @dataclass(frozen=True)

@@ -108,6 +108,29 @@ def _change(task: Task, comparison: Comparison, *, known: bool) -> tuple[bool, A
     return bool(strays or parts or done.changes or comparison.added.rules or comparison.small_disks), answers
 
 
+def import_nodes(task: Task, nodes: Collection[str]) -> Answers:
+    """Import what exists of these nodes, and forget what does not. Changes only the state. Raises SlothError."""
+
+    def select(ids: Ids) -> Ids:
+        return {key: ident for key, ident in ids.items() if task.node_of(key[1]) in nodes}
+
+    comparison = compare(task)
+    readings = comparison.report.readings
+    strays = select(strays_of(task, comparison.report))
+    replaced = {name for _, name in strays if name in nodes}
+    _refuse_moved_volumes(task, strays)
+    task.stack.refresh([urn for urn, each in readings.items() if each.live is None and task.node_of(each.name) in replaced])
+    if strays:
+        comparison = _take_over(task, strays)
+    program = partial(task.program, Answers(), comparison.adjustments)
+    parts = select(
+        {**find_tagless(task.stack, task.cloud.tagless, comparison.report, program), **_find_lost_parts(task, comparison)}
+    )
+    if parts:
+        comparison = _take_over(task, parts)
+    return comparison.answers
+
+
 def _find_lost_parts(task: Task, comparison: Comparison) -> Ids:
     """Ask the plugin for existing parts that neither the survey nor `find_tagless` can find."""
     find = task.cloud.drift_rules().lost_parts

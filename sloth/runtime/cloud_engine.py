@@ -38,9 +38,9 @@ def cloud_machines(
     """The cluster's machines at a cloud. Raises MachinesError, ConfigError or CredentialsError for missing requirements."""
     from sloth.clouds.access import access_of
     from sloth.clouds.public_address import public_address
-    from sloth.pulumi.machines import CloudMachines
+    from sloth.pulumi.adoption import AdoptingMachines
 
-    return CloudMachines(
+    return AdoptingMachines(
         cloud=cloud,
         spec=spec,
         engine=engine_of(cloud, spec, root, emit, state=state, key=known.engine_key if (known := record()) else None),

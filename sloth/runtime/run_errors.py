@@ -7,10 +7,13 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from sloth.backup.record import advise_safely, is_unchecked_import
 from sloth.clouds.access import explain_firewall
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.hints import advises_up, replace_up, with_cluster
 from sloth.model.event import Event
+from sloth.model.gone_node import IMPORT_DOUBT, REFRESH
+from sloth.model.record import Record
 from sloth.phases.no_room import advise_removing_first
 from sloth.phases.unfinished import find_blocker
 from sloth.runtime.admission import explain_move
@@ -48,7 +51,20 @@ def _complete(error: SlothError, context: OpenRun) -> None:
             blocker = find_blocker(context.loaded.spec, context.adapters.state.load() or context.record, "up")
             if blocker:
                 error.hint = replace_up(error.hint, blocker.error.hint)
+    if context.adapters.verb not in ("restore", "down"):  # the user has chosen these, and their hints continue them
+        withhold_harmful_advice(error, context.record)
     error.hint = with_cluster(error.hint, context.record.cluster)
+
+
+def withhold_harmful_advice(error: SlothError, record: Record) -> None:
+    """Take the advice out of an error that may destroy a node which is only newer than the record."""
+    error.hint = advise_safely(error.hint, record)
+    lines = [line if advise_safely(line, record) == line else IMPORT_DOUBT for line in error.detail.split("\n")]
+    error.detail = "\n".join(lines)
+    is_created = bool(record.node(error.where).host_keys)
+    if error.code == "connect/host-key-mismatch" and error.hint != REFRESH and (is_created or is_unchecked_import(record)):
+        error.detail = "\n".join([error.detail, error.hint, "the record may be older than the node"]).strip()
+        error.hint = REFRESH
 
 
 def hide_failure(event: Event) -> Event:

@@ -98,6 +98,7 @@ CHANGING = [
     Row("volumes restore default/orders --into copy", arrange=props.add_volume_backup),
     Row(f"volumes adopt work-2:{props.STRAY} default/old", arrange=props.add_volumes),
     Row("recover --yes", damage=forget_peer, ends_with="recover/needs-decision"),
+    Row("state refresh"),
     Row("stop"),
     Row("start"),
     Row("down --yes"),

@@ -29,7 +29,7 @@ KEEPING = split("""
     micro secret,
     support open, micro new, micro install, micro token, micro generate service, micro generate handler, micro generate client,
     ui users add, ui users passwd, ui users set-groups, ui users remove, ui tokens create, ui tokens revoke, export,
-    nodes invite, backup drill, micro events retry
+    nodes invite, state refresh, backup drill, micro events retry
 """)
 READING = split("""
     plan, status, health, validate, explain, ask, mcp, forecast, cost, suggest, scan, outdated, addons list, addons show,

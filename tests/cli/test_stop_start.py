@@ -78,7 +78,7 @@ def test_outdated_machines_are_refused_and_can_be_replaced_one_by_one(world, slo
     for name in ("work-1", "work-2"):
         for verb in ("plan", "up"):
             [error] = envelope(verb)[1]["errors"]
-            assert (error["code"], error["hint"]) == ("plan/machine-fixed", f"sloth nodes replace {name}")
+            assert (error["code"], error["hint"]) == ("plan/machine-fixed", "sloth explain plan/machine-fixed")
         assert sloth("nodes", "replace", name, "--yes").exit_code == 0
     assert sloth("up").exit_code == 0
 

@@ -51,7 +51,7 @@ TABLE = {
     """,
     "restore": f"""
         {REPLACE}, start, recover, addons apply, volumes reset a/b, volumes restore a/b, volumes adopt work-2:/a a/b,
-        backup restore --namespace a, certs rotate --backup-key --yes
+        backup restore --namespace a, certs rotate --backup-key --yes, state refresh
     """,
     "restore leaving": "up, up --lose-volumes, plan, nodes add work, nodes replace work-2, recover --replace work-2",
     "restore leaving deleted": """

@@ -96,7 +96,7 @@ def test_all_verbs_are_there():
         "config show", "config migrate", "config schema", "mirror create", "mirror serve", "providers list", "providers show",
         "state list", "state show", "state diff", "export", "state export", "state import", "state rollback",
         "nodes add", "nodes remove", "nodes replace", "nodes cordon", "nodes uncordon", "nodes drain", "nodes reboot",
-        "nodes invite", "backup drill",
+        "nodes invite", "backup drill", "state refresh",
         "nodes exec", "nodes update", "explain", "addons list", "addons show", "addons plan", "addons apply", "addons remove",
         "addons outdated", "addons upgrade", "addons history", "addons rollback",
         "images load", "images list", "images remove", "support create", "support open",

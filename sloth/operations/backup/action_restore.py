@@ -57,7 +57,9 @@ from sloth.runtime.silent_ending import name_silent
 from sloth.runtime.spec import load
 from sloth.runtime.versions import restored_version
 
-_WITHOUT_UNRECORDED = "the restore keeps only the nodes of this spec, and their volumes. Import a newer export first"
+_WITHOUT_UNRECORDED = (
+    "the restore keeps only the nodes of this spec, and their volumes. To keep them all, first run: sloth state refresh"
+)
 
 
 def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, allow_data_loss: bool = False) -> Outcome:

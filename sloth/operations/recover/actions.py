@@ -302,8 +302,7 @@ def _outcome(
         refused = f"the real run is refused ({refusal.code}): {refusal.summary}\n" if refusal else ""
         listed = _listed(context, found)
         step = refusal.hint if refusal and refusal.code == "state/outdated-import" else "sloth recover"
-        if refusal:
-            step = next((each.command for each in found if each.may_be_healthy and each.cure == "by-hand"), step)
+        step = next((each.command for each in found if each.may_be_healthy and each.cure == "by-hand"), step)
         text = f"{data['cluster']}: found problems\n{listed}\n{loss.text if loss else ''}{refused}next: {step}"
         return Outcome("Recovery", data=data, text=text, exit=3)
     return Outcome("Recovery", data=data, text=f"{data['cluster']}: recovered\n{_listed(context, found)}\nnext: sloth health")

@@ -7,9 +7,10 @@ anything is asked of the API; nodes are recreated last, and only with quorum.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
+from sloth.backup.record import advise_safely
 from sloth.health import certificates
 from sloth.health.damage import damage
 from sloth.health.etcd import find_member, members, responding_nodes
@@ -17,7 +18,7 @@ from sloth.health.finding import RECOVER
 from sloth.health.silence import describe_silence, is_login_refused
 from sloth.health.view import WORDS, View
 from sloth.model.finding import Finding
-from sloth.model.gone_node import EXPLAIN_HOST_KEY, EXPLAIN_IMPORT, advise_replacement
+from sloth.model.gone_node import EXPLAIN_IMPORT, REFRESH, advise_replacement
 from sloth.model.severity import Severity
 
 Kind = Literal[
@@ -49,7 +50,7 @@ class Problem:
     @property
     def may_be_healthy(self) -> bool:
         """Whether the fault may be the record's, and not the node's."""
-        return self.command in (EXPLAIN_HOST_KEY, EXPLAIN_IMPORT)
+        return self.command in (REFRESH, EXPLAIN_IMPORT)
 
     def as_finding(self) -> Finding:
         """Return it for other parts of sloth. Its own fields are the released JSON of `sloth recover`."""
@@ -74,6 +75,7 @@ def diagnose(case: Snapshot) -> list[Problem]:
     lost = _quorum(case)
     found = [*lost, *_services(case), *_expired(case), *_machines(case, quorum=not lost), *_joins(case, quorum=not lost)]
     found += [] if lost else _members(case)
+    found = [replace(problem, command=advise_safely(problem.command, case.view.record)) for problem in found]
     return sorted(found, key=lambda problem: ORDER[problem.cure]) or _api_servers(case)
 
 
@@ -105,6 +107,8 @@ def _quorum(case: Snapshot) -> list[Problem]:
         cause = f"etcd lost its quorum: {well} of {len(voters)} members answer, {needed} are needed"
         alive = next((name for name in servers if case.view.answered(name) and not damage(case.view.fact(name).get(WORDS))), "")
         restore = f"sloth backup restore --survivor {alive}" if alive else "sloth backup restore"
+        if any(is_login_refused(case.view, name) for name in servers):
+            restore = REFRESH
         return [Problem(kind="quorum-lost", node="", cause=cause, cure="by-hand", command=restore)]
     if servers and not voters and not back and not any(case.view.answered(name) for name in servers):
         if refusing := [name for name in servers if is_login_refused(case.view, name)]:

@@ -31,6 +31,15 @@ PassphraseFile = Annotated[
 ]
 ImportFile = Annotated[Path, typer.Argument(help="File written by `sloth state export`.", show_default=False)]
 BackupKeys = Annotated[bool, typer.Option("--backup-keys", help="Import only the backup keys; the record stays as it is.")]
+HostKeys = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--host-key",
+        metavar="NODE=FINGERPRINT",
+        help="Accept this host key, which you have read on the machine's console; can be repeated.",
+        show_default=False,
+    ),
+]
 Older = Annotated[int, typer.Argument(min=1, help="Revision from `sloth state list`.", show_default=False)]
 
 
@@ -96,6 +105,13 @@ def _register_changing(group: typer.Typer) -> None:
         action = partial(import_backup_keys) if backup_keys else partial(import_record, yes=yes and not dry_run)
         work = partial(action, file=file, passphrase_file=passphrase_file)
         return run_destructive(options, work, dry_run=dry_run, accepted=allow_data_loss)
+
+    @verb(group, "refresh")
+    def refresh(options: Options, host_key: HostKeys = None) -> Outcome:
+        """Update an outdated record from the running cluster: replaced, added and removed nodes. No node is changed."""
+        from sloth.operations.state.refresh import refresh_record
+
+        return refresh_record(options, host_key or ())
 
     @verb(group, "rollback")
     def rollback(

@@ -80,7 +80,7 @@ def test_changed_mounts_are_refused_by_name(bed, port):
     write(bed, port, node_path="/other")
     [error] = bed.json("up", code=10)["errors"]
     bed.spec.write_text(before)
-    assert (error["code"], error["hint"]) == ("plan/machine-fixed", "sloth nodes replace work-1")
+    assert (error["code"], error["hint"]) == ("plan/machine-fixed", "sloth explain plan/machine-fixed")
 
 
 def test_replaced_node_has_the_loaded_image(bed, port):

@@ -97,7 +97,7 @@
     micro generate client, micro generate handler, micro generate service, micro install, micro new,
     micro routes, micro run, micro token,
     mirror create, mirror serve, nodes list, outdated, propose, providers list, providers show,
-    state diff, state export, state import, state list, state rollback, state show, status, support create, support open,
+    state diff, state export, state import, state list, state refresh, state rollback, state show, status, support create, support open,
     tenants list, tenants show, tenants storage, unlock, upgrade plan, validate, volumes list,
     kube api-resources, kube api-versions, kube apply view-last-applied, kube can-i, kube cluster-info,
     kube clusters add, kube clusters list, kube clusters remove, kube config current-context, kube config delete-cluster,

@@ -237,17 +237,18 @@ class Volumes(RuleBasedStateMachine):
             if done.exit_code and "add --allow-data-loss" in done.output:  # an interrupted removal needs its flag again
                 self.command(f"{line} --allow-data-loss", agrees=True)
             line = self.hint if done.exit_code and self.hint else "up --yes"
-            if done.exit_code and "sloth up --trust-import" in done.output:
+            if "sloth up --trust-import" in done.output:
                 line = "up --trust-import --yes"
-            if "connect/host-key" in done.output or "delete its machine" in done.output:
+            if "state/node-not-accepted" in done.output:
                 self.give_up_unknown_machines()
+                line = "up --yes"
             # An export from the middle of a replacement waits for a copy that was delivered and deleted long ago.
             if self.last_export.waiting_copies and (way := re.search(r"to go on without its data: sloth (.+)", done.output)):
                 line = way[1]
         raise AssertionError("the hints lead to a dead end")
 
     def give_up_unknown_machines(self):
-        """sloth cannot log in to them, and says to save their data by hand and to delete them. Until then nothing may be lost."""
+        """No node vouches for them, so the user saves their data by hand and deletes them. Until then nothing may be lost."""
         unknown = {name for name, _ in self.unknown_machines & self.list_machines()}
         if unknown and not self.list_waiting_copies():
             assert set(self.owed) <= set().union(*self.shop.folders().values()), "files were lost after the import"

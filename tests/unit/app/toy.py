@@ -93,7 +93,8 @@ class ToyHost(FakeHost):
             self.on(pattern, handler)
         probe = (re.compile("cat toy-probe"), lambda host, _: "\n".join(_kube(host)))
         admin = (re.compile("cat /etc/toy/admin.conf"), _read_admin)
-        self.handlers[:0] = [probe, admin, toy_nodes.BOOT_ID]  # before the `cat` of any file
+        keys = (re.compile("cat /etc/ssh/ssh_host_.*"), lambda host, _: _list_host_keys(host))
+        self.handlers[:0] = [probe, admin, keys, toy_nodes.BOOT_ID]  # before the `cat` of any file
 
     def members(self) -> list[str]:
         """Who is a member of the toy's Kubernetes."""
@@ -123,6 +124,24 @@ def _make_host_keys(host, _match):
 
 def _activate(host, _match):
     host.facts["active"] = host.facts["staged"][0]
+
+
+def _list_host_keys(host):
+    return "\n".join([host.host_key, *host.facts.get("staged", ())[1:]])
+
+
+def _grep_peers(host, _match):
+    lines = [(path, line) for path, text in _peers(host).items() for line in text.splitlines()]
+    return "\n".join(f"{path}:{line}" for path, line in lines if line.startswith(("PublicKey", "AllowedIPs"))) or 2
+
+
+def _scan_peer(host, match):
+    """Only the owner of the peer's key answers at its mesh address."""
+    peer = next((text for text in _peers(host).values() if f"AllowedIPs = {match[1]}/32" in text), "")
+    for other in host.others().values():
+        if other.has(other.mesh.public_key) and f"PublicKey = {other.text(other.mesh.public_key)}\n" in peer:
+            return "\n".join(f"{match[1]} {key}" for key in _list_host_keys(other).splitlines())
+    return 1
 
 
 def _stamp(host, match):
@@ -288,6 +307,8 @@ HANDLERS = [
     (r"\[ -d /var/lib/sloth/host-keys \] && .*", lambda host, _: 0 if "active" in host.facts else 1),
     (r"\(\ncd /var/lib/sloth/host-keys .*", _activate),
     (r"test -d /etc/ssh", _yes),
+    (r"grep -sHE .*/peers.d/\*.conf", _grep_peers),
+    (r"ip route get (\S+) .* && ssh-keyscan .*", _scan_peer),
     (r"ip -4 -o address show to .*", _yes),
     (r"uname -s -r -m.*cat toy-probe.*", _inspect),
     (rf"\[ ! -e {STAMPS}/(\S+) \]", lambda host, match: 1 if host.has(f"{STAMPS}/{match[1]}") else 0),

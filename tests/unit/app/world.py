@@ -16,6 +16,7 @@ from sloth.model.options import Options
 from sloth.runtime import api_transport
 from sloth.runtime.prompts import with_terminal
 from sloth.ssh import session as ssh
+from sloth.ssh.keys import bare, fingerprint
 from sloth.state.in_files import StateFile
 from sloth.testing import FakeMachines
 from tests.unit.app import toy_nodes
@@ -132,9 +133,12 @@ class World:
                 raise ConnectError("connect/unreachable", f"{login.node} does not answer", hint="check that the machine runs")
             host = self.host(login.node)
         shown = host.host_key or machine.host_key
-        if not any(key.split()[:2] == shown.split()[:2] for key in login.host_keys):
+        if not any(_is_key(key, shown) for key in login.host_keys):
             raise ConnectError(
-                "connect/host-key-mismatch", f"{login.node} shows {shown}, known: {login.host_keys}", hint="sloth up"
+                "connect/host-key-mismatch",
+                f"{login.node} shows {shown}, known: {login.host_keys}",
+                where=login.node,
+                hint="sloth up",
             )
         assert login.address == machine.address
         assert login.key is not None
@@ -178,6 +182,10 @@ class World:
             "members": {n: "yes" for n, h in hosts.items() if h.has("/var/lib/toy/member")},
             "kubeconfig": record.kubeconfig.reveal() if record and record.kubeconfig else "",
         }
+
+
+def _is_key(accepted, shown):
+    return accepted == fingerprint(shown) if accepted.startswith("SHA256:") else bare(accepted) == bare(shown)
 
 
 class _Locked:

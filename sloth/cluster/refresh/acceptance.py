@@ -1,0 +1,142 @@
+"""Accepts a machine that is newer than the record as its node.
+
+It must show a host key that a witness has read through the mesh, or that the user has stated. sloth logs in to no other.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from sloth.cluster.refresh.comparison import Comparison, ask_witnesses
+from sloth.cluster.refresh.questions import AskNodes, Peer, read_identity, scan_host_keys
+from sloth.errors import StateError
+from sloth.mesh.layout import layout_of
+from sloth.model.gone_node import REFRESH
+from sloth.model.node import Lease, Login, Machine
+from sloth.model.originals import read_originals, with_originals
+from sloth.model.record import NodeRecord, Record
+from sloth.model.spec import ClusterSpec, PoolSpec
+from sloth.phases.machines import node_of
+from sloth.runtime.context import RunContext
+from sloth.ssh.keys import fingerprint
+
+NOT_ACCEPTED = "state/node-not-accepted"
+_SSHD_PORT = 22  # inside a machine that sloth created
+_PATIENCE = 15.0  # seconds
+
+
+def accept_node(context: RunContext, found: Comparison, name: str, stated_key: str) -> Record:
+    """Return the record with this node as it is now. Raises StateError with what the user can do, or another SlothError."""
+    lease = _find_lease(found, name)
+    machine = _find_machine(found, name)
+    node = node_of(lease, machine, found.cluster.spec)
+    login = replace(context.login(node), patience=_PATIENCE)
+    if not machine.existing:  # a host's key is in the spec or in known_hosts
+        keys = (stated_key,) if stated_key else _scan(context, found, name, _SSHD_PORT)
+        if not keys:
+            raise _ask_for_key(name, "no known control-plane node reaches it through the mesh")
+        login = replace(login, host_keys=keys, key=context.record.ssh_key)
+    phase = AskNodes(f"Identify {name}", (login,), {name: read_identity(node, found.cluster, context.tools.distribution)})
+    context.attempt([phase], context.cluster(as_recorded=True))
+    if error := phase.errors.get(name):
+        raise _explain_login(context, found, machine, login, error.summary)
+    host_keys, facts = phase.answers[name]
+    mesh_key = facts.get("mesh.public_key")
+    is_joined = facts.get("kube.state") == "joined"
+    peer = found.peers.get(name)
+    is_member = mesh_key == peer.public_key if peer else is_joined
+    if not is_member or not (host_keys or machine.existing):
+        raise _refuse(name, "its machine is not the member that the cluster has", f"sloth explain {NOT_ACCEPTED}")
+    known = context.record.node(name)
+    if known.mesh_public_key != mesh_key:
+        known = NodeRecord(mesh_public_key=mesh_key, architecture=facts.get("arch"))
+    known = replace(known, host_keys=() if machine.existing else host_keys, boot_key=None, boot_public_key="")
+    return _with_node(context.record, lease, replace(known, joined=known.joined or is_joined))
+
+
+def _find_lease(found: Comparison, name: str) -> Lease:
+    """Return the recorded lease, or that of an added node. The spec must have room for it, or `up` would remove a node."""
+    if recorded := next((lease for lease in found.view.leases if lease.name == name), None):
+        return recorded
+    spec = found.cluster.spec
+    peer = found.peers[name]
+    pool = _find_pool(spec, name)
+    if peer is None:
+        raise _refuse(name, "the control-plane nodes disagree about it", f"sloth explain {NOT_ACCEPTED}")
+    if pool is None:
+        raise _refuse(name, "the spec lacks it", f"add the pool or the host of {name} to the spec, then `{REFRESH}`")
+    count = sum(_find_pool(spec, each) is pool for each in {*found.view.names, *found.list_unaccepted()})
+    if not pool.hosts and count > pool.most:
+        field = "autoscale.max" if pool.autoscale else "count"
+        hint = f"set `{field}` of pool {pool.name} to {count}, then `{REFRESH}`"
+        raise _refuse(name, f"its pool has {count} nodes, and the spec allows {pool.most}", hint)
+    return _make_lease(name, pool, peer)
+
+
+def _make_lease(name: str, pool: PoolSpec, peer: Peer) -> Lease:
+    return Lease(
+        name=name,
+        pool=pool.name,
+        role=pool.role,
+        provider=pool.provider,
+        mesh_address=peer.mesh_address,
+        pod_cidr=peer.pod_cidr,
+        ordinal=0 if pool.hosts else int(name.rpartition("-")[2]),
+    )
+
+
+def _find_pool(spec: ClusterSpec, name: str) -> PoolSpec | None:
+    prefix, _, number = name.rpartition("-")
+    for pool in spec.pools:
+        is_numbered = not pool.hosts and pool.name == prefix and number.isdecimal()
+        if is_numbered or any(f"{pool.name}-{host.name}" == name for host in pool.hosts):
+            return pool
+    return None
+
+
+def _find_machine(found: Comparison, name: str) -> Machine:
+    machines = found.machines.get(name, ())
+    if len(machines) != 1:  # a copy of a disk has its keys too
+        raise _refuse(name, f"its provider lists {len(machines)} machines for it", f"sloth explain {NOT_ACCEPTED}")
+    if not machines[0].running:
+        raise _refuse(name, "its machine is stopped", f"start the machine at its provider, then `{REFRESH}`")
+    return machines[0]
+
+
+def _scan(context: RunContext, found: Comparison, name: str, port: int) -> tuple[str, ...]:
+    """Return the host keys on which all witnesses that reach the node agree."""
+    peer = found.peers.get(name)
+    if peer is None:
+        return ()
+    layout = layout_of(context.record)
+    answers = ask_witnesses(context, found.cluster, found.witnesses, lambda: scan_host_keys(layout, peer.mesh_address, port))
+    seen = [set(keys) for keys in answers if keys]
+    return tuple(sorted(set.intersection(*seen))) if seen else ()
+
+
+def _with_node(record: Record, lease: Lease, known: NodeRecord) -> Record:
+    originals = read_originals(record, lease.provider)
+    if lease.name in originals.nodes:  # they are those of its former server
+        record = with_originals(record, lease.provider, replace(originals, nodes=originals.nodes - {lease.name}))
+    leases = record.leases if lease in record.leases else (*record.leases, lease)
+    return replace(record, leases=leases, nodes={**record.nodes, lease.name: known})
+
+
+def _explain_login(context: RunContext, found: Comparison, machine: Machine, login: Login, cause: str) -> StateError:
+    name = machine.name
+    reason = cause.removeprefix(f"{name}: ")
+    if not machine.existing:
+        return _refuse(name, reason, f"sloth explain {NOT_ACCEPTED}")
+    keys = _scan(context, found, name, login.port)
+    key = fingerprint(keys[-1]) if keys else "the fingerprint on its console"
+    return _refuse(name, reason, f"check the `address` of {name} in the spec, set its `hostKey` to {key}, then `{REFRESH}`")
+
+
+def _ask_for_key(name: str, reason: str) -> StateError:
+    error = _refuse(name, reason, f"fill in `{REFRESH} --host-key {name}=FINGERPRINT`")
+    error.detail = "read the fingerprint on the machine's console: ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
+    return error
+
+
+def _refuse(name: str, reason: str, hint: str) -> StateError:
+    return StateError("state/node-not-accepted", f"{name} was left as it is: {reason}", where=name, hint=hint)

@@ -1,0 +1,188 @@
+"""Finds what the running cluster has and its record lacks. Changes nothing.
+
+The witnesses are the control-plane nodes whose host keys the record has. A worker is never one: it could promote a machine.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Protocol, runtime_checkable
+
+from sloth.cluster.refresh.questions import Answer, AskNodes, Peer, read_peers, read_secret_keys
+from sloth.contracts.lifecycle import KeepsSecretKeys
+from sloth.errors import raise_all
+from sloth.health.nodes import readiness
+from sloth.health.view import SILENT_CODE, View
+from sloth.mesh.layout import layout_of
+from sloth.model import encryption, versions
+from sloth.model.cluster import Cluster
+from sloth.model.missed import is_shut_out
+from sloth.model.node import Lease, Machine
+from sloth.model.plan import MachineRequest
+from sloth.model.step import Script
+from sloth.phases.health_probe import HealthProbe, view_of
+from sloth.phases.looks import connect_phases
+from sloth.phases.survey import providers
+from sloth.runtime.context import RunContext
+
+
+@runtime_checkable
+class Adopts(Protocol):
+    """Machines with a state of their own, which is as old as the record."""
+
+    def list_unproven(self) -> Sequence[Machine]:
+        """List the machines with the cluster's id that the survey leaves out, because they may be copies."""
+
+    def adopt(self, wanted: Sequence[MachineRequest], names: Collection[str]) -> None:
+        """Put the resources of these nodes into the state. Changes nothing at the provider."""
+
+    def release(self, names: Collection[str]) -> None:
+        """Make sure that nothing of these former nodes is deleted."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Comparison:
+    """The cluster as its witnesses and providers describe it."""
+
+    cluster: Cluster
+    view: View
+    witnesses: Sequence[str]
+    peers: Mapping[str, Peer | None]  # None: the witnesses disagree
+    machines: Mapping[str, Sequence[Machine]]  # by node: the cluster's own, or else the unproven ones
+    secret_keys: encryption.Encryption | None  # if they are newer than the record's
+
+    @property
+    def is_control_plane_silent(self) -> bool:
+        """Whether it has machines, and none of them answers."""
+        servers = [lease.name for lease in self.view.servers if lease.name in self.machines]
+        return bool(servers) and not any(map(self.view.answered, servers))
+
+    def list_unaccepted(self) -> dict[str, str]:
+        """Map the nodes that may be healthy, on machines that the record does not know, to the evidence."""
+        ready = readiness(self.view)
+        found = {}
+        for name in dict.fromkeys([*self.view.names, *self.peers]):
+            if reason := self._find_reason(name, ready):
+                found[name] = reason
+        return found
+
+    def _find_reason(self, name: str, ready: Mapping[str, str]) -> str:
+        exists = self.has_created_machine(name) or ready.get(name) == "Ready"
+        if name not in self.view.names:
+            return "it is in the mesh, but not in the record" if exists else ""
+        if self.view.answered(name):
+            return ""
+        if self.view.fact(name).get(SILENT_CODE) == "connect/host-key-mismatch":
+            return "its host key is not the known one"
+        if name in self.machines and name not in self.view.running and name not in self.view.stopped:
+            return "its server is not the recorded one"
+        peer = self.peers.get(name)
+        if exists and peer and peer.public_key != self.cluster.record.node(name).mesh_public_key:
+            return "it does not answer, and has another key in the mesh"
+        return ""
+
+    def has_created_machine(self, name: str) -> bool:
+        """Whether a provider lists one. That of existing hosts only repeats the spec."""
+        return any(not machine.existing for machine in self.machines.get(name, ()))
+
+    def list_removed(self) -> list[str]:
+        """List the recorded members that neither Kubernetes, the mesh nor a provider has any more."""
+        record = self.cluster.record
+        in_kubernetes = readiness(self.view)
+        if not in_kubernetes or not self.witnesses or self.cluster.spec.mesh.kind == "tailscale":
+            return []
+        present = {*in_kubernetes, *self.peers, *self.witnesses}
+        absent = [name for name in self.view.names if name not in present and not self.has_created_machine(name)]
+        # `up` finishes what this record has begun itself.
+        settled = [name for name in absent if not record.node(name).leaving and not is_shut_out(record, name)]
+        return [name for name in settled if record.node(name).joined]
+
+    def list_moved(self) -> list[Lease]:
+        """Return the present leases of the nodes that got other addresses when they were replaced."""
+        moved = []
+        for lease in self.view.leases:
+            peer = self.peers.get(lease.name)
+            if peer and (peer.mesh_address, peer.pod_cidr) != (lease.mesh_address, lease.pod_cidr):
+                moved.append(replace(lease, mesh_address=peer.mesh_address, pod_cidr=peer.pod_cidr))
+        return moved
+
+    def find_newer_version(self) -> str:
+        """Return the Kubernetes version of a finished upgrade that the record has missed; else ""."""
+        running = {self.view.fact(name).get("kube.version") for name in self.view.names} - {""}
+        with suppress(ValueError):  # there are several, or a program is damaged
+            (version,) = running
+            if self.witnesses and versions.parse(version) > versions.parse(self.cluster.record.kubernetes_version):
+                return "" if version == self.cluster.record.upgrade.get("to") else version
+        return ""
+
+    def describe_gaps(self, *, ignored: Collection[str] = ()) -> list[str]:
+        """List what `up` would cut off or turn back with this record. `ignored`: nodes that the user has given up."""
+        lines = [f"{name}: {reason}" for name, reason in self.list_unaccepted().items() if name not in ignored]
+        lines += [f"{lease.name}: its mesh address is now {lease.mesh_address}" for lease in self.list_moved()]
+        if self.secret_keys:
+            lines.append("Secrets are encrypted with a newer key")
+        if version := self.find_newer_version():
+            lines.append(f"the nodes run Kubernetes {version}")
+        return lines
+
+
+def compare_record(context: RunContext) -> Comparison:
+    """Ask the providers, and the nodes that the record can log in to. Raises SlothError."""
+    distribution = context.tools.distribution
+    phases = [*connect_phases(context.tools), HealthProbe(distribution, api=False)]
+    cluster = context.attempt(phases, context.cluster(as_recorded=True))
+    witnesses = [node.name for node in cluster.control_plane if cluster.fact(node.name).get("kube.state") == "joined"]
+    peers: dict[str, Peer | None] = {}
+    if cluster.spec.mesh.kind != "tailscale":
+        for answer in ask_witnesses(context, cluster, witnesses, lambda: read_peers(layout_of(cluster.record))):
+            for name, peer in answer.items():
+                peers[name] = peer if peers.get(name, peer) == peer else None
+    return Comparison(
+        cluster=cluster,
+        view=view_of(cluster, distribution, 0.0),
+        witnesses=witnesses,
+        peers=peers,
+        machines=_list_machines(context, cluster),
+        secret_keys=_find_newer_secret_keys(context, cluster, witnesses),
+    )
+
+
+def ask_witnesses(
+    context: RunContext, cluster: Cluster, names: Sequence[str], make_script: Callable[[], Script[Answer]]
+) -> list[Answer]:
+    """Return the answer of each. Raises SlothError if one is missing."""
+    if not names:
+        return []
+    logins = tuple(context.login(cluster.node(name), cluster) for name in names)
+    phase = AskNodes("Ask the control plane", logins, {name: make_script() for name in names})
+    context.run([phase], replace(cluster, record=context.record))
+    raise_all(phase.title, list(phase.errors.values()))
+    return list(phase.answers.values())
+
+
+def _list_machines(context: RunContext, cluster: Cluster) -> dict[str, list[Machine]]:
+    own: dict[str, list[Machine]] = {}
+    unproven: dict[str, list[Machine]] = {}
+    for machines in map(context.machines, providers(cluster)):
+        own |= {machine.name: [machine] for machine in machines.survey()}
+        for machine in machines.list_unproven() if isinstance(machines, Adopts) else ():
+            unproven.setdefault(machine.name, []).append(machine)
+    return unproven | own
+
+
+def _find_newer_secret_keys(context: RunContext, cluster: Cluster, witnesses: Sequence[str]) -> encryption.Encryption | None:
+    """Return keys that only the API servers have. `up` would overwrite them, and no Secret could be read again."""
+    distribution = context.tools.distribution
+    if not isinstance(distribution, KeepsSecretKeys):
+        return None
+    encrypting = [name for name in witnesses if cluster.fact(name).get("kube.encryption")]
+    found = ask_witnesses(context, cluster, encrypting, lambda: read_secret_keys(distribution))
+    recorded = encryption.parse(cluster.record.encryption) or encryption.Encryption()
+    newest = max(found, key=lambda each: (each.serial, len(each.keys)), default=recorded)
+    if newest.serial <= recorded.serial:
+        return None
+    name = f"key{newest.serial}"
+    is_finished = newest.providers == (name, encryption.IDENTITY)
+    return newest if is_finished else replace(newest, target=name)

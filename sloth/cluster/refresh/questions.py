@@ -1,0 +1,95 @@
+"""What a refresh asks nodes. No question changes anything, or contains a secret."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from shlex import quote
+from typing import Generic, TypeVar
+
+from sloth.contracts.distribution import Distribution
+from sloth.contracts.lifecycle import KeepsSecretKeys
+from sloth.errors import Interrupted, SlothError, raise_all
+from sloth.mesh.layout import Layout
+from sloth.model.cluster import Cluster
+from sloth.model.encryption import Encryption
+from sloth.model.facts import Facts
+from sloth.model.node import Login, Node
+from sloth.model.phase import Each, PhaseRun, UseLogins
+from sloth.model.step import Ask, Script, run_step, run_steps
+from sloth.phases.inspect import parse, question
+
+Answer = TypeVar("Answer")
+
+_PEER = re.compile(r"/([a-z0-9-]+)\.conf:PublicKey = (\S+)\n\S+/\1\.conf:AllowedIPs = ([\d.]+)/32, ([\d./]+)$", re.MULTILINE)
+_HOST_KEY = re.compile(r"(?:ssh-ed25519|ecdsa-sha2-nistp256) [A-Za-z0-9+/=]+")
+
+
+@dataclass(frozen=True)
+class Peer:
+    """A node as sloth has last written it into the mesh of another one."""
+
+    public_key: str
+    mesh_address: str
+    pod_cidr: str
+
+
+@dataclass
+class AskNodes(Generic[Answer]):
+    """Phase: run a script on each node, and keep the answers and the errors."""
+
+    title: str
+    logins: tuple[Login, ...]
+    scripts: Mapping[str, Script[Answer]]
+    answers: dict[str, Answer] = field(default_factory=dict)
+    errors: dict[str, SlothError] = field(default_factory=dict)
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        yield UseLogins(logins=self.logins)
+        results = yield Each(title=self.title, scripts=self.scripts, gather=True)
+        for name, result in results.items():
+            if isinstance(result, SlothError) and not isinstance(result, Interrupted):
+                self.errors[name] = result
+            elif isinstance(result, Exception):
+                raise_all(self.title, [result])
+            else:
+                self.answers[name] = result
+        return cluster
+
+
+def read_peers(layout: Layout) -> Script[dict[str, Peer]]:
+    """Read a node's peers, without their preshared keys."""
+    command = f"grep -sHE '^(PublicKey|AllowedIPs) = ' {layout.peers}/*.conf"
+    result = yield from run_step(Ask(title="read the peers", run=command, check=False))  # a single node has none
+    return {name: Peer(*fields) for name, *fields in _PEER.findall(result.out)}
+
+
+def read_secret_keys(distribution: KeepsSecretKeys) -> Script[Encryption]:
+    """Read the keys with which an API server encrypts Secrets."""
+    command = f"cat {quote(distribution.encryption_file())}"
+    result = yield from run_step(Ask(title="read the keys of Secrets", run=command, secret=True))
+    try:
+        return distribution.read_encryption(result.out)
+    except (ValueError, KeyError, TypeError):  # sloth has not written it, so no newer record has its keys
+        return Encryption()
+
+
+def scan_host_keys(layout: Layout, address: str, port: int) -> Script[tuple[str, ...]]:
+    """Read the host keys at a mesh address. In the tunnel, only the owner of that peer's WireGuard key can answer."""
+    is_in_tunnel = f"ip route get {address} | grep -qw 'dev {layout.interface}'"
+    command = f"{is_in_tunnel} && ssh-keyscan -T 10 -t ed25519,ecdsa -p {port} {address}"
+    result = yield from run_step(Ask(title="read a peer's host keys", run=command, check=False))
+    return tuple(_HOST_KEY.findall(result.out))
+
+
+def read_identity(node: Node, cluster: Cluster, distribution: Distribution) -> Script[tuple[tuple[str, ...], Facts]]:
+    """Read a node's public host keys and its facts."""
+    files = "/etc/ssh/ssh_host_ed25519_key.pub /etc/ssh/ssh_host_ecdsa_key.pub"
+    keys, facts = yield from run_steps(
+        [
+            Ask(title="read the host keys", run=f"cat {files}", check=False),
+            Ask(title="inspect the node", run=question(node, cluster, distribution.probe())),
+        ]
+    )
+    return tuple(_HOST_KEY.findall(keys.out)), parse(facts, 0.0)

@@ -1,0 +1,155 @@
+"""The work of `sloth state refresh`. It writes the record and the engine's state, and changes no node."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+
+from sloth.backup.record import is_unchecked_import
+from sloth.cluster.refresh.acceptance import NOT_ACCEPTED, accept_node
+from sloth.cluster.refresh.comparison import Adopts, Comparison, compare_record
+from sloth.config.formats import host_key
+from sloth.errors import StateError, UsageError, raise_all
+from sloth.health.view import SILENT
+from sloth.model.cluster import Cluster
+from sloth.model.gone_node import EXPLAIN_IMPORT, REFRESH, TRUST_IMPORT
+from sloth.model.options import Options, Outcome
+from sloth.model.originals import read_originals
+from sloth.model.phase import Phase, PhaseRun, UpdateRecord
+from sloth.phases.clean import remember
+from sloth.phases.connect import Connect
+from sloth.phases.kubeconfig import ReadKubeconfig
+from sloth.phases.machines import request
+from sloth.phases.preflight import choose_placements, with_placements
+from sloth.phases.survey import providers
+from sloth.runtime.context import RunContext, run_context
+from sloth.runtime.spec import known_spec
+
+
+def refresh_record(options: Options, host_keys: Sequence[str] = ()) -> Outcome:
+    """Record what the running cluster proves. Raises SlothError; what was proven until then is saved."""
+    stated = _parse_host_keys(host_keys)
+    with run_context(options, known_spec(options), "state-refresh") as context:
+        changes: list[str] = []
+        accepted: set[str] = set()
+        while True:  # an accepted node may be the witness or the jump host of another
+            found = compare_record(context)
+            news = _follow_witnesses(context, found)
+            refusals: list[StateError] = []
+            if not news:
+                news, refusals = _accept_nodes(context, found, stated, accepted)
+            if not news:
+                break
+            changes += news
+            context.run([AdoptMachines(context)], context.cluster(as_recorded=True))
+        for text in changes if refusals else ():
+            options.user.notify(text)
+        raise_all("nodes were not accepted", refusals)
+        for name in sorted(stated.keys() - accepted):
+            context.warn(f"--host-key was not used for {name}: no such node waits for a key")
+        if found.witnesses:
+            phases: list[Phase] = [AdoptMachines(context), Connect(context.tools.login_for, rotate=False)]
+            context.run([*phases, ReadKubeconfig(context.tools.distribution)], replace(found.cluster, record=context.record))
+    return _describe(found, changes)
+
+
+def _parse_host_keys(texts: Sequence[str]) -> dict[str, str]:
+    stated = {}
+    for text in texts:
+        name, _, key = text.partition("=")
+        if not name or not host_key(key):
+            summary = "--host-key needs a node's name and its fingerprint, as in work-1=SHA256:…"
+            raise UsageError("usage/host-key", summary, hint=f"{REFRESH} --help")
+        stated[name] = host_key(key)
+    return stated
+
+
+def _follow_witnesses(context: RunContext, found: Comparison) -> list[str]:
+    """Save what needs no login to a new machine, and describe it."""
+    moved = {lease.name: lease for lease in found.list_moved()}
+    record = replace(context.record, leases=tuple(moved.get(lease.name, lease) for lease in context.record.leases))
+    news = [f"{name}: recorded its mesh address {lease.mesh_address}" for name, lease in moved.items()]
+    removed = found.list_removed()
+    for lease in (lease for lease in found.view.leases if lease.name in removed):
+        machines = context.machines(lease.provider)
+        if isinstance(machines, Adopts):
+            machines.release([lease.name])
+        record = record.without_node(lease.name)
+        news.append(f"{lease.name}: it has left the cluster, and now the record")
+    if found.secret_keys:
+        record = replace(record, encryption=found.secret_keys.dump())
+        news.append("recorded the newer key of Secrets")
+    if version := found.find_newer_version():
+        record = replace(record, kubernetes_version=version, upgrade={})
+        news.append(f"recorded Kubernetes {version}")
+    if news:
+        context.record = context.adapters.state.save(record)
+    return news
+
+
+def _accept_nodes(
+    context: RunContext, found: Comparison, stated: Mapping[str, str], accepted: set[str]
+) -> tuple[list[str], list[StateError]]:
+    """Save each node that is proven, and add it to `accepted`. Return the news, and the refusals of the others."""
+    news, refusals = [], []
+    for name, reason in found.list_unaccepted().items():
+        if name in accepted:
+            summary = f"{name} was accepted, but {reason}"
+            refusals.append(StateError(NOT_ACCEPTED, summary, where=name, hint=f"sloth explain {NOT_ACCEPTED}"))
+            continue
+        try:
+            record = accept_node(context, found, name, stated.get(name, ""))
+        except StateError as refusal:
+            refusals.append(refusal)
+            continue
+        context.record = context.adapters.state.save(record)
+        accepted.add(name)
+        is_stated = name in stated or not found.has_created_machine(name)
+        proof = "you have stated its host key" if is_stated else "the control plane has confirmed its host key"
+        news.append(f"{name}: accepted its machine; {proof}")
+    return news, refusals
+
+
+@dataclass(frozen=True)
+class AdoptMachines:
+    """Phase: complete the record and the engine's state for accepted machines, also those of an interrupted run."""
+
+    context: RunContext
+    title: str = "Adopt machines"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        pools = {pool.name for pool in cluster.spec.pools}
+        for provider in providers(cluster):
+            machines = self.context.machines(provider)
+            leases = [lease for lease in cluster.record.leases if lease.provider == provider and lease.pool in pools]
+            complete = read_originals(cluster.record, provider).nodes
+            names = [lease.name for lease in leases if lease.name not in complete and cluster.record.node(lease.name).host_keys]
+            if not names or not isinstance(machines, Adopts):
+                continue
+            if unplaced := tuple(name for name in names if name not in cluster.record.placements(provider)):
+                chosen = yield from choose_placements(cluster, {provider: unplaced})
+                cluster = replace(cluster, record=(yield UpdateRecord(change=partial(with_placements, chosen=chosen))))
+            placed = cluster.record.placements(provider)
+            machines.adopt([request(lease, cluster) for lease in leases if lease.name in placed], names)
+        return (yield from remember(cluster))
+
+
+def _describe(found: Comparison, changes: list[str]) -> Outcome:
+    record, view = found.cluster.record, found.view
+    unread = [name for name in view.names if not view.answered(name)]
+    warnings = [
+        f"{name} was not read: {view.fact(name).get(SILENT) or f'its machine is {view.machine(name)}'}" for name in unread
+    ]
+    lines = [*changes, *warnings, f"{record.cluster}: the record was {'updated' if changes else 'not changed'}"]
+    if found.witnesses and is_unchecked_import(record):
+        lines.append(f"The spec may be outdated too. {TRUST_IMPORT}")
+    data = {"cluster": record.cluster, "changes": changes, "unread": unread}
+    return Outcome("StateRefresh", data=data, text="\n".join([*lines, f"next: {_advise(found)}"]), warnings=tuple(warnings))
+
+
+def _advise(found: Comparison) -> str:
+    """Return the next command. Silence is no reason for a restore: only providers can tell that nothing is left."""
+    if found.witnesses or not found.cluster.record.founded:
+        return "sloth plan"
+    return EXPLAIN_IMPORT if found.machines else "sloth backup restore"

@@ -1,0 +1,48 @@
+"""Brings an outdated state of the engine up to date with nodes that were replaced, added or removed since."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from functools import partial
+
+from sloth.model.identity import id_of
+from sloth.model.node import Machine
+from sloth.model.plan import MachineRequest
+from sloth.pulumi import notes
+from sloth.pulumi.events import name_of
+from sloth.pulumi.machines import CloudMachines
+from sloth.pulumi.settle import import_nodes
+from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.supervise import supervise
+from sloth.pulumi.task import node_of
+
+
+class AdoptingMachines(CloudMachines):
+    """Implements `sloth.cluster.refresh.comparison.Adopts`. No method changes anything at the cloud."""
+
+    def list_unproven(self) -> Sequence[Machine]:
+        """List the servers with the cluster's id that may be copies."""
+        own_id = id_of(self.record())
+        return [item.machine for item in self._inventory.owners().unproven if item.machine and item.cluster_id == own_id]
+
+    def adopt(self, wanted: Sequence[MachineRequest], names: Collection[str]) -> None:
+        """Import the resources of these nodes in place of their former ones. Raises SlothError."""
+        for name in self._stacks():
+            notes.drop(self.engine.work, name)  # a note says that the state has missed nothing
+        self._inventory.reset()
+        plans = self._plans(self._recorded(), {request.name: request for request in wanted})
+        shared = None
+        for number in sorted(plans):
+            [(name, task)] = self._tasks({number: plans[number]}, shared).items()
+            jobs = {name: partial(import_nodes, task, names)}
+            answers = supervise(jobs, self.engine.command, self.stop, title="import", pulse=self.engine.pulse)[name]
+            if number == 0:
+                shared = answers.shared
+        self._inventory.reset()
+
+    def release(self, names: Collection[str]) -> None:
+        """Let the engine only forget what it has of these nodes: their removal may have spared a volume. Raises SlothError."""
+        nodes = set(self._recorded())
+        for stack in (EngineStack(self.engine, name) for name in self._stacks()):
+            parts = [part for part in stack.resources() if node_of(name_of(part["urn"]), nodes) in names]
+            stack.spare([(part["type"], part["id"]) for part in parts])

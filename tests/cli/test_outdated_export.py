@@ -1,0 +1,232 @@
+"""From an outdated export alone, the printed hints lead back to a cluster that sloth operates, and destroy nothing."""
+
+import json
+import re
+import shlex
+from dataclasses import replace
+from importlib import import_module
+from pathlib import Path
+
+import pytest
+
+from sloth import registry
+from sloth.errors import MachinesError
+from sloth.model import encryption
+from sloth.model.options import Options
+from sloth.model.secret import Secret
+from sloth.runtime.spec import state_of
+from sloth.ssh.keys import fingerprint, new_pair
+from tests.cli.conftest import next_command
+from tests.cli.test_takeover import GIVEN, cheap_keys, exported, move, refusal, run, works  # noqa: F401  fixtures
+from tests.unit.app import toy
+
+kubeadm = import_module("..encryption", type(registry.distribution("kubeadm")).__module__)
+SSH = registry.provider("ssh")
+HARMFUL = re.compile(r"nodes (replace|remove)|--replace|delete its machine|sloth backup restore|sloth down|--allow-data-loss")
+COMMANDS = (
+    "status", "status --drift", "health", "recover --dry-run", "recover --yes", "plan", "up --yes", "nodes list", "mesh status",
+    "mesh check", "certs check", "certs rotate --yes", "upgrade plan", "nodes update --yes", "addons apply --yes", "volumes list",
+    "nodes exec hostname", "nodes add work --yes",
+)  # fmt: skip
+LATER = {
+    "replaced": ["nodes replace work-1"],
+    "added": ["nodes add work"],
+    "swapped": ["nodes replace work-1 --add-first"],
+    "moved": ["nodes remove work-1", "nodes replace work-2"],
+}
+
+
+@pytest.fixture
+def lose_laptop(exported, move):  # noqa: F811
+    def lose(*lines):
+        for line in lines:
+            works(*line.split(), "--yes")
+        move()
+        works("state", "import", exported, env=GIVEN)
+
+    return lose
+
+
+def load_record():
+    return state_of(Options(), "demo").load()
+
+
+def list_disks(world):
+    return {machine.id: dict(world.host(machine.name).files) for machine in world.machines.survey()}
+
+
+def say(line):
+    """Run a command that must advise no loss, and return its output."""
+    said = run(*shlex.split(line), env={"COLUMNS": "400"}).output
+    assert not HARMFUL.search(said) and "internal/" not in said, f"{line}: {said}"
+    return said
+
+
+def follow_hints(line):
+    """Do what each command says, until one has run `up`."""
+    for _ in range(8):
+        said = say(line)
+        if "nodes Ready, Kubernetes" in said:
+            return
+        if count := re.search(r"set `count` of pool work to (\d)", said):
+            Path("sloth.yaml").write_text(Path("sloth.yaml").read_text().replace("count: 2", f"count: {count[1]}"))
+        elif line == "plan" and "sloth up --trust-import" in said:
+            line = "up --trust-import"
+        else:
+            line = next_command(said).removeprefix("sloth ") or "up"
+    raise AssertionError(f"the hints lead nowhere: {said}")
+
+
+@pytest.mark.parametrize("later", LATER)
+def test_hints_lead_back_without_a_loss(later, world, lose_laptop):
+    lose_laptop(*LATER[later])
+    disks = list_disks(world)
+    for line in (*COMMANDS, "up --trust-import --yes"):
+        say(line)
+    assert list_disks(world) == disks
+    follow_hints("recover --dry-run")
+    works("plan", "--exit-code")
+    assert "no problems found" in works("recover", "--dry-run")
+    # After a removal, the old spec's count brings a further node.
+    assert disks.keys() < list_disks(world).keys() if later == "moved" else disks == list_disks(world)
+
+
+@pytest.mark.parametrize("sign", ["silent worker", "silent cluster", "unlisted control plane", "mounts"])
+def test_no_hint_destroys_what_an_import_cannot_judge(sign, world, lose_laptop, monkeypatch):
+    lose_laptop()
+    machines = world.machines.survey()
+    world.refused = {"silent worker": {"work-1"}, "silent cluster": set(world.living())}.get(sign, set())
+    if sign == "mounts":
+        monkeypatch.setattr(world.machines, "survey", lambda: [replace(each, outdated="mounts") for each in machines])
+    if sign in ("mounts", "silent cluster"):
+        say("up --trust-import")
+    if sign == "unlisted control plane":
+        monkeypatch.setattr(world.machines, "survey", lambda: machines[1:])
+    for line in ("state refresh", *COMMANDS):
+        say(line)
+
+
+def test_trust_starts_a_stopped_control_plane_and_asks_it_first(world, lose_laptop):
+    lose_laptop("nodes add work")
+    world.machines.stop("cp-1")
+    disks = list_disks(world)
+    assert "work-3" in refusal("up", "--trust-import", "--yes")["detail"]
+    assert list_disks(world) == disks
+
+
+def test_restore_is_advised_once_no_machine_is_left(world, lose_laptop):
+    lose_laptop()
+    world.machines.destroy()
+    assert next_command(works("state", "refresh")) == "sloth backup restore"
+
+
+def test_trust_ends_when_the_cloud_would_replace_a_server(world, lose_laptop, monkeypatch):
+    def refuse(_wanted):
+        raise MachinesError("cloud/would-replace", "work-1 would be replaced", hint="sloth up --replace work-1")
+
+    lose_laptop()
+    monkeypatch.setattr(world.machines, "apply", refuse)
+    say("up --trust-import")
+    assert load_record().imported_at
+
+
+def test_key_without_a_witness_needs_its_fingerprint_and_then_vouches_for_others(world, lose_laptop, monkeypatch):
+    lose_laptop("nodes replace work-1")
+    key = world.host("cp-1").facts["active"] = new_pair().public
+    before = load_record().nodes
+    with monkeypatch.context() as patch:
+        for name in ("cp-1", "work-1"):
+            patch.setattr(world.host(name), "run", lambda _: pytest.fail("a machine without proof was asked"))
+        assert "--host-key cp-1=FINGERPRINT" in refusal("state", "refresh")["hint"]
+        wrong = f"cp-1={fingerprint(new_pair().public)}"
+        assert refusal("state", "refresh", "--host-key", wrong)["code"] == "state/node-not-accepted"
+        assert refusal("state", "refresh", "--host-key", "cp-1=yes")["code"] == "usage/host-key"
+    assert load_record().nodes == before
+    assert "work-1: accepted" in works("state", "refresh", "--host-key", f"cp-1={fingerprint(key)}")
+    assert "nothing to change" in works("up")
+
+
+@pytest.mark.parametrize("fault", ["outside the mesh", "stopped"])
+def test_machine_without_proof_is_not_accepted_and_can_be_given_up(fault, world, lose_laptop):
+    lose_laptop("nodes replace work-1")
+    host, before = world.host("work-1"), load_record().nodes
+    if fault == "stopped":
+        world.machines.stop("work-1")
+    else:
+        host.write(host.mesh.public_key, "another")
+    for more in ([], ["--host-key", f"work-1={fingerprint(host.host_key)}"]):
+        assert refusal("state", "refresh", *more)["code"] == "state/node-not-accepted"
+    assert load_record().nodes == before
+    world.machines.delete(["work-1"])
+    works("up", "--trust-import", "--yes")
+
+
+def test_record_that_was_rolled_back_is_refreshed_too(world):
+    works("up")
+    revision = load_record().revision
+    works("nodes", "replace", "work-1", "--yes")
+    works("state", "rollback", revision, "--yes")
+    assert {next_command(say(line)) for line in ("plan", "recover --dry-run")} == {"sloth state refresh"}
+    works("state", "refresh")
+    works("plan", "--exit-code")
+    assert "not changed" in works("state", "refresh")
+
+
+def test_newer_export_is_a_way_back_too(world, lose_laptop):
+    works("nodes", "replace", "work-1", "--yes")
+    works("state", "export", "newer.sloth", env=GIVEN)
+    lose_laptop()
+    works("state", "import", world.directory / "newer.sloth", "--yes", env=GIVEN)
+    assert "nothing to change" in works("up")
+
+
+def test_existing_host_needs_its_place_and_key_in_the_spec(world, move, monkeypatch):  # noqa: F811
+    works("up")
+    works("state", "export", "old.sloth", env=GIVEN)
+    toy_provider, connect = registry.provider("local"), world.open
+    monkeypatch.setattr(registry, "provider", lambda name: SSH if name == "ssh" else toy_provider)
+    monkeypatch.setattr(world, "open", lambda login: connect(replace(login, key=Secret("the user's own"))))
+    key = new_pair().public
+    world.machines._change("rack-a", {"id": "fake-99", "running": True, "host_key": key})
+    world.host("rack-a").facts["active"] = key
+    pool = "    - {name: rack, role: worker, provider: ssh, hosts: [{name: a, address: 192.0.2.99, user: root, hostKey: '%s'}]}\n"
+    old = world.spec.read_text()
+    world.spec.write_text(old + pool % key)
+    works("up")
+    disks = list_disks(world)
+    move()
+    works("state", "import", world.directory / "old.sloth", env=GIVEN)
+    assert "add the pool or the host of rack-a" in refusal("state", "refresh")["hint"]
+    Path("sloth.yaml").write_text(old + pool % new_pair().public)
+    assert f"set its `hostKey` to {fingerprint(key)}" in refusal("state", "refresh")["hint"]
+    Path("sloth.yaml").write_text(old + pool % fingerprint(key))
+    follow_hints("state refresh")
+    works("plan", "--exit-code")
+    assert list_disks(world) == disks and not load_record().node("rack-a").host_keys
+
+
+@pytest.mark.parametrize("steps", [0, 1, 3])
+def test_newer_key_of_secrets_is_recorded_and_an_older_one_is_not(steps, world, lose_laptop, monkeypatch):
+    lose_laptop()
+    first = encryption.founding(Secret("1" * 64))
+    newer = encryption.to_new_key(first, Secret("2" * 64))
+    for _ in range(steps):
+        newer = encryption.advance(newer)
+    facts = toy._kube
+    monkeypatch.setattr(toy, "_kube", lambda host: [*facts(host), "kube.encryption=digest"])
+    monkeypatch.setattr(toy.Toy, "encryption_file", lambda _: "/keys", raising=False)
+    monkeypatch.setattr(toy.Toy, "read_encryption", staticmethod(kubeadm.read), raising=False)
+    world.host("cp-1").write("/keys", kubeadm.document(newer).reveal())
+    assert "newer key" in refusal("up", "--trust-import")["detail"]
+    works("state", "refresh")
+    world.host("cp-1").write("/keys", kubeadm.document(first).reveal())
+    works("state", "refresh")
+    assert encryption.parse(load_record().encryption) == newer
+
+
+def test_upgrade_since_the_export_is_not_turned_back(world, lose_laptop):
+    lose_laptop()
+    for host in world.living().values():
+        host.write("/etc/toy.version", "v1.36.4")
+    assert "v1.36.4" in refusal("up", "--trust-import")["detail"]
+    assert json.loads(works("state", "refresh", "--json"))["data"]["changes"] == ["recorded Kubernetes v1.36.4"]

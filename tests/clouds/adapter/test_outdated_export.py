@@ -1,0 +1,79 @@
+"""An outdated export of a cluster at a fake cloud: whole commands with the real engine, and toy hosts behind the servers."""
+
+import json
+import re
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from sloth import registry
+from sloth.cluster import down_action
+from sloth.cluster.release import CloudResources
+from sloth.files.paths import cache_dir
+from sloth.pulumi.machines import CloudMachines
+from tests.cli.test_takeover import GIVEN, cheap_keys, move, refusal, run, works  # noqa: F401  fixtures
+from tests.unit.app.world import World
+
+
+def put_hosts_behind_servers(folder, monkeypatch):
+    provider, cache, survey = registry.provider, cache_dir(), CloudMachines._list
+    world = World(folder).install(monkeypatch)
+    connect, servers = world.open, {}
+
+    def list_resources(machines):
+        found = survey(machines)
+        servers.clear()
+        servers.update({item.node: item.machine for item in found if item.machine})
+        return found
+
+    def open_with_boot_key(login):
+        if login.node in servers:
+            servers[login.node] = replace(servers[login.node], host_key=login.host_keys[-1])
+        return connect(login)
+
+    world.open = open_with_boot_key
+    world.machines = SimpleNamespace(survey=lambda: list(servers.values()))
+    monkeypatch.setattr(CloudMachines, "_list", list_resources)
+    monkeypatch.setattr(registry, "provider", provider)
+    monkeypatch.setattr(down_action, "find_resources_phases", lambda _tools, _drivers, report: report(CloudResources()) or [])
+    monkeypatch.setenv("SLOTH_CACHE_DIR", str(cache))
+    monkeypatch.chdir(folder)
+    return world
+
+
+@pytest.mark.parametrize(
+    ("name", "size", "flags"), [("hcloud", "cx33", []), ("hcloud", "cx23", ["--add-first"]), ("aws", "", [])]
+)
+def test_replaced_server_and_its_volume_are_adopted(name, size, flags, elsewhere, move, tmp_path, monkeypatch):  # noqa: F811
+    cloud = elsewhere(name)
+    world = put_hosts_behind_servers(tmp_path, monkeypatch)
+    pools = [
+        {"name": "cp", "role": "control-plane", "provider": name, "count": 1},
+        {"name": "work", "role": "worker", "provider": name, "count": 1, "volumes": [{"name": "data", "size": "10Gi"}]},
+    ]
+    access = {"ssh": ["198.51.100.7/32"], "api": ["198.51.100.7/32"]}
+    spec = {"access": access, "providers": cloud.spec.providers, "pools": pools}
+    world.spec.write_text(
+        json.dumps({"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": "demo"}, "spec": spec})
+    )
+    works("up")
+    works("state", "export", "old.sloth", env=GIVEN)
+    world.spec.write_text(world.spec.read_text().replace("cx23", size))
+    works("nodes", "replace", "work-1", "--yes", "--allow-data-loss", *flags)
+    cloud.calls()
+
+    move()
+    works("state", "import", tmp_path / "old.sloth", env=GIVEN)
+    assert refusal("up", "--trust-import", "--yes")["hint"] == "sloth state refresh"
+    assert "accepted its machine" in works("state", "refresh")
+    assert cloud.calls() == []
+    assert re.search("0 to create, 0 to replace, 0 to delete|nothing to change", works("plan"))
+    Path("sloth.yaml").write_text(world.spec.read_text())  # the plan has named another size
+    works("up", "--trust-import")
+    # Hetzner's attachment to a network is never imported: to repeat it changes nothing.
+    assert [part for _, part in cloud.calls() if not part.endswith("-network")] == []
+    works("plan", "--exit-code")
+    works("down", "--yes", "--allow-data-loss")
+    assert not [item.name for item in cloud.fake.items.values() if item.name.startswith(("work-", "cp-"))]
