@@ -129,6 +129,7 @@ SLOW = (
     *modules("unit/app", "update"),
     *modules("unit/state", "contract in_bucket lock"),
     *paths("tests/unit/", "loop/test_run.py k3s_family/test_restart.py fleet/test_demo.py test_yaml_edit.py"),
+    *modules("unit/k3s_family", "token_keys"),
 )
 NOT_UNIT = (*SLOW, *PACKAGES, *KILLS, *OTHER_CLIENTS, *WEB_PROCESSES)
 NO_SERVER = ("-m", "not kube", "--timeout=180")  # nothing here takes a tenth of that, so a test that hangs is named soon
@@ -324,6 +325,7 @@ SUITES = (
     long("relays", 13),
     long("rotation", 29),
     long("service_accounts", 15),
+    long("sealed_token_keys", 20, builds=8),
     long("settings", 13),
     long("silent_node", 5),
     long("returning_nodes", 8),

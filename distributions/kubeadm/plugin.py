@@ -29,6 +29,9 @@ from sloth.api import (
     Step,
     TokenKeys,
     audit_log_path,
+    renew_token_files,
+    renew_token_secrets,
+    restart_network_pods,
 )
 
 from . import (
@@ -57,7 +60,8 @@ from . import (
     static_pods,
     upgrade,
 )
-from .layout import ENCRYPTION
+from .kubelet import restart_kubelet
+from .layout import ADMIN, ENCRYPTION
 from .text import text
 
 
@@ -190,13 +194,13 @@ class Kubeadm(Distribution):
         return service_accounts.apply_keys(node, trusted, key)
 
     def renew_token_secrets(self) -> Script[list[str]]:
-        return service_accounts.renew_secrets()
+        return renew_token_secrets(ADMIN)
 
     def renew_pod_tokens(self, node: Node, cluster: Cluster) -> Script[list[str]]:
-        return service_accounts.renew_pods(node, cluster)
+        return renew_token_files(restart_kubelet(node, cluster))
 
     def restart_network_pods(self, node: Node, *, waits: bool) -> Script[None]:
-        return service_accounts.restart_network_pods(node, waits=waits)
+        return restart_network_pods(node, ADMIN, waits=waits)
 
     def upgrade(self, node: Node, cluster: Cluster, *, first: bool) -> Script[None]:
         return upgrade.upgrade(node, cluster, first=first)

@@ -8,6 +8,7 @@ from sloth.certificates.file import CertificateFile
 from sloth.certificates.rotation import Rotation
 from sloth.certificates.steps import published, restart_workloads
 from sloth.certificates.token_keys import TokenKeys
+from sloth.certificates.token_renewal import renew_token_files, renew_token_secrets, restart_network_pods
 from sloth.contracts.distribution import Distribution, JoinInfo
 from sloth.etcd.access import POD_WORDS, EtcdAccess
 from sloth.etcd.versions import etcd_version
@@ -150,7 +151,10 @@ __all__ = [
     "refuse_reset_if_slow",
     "registries_steps",
     "registries_text",
+    "renew_token_files",
+    "renew_token_secrets",
     "reset_step",
+    "restart_network_pods",
     "restart_workloads",
     "revision_bump",
     "runtime_settings",

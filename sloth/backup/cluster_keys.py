@@ -6,7 +6,7 @@ import base64
 import hashlib
 import re
 import tarfile
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import PurePosixPath
 from shlex import quote
 from typing import IO
@@ -19,14 +19,16 @@ AUTHORITIES = "certificate authorities"
 SIGNING_KEY = "signing key of service accounts"
 JOIN_TOKENS = "join tokens"
 Digests = Mapping[str, set[str]]  # kind -> those of its valid keys; empty or absent if unknown
+Unseal = Callable[[str, Sequence[bytes]], bytes]  # the servers' token, values of the bootstrap data -> the signing key's file
 
 # One file stands for each kind, because a rotation replaces all files of a kind.
 _FILES = {AUTHORITIES: "pki/ca.crt", SIGNING_KEY: "pki/sa.pub", JOIN_TOKENS: "server-token"}
 _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----([A-Za-z0-9+/=\s]+)-----END CERTIFICATE-----")
-_PUBLISHED = b"/registry/configmaps/kube-system/kube-root-ca.crt"
+PUBLISHED_AUTHORITIES = b"/registry/configmaps/kube-system/kube-root-ca.crt"
+_KEYS = re.escape(PUBLISHED_AUTHORITIES) + rb"|/bootstrap/[0-9a-f]{12}"
 _VARINT = rb"[\x80-\xff]{0,9}[\x00-\x7f]"
 # etcd's `mvccpb.KeyValue` in Protocol Buffers: key, create_revision, mod_revision, version, and the value's length.
-_ENTRY = re.compile(rb"%b\x10%b\x18(%b)\x20%b\x2a(%b)" % (re.escape(_PUBLISHED), _VARINT, _VARINT, _VARINT, _VARINT))
+_ENTRY = re.compile(rb"(%b)\x10%b\x18(%b)\x20%b\x2a(%b)" % (_KEYS, _VARINT, _VARINT, _VARINT, _VARINT))
 _BLOCK = 2 << 20  # bytes; more than a ConfigMap can have
 
 
@@ -35,33 +37,39 @@ def find_key_files(backup_paths: Iterable[str]) -> dict[str, str]:
     return {kind: path for path in backup_paths for kind, name in _FILES.items() if PurePosixPath(path).match(name)}
 
 
-def read_archive(path: str, files: Mapping[str, str]) -> Digests:
-    """Read the keys of a decrypted backup. Raises TarError."""
-    found: dict[str, set[str]] = {}
+def read_archive(path: str, files: Mapping[str, str], unseal: Unseal | None = None) -> Digests:
+    """Read the keys of a decrypted backup. With `unseal`, the signing key is in its snapshot. Raises TarError."""
+    texts: dict[str, bytes] = {}
+    values: dict[bytes, bytes] = {}
     with tarfile.open(path, "r|gz") as archive:
         for member in archive:
             stream = archive.extractfile(member)
             if stream and member.name == "files.tar":
-                found.update(_read_files(stream, files))
+                texts.update(_read_files(stream, files))
             elif stream and member.name == "etcd.db" and AUTHORITIES not in files:
-                found[AUTHORITIES] = read_published_authorities(stream)
-    return found
+                values = read_key_entries(stream)
+                texts[AUTHORITIES] = values.pop(PUBLISHED_AUTHORITIES, b"")
+    if unseal and JOIN_TOKENS in texts:
+        texts[SIGNING_KEY] = unseal(texts[JOIN_TOKENS].decode(errors="replace"), list(values.values()))
+    return {
+        kind: _digest_certificates(text) if kind == AUTHORITIES else {_digest_key(text)} for kind, text in texts.items() if text
+    }
 
 
-def read_published_authorities(snapshot: IO[bytes]) -> set[str]:
-    """Read the authorities that pods trust from etcd's snapshot. K3s and RKE2 back up no file with them.
+def read_key_entries(snapshot: IO[bytes]) -> dict[bytes, bytes]:
+    """Read the authorities that pods trust, and the bootstrap data, from etcd's snapshot. K3s and RKE2 back up no file with them.
 
-    The snapshot also has the ConfigMap's earlier revisions, in any order.
+    The snapshot also has earlier revisions, in any order.
     """
-    revisions = {0: b""}
+    revisions = {}
     previous = b""
     while block := snapshot.read(_BLOCK):
         window = previous + block  # an entry that the last window cut off is whole in this one
         for entry in _ENTRY.finditer(window):
-            value = window[entry.end() : entry.end() + _read_varint(entry[2])]
-            revisions[_read_varint(entry[1])] = value
+            value = window[entry.end() : entry.end() + _read_varint(entry[3])]
+            revisions[_read_varint(entry[2]), entry[1]] = value
         previous = block
-    return _digest_certificates(revisions[max(revisions)])
+    return {key: value for (_, key), value in sorted(revisions.items())}
 
 
 def read_trusted_authorities(kubeconfig: Secret | None) -> set[str]:
@@ -77,7 +85,7 @@ def write_digest_command(path: str) -> str:
     return f"test -s {quote(path)} && tr -d '[:space:]' <{quote(path)} | sed 's/.*://' | tr -d '\\n' | sha256sum | cut -d' ' -f1"
 
 
-def _read_files(stream: IO[bytes], files: Mapping[str, str]) -> Digests:
+def _read_files(stream: IO[bytes], files: Mapping[str, str]) -> dict[str, bytes]:
     kinds = {path.lstrip("/"): kind for kind, path in files.items()}
     found = {}
     with tarfile.open(fileobj=stream, mode="r|") as archive:
@@ -85,8 +93,7 @@ def _read_files(stream: IO[bytes], files: Mapping[str, str]) -> Digests:
             kind = kinds.get(member.name)
             file = archive.extractfile(member) if member.isfile() else None
             if kind and file:
-                text = file.read()
-                found[kind] = _digest_certificates(text) if kind == AUTHORITIES else {_digest_key(text)}
+                found[kind] = file.read()
     return found
 
 

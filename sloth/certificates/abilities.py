@@ -96,3 +96,14 @@ class RotatesTokenKey(Protocol):
 
     def restart_network_pods(self, node: Node, *, waits: bool) -> Script[None]:
         """On a control-plane node: restart the pods that may have copied a token for the network of `node`."""
+
+
+@runtime_checkable
+class SealsTokenKeys(Protocol):
+    """The keys of service accounts are in etcd below /bootstrap/, in one encrypted value with the cluster's other keys."""
+
+    def token_keys_path(self) -> str:
+        """Path of their copy on control-plane nodes."""
+
+    def unseal_token_keys(self, token: str, values: Sequence[bytes]) -> bytes:
+        """Return that file from the first value that the servers' token opens; b"" if it opens none."""

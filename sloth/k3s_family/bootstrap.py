@@ -1,4 +1,4 @@
-"""Opens the bootstrap data in a snapshot, where K3s and RKE2 keep the keys of Secrets at rest.
+"""Opens the bootstrap data in a snapshot, where K3s and RKE2 keep the keys of Secrets at rest and of service accounts.
 
 A value is `SALT:BASE64(NONCE CIPHERTEXT)`: AES-256-GCM, under a key that PBKDF2 derives from the server token's password
 (k3s-io/k3s: pkg/cluster/encrypt.go). It maps names of files to their time and content (pkg/bootstrap/bootstrap.go).
@@ -18,8 +18,8 @@ _ROUNDS = 4096
 _NONCE = 12  # bytes
 
 
-def unseal_encryption(token: str, values: Iterable[bytes]) -> bytes:
-    """Return the EncryptionConfiguration; b"" if there is none, or the token opens no value."""
+def unseal_file(name: str, token: str, values: Iterable[bytes]) -> bytes:
+    """Return the file of that name; b"" if there is none, or the token opens no value."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
@@ -33,5 +33,5 @@ def unseal_encryption(token: str, values: Iterable[bytes]) -> bytes:
             files = json.loads(AESGCM(key).decrypt(sealed[:_NONCE], sealed[_NONCE:], None))
         except (InvalidTag, ValueError):  # sealed with an earlier token
             continue
-        return b64decode(files.get("EncryptionConfig", {}).get("Content") or "")
+        return b64decode(files.get(name, {}).get("Content") or "")
     return b""

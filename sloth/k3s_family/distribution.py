@@ -8,10 +8,25 @@ from typing import Any, ClassVar
 
 from sloth.certificates.file import CertificateFile
 from sloth.certificates.rotation import Rotation
+from sloth.certificates.token_keys import TokenKeys
+from sloth.certificates.token_renewal import renew_token_files, renew_token_secrets, restart_network_pods
 from sloth.contracts.distribution import Distribution, JoinInfo
 from sloth.errors import SlothError
 from sloth.etcd.access import EtcdAccess
-from sloth.k3s_family import agents, authorities, bootstrap, certs, checks, clean, encryption, member, releases, restore, upgrade
+from sloth.k3s_family import (
+    agents,
+    authorities,
+    bootstrap,
+    certs,
+    checks,
+    clean,
+    encryption,
+    member,
+    releases,
+    restore,
+    token_keys,
+    upgrade,
+)
 from sloth.k3s_family import tokens as token_rotation
 from sloth.k3s_family.config import disabled
 from sloth.k3s_family.external_address import remove_stale_addresses
@@ -213,6 +228,27 @@ class K3sFamily(Distribution):
     def spread_authorities(self, server: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
         return authorities.spread(rotation, self.variant)
 
+    def read_token_keys(self) -> Script[TokenKeys]:
+        return token_keys.read_keys(self.variant)
+
+    def apply_token_keys(self, node: Node, trusted: frozenset[str], key: Secret | None) -> Script[None]:
+        return token_keys.apply_keys(node, trusted, key, self.variant)
+
+    def renew_token_secrets(self) -> Script[list[str]]:
+        return renew_token_secrets(self.variant.admin)
+
+    def renew_pod_tokens(self, node: Node, cluster: Cluster) -> Script[list[str]]:
+        return renew_token_files(token_keys.restart_kubelet(node, cluster.spec.network.cni, self.variant))
+
+    def restart_network_pods(self, node: Node, *, waits: bool) -> Script[None]:
+        return restart_network_pods(node, self.variant.admin, waits=waits)
+
+    def token_keys_path(self) -> str:
+        return token_keys.keys_path(self.variant)
+
+    def unseal_token_keys(self, token: str, values: Sequence[bytes]) -> bytes:
+        return bootstrap.unseal_file("ServiceKey", token, values)
+
     def rotate_secret_key(self, server: Node, cluster: Cluster) -> Script[bool]:
         return encryption.rotate(server, self.variant)
 
@@ -281,4 +317,4 @@ class K3sFamily(Distribution):
 
     def unseal_encryption(self, read_file: Callable[[str], bytes], read_values: Callable[[str], Sequence[bytes]]) -> bytes:
         token = read_file(self.variant.server_token).decode()
-        return bootstrap.unseal_encryption(token, read_values(bootstrap.PREFIX))
+        return bootstrap.unseal_file("EncryptionConfig", token, read_values(bootstrap.PREFIX))

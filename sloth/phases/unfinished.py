@@ -32,6 +32,7 @@ class Kind(Flag):
     TOKENS = auto()  # a snapshot may need a token that only another server has
     SSH_KEY = auto()
     TOKEN_KEY = auto()  # of service accounts
+    SEALED_TOKEN_KEY = auto()  # the same with K3s and RKE2, where other rotations store a server's outdated copy for all
     UPGRADE = auto()
     UPDATE = auto()  # of the operating system
 
@@ -70,11 +71,11 @@ WAITS_FOR: Mapping[str, Kind] = {
     "nodes-update": _NODES_MISSING | Kind.AUTHORITIES | Kind.TOKENS | Kind.UPGRADE,
     "rotate-backup-key": Kind.RESTORE,
     "rotate-certificates": Kind.AUTHORITIES,
-    "rotate-ca": _NODES_MISSING,
-    "rotate-encryption-key": _NODES_MISSING,
-    "rotate-join-tokens": _NODES_MISSING | Kind.AUTHORITIES,
+    "rotate-ca": _NODES_MISSING | Kind.SEALED_TOKEN_KEY,
+    "rotate-encryption-key": _NODES_MISSING | Kind.SEALED_TOKEN_KEY,
+    "rotate-join-tokens": _NODES_MISSING | Kind.AUTHORITIES | Kind.SEALED_TOKEN_KEY,
     "rotate-mesh-keys": _NODES_MISSING,
-    "rotate-service-account-key": _NODES_MISSING | Kind.AUTHORITIES,
+    "rotate-service-account-key": _NODES_MISSING | Kind.AUTHORITIES | Kind.TOKENS,
     "rotate-ssh-key": _NODES_MISSING,
     "self-heal": Kind.RESTORE | Kind.UPGRADE | Kind.UPDATE,  # they stop services on purpose
     "autoscale": _EVERYTHING,  # a node that joins meanwhile would be left behind
@@ -127,11 +128,13 @@ def find_unfinished(spec: ClusterSpec, record: Record) -> Iterator[Unfinished]:
         yield Unfinished(Kind.RESTORE, error)
     if replacement := find_replacement(spec, record):
         yield replacement
+    is_next = not (record.authorities or record.join_tokens)  # else it waits for them, so they must not wait for it
+    token_key = Kind.SEALED_TOKEN_KEY if is_next and spec.kubernetes.distribution in ("k3s", "rke2") else Kind.TOKEN_KEY
     rotations = (
         (Kind.AUTHORITIES, record.authorities, "certificate authorities", "sloth certs rotate --ca"),
         (Kind.TOKENS, record.join_tokens, "join tokens", "sloth certs rotate --join-tokens"),
         (Kind.SSH_KEY, record.ssh_next or record.ssh_old_public or None, "the SSH key", "sloth certs rotate --ssh-key"),
-        (Kind.TOKEN_KEY, record.service_account_key, "the service account key", "sloth certs rotate --service-account-key"),
+        (token_key, record.service_account_key, "the service account key", "sloth certs rotate --service-account-key"),
     )
     for kind, new_keys, what, command in rotations:
         if new_keys is not None:

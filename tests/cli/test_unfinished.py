@@ -58,8 +58,8 @@ TABLE = {
         nodes remove work-2 --lose-volumes, certs rotate --ca --yes, certs rotate --ssh-key --yes, certs rotate --mesh-keys --yes,
         certs rotate --encryption-key --yes
     """,
-    "restore leaving deleted ca": "certs rotate --join-tokens --yes, certs rotate --service-account-key --yes",
-    "restore leaving deleted ca tokens": "upgrade apply",
+    "restore leaving deleted ca": "certs rotate --join-tokens --yes",
+    "restore leaving deleted ca tokens": "upgrade apply, certs rotate --service-account-key --yes",
     "restore leaving deleted ca tokens upgrade": "nodes update",
     "ca": "certs rotate --yes",
     "tokens": "backup create",

@@ -20,7 +20,7 @@ import yaml
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from sloth import registry
-from sloth.backup.cluster_keys import read_published_authorities
+from sloth.backup.cluster_keys import PUBLISHED_AUTHORITIES, read_key_entries
 from sloth.k3s_family.distribution import K3sFamily
 from sloth.operations.backup.snapshot import programs, reader
 from sloth.operations.backup.snapshot.objects import Snapshot
@@ -237,4 +237,5 @@ def test_published_authorities_are_found_in_a_real_snapshot(shop, tmp_path):
         shop.client.patch("configmaps", "kube-root-ca.crt", {"data": {"ca.crt": bundle}}, namespace="kube-system")
         shop.etcd("snapshot", "save", tmp_path / "etcd.db")
         with (tmp_path / "etcd.db").open("rb") as snapshot:
-            assert read_published_authorities(snapshot) == {hashlib.sha256(body).hexdigest() for body in trusted}
+            published = read_key_entries(snapshot)[PUBLISHED_AUTHORITIES]
+        assert [body for body in bodies if body in published] == trusted

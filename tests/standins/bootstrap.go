@@ -241,14 +241,6 @@ func (s *Server) makeCerts() error {
 // writeUsers has the passwords that this server was given let others in. It comes after the datastore was read, as in the real ones.
 func (s *Server) writeUsers() error { return errors.Join(s.writePasswd(), s.writeTokens()) }
 
-func (s *Server) copyServiceKey() error {
-	data, err := os.ReadFile(s.tls("service.key"))
-	if err != nil {
-		return err
-	}
-	return writeFile(s.tls("service.current.key"), data, 0o600)
-}
-
 func (s *Server) writePasswd() error {
 	agent := s.agentSecret
 	if agent == "" {

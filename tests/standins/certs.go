@@ -282,6 +282,11 @@ func (s *Server) takeCAs(body []byte, force bool) error {
 			warn("Save of CA certificates and keys forced, ignoring validation errors: %v", err)
 		}
 	}
+	if keys, given := offered["ServiceKey"]; given && !force {
+		if err := s.requireSignerKept(keys); err != nil {
+			return fmt.Errorf("failed to validate new CA certificates and keys: ServiceKey: %w", err)
+		}
+	}
 	now, err := s.readBootstrap()
 	if err != nil {
 		return err

@@ -20,6 +20,7 @@ from sloth.backup.manifest import Manifest
 from sloth.backup.place import Place
 from sloth.backup.record import unfinished_restore
 from sloth.backup.way_back import way_back
+from sloth.certificates.abilities import SealsTokenKeys
 from sloth.contracts.saves import require_backups
 from sloth.errors import Interrupted, ManyErrors, SlothError
 from sloth.model.cluster import Cluster
@@ -44,6 +45,8 @@ def describe_replaced_keys(context: RunContext, place: Place, manifest: Manifest
     files = find_key_files(require_backups(context.tools.distribution).backup_paths())
     if manifest is None or not files:
         return []
+    if isinstance(context.tools.distribution, SealsTokenKeys):
+        files[SIGNING_KEY] = context.tools.distribution.token_keys_path()
     present = {AUTHORITIES: read_trusted_authorities(_find_kubeconfig_before(context.record))}
     if has_api and context.record.kubeconfig:
         present.update(_read_present(context, files))
@@ -67,9 +70,11 @@ def _find_kubeconfig_before(record: Record) -> Secret | None:
 
 
 def _read_saved(context: RunContext, place: Place, manifest: Manifest, files: Mapping[str, str]) -> Digests:
+    distribution = context.tools.distribution
+    unseal = distribution.unseal_token_keys if isinstance(distribution, SealsTokenKeys) else None
     try:
         with open_backup(context, place, manifest) as backup:
-            return read_archive(backup.path, files)
+            return read_archive(backup.path, files, unseal)
     except Interrupted:
         raise
     except (SlothError, tarfile.TarError):  # the restore reports it when it opens the backup

@@ -195,7 +195,7 @@ WORDS = {
     ),
     "service-account-key": Words(
         (
-            "All API servers and controller managers restart up to three times, one after the other. Kubelets, and DaemonSets "
+            "All API servers and controller managers restart up to four times, one after the other. Kubelets, and DaemonSets "
             "on the host's network, restart node by node. All existing tokens of service accounts stop working, also outside "
             "the cluster. Other pods get a new token while they run: restart those that read it only at their start."
         ),

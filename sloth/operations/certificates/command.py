@@ -17,9 +17,7 @@ BackupKey = Annotated[bool, typer.Option("--backup-key", help="The key that open
 EncryptionKey = Annotated[bool, typer.Option("--encryption-key", help="The key that encrypts Kubernetes Secrets at rest.")]
 JoinTokens = Annotated[bool, typer.Option("--join-tokens", help="Revoke all tokens that let nodes join.")]
 MeshKeys = Annotated[bool, typer.Option("--mesh-keys", help="The WireGuard keys, node by node.")]
-ServiceAccountKey = Annotated[
-    bool, typer.Option("--service-account-key", help="Revoke all tokens of service accounts (kubeadm).")
-]
+ServiceAccountKey = Annotated[bool, typer.Option("--service-account-key", help="Revoke all tokens of service accounts.")]
 SshKey = Annotated[bool, typer.Option("--ssh-key", help="The key that sloth uses to log in to machines that it created.")]
 Passphrase = Annotated[bool, typer.Option("--passphrase", help="The record's passphrase, to $SLOTH_NEW_PASSPHRASE(_FILE).")]
 

@@ -10,6 +10,7 @@ from collections.abc import Generator
 from dataclasses import dataclass, replace
 from typing import Any
 
+from sloth.certificates.abilities import SealsTokenKeys
 from sloth.certificates.pod_tokens import renew_pod_tokens, require_token_key_rotation
 from sloth.certificates.renew import refuse_absent
 from sloth.certificates.token_keys import TokenKeys
@@ -79,8 +80,11 @@ class RotateTokenKey:
         for line in answers[server.name]:
             yield Say(text=line, warning=True)
         for node in cluster.answering:
-            if cluster.fact(node.name).get("kube.state") == "joined":
-                cluster = yield from renew_pod_tokens(self.distribution, node, server, cluster, waits=True)
+            if cluster.fact(node.name).get("kube.state") != "joined":
+                continue
+            if node.is_control_plane and isinstance(self.distribution, SealsTokenKeys):  # its supervisor also runs etcd
+                yield from guard_restart(self.distribution, cluster, other_server(node, cluster), node, then=_AGAIN)
+            cluster = yield from renew_pod_tokens(self.distribution, node, server, cluster, waits=True)
         yield from pause_on(server, _REREAD)
         return cluster
 

@@ -8,11 +8,20 @@ import pytest
 
 from sloth import registry
 from sloth.backup import cluster_keys
-from sloth.backup.cluster_keys import AUTHORITIES, JOIN_TOKENS, SIGNING_KEY, find_key_files, read_published_authorities
+from sloth.backup.cluster_keys import (
+    AUTHORITIES,
+    JOIN_TOKENS,
+    PUBLISHED_AUTHORITIES,
+    SIGNING_KEY,
+    find_key_files,
+    read_key_entries,
+)
 from sloth.model.secret import Secret
 from sloth.operations.backup.phase_restore import FinishRestore
 from tests.cli.volumes.conftest import run_shell
+from tests.namespaces.test_reading import seal
 from tests.unit.app import restore_flow
+from tests.unit.k3s_family.clusters import K3S
 
 pytestmark = pytest.mark.needs("openssl")
 OLD, NEW = (f"-----BEGIN CERTIFICATE-----\n{body}\n-----END CERTIFICATE-----\n" for body in ("b2xk", "bmV3"))
@@ -20,9 +29,8 @@ ROTATE = "old kubeconfigs work again: run `sloth certs rotate --ca` afterwards"
 REPLACED = f"brings back the replaced certificate authorities, so {ROTATE}"
 
 
-def write_entry(revision, text):
-    """Write etcd's entry of the published authorities. tests/namespaces/test_reading.py has a real one."""
-    key = b"/registry/configmaps/kube-system/kube-root-ca.crt"
+def write_entry(revision, text, key=PUBLISHED_AUTHORITIES):
+    """Write etcd's entry of a short value. tests/namespaces/test_reading.py has a real one."""
     return b"\n%c%b\x10\x01\x18%c\x20\x01\x2a%c%b" % (len(key), key, revision, len(text), text.encode())
 
 
@@ -91,6 +99,21 @@ def test_k3s_is_judged_by_its_snapshot_and_token(world, shop, back_up, question)
     assert REPLACED in text and f"{JOIN_TOKENS} cannot be compared" in text
 
 
+def test_sealed_signing_key_is_read_from_the_newest_value_that_the_token_opens(shop, back_up, question, monkeypatch):
+    def write_sealed(revision, token, key):
+        value = seal(token, {"ServiceKey": {"Content": base64.b64encode(key).decode()}})
+        return write_entry(revision, value, b"/bootstrap/" + token.encode() * 12)
+
+    shop.site.data.write_bytes(write_sealed(7, "a", b"saved") + write_sealed(5, "a", b"older") + write_sealed(3, "b", b"other"))
+    present = back_up({"server-token": "a\n"}) / "service.key"
+    monkeypatch.setattr(restore_flow.Saving, "token_keys_path", lambda _: str(present), raising=False)
+    monkeypatch.setattr(restore_flow.Saving, "unseal_token_keys", K3S.unseal_token_keys, raising=False)
+    present.write_text("saved")
+    assert SIGNING_KEY not in question()
+    present.write_text("newer")
+    assert f"replaced {SIGNING_KEY}" in question()
+
+
 def test_without_a_cluster_the_answer_is_unknown(back_up, data, question):
     back_up({"ca.crt": OLD, "sa.pub": "key"})
     data("down --yes")
@@ -124,10 +147,9 @@ def test_damaged_archive_keeps_its_error(world, shop, back_up, envelope):
 
 def test_newest_revision_counts_wherever_blocks_end(monkeypatch):
     monkeypatch.setattr(cluster_keys, "_BLOCK", 200)
-    [newest] = read_published_authorities(io.BytesIO(write_entry(1, NEW)))
     entries = write_entry(3, OLD) + write_entry(9, NEW) + write_entry(4, OLD)
     for padding in range(200):
-        assert read_published_authorities(io.BytesIO(bytes(padding) + entries)) == {newest}
+        assert read_key_entries(io.BytesIO(bytes(padding) + entries)) == {PUBLISHED_AUTHORITIES: NEW.encode()}
 
 
 def test_each_distribution_backs_up_the_files_that_are_compared():

@@ -10,6 +10,7 @@ from tests.e2e.long.test_cis_profiles import start
 
 pytestmark = pytest.mark.timeout(1500)
 ROTATE = ("certs", "rotate", "--service-account-key", "--yes")
+NODES = ("control-1", "work-1")
 SECRET = {
     "apiVersion": "v1",
     "kind": "Secret",
@@ -27,13 +28,13 @@ def running(bed, probe_image):
     bed.kubectl("wait", "secret/ci", "--for=jsonpath={.data.token}")
 
 
-def collect_tokens(bed):
+def collect_tokens(bed, nodes=NODES):
     """Return a requested token, that of the Secret, and those of all pods."""
     files = "/var/lib/kubelet/pods/*/volumes/kubernetes.io~projected/*/token"
     return [
         bed.kubectl("create", "token", "default", "--duration=24h"),
         base64.b64decode(bed.kubectl("get", "secret", "ci", "-o", "jsonpath={.data.token}")).decode(),
-        *(token for node in ("control-1", "work-1") for token in bed.inside(node, f"awk 1 {files}").split()),
+        *(token for node in nodes for token in bed.inside(node, f"awk 1 {files}").split()),
     ]
 
 
@@ -43,9 +44,9 @@ def assert_status(bed, tokens, status):
     assert bed.inside("control-1", script).split() == [status] * len(tokens)
 
 
-def assert_cluster_works(bed, service):
+def assert_cluster_works(bed, service, nodes=NODES):
     """A new Service has a name only if CoreDNS reads the API, and endpoints only if the controller manager does."""
-    eventually(lambda: assert_status(bed, collect_tokens(bed), "200"), timeout=120, every=3)
+    eventually(lambda: assert_status(bed, collect_tokens(bed, nodes), "200"), timeout=120, every=3)
     bed.kubectl("create", "service", "clusterip", service, "--tcp=80")
     lookup = ("exec", "bare", "--", "/probe", "lookup", f"{service}.default.svc.cluster.local")
     eventually(lambda: bed.kubectl(*lookup), timeout=120, every=3)
