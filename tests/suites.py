@@ -266,7 +266,7 @@ SUITES = (
     on_nodes("providers/cluster", "long", 3, modules("providers", "cluster"),
              needs=("docker", "pulumi", "aws-provider"), builds=1),
     real_provider("aws", "eks", 24, "aws_login aws_trouble aws_company eks_company eks_settings"),
-    Suite("providers/kept", "long", 20, modules("providers", "kept"), options=("--dist", "loadscope"),
+    Suite("providers/kept", "long", 20, modules("providers", "kept ssh_key"), options=("--dist", "loadscope"),
           needs=(*CLOUD, "aws-provider", "azure-provider", "gcp-provider"), workers=2, builds=1),
     real_provider("gcp", "gke", 8, "gcp_login gcp_existing"),
     real_provider("azure", "aks", 10, "azure_existing azure_login"),

@@ -57,6 +57,7 @@ class Aws(Cloud):
     config = {"aws:maxRetries": "10"}
     write_only = {"aws:ec2/keyPair:KeyPair": "publicKey"}
     sealed = {"aws:ec2/instance:Instance": ("userData",)}
+    ssh_keys = {"aws:ec2/keyPair:KeyPair": "publicKey"}
     credentials = (
         Credential("AWS_PROFILE", "profile", "Profile of ~/.aws", secret=False, ways=("profile",),
                    also=("AWS_DEFAULT_PROFILE",), rivals=_BEFORE_PROFILE),

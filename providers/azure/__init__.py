@@ -56,6 +56,7 @@ class Azure(Cloud):
     arm_sizes = r"[A-Za-z]+_[A-Z]+[\d-]+[a-z]*p"
     example = {"size": "Standard_D2s_v5", "location": "westeurope"}
     sealed = {"azure:compute/linuxVirtualMachine:LinuxVirtualMachine": ("customData",)}
+    ssh_keys = {}  # each machine gets the key as text
     credentials = CREDENTIALS
     # Registering namespaces is for the subscription's owner: nodes need two, and a role that may do it may do too much.
     # The provider refuses both variables together (terraform-provider-azurerm, provider.go), so the user's own is emptied.

@@ -30,6 +30,7 @@ class DigitalOcean(Cloud):
     names = {"volume": (r"[a-z][a-z0-9-]{0,63}", "must start with a letter and have at most 64 characters")}
     example = {"size": "s-2vcpu-4gb", "location": "fra1"}
     sealed = {"digitalocean:index/droplet:Droplet": ("userData",)}
+    ssh_keys = {"digitalocean:index/sshKey:SshKey": "publicKey"}
     credentials = (
         Credential(
             _VARIABLE, "token", "API token with the scopes of docs/clouds/digitalocean.md", also=("DIGITALOCEAN_ACCESS_TOKEN",)

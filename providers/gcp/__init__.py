@@ -44,6 +44,7 @@ class Gcp(Cloud):
     first_zone = "-b"  # some regions have no `a`
     example = {"size": "e2-standard-2", "location": "europe-west3-a"}
     sealed = {"gcp:compute/instance:Instance": ("metadata",)}
+    ssh_keys = {}  # the key is only in the user-data
     # Google's guest agent makes new host keys at the first boot, which nobody could verify (guest-agent, README: InstanceSetup).
     files = {"/etc/default/instance_configs.cfg": "[InstanceSetup]\nset_host_keys = false\n"}
     credentials = (

@@ -55,6 +55,7 @@ class Hcloud(Cloud):
     # Its update would switch the server off (hetznercloud/terraform-provider-hcloud, issue 944).
     write_only = {"hcloud:index/server:Server": "publicNets"}
     sealed = {"hcloud:index/server:Server": ("userData",)}
+    ssh_keys = {"hcloud:index/sshKey:SshKey": "publicKey"}
     credentials = (Credential("HCLOUD_TOKEN", "token", "API token with read and write access"),)
     fluid = frozenset({"hcloud:index/networkRoute:NetworkRoute"})
     power_on = "hcloud server poweron {id}"

@@ -31,6 +31,7 @@ class Linode(Cloud):
     default_network = "10.160.0.0/16"
     example = {"size": "g6-standard-2", "location": "de-fra-2"}
     sealed = {"linode:index/instance:Instance": ("metadatas",)}
+    ssh_keys = {}  # each Linode gets the key as text
     credentials = (Credential(_VARIABLE, "token", "Personal access token with the scopes of docs/clouds/linode.md"),)
     starts = {"linode:index/instance:Instance": ("booted", True, False)}
     power_on = "linode-cli linodes boot {id}"

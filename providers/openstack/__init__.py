@@ -32,6 +32,7 @@ class OpenStack(Cloud):
     )
     example = {"size": "m1.medium", "location": "nova"}  # a location is an availability zone
     sealed = {"openstack:compute/instance:Instance": ("userData",)}
+    ssh_keys = {"openstack:compute/keypair:Keypair": "publicKey"}
     wipes = {"openstack:compute/instance:Instance": frozenset({"imageId", "imageName", "personalities"})}
     default_image = "debian-13"
     fallback_images = ("debian-12", "ubuntu-24.04")

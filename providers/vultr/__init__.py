@@ -29,6 +29,7 @@ class Vultr(Cloud):
     default_network = "10.170.0.0/16"
     example = {"size": "vc2-2c-4gb", "location": "fra", "image": "2625"}
     sealed = {"vultr:index/instance:Instance": ("userData", "kvm")}  # `kvm`, the URL of its console, is in older stacks
+    ssh_keys = {}  # its key is changed in place
     # Volumes are attached in a second step, and to be detached before they are deleted (vultr/vultr-csi, driver/controller.go).
     halves = clinging = frozenset({"vultr:index/blockStorage:BlockStorage"})
     credentials = (Credential("VULTR_API_KEY", "apiKey", "API key"),)

@@ -79,6 +79,9 @@ class Cloud(CloudSpec):
     sealed: ClassVar[Mapping[str, Sequence[str]]] = {}
     # Token -> a property that an import cannot read, and whose absence would force a replacement. No secret.
     write_only: ClassVar[Mapping[str, str]] = {}
+    # Token of an SSH key that cannot be changed in place -> its property with the public key. Empty if there is no such
+    # resource. None: servers may not bear another `plan.ssh_public_key`, so its rotation is refused.
+    ssh_keys: ClassVar[Mapping[str, str] | None] = None
     # Tokens of parts that carry nothing: one that cannot be changed in place may be recreated, old one first.
     fluid: ClassVar[frozenset[str]] = frozenset()
     wipes: ClassVar[Mapping[str, frozenset[str]]] = {}  # token -> properties whose update in place erases the disk

@@ -61,8 +61,8 @@ def as_no_member(facts: Facts) -> Facts:
 
 def list_old_ssh_keys(record: Record, name: str) -> list[str]:
     """List the replaced public keys of the cluster that may still open the node."""
-    lines = [*record.node(name).missed.get(SSH_KEY, "").splitlines(), record.ssh_old_public.strip()]
-    return list(dict.fromkeys(filter(None, lines)))
+    lines = [*record.ssh_retired_public, *record.node(name).missed.get(SSH_KEY, "").splitlines(), record.ssh_old_public]
+    return list(dict.fromkeys(filter(None, map(str.strip, lines))))
 
 
 def missed_images(record: Record, name: str) -> dict[str, str]:

@@ -70,6 +70,7 @@ class Record:
     ssh_next: Secret | None = None  # the key that is to replace it, while nodes learn it
     ssh_next_public: str = ""
     ssh_old_public: str = ""  # the key that was replaced, until every node has shut it out
+    ssh_retired_public: tuple[str, ...] = field(default=(), metadata={"optional": True})  # all keys that were replaced
     mesh_seed: Secret | None = None  # preshared keys are derived from it, per pair
     mesh_interface: str = field(default="wg0", metadata={"optional": True})  # sloth.mesh.layout
     mesh_relays: tuple[str, ...] = field(default=(), metadata={"optional": True})  # node names, in the order of preference

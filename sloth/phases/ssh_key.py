@@ -12,11 +12,13 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.step import Ask, Do, once
+from sloth.model.step import Ask, Do, Put, Step, once
+from sloth.node_setup.text import HOSTING
 from sloth.phases.connect import Connect
 from sloth.phases.logins import LoginFor
 
 _FILE = "$HOME/.ssh/authorized_keys"  # of the user that sloth logs in as; with sudo its home is told by $SUDO_USER
+_REVOKED = "/etc/ssh/sloth-revoked-keys"
 _HOME = '[ -z "${SUDO_USER:-}" ] || HOME=$(getent passwd "$SUDO_USER" | cut -d: -f6); '
 
 
@@ -37,7 +39,7 @@ def shut_out_old_keys(nodes: Sequence[Node], cluster: Cluster, login_for: LoginF
     yield Each(title="log in with the new key", scripts={name: once(_check_login()) for name in names})
     if lacking:
         yield UpdateRecord(change=with_present_key)
-    scripts = {name: once([_forbid(line) for line in missed.list_old_ssh_keys(record, name)]) for name in names}
+    scripts = {node.name: once(_forbid(node, missed.list_old_ssh_keys(record, node.name))) for node in nodes}
     yield Each(title="remove the old key", scripts=scripts)
     if behind := [name for name in names if missed.SSH_KEY in record.node(name).missed]:
         record = yield UpdateRecord(change=lambda record: missed.without_missed(record, behind, [missed.SSH_KEY]))
@@ -57,16 +59,21 @@ def _allow(line: str) -> Do:
     return Do(
         title="add the new key",
         unless=f"{_HOME}grep -qF {quote(_key_of(line))} {_FILE}",
-        run=f'{_HOME}[ -z "$(tail -c 1 {_FILE})" ] || echo >>{_FILE}; echo {quote(line)} >>{_FILE}',
+        run=f'{_HOME}[ -z "$(tail -c 1 {_FILE})" ] || echo >>{_FILE}; echo {quote(line)} >>{_FILE} && sync {_FILE}',
     )
 
 
-def _forbid(line: str) -> Do:
-    return Do(
-        title="remove the old key",
-        unless=f"{_HOME}! grep -qF {quote(_key_of(line))} {_FILE}",
-        run=f"{_HOME}grep -vF {quote(_key_of(line))} {_FILE} >{_FILE}.new; cat {_FILE}.new >{_FILE} && rm -f {_FILE}.new",
-    )
+def _forbid(node: Node, lines: Sequence[str]) -> list[Step]:
+    keys = [_key_of(line) for line in lines]
+    removals: list[Step] = [Do(title="remove the old key", run=HOSTING.text("remove-ssh-key.sh", KEY=quote(key))) for key in keys]
+    if node.machine.existing:  # its sshd is its owner's, and it has no user-data with the key
+        return removals
+    revoke = HOSTING.text("revoke-ssh-keys.sh", LIST=_REVOKED)
+    return [
+        Put(path=_REVOKED, content="".join(f"{key}\n" for key in keys)),
+        Do(title="revoke the old key", run=revoke, hint="journalctl -u ssh -n 20"),
+        *removals,
+    ]
 
 
 def _check_login() -> Ask:

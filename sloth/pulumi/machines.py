@@ -379,6 +379,7 @@ class CloudMachines(Machines):
                 gone_volumes=frozenset(f"{server.name}-{volume.name}" for server in going for volume in server.volumes),
                 leaving=leaving & {server.name for server in plan.servers},
                 off=off & {server.name for server in plan.servers},
+                retired_ssh_keys=(self.record() or Record(cluster=self.spec.name)).ssh_retired_public,
             )
         return tasks
 

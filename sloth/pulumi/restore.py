@@ -75,6 +75,8 @@ def _shape_like(stored: Any, live: Any) -> Any:
 def _announce(task: Task, comparison: Comparison) -> None:
     names = []
     for urn, change in comparison.report.changes.items():
+        if task.retired_ssh_keys and change.token in (task.cloud.ssh_keys or ()):
+            continue  # sloth has deleted it itself
         reading = comparison.report.readings.get(urn)
         if reading and reading.stale and (reading.live is None or drifted_properties(change, reading) - DERIVED_TAGS):
             names.append(change.name)

@@ -21,6 +21,7 @@ from sloth.pulumi.notes import Note
 from sloth.pulumi.program import Answers, Ids
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.sizes import grow_system_disks
+from sloth.pulumi.ssh_key import compare_for_plan, delete_retired_key
 from sloth.pulumi.stack import EngineStack, Program
 from sloth.pulumi.task import Task, node_of
 from sloth.pulumi.unlisted import find_moved
@@ -30,7 +31,7 @@ __all__ = ["Task", "Word", "find_tagless", "guard", "import_id", "in_words", "no
 
 def preview_changes(task: Task) -> tuple[Report, Answers]:
     """Preview the changes against the cloud. Writes no state."""
-    comparison = compare(task)
+    comparison = compare_for_plan(task)
     warn(task, comparison, remember=False)
     note = notes.read(task.folder, task.stack.name)
     if note is not None and _is_settled(task, note, comparison):
@@ -41,14 +42,15 @@ def preview_changes(task: Task) -> tuple[Report, Answers]:
 def settle(task: Task) -> tuple[bool, Answers]:
     """Apply the plan; return whether anything changed. Raises SlothError. After an interruption, the next call continues."""
     note = notes.read(task.folder, task.stack.name)
-    if note is None and not task.found:  # there is nothing at the cloud that could be lost
+    # There is nothing at the cloud that could be lost, and no old key that the engine would replace unguarded.
+    if note is None and not task.found and not task.retired_ssh_keys:
         changed, answers = _create(task)
     else:
         if note is None:  # an import may have been interrupted
             restore.store_pinned(task)
         if task.off:
             task.stack.seen_off(task.off, task.cloud.starts)
-        comparison = compare(task)
+        comparison = delete_retired_key(task, compare(task))
         if note is not None and _is_settled(task, note, comparison):
             warn(task, comparison)
             _sweep(task)
@@ -189,7 +191,7 @@ def _take_over(task: Task, ids: Ids) -> Comparison:
     _report_ids(task, ids)
     task.stack.take_over(task.cloud, ids)
     restore.store_pinned(task)
-    return _complete_imports(task, compare(task))
+    return _complete_imports(task, delete_retired_key(task, compare(task)))
 
 
 def _complete_imports(task: Task, comparison: Comparison) -> Comparison:

@@ -412,5 +412,7 @@ _OWN = [
     (r"awk .* /etc/toy/ca.crt", lambda *_: "authority"),
     (r"\[ -z \"\$\{SUDO_USER:-\}\" \] .*; (! )?grep -qF [^;]*", lambda *_: 1),
     (r"\[ -z \"\$\{SUDO_USER:-\}\" \] .*authorized_keys.*", _set_ssh_key),
+    (r"# shellcheck shell=sh\n# Removes a public key .*", _set_ssh_key),
+    (r"# shellcheck shell=sh\n# Makes sshd refuse .*", _yes),
 ]
 HANDLERS = [(re.compile(pattern, re.DOTALL), handler) for pattern, handler in (*_OWN, *restore_flow.HANDLERS)]

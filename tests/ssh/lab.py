@@ -15,7 +15,7 @@ from tests.tools import debian_root, missing, require
 PASSWORD = "corr'ect \"horse$ 100% ü"  # of admin; `second` has another, and the others need none
 SECOND_PASSWORD = "battery staple"
 USERS = ("admin", "second", "free", "alice", "jump", "hop", "guest")
-_PACKAGES = ("openssh-server", "sudo", "dash", "bash", "coreutils", "util-linux", "grep", "sed")
+_PACKAGES = ("openssh-server", "sudo", "dash", "bash", "coreutils", "util-linux", "grep", "sed", "libc-bin", "mount")
 _BOOT = """
 mount -t tmpfs lab "$2" && mkdir "$2/upper" "$2/work" "$2/root"
 mount -t overlay lab -o "lowerdir=$3:$1,upperdir=$2/upper,workdir=$2/work" "$2/root"

@@ -207,7 +207,7 @@ WORDS = {
         "Every machine that sloth created gets a new SSH key and removes the old one.",
         "the cluster has a new SSH key",
         "your own keys for existing hosts, spec.host.authorizedKeys, and open SSH sessions",
-        "sloth health",
+        "sloth up",
     ),
     "passphrase": Words(
         "The record is encrypted with the new passphrase; older revisions keep the old one.",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from sloth.clouds.node_identity import cloud_named
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import RevokesTokens
 from sloth.errors import UsageError
@@ -77,7 +78,7 @@ class RotateSshKey:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Only on machines that sloth created, and on invited hosts; other existing hosts use their owner's key."""
         holders = _list_holders(cluster)
-        _refuse_clouds(cluster, holders)
+        _refuse_unfit_clouds(cluster.record)
         nodes = [node for node in cluster.nodes if node.name in holders and node.name in cluster.facts]
         away = [name for name in holders if name not in cluster.facts]
         if not cluster.record.ssh_old_public:
@@ -103,15 +104,15 @@ def _list_holders(cluster: Cluster) -> list[str]:
     return list(dict.fromkeys([*made, *(name for name, known in record.nodes.items() if known.invited_key)]))
 
 
-def _refuse_clouds(cluster: Cluster, names: list[str]) -> None:
-    """At a cloud, the key is part of the server's declaration."""
-    record = cluster.record
-    clouds = sorted({x.provider for x in record.leases if x.name in names and x.name in record.placements(x.provider)})
+def _refuse_unfit_clouds(record: Record) -> None:
+    """Refuse a plugin that does not say how its key changes: every later `up` might want to replace its servers."""
+    plugins = map(cloud_named, sorted({lease.provider for lease in record.leases}))
+    clouds = [cloud.name for cloud in plugins if cloud and cloud.ssh_keys is None]
     if clouds:
         raise UsageError(
             "certs/ssh-key-at-cloud",
             f"cannot change the SSH key of machines at {', '.join(clouds)}",
-            detail="the key is a property of the server there, and a replaced node gets the same key",
+            detail="the cloud's plugin does not declare `ssh_keys`; nothing was changed",
             hint="sloth explain certs/ssh-key-at-cloud",
         )
 
@@ -122,6 +123,7 @@ def _promoted(record: Record, away: list[str]) -> Record:
     promoted = replace(
         record,
         ssh_old_public=record.ssh_public_key,
+        ssh_retired_public=(*record.ssh_retired_public, record.ssh_public_key),
         ssh_key=record.ssh_next,
         ssh_public_key=record.ssh_next_public,
         ssh_next=None,

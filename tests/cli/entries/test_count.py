@@ -80,7 +80,10 @@ NOT_HERE = {
         TOY,
         "unit/certificates/test_rotate.py::test_another_control_plane_that_is_not_well_stops_it_unless_they_expired",
     ),
-    "certs/ssh-key-at-cloud": (TOY, "unit/certificates/test_rotate.py::test_it_is_refused_for_machines_at_clouds"),
+    "certs/ssh-key-at-cloud": (
+        "it takes a cloud plugin of somebody else",
+        "unit/certificates/test_rotate.py::test_it_is_refused_at_a_cloud_whose_plugin_cannot_change_the_key",
+    ),
     "cloud/other-account": (
         "it takes the engine and a cloud",
         "clouds/runs/test_accounts.py::test_a_cluster_that_the_shell_s_key_created_is_not_created_again_by_the_profile",

@@ -187,7 +187,7 @@ class World:
             cluster="shop",
             pool=pool.name,
             role=pool.role,
-            ssh_public_key=KEY,
+            ssh_public_key=self.record.ssh_public_key or KEY,
             options=pool.options,
             placement=self.record.placements(self.cloud)[name],
         )

@@ -212,7 +212,7 @@ class Shop(ExitStack):
             (r"toy dismiss (\S+)", self._dismiss),
             (r"toy kubectl get persistentvolumes .*", self.storage.as_kubectl),
             (r"sh -c '# Prints a process of each container .*", lambda *_: ""),
-            (r".*authorized_keys.*", lambda *_: ""),
+            (r".*(authorized_keys|RevokedKeys).*", lambda *_: ""),
             (rf"test .* -- {RESTORE}/volume.tar.gz .* sha256sum .*", lambda *_: 1),  # a plan asks whether the upload is there
             (rf".*({re.escape(str(self.root))}|{RUN}/kept|{MARKS}).*", self._shell),
         ]

@@ -1,12 +1,12 @@
 """Other keys: never is there a node without a way in, and a cut-off run goes on; a mesh key changes one node's pairs only."""
 
-import os
-import subprocess
 from dataclasses import replace
 
 import pytest
 
+from sloth import registry
 from sloth.certificates.renew import RenewCertificates
+from sloth.clouds.node_identity import cloud_named
 from sloth.errors import UsageError
 from sloth.model.facts import Facts
 from sloth.model.node import Login
@@ -21,6 +21,7 @@ from tests.unit.phases.driving import Driver, cluster, node
 from tests.unit.phases.orders import Named, Player
 
 NEW, OLD = "ssh-ed25519 NEW sloth-c", "ssh-ed25519 OLD sloth-c"
+SHUT_OUT = ["write /etc/ssh/sloth-revoked-keys", "revoke the old key", "remove the old key"]
 
 
 def machines(*, record=None, **machine):
@@ -50,7 +51,7 @@ def test_the_new_key_is_in_before_the_record_takes_it_and_the_old_one_goes_last(
     assert end.record.ssh_key.reveal() == "new-private"
     (connect,) = [order for order in driver.orders if isinstance(order, UseLogins)]
     assert {login.key.reveal() for login in connect.logins} == {"new-private"}
-    assert driver.titles("a-1") == [["add the new key"], ["log in with the new key"], ["remove the old key"]]
+    assert driver.titles("a-1") == [["add the new key"], ["log in with the new key"], SHUT_OUT]
 
 
 def test_hosts_that_were_there_before_keep_their_owners_key():
@@ -60,7 +61,7 @@ def test_hosts_that_were_there_before_keep_their_owners_key():
     assert len(driver.titles("a-2")) == 3
 
 
-@pytest.mark.parametrize("cut", ["add the new key", "log in with the new key", "remove the old key"])
+@pytest.mark.parametrize("cut", ["add the new key", "log in with the new key", *SHUT_OUT])
 def test_a_run_that_was_cut_off_is_gone_on_with(cut):
     def fail(name, step):
         return KeyError(cut) if (name, step.title) == ("a-2", cut) else ""
@@ -71,15 +72,34 @@ def test_a_run_that_was_cut_off_is_gone_on_with(cut):
     again, go = rotate(machines(record=driver.record))
     assert go().record.ssh_public_key == NEW
     assert again.record.ssh_old_public == again.record.ssh_next_public == ""
-    assert again.titles("a-2")[-1] == ["remove the old key"]
+    assert again.record.ssh_retired_public == (OLD,)
+    assert again.titles("a-2")[-1] == SHUT_OUT
 
 
-@pytest.mark.parametrize("answers", [["a-1", "a-2"], ["a-2"]])
-def test_it_is_refused_for_machines_at_clouds(answers):
-    start = replace(machines(), facts={name: Facts(values={"x": "y"}) for name in answers})
-    placed = replace(start, record=start.record.with_placements("local", {"a-1": {"size": "s"}}))
+def at_cloud(name):
+    start = machines()
+    leases = tuple(replace(lease, provider=name) for lease in start.record.leases)
+    return replace(start, record=replace(start.record, leases=leases).with_placements(name, {"a-1": {"size": "s"}}))
+
+
+@pytest.mark.parametrize("cloud", [name for name in registry.names("providers") if cloud_named(name)])
+def test_no_built_in_cloud_is_refused(cloud):
+    assert rotate(at_cloud(cloud))[1]().record.ssh_public_key == NEW
+
+
+def test_the_sshd_of_an_invited_host_stays_as_it_is():
+    start = machines(existing=True)
+    driver, go = rotate(replace(start, record=start.record.with_node("a-1", invited_key="SHA256:x")))
+    go()
+    assert driver.titles("a-1")[-1] == ["remove the old key"]
+
+
+def test_it_is_refused_at_a_cloud_whose_plugin_cannot_change_the_key(monkeypatch):
+    monkeypatch.delattr(type(registry.provider("hcloud")), "ssh_keys")
+    driver, go = rotate(at_cloud("hcloud"))
     with pytest.raises(UsageError) as failure:
-        rotate(placed)[1]()
+        go()
+    assert driver.orders == []
     assert failure.value.code == "certs/ssh-key-at-cloud"
     assert failure.value.hint == "sloth explain certs/ssh-key-at-cloud", "a replaced node loses its disk and keeps the key"
 
@@ -201,39 +221,6 @@ def test_the_kubeconfig_gets_the_new_certificate_and_keeps_its_address():
     nothing = Player()
     nothing.play(ReadKubeconfig(Able()), servers())
     assert [order for order in nothing.orders if isinstance(order, (Each, UpdateRecord))] == []
-
-
-@pytest.mark.parametrize("last", ["\n", ""], ids=["with a line end", "without"])
-def test_the_real_text_changes_one_line_of_authorized_keys(tmp_path, last):
-    """On a file of our own; each step twice: the second time there is nothing to do."""
-    folder = tmp_path / ".ssh"
-    folder.mkdir()
-    file = folder / "authorized_keys"
-    file.write_text(f"# mine\n{OLD}\nssh-rsa OTHER me{last}")
-    file.chmod(0o600)
-    steps = []
-
-    def seen(name, step):
-        steps.append(step)
-        return ""
-
-    rotate(machines(), seen)[1]()
-    environment = {"HOME": str(tmp_path), "PATH": os.environ["PATH"]}
-
-    def shell(text):
-        return subprocess.run(["sh", "-c", text], env=environment, timeout=20, check=False).returncode
-
-    for title, expected in {
-        "add the new key": f"# mine\n{OLD}\nssh-rsa OTHER me\n{NEW}\n",
-        "remove the old key": f"# mine\nssh-rsa OTHER me\n{NEW}\n",
-    }.items():
-        step = next(step for step in steps if step.title == title)
-        assert shell(step.unless) != 0
-        assert shell(step.run) == 0
-        assert file.read_text() == expected
-        assert shell(step.unless) == 0
-    assert file.stat().st_mode & 0o777 == 0o600
-    assert [path.name for path in folder.iterdir()] == ["authorized_keys"]
 
 
 @pytest.mark.parametrize(("down_for", "inspections"), [(0, 0), (1, 1), (3, 3), (9, 3)])

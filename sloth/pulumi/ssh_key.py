@@ -1,0 +1,76 @@
+"""Replaces the cloud's copy of the cluster's SSH key after a rotation, before any machine is created with it.
+
+The engine must not do that itself. A key's name is unique, so it would delete the old key first, and with it every server
+that was created with that key (pulumi/pulumi, step_generator.go, calculateDependentReplacements). So the key is deleted in
+another stack, and its own stack recreates it like any resource that is missing.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from functools import partial
+
+from sloth.errors import MachinesError
+from sloth.model.event import Event
+from sloth.pulumi import notes
+from sloth.pulumi.compare import Comparison, compare
+from sloth.pulumi.events import Change, Report
+from sloth.pulumi.import_delete import import_and_destroy
+from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.task import Task
+
+
+@dataclass(frozen=True)
+class _RetiredKey:
+    change: Change  # as a plan shows it
+    id: str
+    text: str  # "" if it is unknown
+
+
+def compare_for_plan(task: Task) -> Comparison:
+    """Compare the stack with its cloud; a retired key is one update, which affects nothing else. Raises SlothError."""
+    comparison = compare(task)
+    key = _find_retired_key(task, comparison.report)
+    if key is None or not key.text:
+        return comparison
+    comparison = compare(replace(task, plan=replace(task.plan, ssh_public_key=key.text)))
+    comparison.report.changes[key.change.urn] = key.change
+    return comparison
+
+
+def delete_retired_key(task: Task, comparison: Comparison) -> Comparison:
+    """Delete a retired key at the cloud, and compare again if there was one. Raises SlothError."""
+    key = _find_retired_key(task, comparison.report)
+    if key is None:
+        return comparison
+    cloud = task.cloud.name
+    task.stack.engine.emit(Event(kind="note", title=f"{cloud}: replacing the SSH key for new machines"))
+    notes.drop(task.folder, task.stack.name)
+    stack = EngineStack(task.stack.engine, f"{cloud}-strays")
+    ids = {(key.change.token, key.change.name): key.id}
+    import_and_destroy(stack, [ids], partial(stack.take_over, task.cloud), stack.destroy)
+    comparison = compare(task)
+    if _find_retired_key(task, comparison.report):
+        raise MachinesError(
+            "cloud/failed",
+            f"{cloud}: the old SSH key is still there after its deletion",
+            detail=f"its id is {key.id}; no machine was created with it",
+            where=cloud,
+            hint="wait a minute, then run the command again",
+        )
+    return comparison
+
+
+def _find_retired_key(task: Task, report: Report) -> _RetiredKey | None:
+    """Find a key that this record has replaced. Any other key may be a newer record's, or somebody else's."""
+    retired = [line.split()[:2] for line in task.retired_ssh_keys]
+    for urn, reading in report.readings.items():
+        field = (task.cloud.ssh_keys or {}).get(reading.token)
+        if not (retired and field and reading.live):
+            continue
+        text = str(reading.live.get(field) or reading.stored.get(field) or "")
+        # An import cannot read the key at every cloud, and what is unknown may be the old one.
+        if not text or text.split()[:2] in retired:
+            change = Change(token=reading.token, name=reading.name, action="update", causes=(field,), urn=urn)
+            return _RetiredKey(change, reading.id, text)
+    return None
