@@ -5,25 +5,21 @@ import pytest
 from sloth.model.options import Options
 from sloth.runtime.spec import state_of
 from tests.clouds.specs import with_new_ssh_key
-from tests.clouds.test_rights import policy
-from tests.providers.aws.api import Aws
-from tests.providers.azure.api import Azure
+from tests.providers import test_aws, test_azure, test_gcp
 from tests.providers.bed import open_bed
-from tests.providers.gcp.api import Google
 from tests.providers.life import HERE
-from tests.providers.test_gcp import REGION
 
 CLOUDS = {
-    "aws": (Aws, {"size": "m7i.large", "location": "eu-central-1b"}),
-    "azure": (Azure, {"size": "Standard_D2s_v5", "location": "westeurope"}),
-    "gcp": (Google, {"size": "e2-standard-2", "location": f"{REGION}-b"}),
+    "aws": (test_aws.TestLife, {"size": "m7i.large", "location": "eu-central-1b"}),
+    "azure": (test_azure.TestLife, {"size": "Standard_D2s_v5", "location": "westeurope"}),
+    "gcp": (test_gcp.TestLife, {"size": "e2-standard-2", "location": f"{test_gcp.REGION}-b"}),
 }
 
 
 @pytest.fixture
 def bed(tmp_path, cloud):
-    stand_in, options = CLOUDS[cloud]
-    with open_bed(tmp_path, stand_in, policy(cloud)) as bed:
+    life, options = CLOUDS[cloud]
+    with open_bed(tmp_path, life.stand_in, life.documented_rights()) as bed:
         pools = [{"name": "control", "role": "control-plane", "provider": cloud, "count": 1}]
         bed.spec = {"providers": {cloud: options}, "access": {"ssh": HERE, "api": HERE}, "pools": pools}
         bed.up()
