@@ -87,3 +87,16 @@ def test_no_server_is_created_while_the_cloud_has_the_old_key(world, monkeypatch
     monkeypatch.setattr(ssh_key, "import_and_destroy", lambda *_: None)
     assert "the old SSH key is still there" in failing(world.up).summary
     assert world.calls() == []
+
+
+@pytest.mark.parametrize("cloud", ["hcloud", "gcp"])
+def test_a_cloud_is_added_after_a_rotation_and_loses_a_node_after_the_next(elsewhere, cloud):
+    world = elsewhere(cloud, work=1)
+    world.record = with_new_ssh_key(world.record)
+    assert len(world.up()) == 2
+    world.calls()
+    world.record = with_new_ssh_key(world.record)
+    world.work = 0
+    world.delete("work-1")
+    assert {name for _, name in world.calls() if not name.startswith("work-1")} <= KEY_NAMES
+    assert plan(world) == []
