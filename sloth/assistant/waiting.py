@@ -16,6 +16,7 @@ from sloth.model.limits import stretched
 T = TypeVar("T")
 # Seconds. The limit leaves time to find out that a node does not answer, which is itself a cause.
 MACHINE_SECONDS = 60
+NODE_SECONDS = 45  # for each node, so that one that hangs does not cost the answers of the others
 QUIET_SECONDS, REPEAT_SECONDS = 2.0, 10.0
 _STEPS: ContextVar[list[str]] = ContextVar("steps")
 

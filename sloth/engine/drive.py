@@ -268,6 +268,7 @@ class Sessions:
 
     def close(self) -> None:
         for kept in self._kept.values():
+            kept.is_retired = True
             kept.close()
 
 
@@ -277,6 +278,7 @@ class Kept:
     def __init__(self, transport: Transport, login: Login) -> None:
         self._transport = transport
         self.login = login
+        self.is_retired = False  # the run is over, so a script that was left behind must keep no connection
         self._session: Session | None = None
 
     def run(self, steps: Sequence[Step]) -> Sequence[Result]:
@@ -287,8 +289,13 @@ class Kept:
         try:
             return session.run(steps)
         except ConnectError:
+            if self.is_retired:
+                raise
             self.close()
             return self._connected().run(steps)
+        finally:
+            if self.is_retired:
+                self.close()
 
     def _connected(self) -> Session:
         if self._session is None:

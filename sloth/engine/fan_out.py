@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import math
 import threading
+import time
 from collections import deque
 from collections.abc import Callable, Mapping
 from contextvars import copy_context
 from typing import Generic, TypeVar
 
 from sloth.engine.stop import Stop
-from sloth.errors import Interrupted, raise_all
+from sloth.errors import Interrupted, StepError, raise_all
+from sloth.model.limits import stretched
 
 T = TypeVar("T")
 
@@ -21,21 +24,32 @@ def fan_out(
     stop: Stop,
     width: int = 64,
     gather: bool = False,
+    patience: float | None = None,
 ) -> dict[str, T | Exception]:
     """Run all of `work`, at most `width` at once; return the results in order.
 
     All jobs finish before a failure is raised: a single one as itself, several as ManyErrors. With `gather`, failures are among
     the results instead. After an interruption no further jobs start, and Interrupted is raised when the rest is done.
+    After `patience` seconds, the jobs that have not finished count as failed, and nobody waits for them.
     """
     crew = _Crew(work, stop)
-    answers = crew.run(width)
+    seconds = math.inf if patience is None else stretched(patience)
+    answers = crew.run(width, time.monotonic() + seconds)
     errors = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
     if stop.requested and (len(answers) < len(work) or any(isinstance(error, Interrupted) for error in errors.values())):
         failed = [f"{name}: {error}" for name, error in errors.items() if not isinstance(error, Interrupted)]
         raise stop.error("\n".join(failed))
+    if patience is not None:
+        late = {name: _report_late(name, seconds) for name in work if name not in answers}
+        answers.update(late)
+        errors.update(late)
     if not gather:
         raise_all(title, list(errors.values()))
     return {name: answers[name] for name in work}
+
+
+def _report_late(node: str, seconds: float) -> StepError:
+    return StepError("step/overdue", f"{node}: timed out after {seconds:g} s", where=node, hint=f"sloth ssh {node} -- ps axf")
 
 
 class _Crew(Generic[T]):
@@ -50,7 +64,7 @@ class _Crew(Generic[T]):
         self._at_work = 0
         self._over = threading.Event()
 
-    def run(self, width: int) -> dict[str, T | Exception]:
+    def run(self, width: int, deadline: float) -> dict[str, T | Exception]:
         if not self._work:
             return {}
         members = max(1, min(width, len(self._work)))
@@ -64,6 +78,9 @@ class _Crew(Generic[T]):
                 # gave to another thread is noticed at the next look. No answer is in this thread's hands to be lost.
                 if self._over.wait(0.5):
                     return self._answers
+                if time.monotonic() > deadline:
+                    self._todo.clear()
+                    return dict(self._answers)
             except KeyboardInterrupt:
                 if self._stop.requested:
                     raise

@@ -166,7 +166,9 @@ class _Run:
         # Without a node to wait for, threads would only compete for the interpreter.
         width = 1 if all(map(self._is_predicted, jobs)) else order.width
         try:
-            return fan_out(jobs, title=order.title, stop=self._adapters.stop, width=width, gather=order.gather)
+            return fan_out(
+                jobs, title=order.title, stop=self._adapters.stop, width=width, gather=order.gather, patience=order.patience
+            )
         finally:
             for script in order.scripts.values():
                 with suppress(ValueError):  # still running: this is the second Ctrl-C

@@ -26,6 +26,7 @@ class Each:
     If scripts fail, the others still finish, then the failures are raised at the `yield`: a single StepError or ConnectError as
     itself, several as ManyErrors. With `gather`, exceptions are among the results instead.
     With `may_fail`, views show no failure: the phase can do without that node, and says what the user must know.
+    With `patience`, scripts that have not ended by then fail and are left behind. It is only for scripts that change nothing.
     """
 
     title: str
@@ -33,6 +34,7 @@ class Each:
     width: int = 64  # how many nodes at once
     gather: bool = False
     may_fail: bool = False
+    patience: float | None = None  # seconds
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -66,11 +66,12 @@ class HealthProbe:
     impatient: bool = False  # list nothing where no API server answers at once: each list would retry for many seconds
     api: bool = True  # False: list nothing at all, since an API server without its etcd lets each list time out
     more: str = ""  # shell text that prints further facts
+    patience: float | None = None  # seconds after which it goes on without the nodes that have not answered
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """One list of questions per node, all nodes in parallel."""
         scripts = {node.name: self._ask(node, cluster) for node in cluster.nodes}
-        answers = yield Each(title=self.title, scripts=scripts, gather=True)
+        answers = yield Each(title=self.title, scripts=scripts, gather=True, patience=self.patience)
         cluster = replace(cluster, facts={name: _facts(answer) for name, answer in answers.items()})
         return (yield from self._check_folders(cluster))
 
@@ -82,7 +83,8 @@ class HealthProbe:
         asks = {name: ask_for_folders(paths) for name, paths in own.items() if paths and view.answered(name)}
         if not asks:
             return cluster
-        answers = yield Each(title=self.title, scripts={name: _answer(ask) for name, ask in asks.items()}, gather=True)
+        scripts = {name: _answer(ask) for name, ask in asks.items()}
+        answers = yield Each(title=self.title, scripts=scripts, gather=True, patience=self.patience)
         facts = dict(cluster.facts)
         for name, answer in answers.items():
             if isinstance(answer, Result) and answer.ok:

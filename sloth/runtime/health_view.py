@@ -24,10 +24,12 @@ from sloth.runtime.linked_clusters import other_record
 from sloth.runtime.volume_views import with_backup_copies
 
 
-def probe_view(context: RunContext, *, more: str = "", quick: bool = False, api: bool = True) -> tuple[View, Cluster]:
+def probe_view(
+    context: RunContext, *, more: str = "", quick: bool = False, api: bool = True, patience: float | None = None
+) -> tuple[View, Cluster]:
     """Probe a cluster of any kind. Raises SlothError.
 
-    `more` is shell text that prints further facts on nodes; `api` is that of `HealthProbe`.
+    `more` is shell text that prints further facts on nodes; `api` and `patience` are those of `HealthProbe`.
     `quick` is for those who ask again and again: it waits for no API server that is down, and starts no engine to ask the cloud
     about a managed cluster.
     """
@@ -37,7 +39,7 @@ def probe_view(context: RunContext, *, more: str = "", quick: bool = False, api:
         cluster = context.run([*survey, managed], context.cluster())
         return complete_view(context, managed.view_of(cluster)), cluster
     distribution = context.tools.distribution
-    probe = HealthProbe(distribution, impatient=quick, api=api, more=more)
+    probe = HealthProbe(distribution, impatient=quick, api=api, more=more, patience=patience)
     cluster = context.run([*connect_phases(context.tools), probe], context.cluster(as_recorded=True))
     return complete_view(context, view_of(cluster, distribution, time.time())), cluster
 

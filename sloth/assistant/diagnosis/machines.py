@@ -11,10 +11,11 @@ from dataclasses import replace
 
 from sloth.assistant.diagnosis import pressure
 from sloth.assistant.diagnosis.cause import Cause, quote
+from sloth.assistant.waiting import NODE_SECONDS
 from sloth.health.finding import RECOVER
 from sloth.health.pods import WORKLOAD_CODES
 from sloth.health.report import assess
-from sloth.health.view import WORDS, View
+from sloth.health.view import SILENT_CODE, WORDS, View
 from sloth.model.finding import Finding
 from sloth.model.options import Options
 from sloth.model.severity import Severity
@@ -45,12 +46,27 @@ def read_machines(options: Options, *, api: bool) -> tuple[list[Cause], list[str
     """The causes, and the names of the control-plane nodes. Blocks. Raises SlothError."""
     from sloth.operations.health.probe import read_view  # loads the SSH library, which most questions do without
 
-    view, cluster = read_view(options, more=_CRASHES + pressure.PROBE, api=api)
+    view, cluster = read_view(options, more=_CRASHES + pressure.PROBE, api=api, patience=NODE_SECONDS)
     members = frozenset(name for name in view.names if cluster.record.node(name).joined)
     causes = find_causes(Snapshot(view=view, members=members, stopped=view.stopped))
+    causes = _doubt_late_nodes(view, causes)
     holder = state_of(options, cluster.spec.name).holder if causes else ""
     causes = pressure.consider_pressure(mention_run(causes, holder), {x: view.fact(x).get(pressure.FACT) for x in view.names})
     return causes + list_unchecked(view, api=api), [each.name for each in view.servers]
+
+
+def _doubt_late_nodes(view: View, causes: list[Cause]) -> list[Cause]:
+    """Keep a node that was not waited for from counting as dead: nobody should replace it, or restore etcd, for that."""
+    late = {name for name in view.names if view.fact(name).get(SILENT_CODE) == "step/overdue"}
+    subjects = {f"Node {name}" for name in late}
+    if any(server.name in late for server in view.servers):
+        subjects.add("etcd")
+    return [
+        replace(cause, doubt="a node may only be slow", fix=None, advice="Next: `sloth health`, which waits longer.")
+        if cause.subject in subjects and cause.code != "etcd-alarm"
+        else cause
+        for cause in causes
+    ]
 
 
 def list_unchecked(view: View, *, api: bool) -> list[Cause]:

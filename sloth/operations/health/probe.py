@@ -15,11 +15,11 @@ from sloth.runtime.health_view import probe_view
 from sloth.runtime.spec import known_spec
 
 
-def read_view(options: Options, more: str = "", *, api: bool = True) -> tuple[View, Cluster]:
+def read_view(options: Options, more: str = "", *, api: bool = True, patience: float | None = None) -> tuple[View, Cluster]:
     """Probe the cluster, without lock or log. `more` is shell text that prints further facts. Raises SlothError."""
     options = replace(options, log_file=False)
     with run_context(options, known_spec(options), "health", lock=False, quiet=True) as context:
-        return probe_view(context, more=more, quick=True, api=api)
+        return probe_view(context, more=more, quick=True, api=api, patience=patience)
 
 
 def probe_cluster(options: Options) -> Probe:

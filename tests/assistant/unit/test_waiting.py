@@ -8,12 +8,15 @@ import pytest
 from sloth.assistant import waiting
 from sloth.assistant.diagnosis import machines
 from sloth.cli.dialogue import Dialogue
+from sloth.cluster.up_action import bring_up
+from sloth.engine.drive import Kept
 from sloth.fleet.scope import Scope
 from sloth.model.options import Options
 from sloth.model.user import User
 from sloth.operations.health import actions
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_diagnosis import healthy, say
+from tests.web import toys
 
 load = test_diagnosis.load
 
@@ -56,3 +59,27 @@ def test_only_a_terminal_sees_the_step(load, release, monkeypatch, is_terminal):
     dialogue = Dialogue(Options(user=Watcher()), "", None, "", "intents")
     healthy(load).run(lambda scope: dialogue._ask("what is wrong", scope))
     assert release.is_set() == is_terminal
+
+
+@pytest.mark.parametrize("node", ["work-1", "cp-1"])
+def test_one_hanging_node_is_named_and_not_taken_for_dead(monkeypatch, tmp_path, node):
+    world = toys.install(monkeypatch, tmp_path, "plain")
+    bring_up(world.options, yes=True)
+    released = threading.Event()
+    run = Kept.run
+
+    def hang(session, steps):
+        if session.login.node != node:
+            return run(session, steps)
+        released.wait(60)
+        return []
+
+    monkeypatch.setattr(Kept, "run", hang)
+    monkeypatch.setattr(machines, "NODE_SECONDS", 1)
+    try:
+        causes, _ = machines.read_machines(world.options, api=True)
+    finally:
+        released.set()
+    silent = [cause for cause in causes if cause.code in ("node-silent", "quorum-lost")]
+    assert f"Node {node}" in [cause.subject for cause in silent]
+    assert all(cause.doubt and not cause.fix and "sloth health" in cause.advice for cause in silent)

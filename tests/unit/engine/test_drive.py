@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from sloth.engine.drive import drive
+from sloth.engine.drive import Sessions, drive
 from sloth.engine.journal import Journal, read
 from sloth.engine.stop import Stop
 from sloth.errors import ConnectError, InternalError, Interrupted, StepError
@@ -301,3 +301,25 @@ def test_an_asked_for_end_interrupts_once_then_cleans_up(run: Drive) -> None:
         run(script())
     assert end.value.hint == "sloth up"
     assert [step.title for step in run.node.received] == ["one", "clean up"]
+
+
+def test_a_script_that_outlives_its_run_does_not_connect_again():
+    calls = []
+
+    class Hanging:
+        def open(self, login):
+            calls.append("open")
+            return self
+
+        def run(self, steps):
+            sessions.close()
+            raise ConnectError("connect/lost", "the connection ended", hint="sloth health")
+
+        def close(self):
+            calls.append("close")
+
+    sessions = Sessions(Hanging())
+    sessions.use([Login(node="n1", address="192.0.2.1")])
+    with pytest.raises(ConnectError):
+        sessions.session("n1").run([Ask(title="look", run="true")])
+    assert calls == ["open", "close"]
