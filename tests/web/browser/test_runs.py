@@ -161,3 +161,6 @@ def test_removing_a_node_with_a_volume_asks_once(monkeypatch, tmp_path, kube, cl
         page.get_by_label("Type demo to confirm").fill("demo")
         press(page, "Remove work-2")
         expect(page.get_by_text("Succeeded")).to_be_visible()
+        bead = page.get_by_role("list", name="Nodes").get_by_role("listitem").filter(has_text="removed")
+        expect(bead).to_contain_text("work-2")
+        check_screen(page, "removed-node")

@@ -46,6 +46,9 @@ export function Blockers({ run, board, now }) {
   </section>`
 }
 
+/** A run that applies the spec reports the nodes that it has changed, and those that remain. @param {Run} run @param {string} name */
+const wasRemoved = ({ result }, name) => result?.kubernetes && result.changed?.includes(name) && !result.nodes.includes(name)
+
 /** @param {Props} props */
 export function Beads({ run, board, now }) {
   const running = run.state === "running"
@@ -58,7 +61,8 @@ export function Beads({ run, board, now }) {
     return state === "working" && !running ? "idle" : state
   }
   /** @param {Node} node */
-  function describeRest({ changed_in }) {
+  function describeRest({ name, changed_in }) {
+    if (wasRemoved(run, name)) return "removed"
     if (!changed_in) return "unchanged"
     return run.state === "succeeded" ? "changed" : `last change: ${changed_in}`
   }
@@ -69,7 +73,7 @@ export function Beads({ run, board, now }) {
     return html`<li key=${node.name} class="${state} ${held ? "held" : ""}">
       <span class="bead" role="img" aria-label=${state}>${{ done: "✓", failed: "✗" }[state]}</span>
       <strong>${node.name}</strong>
-      <span class="soft">${node.state === "done" ? describeRest(node) : node.step}</span>
+      <span class="soft">${node.state === "done" || wasRemoved(run, node.name) ? describeRest(node) : node.step}</span>
       ${state === "working" && html`<span>${formatElapsed(now - node.since)}</span>`}
     </li>`
   }
