@@ -63,6 +63,11 @@ async def explain_failed_call(case: Case, line: str, evidence: Sequence[Evidence
     return cause and replace(cause, evidence=(*cause.evidence, *evidence))
 
 
+def is_unanswered(line: str) -> bool:
+    """Whether a line says that a call got no answer."""
+    return bool(_UNANSWERED.search(line))
+
+
 def tells_of_call(case: Case, line: str, service: Object) -> bool:
     """Whether a line says that a call to this Service got no answer."""
     return bool(_UNANSWERED.search(line) and _find_called(case, line, [service]))

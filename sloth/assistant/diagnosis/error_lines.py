@@ -8,22 +8,31 @@ from dataclasses import dataclass
 
 _LONGEST = 2000  # characters of a line that are searched
 _SHUTDOWN_LINES = 15
-_LEVELS = "trace|debug|info|notice|warn|warning|err|error|severe|crit|critical|alert|emerg|fatal|panic"
-# As JSON and logfmt, nginx, most libraries, and klog write a level.
+_LEVELS = "trace|debug|info|notice|warn|warning|err|error|severe|crit|critical|alert|emerg|emergency|fatal|panic|dpanic"
+_FIELD = (
+    rf"""(?i:(?:\b(?:level|lvl|severity|level_?name|severity_?text)|"@l|"log_?level)["']?\s?[=:]\s?["']?({_LEVELS})\b)"""
+    r'|"level": ?([56]0)(?=,.*"time")|"s":"([EF])"'  # pino and Bunyan; MongoDB
+)
+_LEVEL_FIELD = re.compile(_FIELD)
+_STRUCTURED = re.compile(r"\{|\w+=")  # JSON and logfmt
 _LEVEL = re.compile(
-    rf"""(?i:\b(?:level|lvl|severity|levelname)["']?\s?[=:]\s?["']?({_LEVELS})\b|\[({_LEVELS})\])"""
-    rf"|\b({_LEVELS.upper()})\b|^([IWEF])\d{{4}} "
+    rf"{_FIELD}|(?i:\[(?:\w*:)? ?({_LEVELS}) *\])"  # nginx, Apache, structlog
+    rf"|\b({_LEVELS.upper()}|ERRO|EROR|FATA|FTL)\b"  # most libraries; logrus, log15, zerolog
+    r"|^([IWEF])\d{4} |^(fail|crit): |^<([0-3])>"  # klog; .NET; systemd
+    r"|\[([EF])(?:\] | \d{4})|Z (E)! "  # Gitea and Tornado; Telegraf
 )
 _CALM = {"trace", "debug", "info", "notice", "i"}
 _WARNING = {"warn", "warning", "w"}
 _SERVER_ERROR = re.compile(
-    r"""HTTP/[\d.]+"? 5\d\d\b|\b(?:status|status_?code|HTTP|returned)["']?[=: ] ?5\d\d\b"""
-    r"|\b(?:GET|POST|PUT|PATCH|DELETE) /\S* (?:-> |- )?5\d\d\b(?! ?ms)",
+    r"""HTTP/[\d.]+"? 5\d\d\b|(?:status|(?:status|response|http)_?code|\bHTTP|\breturned)["']?[=: ] ?["']?5\d\d\b"""
+    r'|\b(?:GET|HEAD|POST|PUT|PATCH|DELETE) +"?/\S* (?:-> |- |responded )?5\d\d\b(?! ?ms)'
+    r"|\[GIN\][^|]{0,40}\| ?5\d\d ?\||\d(?:/[-+]?\d+){4} 5\d\d "  # Gin; HAProxy
+    r'|\bSent 5\d\d in \d+[µm]s|" from \S+ - 5\d\d ',  # Phoenix; chi
     re.IGNORECASE,
 )
 _REFUSED_REQUEST = re.compile(r"""(?:HTTP/[\d.]+"? |\bstatus"?[=:] ?|\b(?:GET|POST|PUT) /\S* )4(?:0[134]|13|29)\b(?! ?ms)""")
 _FAILURE = re.compile(
-    r"(?<![/\w.-])(?:error|fatal|panic|exception|fail(?:ed|ure|s)|refused|denied|forbidden|unauthori[sz]ed|unreachable"
+    r"(?<![/\w.-])(?:error|fatal|panic(?:ked)?|exception|fail(?:ed|ure|s)|refused|denied|forbidden|unauthori[sz]ed|unreachable"
     r"|unavailable|timed out|exhausted|exceeded|cannot|can't|could ?n[o']t|unable to|no such|no space left|no route to|deadlock"
     r"|segmentation fault|out of memory|too many|bad address|has expired|read-only file system|not permitted|invalid|undefined"
     r"|is not set|not defined|must be set|is required|missing|rejected|authentication required|(?<!method )not allowed"
@@ -39,6 +48,7 @@ _NO_FAILURE = re.compile(
     re.IGNORECASE,
 )
 _STACK_FRAME = re.compile(r'\s+(?:at |File "|raise |throw |\.\.\. \d+ more)|Traceback \(most recent|During handling of the above')
+_CALL_SITE = re.compile(r"\s+(?:at|from) \S.*:(?:line )?\d+")  # Java, JavaScript, .NET, Ruby
 _WORD = re.compile(r"\w+")
 
 
@@ -88,6 +98,20 @@ def is_stack_frame(line: str) -> bool:
     return bool(_STACK_FRAME.match(line))
 
 
+def find_exceptions(log: Sequence[str]) -> set[str]:
+    """Find the lines that name the exception of a stack trace, in whatever words. Python writes it last, and others first."""
+    found = set()
+    head = ""
+    for line in log:
+        if not line[:1].isspace():
+            if head.endswith("Traceback (most recent call last):"):
+                found.add(line)
+            head = line
+        elif head and _CALL_SITE.match(line[:_LONGEST]):
+            found.add(head)
+    return {line for line in found if not _read_level(line[:_LONGEST]) and "Warning" not in line}
+
+
 def group_errors(log: Sequence[str], wanted: Callable[[str], object] = is_error) -> list[ErrorGroup]:
     """Group the wanted lines: the most frequent first, and of equally frequent ones the newest."""
     alike: dict[str, list[str]] = {}
@@ -102,5 +126,6 @@ def find_shape(line: str) -> str:
 
 
 def _read_level(line: str) -> str:
-    found = _LEVEL.search(line)
+    field = _LEVEL_FIELD.search(line) if _STRUCTURED.match(line) else None  # the message may stand before it
+    found = field or _LEVEL.search(line)
     return "".join(found.groups("")).lower() if found else ""

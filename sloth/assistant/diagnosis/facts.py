@@ -81,14 +81,14 @@ async def _gather_errors(reader: Reader, workloads: Sequence[Object]) -> list[Re
     lines: dict[tuple[str, Standing], list[DatedLine]] = defaultdict(list)
     for case, log in zip(cases, await asyncio.gather(*map(sift_log, cases)), strict=True):
         subject = f"{refer(case.owner)}, container {case.name}"
-        lines[subject, "current"] += log.current
-        lines[subject, "over"] += log.past
-        lines[subject, "harmless"] += log.harmless
+        lines[subject, "current"] += [line for line in log.current if line.text in log.errors]
+        lines[subject, "over"] += [line for line in log.past if line.text in log.errors]
+        lines[subject, "harmless"] += [line for line in log.harmless if line.text in log.errors]
     ranked = []
     for (subject, standing), some in lines.items():
         some.sort(key=lambda line: -(line.age or 0))
         ages = dict(some)
-        for rank, group in enumerate(group_errors([line.text for line in some])):
+        for rank, group in enumerate(group_errors([line.text for line in some], wanted=bool)):
             ranked.append((rank, Repeated(subject, quote("log", group.line)[0].text, group.count, ages[group.line], standing)))
     # The first group of each container comes before any second one, so that a noisy program hides no other.
     ranked.sort(key=lambda pair: (pair[1].standing != "current", pair[0], -pair[1].count, pair[1].subject))

@@ -26,7 +26,7 @@ async def describe_subject(reader: Reader) -> str:
         return ""
     pods = await list_pods_of(reader, item)
     words = _describe_object(reader, item, pods)
-    states = [read_state(pod, reader.now) for pod in _list_live(pods)]
+    states = [read_state(pod, reader.now) for pod in list_live(pods)]
     words += sorted(state.words for state in states if is_sick(state.tone) and state.words != "Running")
     if any(map(list_statuses, pods)):
         words.append(_describe_restarts(reader, pods))
@@ -49,12 +49,12 @@ def _describe_object(reader: Reader, item: Object, pods: Sequence[Object]) -> li
     return [state.words, state.summary if state.code == "pod-not-ready" else ""]
 
 
-def _list_live(pods: Sequence[Object]) -> list[Object]:
+def list_live(pods: Sequence[Object]) -> list[Object]:
     return [pod for pod in pods if part(pod, "status").get("phase") not in ENDED and "deletionTimestamp" not in pod["metadata"]]
 
 
 def _count_ready(pods: Sequence[Object]) -> str:
-    live = _list_live(pods)
+    live = list_live(pods)
     return f"{sum(judge(pod)[0] == 'good' for pod in live)} of {len(live)} pods ready"
 
 

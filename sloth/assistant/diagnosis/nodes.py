@@ -78,7 +78,7 @@ async def examine_kubelet(reader: Reader, name: str) -> list[Cause]:
         "kubelet-unreachable",
         f"{outcome.summary}, so logs, shells and port forwards fail",
         quote("probe", outcome.detail),
-        advice="Check the node's firewall, its address, and the kubelet's certificate.",
+        advice="Check that its machine runs; then its firewall, its address, and the kubelet's certificate.",
         doubt="" if outcome.detail else "the node may only be busy",
         leads=(Target(MACHINES.kind, "", name),),
     )

@@ -8,8 +8,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
+from sloth.assistant.diagnosis.calls import is_unanswered
 from sloth.assistant.diagnosis.case import Case
-from sloth.assistant.diagnosis.error_lines import find_shape, is_error, is_stack_frame, is_warning
+from sloth.assistant.diagnosis.error_lines import find_exceptions, find_shape, is_error, is_stack_frame, is_warning
 from sloth.assistant.diagnosis.events import count_event
 from sloth.assistant.diagnosis.logs import is_about_telemetry
 from sloth.assistant.diagnosis.reader import DatedLine, Reader
@@ -30,6 +31,11 @@ _REQUEST = re.compile(r'\b(?:GET|HEAD|POST|PUT) (/[^\s"]*)(?: HTTP/[\d.]+)?"? (?
 _MISSING_FILE = re.compile(r'\(2: No such file or directory\), client: .*request: "\w+ (/\S*)')  # nginx, beside its 404
 _ASKED_BY_ROBOTS = re.compile(r"/(?:favicon|robots\.txt|apple-touch-icon|sitemap|wp-|\.)")
 _ASKED_BY_PROBES = re.compile(r"health|ready|live|ping|status|metrics")
+_CLIENT_ERRORS = ("400", "401", "403", "404", "405")
+_STATUS_FIELD = re.compile(r'\bstatus(?:_?code)?"?[=:] ?"?([1-5]\d\d)\b', re.IGNORECASE)
+_NAMES_CLIENT = re.compile(r"\b(?:user|remote_?(?:addr|ip)|client_?ip)\b", re.IGNORECASE)
+_OWN_CALL = re.compile(r"://|upstream|backend|call|fetch|returned|request to|connect", re.IGNORECASE)
+_SERVED_PER_REFUSAL = 5
 _NO_PROGRESS = re.compile(
     r"^\s|retrying|try(?:ing)? again|giv(?:e|ing) up|gave up|kube-probe|degraded"
     r"|waiting(?! for (?:\w+ )?(?:connection|request|job|message|task|work))",
@@ -50,6 +56,7 @@ class SiftedLog:
     current: Sequence[DatedLine]
     past: Sequence[DatedLine] = ()
     harmless: Sequence[DatedLine] = ()
+    errors: frozenset[str] = frozenset()  # texts of all three; some are errors only by the stack trace beside them
 
 
 async def read_latest_log(reader: Reader, pod: Map, status: Map) -> list[DatedLine]:
@@ -62,16 +69,19 @@ async def sift_log(case: Case) -> SiftedLog:
 
     async def sift() -> SiftedLog:
         log = await read_latest_log(case.reader, case.pod, case.status)
-        odd = {line for line in log if is_error(line.text) or is_warning(line.text)}
+        texts = [line.text for line in log]
+        errors = frozenset(filter(is_error, texts)) | find_exceptions(texts)
+        odd = {line for line in log if line.text in errors or is_warning(line.text)}
         harmless = {line for line in log if is_about_telemetry(case, line.text)}
         if case.status.get("ready") and not case.reader.complaint.is_about_refusals:
-            harmless |= _find_stray_requests(log)
+            harmless |= _find_stray_requests(log) | _find_rare_refusals(log)
         rest = [line for line in log if line not in harmless]
         past = _find_past(case, rest, odd)
         return SiftedLog(
             current=[line for line in rest if line not in past],
             past=[line for line in rest if line in past],
             harmless=[line for line in log if line in harmless],
+            errors=errors,
         )
 
     return await case.reader.once(("sifted", case.namespace, case.pod["metadata"]["name"], case.name), sift)
@@ -100,7 +110,7 @@ def _find_stray_requests(log: Sequence[DatedLine]) -> set[DatedLine]:
     serves = False
     for line in log:
         request = _REQUEST.search(line.text[:_LONGEST])
-        if request and request[2] in ("400", "401", "403", "404", "405"):
+        if request and request[2] in _CLIENT_ERRORS:
             refused[line] = request[1]
         elif request and request[2] < "400" and not _ASKED_BY_PROBES.search(request[1]):
             serves = True
@@ -109,6 +119,24 @@ def _find_stray_requests(log: Sequence[DatedLine]) -> set[DatedLine]:
     return {
         line for line, path in refused.items() if _ASKED_BY_ROBOTS.match(path) or (serves and path not in ("/", "/index.html"))
     }
+
+
+def _find_rare_refusals(log: Sequence[DatedLine]) -> set[DatedLine]:
+    """Find the refusals of clients in a structured log, if much is served before each. The program's own calls are none."""
+    rare = set()
+    served = 0
+    for line in log:
+        words = line.text[:_LONGEST]
+        status = _STATUS_FIELD.search(words)
+        if not status or _ASKED_BY_PROBES.search(words.replace(status[0], "")):
+            continue
+        if status[1] < "400":
+            served = min(served + 1, 3 * _SERVED_PER_REFUSAL)  # earlier successes excuse no long row of refusals
+        elif status[1] in _CLIENT_ERRORS and _NAMES_CLIENT.search(words) and not _OWN_CALL.search(words):
+            if served >= _SERVED_PER_REFUSAL:
+                rare.add(line)
+            served = max(served - _SERVED_PER_REFUSAL, 0)
+    return rare
 
 
 def _find_past(case: Case, log: Sequence[DatedLine], odd: set[DatedLine]) -> set[DatedLine]:
@@ -136,6 +164,7 @@ class _Timeline:
         self._progress = next(
             (at for at, line in reversed(calm) if not is_stack_frame(line) and not _NO_PROGRESS.search(line)), -1
         )
+        self._newest_error = next((line for line in reversed(log) if line in odd and is_error(line.text)), None)
         self._served = {found[1]: at for at, line in calm if (found := _REQUEST.search(line)) and found[2] < "400"}
 
     def is_over(self, places: Sequence[int]) -> bool:
@@ -156,4 +185,11 @@ class _Timeline:
             return self._served.get(request[1], -1) > places[-1] or (age > _UNASKED and self._progress > places[-1])
         ready = case.reader.measure_age(conditions(case.pod).get("Ready", {}).get("lastTransitionTime"))
         tried_until_ready = len(places) > 1 and "readinessProbe" in case.container and ready < age
-        return self._progress > places[-1] or tried_until_ready
+        return self._progress > places[-1] or tried_until_ready or self._is_superseded(line, age)
+
+    def _is_superseded(self, line: str, age: float) -> bool:
+        """Tell whether a failed connection has given way to another error, which then speaks for the program."""
+        newest = self._newest_error
+        if newest is None or newest.age is None or not self._case.status.get("ready"):
+            return False
+        return is_unanswered(line) and age - newest.age > _QUIET_AFTER_START

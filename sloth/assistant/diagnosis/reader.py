@@ -36,6 +36,7 @@ T = TypeVar("T")
 Objects = list[Object]
 _API_SECONDS, _LOG_SECONDS, _LOG_BYTES, _PAGE = 10, 10, 1 << 20, 2000
 _LOG_LINES, _NAMESPACE_LINES, _CLUSTER_LINES, _MOST_PODS = 2000, 500, 100, 40
+_LOST_LOG = "unable to retrieve container logs"  # for a container that was removed, the kubelet answers 200 with this text
 _COLOURS = re.compile(r"\x1b\[[0-9;]*[A-Za-z]")
 
 
@@ -265,6 +266,8 @@ class Reader:
                 if len("\n".join(texts).encode()) > 0.95 * _LOG_BYTES:
                     self.gaps.append(f"the end of the log of {place}/{name}, whose lines are very long")
                 log = await asyncio.to_thread(_parse_log, texts, self.now)
+                if not log and not previous and any(_LOST_LOG in line for line in texts):
+                    self.gaps.append(f"the log of {place}/{name}, which its node no longer has")
                 for each in log:
                     self.ages.add(*each)
                 return log
@@ -352,12 +355,7 @@ def _parse_log(stamped: Iterable[str], now: datetime) -> list[DatedLine]:
     texts = redact("\n".join(line.text for line in lines)).split("\n")  # one line of a key does not look like one
     # A redacted key may have fewer lines. Counted from the end, no line seems older than it is.
     ages = ([None] * len(texts) + [line.age for line in lines])[-len(texts) :]
-    # For a container that was removed, the kubelet answers 200 with this text.
-    return [
-        line
-        for line in map(DatedLine, texts, ages)
-        if line.text and not line.text.startswith("unable to retrieve container logs")
-    ]
+    return [line for line in map(DatedLine, texts, ages) if line.text and not line.text.startswith(_LOST_LOG)]
 
 
 def get_labels(item: Map) -> dict[str, str]:

@@ -6,14 +6,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
+from sloth.assistant.diagnosis.basis import describe_basis, find_reservation
 from sloth.assistant.diagnosis.cause import Cause
 from sloth.assistant.diagnosis.certainty import MAY_BE_MEANT, REPLACED, SYMPTOM, settle
 from sloth.assistant.diagnosis.facts import Facts
 from sloth.assistant.diagnosis.headline import describe_subject
 from sloth.assistant.diagnosis.reader import Ages, Reader
-from sloth.kube.workloads.runs import is_run
-from sloth.kube.workloads.verdict import is_sick, judge
-from sloth.kube.workloads.view import part
 from sloth.model.severity import Severity
 from sloth.model.words import pluralize
 
@@ -31,7 +29,9 @@ _USUAL = ("autoscaler-setting", "headless-service", "node-selector", "session-af
 # Steps of the search, which the state or the list of what was checked already tells.
 _UNREMARKABLE = ("depends", "endpoints", "ready")
 # Kinds whose state can disprove that they fail.
-_SELF_EVIDENT = ("DaemonSet", "Deployment", "Job", "Namespace", "Node", "Pod", "StatefulSet")
+_SELF_EVIDENT = ("CronJob", "DaemonSet", "Deployment", "Job", "Namespace", "Node", "Pod", "StatefulSet")
+# A node that has just gone is not yet known to affect anything, and makes the state of all its pods stale.
+_NODE_AWAY = ("kubelet-unreachable", "machine-lost", "machine-stopped", "node-not-ready", "node-silent")
 _MOST_LISTED = 4
 
 
@@ -47,6 +47,8 @@ class Report:
     not_checked: list[str]
     api_is_down: bool = False
     state: str = ""  # of the subject, as in `2 of 2 ready, no restarts`
+    basis: str = ""  # a sentence on what `healthy` rests on
+    reservation: str = ""  # what was seen that makes the verdict `unknown`, as in `it has not run yet`
     gaps: Sequence[str] = ()  # those of `not_checked` that were due
     ages: Ages = field(default_factory=Ages)
 
@@ -54,6 +56,8 @@ class Report:
 async def build_report(reader: Reader, found: Sequence[Cause], facts: Facts) -> Report:
     state = await describe_subject(reader)
     causes = _put_causes_first([settle(each) for each in _choose_causes(reader, found)])
+    if reader.surveyed:
+        causes.sort(key=lambda cause: cause.code not in _NODE_AWAY)
     weight = "choice" if reader.surveyed else "passing"
     shown = {(each.code, each.subject) for each in causes}
     noted = [x for x in found if x.weight == weight and (x.code, x.subject) not in shown and x.code not in _UNREMARKABLE]
@@ -62,13 +66,17 @@ async def build_report(reader: Reader, found: Sequence[Cause], facts: Facts) -> 
     if complaint.text and is_routine and all(map(_is_usual, causes)):
         causes, noted = [], [*causes, *noted]
     notes = [f"{each.subject}: {each.summary}." for each in noted]
+    reservation = "" if causes else await find_reservation(reader, facts)
     if reader.unread:
         reader.gaps.append(f"these could not be read, so a cause may be missing: {', '.join(sorted(reader.unread))}")
     gaps = sorted({*reader.gaps, *reader.trusted_ports})
     if reader.trusted_ports and not causes:
         state = ", ".join(filter(None, (state, "listening ports not checked")))
+    verdict = _decide(reader, causes, reservation)
     return Report(
-        verdict=_decide(reader, causes, facts),
+        verdict=verdict,
+        basis=await describe_basis(reader, facts) if verdict == "healthy" else "",
+        reservation=reservation,
         causes=causes,
         facts=facts,
         state=state,
@@ -127,17 +135,11 @@ def _is_symptom(cause: Cause) -> bool:
     return cause.doubt == SYMPTOM or cause.code in (*_ONLY_QUOTES, "job-still-running", "probe-flapping", "restarted")
 
 
-def _decide(reader: Reader, causes: Sequence[Cause], facts: Facts) -> Verdict:
+def _decide(reader: Reader, causes: Sequence[Cause], reservation: str) -> Verdict:
     if causes:
         return "possible" if all(each.doubt for each in causes) else "proved"
-    # Some object of a cluster always has a warning, so a routine look at all of it leaves them to the judge.
-    signs = [*facts.errors, *(facts.warnings if reader.is_thorough else ())]
-    has_signs = any(each.standing == "current" for each in signs)
-    # A failed run that is no cause is history.
-    items = [item for item in reader.examined.values() if not (reader.surveyed and is_run(item))]
-    is_well = not has_signs and not any(is_sick(judge(item, reader.now)[0]) for item in items)
     has_looked = reader.examined or reader.checked or reader.surveyed
-    return "healthy" if is_well and has_looked and not reader.gaps and _can_vouch(reader) else "unknown"
+    return "healthy" if not reservation and has_looked and not reader.gaps and _can_vouch(reader) else "unknown"
 
 
 def _can_vouch(reader: Reader) -> bool:
@@ -147,11 +149,6 @@ def _can_vouch(reader: Reader) -> bool:
         return False
     if item is None:  # calls and drains are not tried to their end
         return bool(reader.surveyed or (reader.asked and not complaint.reports_trouble))
-    if item["kind"] == "Job" and judge(item)[0] == "good":  # it may hang
-        return False
-    if item["kind"] == "CronJob":
-        active, success = part(item, "status").get("active") or (), part(item, "status").get("lastSuccessfulTime")
-        return len(active) <= 1 if success else not active and not complaint.reports_trouble
     return item["kind"] in _SELF_EVIDENT or not complaint.reports_trouble
 
 

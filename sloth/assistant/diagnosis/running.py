@@ -9,7 +9,7 @@ from sloth.assistant.diagnosis.access import check_account
 from sloth.assistant.diagnosis.case import KUBELET, Case, find_owner, suspect
 from sloth.assistant.diagnosis.cause import Cause, quote
 from sloth.assistant.diagnosis.dependencies import check_dependencies
-from sloth.assistant.diagnosis.error_lines import group_errors, is_refused_request, is_warning
+from sloth.assistant.diagnosis.error_lines import ErrorGroup, group_errors, is_refused_request, is_warning
 from sloth.assistant.diagnosis.events import count_event
 from sloth.assistant.diagnosis.load import check_load
 from sloth.assistant.diagnosis.logs import explain_log, name_error, quote_groups
@@ -75,7 +75,8 @@ async def look_closely(reader: Reader, item: Object) -> list[Cause]:
 async def _examine_container(case: Case) -> list[Cause]:
     sifted = await sift_log(case)
     log = [line.text for line in sifted.current]
-    errors = [group.line[:2000] for group in group_errors(log)[:10]]
+    groups = group_errors(log, lambda line: line in sifted.errors)
+    errors = [group.line[:2000] for group in groups[:10]]
     causes = await check_settings(case, errors)
     if not case.status.get("ready") and part(case.pod, "status").get("phase") != "Succeeded":
         # The rules for sick pods read its log, which may not say whom it calls.
@@ -87,7 +88,7 @@ async def _examine_container(case: Case) -> list[Cause]:
         causes += await check_dependencies(case, errors)
         causes += await _check_earlier_errors(case, sifted)
         causes += await _check_loopback(case, log)
-    return await _explain_errors(case, log) + causes
+    return await _explain_errors(case, log, groups) + causes
 
 
 async def _check_loopback(case: Case, log: Sequence[str]) -> list[Cause]:
@@ -108,8 +109,7 @@ async def _check_loopback(case: Case, log: Sequence[str]) -> list[Cause]:
     ]
 
 
-async def _explain_errors(case: Case, log: Sequence[str]) -> list[Cause]:
-    groups = group_errors(log)
+async def _explain_errors(case: Case, log: Sequence[str], groups: Sequence[ErrorGroup]) -> list[Cause]:
     if not groups:
         return _explain_warnings(case, log) or _explain_waiting(case, log)
     code, words, advice = name_error(groups[0].line) or ("log-errors", "logs errors", "")

@@ -20,6 +20,7 @@ from sloth.model.words import pluralize, printable
 MOST_SHOWN = 20  # causes
 _MOST_NOTES, _MOST_NAMED, _MOST_FACTS, _MOST_KEPT = 8, 6, 5, 100
 _FEW = 2  # lines of each sort in a short answer
+_IDLE = ("scaled-to-zero", "suspended")
 Row = Mapping[str, Any]
 
 
@@ -51,6 +52,8 @@ def describe_facts(report: Report, withhold: Collection[str]) -> dict[str, Any]:
     newest = report.facts.last_lines[-1:]
     return {
         "state": _clean(report.state),
+        "basis": _clean(report.basis),
+        "reservation": _clean(report.reservation),
         "failing": any(each.weight == "fault" for each in report.causes),
         "errors": _describe_repeated(report.facts.errors, withheld="log" in withhold),
         "warnings": _describe_repeated(report.facts.warnings, withheld="event" in withhold),
@@ -122,13 +125,17 @@ def write_headline(data: Row) -> str:
     subject = data["subject"][:1].upper() + data["subject"][1:]
     state = f": {data['state']}" if data["state"] else ""
     if data["verdict"] == "healthy":
-        return f"{subject} {'are' if subject == 'The machines' else 'is'} healthy{state}."
+        return f"{subject} {'are' if subject == 'The machines' else 'is'} healthy{state}. {data['basis']}".rstrip()
+    is_idle = all(cause["code"] in _IDLE and cause["subject"] == data["subject"] for cause in data["causes"])
+    if data["causes"] and is_idle and not data["failing"]:
+        return f"{subject} is switched off{state}."
     if data["causes"]:
         has = "have" if subject == "The machines" else "has"
         return f"{subject} {has if data['failing'] else 'may have'} a problem{state}."
+    why = data["reservation"] or "what was checked shows no cause"
     if state:
-        return f"{subject}{state}. I cannot tell if anything is wrong: what was checked shows no cause."
-    return f"I cannot tell what is wrong with {data['subject']}, if anything: what was checked shows no cause."
+        return f"{subject}{state}. I cannot tell if anything is wrong: {why}."
+    return f"I cannot tell what is wrong with {data['subject']}, if anything: {why}."
 
 
 def _count_rest(causes: Sequence[Row]) -> str:

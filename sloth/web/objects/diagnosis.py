@@ -53,7 +53,8 @@ class Diagnosis:
     tone: Tone | None = None
     is_pending: bool = False
     not_checked: list[str] = field(default_factory=list)
-    is_inconclusive: bool = False  # without those checks, `ask` cannot tell if it is healthy
+    is_inconclusive: bool = False  # `ask` cannot tell if it is healthy
+    basis: str = ""
 
 
 class LiveDiagnosis:
@@ -121,8 +122,9 @@ async def _diagnose(reader: Reader, item: Object) -> Diagnosis:
     if not causes and is_sick(judge(item)[0]) and not has_pods(item):  # under way, such as a claim that waits for its pod
         causes = [Cause(title=note) for note in facts["notes"][:_MOST_CAUSES]]
     own = [cause for cause in found if not has_relatives or str(target) in (cause.subject, *cause.affects)]
-    is_inconclusive = bool(reader.gaps) and not found
-    return Diagnosis(causes, _choose_tone(own), not_checked=facts["failed_checks"], is_inconclusive=is_inconclusive)
+    is_inconclusive = bool(reader.gaps or report.reservation) and not found
+    basis = f"Its health is not known: {facts['reservation']}." if report.reservation else facts["basis"]
+    return Diagnosis(causes, _choose_tone(own), not_checked=facts["failed_checks"], is_inconclusive=is_inconclusive, basis=basis)
 
 
 def _choose_tone(causes: list[assistant.Cause]) -> Tone | None:

@@ -35,6 +35,7 @@ class Summary(BaseModel):
     condition_tones: list[Tone] = Field(description="Of the entries of `status.conditions` that have a type.")
     causes: list[Cause]
     not_checked: list[str] = Field(default=[], description="Checks that were due, and were refused or failed.")
+    basis: str = Field(default="", description="What `healthy` rests on, or why its health is not known.")
     checking: bool = Field(default=False, description="Whether `causes` are still being looked for. Only in the feed.")
     events: list[Object] | None = Field(description=f"The newest {MOST_EVENTS}; null if you may not list events.")
 
@@ -54,6 +55,8 @@ async def summarize(target: Target, item: Object, diagnosis: Diagnosis) -> Summa
         tone = "neutral" if diagnosis.is_inconclusive else tone
         state = f"{'ready' if code == 'ok' else state}. Not checked: {'; '.join(diagnosis.not_checked[:_MOST_UNCHECKED])}"
         code = "partly-checked"
+    elif tone == "good" and diagnosis.is_inconclusive:
+        tone = "neutral"
     return Summary(
         object=bare(without_managers(item)),
         resource=target.resource.full_name,
@@ -63,6 +66,7 @@ async def summarize(target: Target, item: Object, diagnosis: Diagnosis) -> Summa
         condition_tones=[judge_condition(each) for each in list_maps(part(item, "status"), "conditions") if each.get("type")],
         causes=diagnosis.causes,
         not_checked=diagnosis.not_checked,
+        basis="" if is_sick(tone) else diagnosis.basis,
         checking=diagnosis.is_pending,
         events=None if events is None else [without_managers(each) for each in events],
     )

@@ -44,7 +44,7 @@ class Inventory:
         self.states[state.words] += 1
         if status.get("phase") in ENDED:
             return
-        self.pods += 1
+        self.pods += "deletionTimestamp" not in pod["metadata"]
         self.ready_pods += state.tone == "good"
         if node := text(spec, "nodeName"):
             self.requests[node]["pods"] += 1

@@ -7,6 +7,7 @@ from typing import Literal
 
 from pydantic import BaseModel, Field
 
+from sloth.assistant.diagnosis.basis import UNREADY_PODS
 from sloth.errors import ManyErrors, SlothError
 from sloth.health.probe import Probe
 from sloth.kube import EVERYWHERE
@@ -64,7 +65,7 @@ async def summarize(sources: Sources, namespace: str) -> Overview:
     unread = _list_unread(found, survey.value)
     surveying = found is not None and _name_state(survey) == "pending"
     tone, sentence = _judge_cluster(
-        sources.cluster.name, api, problems, unread, pending=surveying or _name_state(below) == "pending"
+        sources.cluster.name, api, survey.value, problems, unread, pending=surveying or _name_state(below) == "pending"
     )
     if outage and below and below.value and is_stopped(below.value):
         outage, sentence = False, f"{sources.cluster.name} is stopped."
@@ -74,6 +75,8 @@ async def summarize(sources: Sources, namespace: str) -> Overview:
     facts = [*(_describe_inventory(found) if found else ()), *(_describe_probe(below.value) if below and below.value else ())]
     if tone == "good" and found and found.ready_pods:
         facts.append("ports and logs of ready pods are checked only on their pages")
+    if survey.value and survey.value.basis:
+        facts.append(survey.value.basis)
     return Overview(
         tone=tone,
         sentence=sentence,
@@ -147,7 +150,7 @@ def _name_state(answer: Answer[Probe] | Answer[Inventory] | Answer[Survey] | Non
 
 
 def _judge_cluster(
-    name: str, api: Answer[Inventory], problems: list[Concern], unread: list[str], *, pending: bool
+    name: str, api: Answer[Inventory], survey: Survey | None, problems: list[Concern], unread: list[str], *, pending: bool
 ) -> tuple[Tone, str]:
     if api.error:
         return "bad", f"The API server of {name} is down." if is_outage(api.error) else f"{name} cannot be read."
@@ -157,12 +160,15 @@ def _judge_cluster(
     if problems:
         return _count_problems(what, problems)
     place = name if what == name else f"namespace {api.value.namespace}"
-    if "pods" in unread:
-        return "neutral", f"You may not list the pods of {place}."
+    if "pods" in unread or pending:
+        return "neutral", f"You may not list the pods of {place}." if "pods" in unread else f"Checking {place}…"
     is_partial = any(kind != "nodes" or what == name for kind in unread)  # nodes are no part of a namespace
-    if is_partial and not pending:
-        return "neutral", f"No problem in what you may see of {place}."
-    return ("neutral", f"Checking {place}…") if pending else ("good", f"{what} is healthy.")
+    reservation = survey.reservation if survey else ""
+    if api.value.ready_pods < api.value.pods:  # the survey may be older than the count that the page shows
+        reservation = UNREADY_PODS
+    if reservation:
+        return "neutral", f"{what}: {reservation}."
+    return ("neutral", f"No problem in what you may see of {place}.") if is_partial else ("good", f"{what} is healthy.")
 
 
 def _count_problems(what: str, problems: list[Concern]) -> tuple[Tone, str]:

@@ -31,6 +31,8 @@ class Survey:
 
     problems: list[Concern]
     unread: list[str]
+    basis: str = ""  # this and the next as in the assistant's `Report`
+    reservation: str = ""
 
 
 async def take_survey(scope: Scope, namespace: str) -> Survey:
@@ -48,7 +50,7 @@ async def take_survey(scope: Scope, namespace: str) -> Survey:
     report = await investigate_with(reader, start)
     problems = [_show_problem(cause, report.ages) for cause in report.causes]
     problems += [report_unread(kind, why) for kind, why in sorted(reader.failed.items())]
-    return Survey(problems, sorted(unread - reader.failed.keys()))
+    return Survey(problems, sorted(unread - reader.failed.keys()), report.basis, report.reservation)
 
 
 def _show_problem(cause: Cause, ages: Ages) -> Concern:

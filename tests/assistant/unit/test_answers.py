@@ -54,7 +54,17 @@ def warn(kube, item, *event):
     kube.put(inside(about["namespace"] or "default", made))
 
 
+def repeat(*lines):
+    return [(age, line) for age in (65, 45, 25, 5) for line in lines]
+
+
+TRACEBACK = ("Traceback (most recent call last):", '  File "app.py", line 3, in put', "    put(x)", "queue.Full")
+SERVED = '{"level":"info","path":"/login","status":200,"error":null}'
+WRONG_PASSWORD = '{"level":"error","msg":"invalid password for user","status":401}'
 NOISE = {
+    "a traceback at the start": {"log": [*((598, line) for line in TRACEBACK), *WORK]},
+    "a warning with its stack": {"log": repeat("(node:1) DeprecationWarning: old", "    at run (app.js:3:1)", "ok")},
+    "a few wrong passwords": {"log": repeat(*[SERVED] * 8, WRONG_PASSWORD)},
     "retries at the start": {"log": RETRIES + WORK},
     "one error long ago": {"log": [(300, "ERROR lost the connection"), *WORK]},
     "no favicon": {"log": request(1, "/favicon.ico", 404) * 5},
@@ -70,6 +80,11 @@ NOISE = {
     "crashes at the start": {"restarts": (3, 2)},
 }
 BROKEN = {
+    "tracebacks": {"log": repeat(*TRACEBACK, "ok")},
+    "stack traces": {"log": repeat("shop.OutOfStock: 7", "\tat shop.Cart.add(Cart.java:3)", "ok")},
+    "no login works any more": {"log": [(70, SERVED)] * 99 + repeat(WRONG_PASSWORD)},
+    "its own calls are refused": {"log": repeat(*[SERVED] * 8, 'level=error msg="call for user" status=401')},
+    "a log that is gone": {"log": [(1, "unable to retrieve container logs for containerd://1")]},
     "errors between work": {"log": [*WORK, *((age + 1, "ERROR no luck") for age, _ in WORK)]},
     "an error every few minutes": {"log": [(599, "ERROR no luck"), (280, "ERROR no luck"), *WORK]},
     "silence after errors": {"log": RETRIES},
@@ -128,7 +143,9 @@ def test_a_routine_look_names_a_ready_node_whose_logs_fail_and_stops_reading_the
 
     kube.answer = answer
     kube.find("Pod")[0]["status"]["containerStatuses"][0] |= {"state": {"waiting": {}}, "lastState": {"terminated": {}}}
-    assert "kubelet-unreachable" in [each["code"] for each in say(kube, "what is wrong").data["causes"]]
+    kube.find("Service")[0]["spec"]["selector"] = {"app": "webs"}
+    first, _ = say(kube, "what is wrong").data["causes"]
+    assert first["code"] == "kubelet-unreachable"
     assert sum("tailLines" in target for target in reads) == 1
 
 
@@ -150,7 +167,8 @@ def test_only_peers_need_a_headless_service(load, replicas, expected):
 
 def test_what_is_over_has_its_age_and_the_newest_line_follows(load):
     assert say(stage(load, RETRIES + WORK), "check target/web").text.splitlines()[:3] == [
-        "Deployment target/web is healthy: 1 of 1 ready, no restarts, listening ports not checked.",
+        "Deployment target/web is healthy: 1 of 1 ready, no restarts, listening ports not checked."
+        " Judged by status and log; no readiness probe in container app.",
         f"  error   3x in container app, last 9m54s ago (over): {REFUSED}",
         "  newest  10s ago: ok",
     ]
@@ -208,3 +226,14 @@ def test_a_sidecar_is_the_cause_of_a_cron_job_that_hangs(load, seconds, about):
     own(pod, run)
     warn(kube, cron_job, "JobAlreadyActive", 1, 5, 5)
     assert [each["code"] for each in kube.run(explain, about).data["causes"]] == ["job-sidecar"]
+
+
+@pytest.mark.parametrize("lines", [TRACEBACK, ['{"level":50,"time":1,"msg":"ledger out of balance"}']])
+def test_an_error_in_unknown_words_is_quoted_with_its_age(load, lines):
+    assert f"5s ago: {lines[-1]}" in say(stage(load, repeat(*lines, "ok")), "check target/web").text
+
+
+def test_a_failed_connection_gives_way_to_a_later_error(load):
+    answer = say(stage(load, RETRIES + repeat("OOM command not allowed")), "check target/web")
+    assert "OOM" in answer.text and REFUSED not in answer.text
+    assert f"(over): {REFUSED}" in answer.data["details"]

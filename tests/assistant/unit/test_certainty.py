@@ -43,6 +43,32 @@ def test_error_lines(line, expected):
     assert is_error(line) == expected
 
 
+@pytest.mark.parametrize(
+    ("form", "bad", "good"),
+    [
+        ('{"level":%s,"time":1,"msg":"ledger"}', "50", "30"),
+        ('{"t":1,"s":"%s","msg":"ledger"}', "E", "I"),
+        ('{"msg":"INFO of the ledger","level":"%s"}', "error", "info"),
+        ('{"@l":"%s","@m":"ledger"}', "Fatal", "Debug"),
+        ("%s[0012] ledger", "ERRO", "INFO"),
+        ("%s: Shop.Ledger[0]", "fail", "info"),
+        ("[core:%s] ledger", "crit", "notice"),
+        ("<%s>ledger", "3", "6"),
+        ("[%s 260101 10:00:00 web:1] ledger", "E", "I"),
+        ("2026-01-01T10:00:00Z %s! ledger", "E", "I"),
+        ('[GIN] 2026/01/01 - 10:00:00 | %s | 503µs | ::1 | GET "/"', "500", "200"),
+        ('{"DownstreamStatus":%s,"size":503}', "502", "200"),
+        ('{"response_code":"%s"}', "503", "200"),
+        ("web app/one 0/0/1/2/3 %s 512 - -", "503", "200"),
+        ("[10:00:00 INF] HTTP GET /cart responded %s in 500 ms", "500", "200"),
+        ("[info] Sent %s in 500ms", "500", "200"),
+        ('"GET http://shop/ HTTP/1.1" from ::1 - %s 512B in 1ms', "500", "200"),
+    ],
+)
+def test_the_mark_of_the_program_decides(form, bad, good):
+    assert is_error(form % bad) and not is_error(form % good)
+
+
 def test_lines_that_differ_in_numbers_are_one_group():
     log = [*(f"10:0{n} ERROR order a{n}f failed" for n in range(3)), "ERROR other"]
     assert [(each.line, each.count) for each in group_errors(log)] == [(log[2], 3), (log[3], 1)]

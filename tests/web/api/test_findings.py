@@ -13,10 +13,10 @@ from sloth.web.objects.diagnosis import diagnose
 from sloth.web.overview.cache import Cached, Recent
 from sloth.web.overview.survey import take_survey
 from tests.assistant import recorded
-from tests.assistant.cluster.tasks import make
+from tests.assistant.cluster.tasks import job, make
 from tests.assistant.recorded import Recorded
 from tests.assistant.unit import test_probes
-from tests.assistant.unit.test_diagnosis import inside
+from tests.assistant.unit.test_diagnosis import inside, say
 from tests.web.overview import await_overview
 from tests.web.site import manage, serve
 
@@ -147,3 +147,38 @@ def test_a_wrong_probe_port_gets_a_plan_or_a_next_step(tmp_path, request, monkey
     advice = fix["finding"]["advice"]
     assert bool(fix["plan"]) == may_exec
     assert may_exec or ("not allowed" in advice and "make that change yourself" in advice)
+
+
+EARLY, LATE = "2020-01-01T00:00:00Z", "2020-01-02T00:00:00Z"
+
+
+@pytest.mark.parametrize(
+    ("status", "reservation"),
+    [
+        ({}, "it has not run yet"),
+        ({"lastScheduleTime": EARLY}, "no run has succeeded yet"),
+        ({"lastScheduleTime": LATE, "lastSuccessfulTime": EARLY}, "its last run has reported no success"),
+        ({"lastScheduleTime": EARLY, "lastSuccessfulTime": LATE}, ""),
+    ],
+)
+def test_cron_job_is_healthy_only_after_a_success(unprobed, status, reservation):
+    spec = {"schedule": "0 3 * * *", "jobTemplate": {"spec": job("true")}}
+    cron_job = inside("target", make("CronJob", "sync", "batch/v1", spec=spec, status=status))
+    unprobed.put(cron_job)
+    answer = say(unprobed, "check cronjob target/sync")
+    page = open_page(unprobed, cron_job)
+    assert answer.data["verdict"] == ("unknown" if reservation else "healthy")
+    assert (page.causes, page.is_inconclusive) == ([], bool(reservation))
+    assert reservation in answer.text and reservation in page.basis
+    whole = say(unprobed, "what is wrong").data
+    assert (whole["verdict"], "target/sync" in whole["basis"]) == ("healthy", bool(reservation))
+    assert unprobed.run(take_survey, "").basis == whole["basis"]
+
+
+def test_what_is_scaled_to_zero_is_neither_healthy_nor_an_alarm(tmp_path):
+    with Recorded(tmp_path, "zero") as kube:
+        for key in [key for key in kube.state.objects if key[1] == "services"]:
+            del kube.state.objects[key]
+        assert say(kube, "check zero/web").text.startswith("Deployment zero/web is switched off")
+        survey = kube.run(take_survey, "zero")
+    assert (survey.problems, survey.reservation) == ([], "no pod is running")

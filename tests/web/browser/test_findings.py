@@ -8,7 +8,9 @@ from playwright.sync_api import expect
 
 from sloth.web.objects import diagnosis
 from sloth.web.overview import sources
+from tests.assistant.cluster.tasks import job, make
 from tests.assistant.recorded import Recorded
+from tests.assistant.unit.test_diagnosis import inside
 from tests.web.browser.test_assistant import enter, open_assistant
 from tests.web.chromium import check_screen
 
@@ -108,3 +110,20 @@ def test_pages_give_no_verdict_while_the_diagnosis_is_slow(site, page, hurry, mo
         released.set()
     expect(page.get_by_role("list", name="Why it is not healthy")).to_be_visible()
     expect(page.get_by_text("Looking for the cause…")).to_be_hidden()
+
+
+def test_pages_claim_no_more_than_is_known(kube, site, page, hurry):
+    pod = make("Pod", "new", spec={"nodeName": "work-1", "containers": [{"name": "app"}]}, status={"phase": "Pending"})
+    pod["metadata"]["creationTimestamp"] = kube.now.isoformat()
+    cron_job = make("CronJob", "sync", "batch/v1", spec={"schedule": "0 3 * * *", "jobTemplate": {"spec": job("true")}})
+    kube.put(make("Namespace", "team"), inside("team", pod), inside("team", cron_job))
+    page.goto(site.entry(f"{C}?namespace=team"))
+    expect(page.get_by_role("heading", level=1)).to_have_text("Namespace team: not all pods are ready.")
+    check_screen(page, "unknown-overview")
+    page.goto(f"{site.url}{C}/objects/cronjobs.batch/sync?namespace=team")
+    expect(page.locator(".object-state")).to_contain_text("Its health is not known: it has not run yet.")
+    check_screen(page, "unknown-object")
+    [ready] = [pod["metadata"]["name"] for pod in kube.find("Pod") if pod["metadata"]["namespace"] == "selector"]
+    page.goto(f"{site.url}{C}/objects/pods/{ready}?namespace=selector")
+    expect(page.locator(".object-state")).to_contain_text("no readiness probe in container app")
+    check_screen(page, "healthy-object")

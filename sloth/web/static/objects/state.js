@@ -35,6 +35,7 @@ export function State({ subject, summary }) {
   const lacksCause = summary.checking && summary.tone !== "neutral"
   return html`<div class="actions object-state">
     <p role="status"><${Status} tone=${summary.tone}>${describeState(summary)}<//></p>
+    ${summary.basis && html`<span class="soft">${summary.basis}</span>`}
     ${lacksCause && html`<span class="soft">Looking for the cause…</span>`}
     ${
       change &&

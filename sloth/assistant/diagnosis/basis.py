@@ -1,0 +1,86 @@
+"""What a verdict without a cause rests on: why health is not known, or how much `healthy` says."""
+
+from __future__ import annotations
+
+from sloth.assistant.diagnosis.case import WORKLOADS, refer
+from sloth.assistant.diagnosis.facts import Facts
+from sloth.assistant.diagnosis.headline import list_live
+from sloth.assistant.diagnosis.reader import Reader
+from sloth.assistant.diagnosis.workloads import list_pods_of
+from sloth.kube.wire import Object
+from sloth.kube.workloads.runs import is_run
+from sloth.kube.workloads.verdict import count_pods, is_sick, judge
+from sloth.kube.workloads.view import part, parts, text
+from sloth.model.words import name_some
+
+UNREADY_PODS = "not all pods are ready"
+
+
+async def find_reservation(reader: Reader, facts: Facts) -> str:
+    """Return what was seen that is no cause, and yet forbids the word healthy. Empty if there is nothing."""
+    if reader.surveyed:
+        pods = list_live(await reader.list("pods", reader.surveyed))
+        if any(judge(pod)[0] != "good" for pod in pods):
+            return UNREADY_PODS
+        if not pods and _list_idle(reader):
+            return "no pod is running"
+    elif reader.subject and (unproved := _explain_unproved(reader.subject)):
+        return unproved
+    for target, item in reader.examined.items():
+        is_history = reader.surveyed and is_run(item)  # a failed run that is no cause
+        if not is_history and is_sick(judge(item, reader.now)[0]):
+            return f"{target} is in the state {judge(item, reader.now)[1]}"
+    if any(error.standing == "current" for error in facts.errors):
+        return "a log has recent errors"
+    # Some object of a cluster always has a warning, so a routine look at all of it leaves them to the judge.
+    if reader.is_thorough and any(warning.standing == "current" for warning in facts.warnings):
+        return "a warning keeps coming"
+    return ""
+
+
+async def describe_basis(reader: Reader, facts: Facts) -> str:
+    """Say in a sentence what the verdict `healthy` rests on."""
+    if reader.surveyed:
+        idle = _list_idle(reader)
+        return f"Not judged, because idle: {name_some(idle, 'workloads')}." if idle else ""
+    pods = await list_pods_of(reader, reader.subject) if reader.subject else []
+    if not pods:
+        return "Judged without a pod or log." if reader.subject and reader.subject["kind"] in ("CronJob", "Job") else ""
+    sources = "status and log" if facts.last_lines else "status"
+    containers = [container for pod in list_live(pods) for container in parts(pod["spec"], "containers")]
+    unprobed = sorted({text(container, "name") for container in containers if not container.get("readinessProbe")})
+    if unprobed:
+        return f"Judged by {sources}; no readiness probe in container {', '.join(unprobed)}."
+    return f"Judged by {sources}, and its readiness probe passes." if containers else f"Judged by {sources}."
+
+
+def _explain_unproved(item: Object) -> str:
+    """Say why a Job or CronJob has not shown that it works."""
+    if item["kind"] == "Job" and judge(item)[0] == "good":  # it may hang
+        return "it has not finished"
+    if item["kind"] != "CronJob":
+        return ""
+    status = part(item, "status")
+    active = parts(status, "active")
+    started = text(status, "lastScheduleTime")
+    succeeded = text(status, "lastSuccessfulTime")
+    if not succeeded:
+        return "no run has succeeded yet" if started or active else "it has not run yet"
+    if len(active) > 1:
+        return "its runs overlap"
+    # A failed Job may have been deleted.
+    return "its last run has reported no success" if started > succeeded and not active else ""
+
+
+def _list_idle(reader: Reader) -> list[str]:
+    return sorted(str(target) for target, item in reader.examined.items() if _is_idle(item))
+
+
+def _is_idle(item: Object) -> bool:
+    """Tell whether a workload has neither pods nor a successful run by which to judge it."""
+    kind = refer(item).kind
+    if kind in WORKLOADS:
+        return not count_pods(item)[1]
+    if kind not in ("cronjobs.batch", "jobs.batch") or part(item, "status").get("active"):
+        return False
+    return bool(item["spec"].get("suspend") or _explain_unproved(item))
