@@ -14,13 +14,17 @@ def ask(bed, question):
     return answer["data"]["data"]["causes"]
 
 
-def ask_until_named(bed, question, *, proved=False):
-    """A fault takes a while to show. The first answer that names any cause, or a `proved` one, counts."""
+def ask_until_named(bed, question, *, proved=False, interim=()):
+    """A fault takes a while to show. The first answer that names any cause, or a `proved` one, counts.
+
+    Possible causes with an `interim` code are waited out.
+    """
     causes = []
 
     def is_named():
         causes[:] = ask(bed, question)
         assert any(each["certainty"] == "proved" or not proved for each in causes), f"no cause for: {question}; {causes}"
+        assert not all(each["doubt"] and each["code"] in interim for each in causes), causes
 
     eventually(is_named, timeout=PATIENCE, every=3)
     return causes

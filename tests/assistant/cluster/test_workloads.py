@@ -31,10 +31,11 @@ def solve(bed, task, recordings):
         if task.then:
             roll_out(bed, task.name)
             bed.kubectl("-n", task.name, *task.then)
-        causes = ask_until_named(bed, task.question, proved=bool(task.works))
+        code, kind, name = task.cause.split()
+        # A log, a status and an event arrive separately, so an early answer may have only the symptom.
+        causes = ask_until_named(bed, task.question, proved=bool(task.works), interim={"log-errors", "crash"} - {code})
         if recordings is not None:
             recordings[task.name] = recorded.record(bed, task.name)
-        code, kind, name = task.cause.split()
         subjects = (f"{kind} {task.name}/{name}", f"{kind} {name}")
         assert [(each["code"], each["subject"] in subjects) for each in causes] == [(code, True)], causes
         assert bool(causes[0]["plan"]) == bool(task.works), causes
