@@ -7,6 +7,7 @@ from sloth.assistant.diagnosis.facts import Facts
 from sloth.assistant.diagnosis.headline import list_live
 from sloth.assistant.diagnosis.reader import Reader
 from sloth.assistant.diagnosis.workloads import list_pods_of
+from sloth.kube import EVERYWHERE
 from sloth.kube.wire import Object
 from sloth.kube.workloads.runs import is_run
 from sloth.kube.workloads.verdict import count_pods, is_sick, judge
@@ -22,13 +23,14 @@ async def find_reservation(reader: Reader, facts: Facts) -> str:
         pods = list_live(await reader.list("pods", reader.surveyed))
         if any(judge(pod)[0] != "good" for pod in pods):
             return UNREADY_PODS
-        if not pods and _list_idle(reader):
+        if not pods and reader.surveyed != EVERYWHERE and _list_idle(reader):  # a cluster has its nodes to be judged by
             return "no pod is running"
     elif reader.subject and (unproved := _explain_unproved(reader.subject)):
         return unproved
     for target, item in reader.examined.items():
-        is_history = reader.surveyed and is_run(item)  # a failed run that is no cause
-        if not is_history and is_sick(judge(item, reader.now)[0]):
+        # Without a cause, a failed run is history, and a pending claim waits for its first pod.
+        is_usual = reader.surveyed and (is_run(item) or item["kind"] == "PersistentVolumeClaim")
+        if not is_usual and is_sick(judge(item, reader.now)[0]):
             return f"{target} is in the state {judge(item, reader.now)[1]}"
     if any(error.standing == "current" for error in facts.errors):
         return "a log has recent errors"

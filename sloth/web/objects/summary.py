@@ -56,7 +56,7 @@ async def summarize(target: Target, item: Object, diagnosis: Diagnosis) -> Summa
         state = f"{'ready' if code == 'ok' else state}. Not checked: {'; '.join(diagnosis.not_checked[:_MOST_UNCHECKED])}"
         code = "partly-checked"
     elif tone == "good" and diagnosis.is_inconclusive:
-        tone = "neutral"
+        tone, state = "neutral", "Ready" if code == "ok" else state
     return Summary(
         object=bare(without_managers(item)),
         resource=target.resource.full_name,

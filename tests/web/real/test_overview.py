@@ -22,6 +22,8 @@ def create_risks(client, namespace):
     labels, meta = {"app": "web"}, {"name": "web", "namespace": namespace}
     template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "web", "image": "web:1"}]}}
     selector, one = {"matchLabels": labels}, {"replicas": 1, "readyReplicas": 1, "availableReplicas": 1, "updatedReplicas": 1}
+    complete = {"type": "Progressing", "status": "True", "reason": "NewReplicaSetAvailable"}
+    one |= {"observedGeneration": 1, "conditions": [{"type": "Available", "status": "True"}, complete]}
     budget = {"expectedPods": 1, "currentHealthy": 1, "desiredHealthy": 1, "disruptionsAllowed": 0}
     about = {"apiVersion": "apps/v1", "kind": "Deployment", **meta}
     for api, kind, fields in (
