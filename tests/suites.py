@@ -204,7 +204,7 @@ SUITES = (
     Suite("search/volumes", "gate", 1, ("tests/search/volumes",), options=BY_TEST, workers=2, in_memory=True, measured=True),
     Suite("disks", "gate", 1, ("tests/disks",)),
     Suite("ssh", "gate", 1, ("tests/ssh",), workers=2),
-    Suite("bad-day", "gate", 1, modules("bad_day", "table returning other_flows token_key"), workers=2, in_memory=True,
+    Suite("bad-day", "gate", 1, modules("bad_day", "table returning other_flows ssh_key token_key"), workers=2, in_memory=True,
           measured=True),
     Suite("kills", "gate", 2, KILLS, options=BY_TEST, workers=2, in_memory=True),
     Suite("name-guards", "gate", 1, ("tests/names",), options=only(NAME_GUARDS), builds=1),

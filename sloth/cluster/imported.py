@@ -23,7 +23,9 @@ from sloth.cluster.rehearsal import Rehearsed, rehearse
 from sloth.config.load import Loaded, from_document
 from sloth.errors import ConfigError, ConnectError, Interrupted, KubernetesError, ManyErrors, SlothError, StateError, flat
 from sloth.health.nodes import readiness
-from sloth.model.gone_node import REFRESH, TRUST_IMPORT
+from sloth.health.view import SILENT_CODE, View
+from sloth.model.cluster import Cluster
+from sloth.model.gone_node import EXPLAIN_IMPORT, REFRESH, TRUST_IMPORT
 from sloth.model.options import Options
 from sloth.model.phase import Phase
 from sloth.model.record import Record
@@ -35,6 +37,7 @@ from sloth.phases.inspect import Inspect
 from sloth.phases.local_volumes import ListVolumes
 from sloth.phases.looks import connect_phases
 from sloth.phases.machines import Machines
+from sloth.phases.ssh_key import list_key_holders
 from sloth.phases.unfinished import find_blocker, is_unchecked_import
 from sloth.runtime.context import RunContext, admit_first, run_context
 from sloth.runtime.lock_file import spec_folder
@@ -123,15 +126,44 @@ def _list_claims(context: RunContext, nodes: list[str]) -> list[str]:
 
 def _ask_for_nodes(context: RunContext) -> set[str]:
     """Return the nodes that Kubernetes has; none if it does not answer."""
-    distribution, nodes = context.tools.distribution, set[str]()
+    cluster = _probe(context)
+    return set(readiness(view_of(cluster, context.tools.distribution, time.time()))) if cluster else set()
+
+
+def _probe(context: RunContext) -> Cluster | None:
+    """Read the recorded nodes; None if that fails."""
     try:
-        phases = [*connect_phases(context.tools), HealthProbe(distribution, impatient=True)]
-        nodes.update(readiness(view_of(context.attempt(phases, context.cluster(as_recorded=True)), distribution, time.time())))
+        phases = [*connect_phases(context.tools), HealthProbe(context.tools.distribution, impatient=True)]
+        return context.attempt(phases, context.cluster(as_recorded=True))
     except Interrupted:
         raise
     except (SlothError, ManyErrors):
-        pass
-    return nodes
+        return None
+
+
+def check_imported_ssh_key(context: RunContext) -> None:
+    """Raise StateError if a machine refuses the SSH key of an imported record. For commands that skip the comparison."""
+    cluster = _probe(context) if is_unchecked_import(context.record) else None
+    if cluster:
+        _judge_ssh_key(context, cluster, view_of(cluster, context.tools.distribution, time.time()))
+
+
+def _judge_ssh_key(context: RunContext, cluster: Cluster, view: View, ignored: Collection[str] = ()) -> None:
+    """Refuse a key that may have been replaced after a leak, before new machines get it. Warn if no machine can tell."""
+    holders = [name for name in list_key_holders(cluster) if cluster.record.node(name).was_reached]
+    refusing = [name for name in holders if name not in ignored and view.fact(name).get(SILENT_CODE) == "connect/auth-refused"]
+    if refusing:
+        raise StateError(
+            "state/outdated-import",
+            f"the SSH key of the imported record does not open {name_some(refusing)}: no machine was created",
+            detail="The key may have been replaced after the export: import a newer one.",
+            hint=EXPLAIN_IMPORT,
+        )
+    if holders and not any(map(view.answered, holders)):
+        context.warn(
+            "no machine has confirmed the export's SSH key, which new machines get. "
+            "If it was replaced after the export, replace it again: sloth certs rotate --ssh-key"
+        )
 
 
 def explain_unchecked(record: Record, repairs: list[str]) -> StateError:
@@ -183,6 +215,7 @@ def _require_current(options: Options, loaded: Loaded, record: Record, replacing
     found = _refuse_gaps(options, loaded, replacing)
     has_pools = {lease.pool for lease in record.leases} <= {pool.name for pool in loaded.spec.pools}
     if found and found.is_control_plane_silent and has_pools:
+        _refuse_missing_machines(found)
         with run_context(options, loaded, "up") as context:  # only this starts servers, and opens firewalls to a new address
             tools = context.tools
             phases: list[Phase] = [Machines(tools.make_key), Connect(tools.login_for), Inspect(tools.distribution, lenient=True)]
@@ -193,12 +226,23 @@ def _require_current(options: Options, loaded: Loaded, record: Record, replacing
         raise StateError("state/outdated-import", summary, hint=REFRESH)
 
 
+def _refuse_missing_machines(found: Comparison) -> None:
+    """Refuse to start the servers if that would also create one, with an SSH key that the control plane has not confirmed."""
+    if missing := [name for name in list_key_holders(found.cluster) if name not in found.machines]:
+        lines = [
+            f"No control-plane node answers, and {name_some(missing)} would be created with a key that may have been replaced.",
+            "First start the control plane, or admit your address to its SSH port, in the provider's console.",
+        ]
+        raise _refuse(found.cluster.record, "could not be compared with the cluster", lines, hint=REFRESH)
+
+
 def _refuse_gaps(options: Options, loaded: Loaded, replacing: Collection[str] = ()) -> Comparison | None:
     """Raise StateError if the cluster has nodes or keys that the record lacks. Return None for a managed cluster."""
     with run_context(replace(options, dry_run=None), loaded, "status", lock=False) as context:
         if context.is_managed:
             return None
         found = compare_record(context)
+        _judge_ssh_key(context, found.cluster, found.view, replacing)
     if gaps := found.describe_gaps(ignored=replacing):
         raise _refuse(context.record, "does not match the running cluster", gaps, hint=REFRESH)
     return found

@@ -12,7 +12,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.step import Ask, Do, Put, Step, once
+from sloth.model.step import Ask, Do, Step, once
 from sloth.node_setup.text import HOSTING
 from sloth.phases.connect import Connect
 from sloth.phases.logins import LoginFor
@@ -34,9 +34,7 @@ def shut_out_old_keys(nodes: Sequence[Node], cluster: Cluster, login_for: LoginF
     def with_present_key(record: Record) -> Record:
         return record.with_nodes({name: {"ssh_key": None} for name in lacking})
 
-    # All nodes log in anew: their relays may be machines whose key changes.
-    yield from Connect(login_for, rotate=False).run(replace(cluster, record=with_present_key(record)))
-    yield Each(title="log in with the new key", scripts={name: once(_check_login()) for name in names})
+    yield from check_logins(nodes, replace(cluster, record=with_present_key(record)), login_for)
     if lacking:
         yield UpdateRecord(change=with_present_key)
     scripts = {node.name: once(_forbid(node, missed.list_old_ssh_keys(record, node.name))) for node in nodes}
@@ -44,6 +42,21 @@ def shut_out_old_keys(nodes: Sequence[Node], cluster: Cluster, login_for: LoginF
     if behind := [name for name in names if missed.SSH_KEY in record.node(name).missed]:
         record = yield UpdateRecord(change=lambda record: missed.without_missed(record, behind, [missed.SSH_KEY]))
     return replace(cluster, record=record, changed=cluster.changed | set(names))
+
+
+def list_key_holders(cluster: Cluster) -> list[str]:
+    """List the machines that the cluster's key opens, also invited hosts that `up` has not adopted yet."""
+    record = cluster.record
+    existing = {node.name: node.machine.existing for node in cluster.nodes}
+    made = [lease.name for lease in record.leases if not existing.get(lease.name, bool(record.node(lease.name).host))]
+    return list(dict.fromkeys([*made, *(name for name, known in record.nodes.items() if known.invited_key)]))
+
+
+def check_logins(nodes: Sequence[Node], cluster: Cluster, login_for: LoginFor) -> Generator[Order, Any, None]:
+    """Log in to these nodes with the keys of the cluster's record, which need not be saved yet."""
+    # All nodes log in anew: their relays may be machines whose key changes.
+    yield from Connect(login_for, rotate=False).run(cluster)
+    yield Each(title="log in with the new key", scripts={node.name: once(_check_login()) for node in nodes})
 
 
 def add_key(names: Sequence[str], line: str) -> Generator[Order, Any, None]:
@@ -68,12 +81,8 @@ def _forbid(node: Node, lines: Sequence[str]) -> list[Step]:
     removals: list[Step] = [Do(title="remove the old key", run=HOSTING.text("remove-ssh-key.sh", KEY=quote(key))) for key in keys]
     if node.machine.existing:  # its sshd is its owner's, and it has no user-data with the key
         return removals
-    revoke = HOSTING.text("revoke-ssh-keys.sh", LIST=_REVOKED)
-    return [
-        Put(path=_REVOKED, content="".join(f"{key}\n" for key in keys)),
-        Do(title="revoke the old key", run=revoke, hint="journalctl -u ssh -n 20"),
-        *removals,
-    ]
+    revoke = HOSTING.text("revoke-ssh-keys.sh", LIST=_REVOKED, KEYS=quote("\n".join(keys)))
+    return [Do(title="revoke the old key", run=revoke, hint="journalctl -u ssh -n 20"), *removals]
 
 
 def _check_login() -> Ask:

@@ -49,6 +49,7 @@ def parse(text: bytes) -> Record:
     values["rolled_back_addons"] = tuple(values.get("rolled_back_addons", ()))
     values["loaded_images"] = tuple(values.get("loaded_images", ()))
     values["mesh_relays"] = tuple(values.get("mesh_relays", ()))
+    values["ssh_retired_public"] = tuple(values.get("ssh_retired_public", ()))
     values["invitations"] = tuple(map(_invitation, values.get("invitations", ())))
     if values.get("update"):
         values["update"] = _update(values["update"])

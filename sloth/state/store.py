@@ -22,6 +22,7 @@ from sloth.model.record import SCHEMA, Record
 from sloth.state.crypt import Unsealable, split
 from sloth.state.encryption import Vault
 from sloth.state.owner import Owner, whoami
+from sloth.state.ssh_keys import with_newer_ssh_keys
 
 DELETED = "deleted"  # in the place of the verb: the cluster is gone, and only what opens its backups is kept
 KEPT = 10  # older revisions beside the current one, as record.REVISION.sloth
@@ -116,7 +117,7 @@ class RecordStore(ABC):
     def restore(self, record: Record) -> Record:
         """Save a new revision, whatever exists. Raises StateError, also for a record of a newer sloth.
 
-        The keys of backups and of waiting copies of volumes are copied to `record`.
+        The keys of backups and of waiting copies of volumes are copied to `record`, and so is a newer SSH key.
         """
         with self._changing():
             self._lock.check()
@@ -222,12 +223,13 @@ class RecordStore(ABC):
         return max(revision, lost)
 
     def _with_present_keys(self, record: Record) -> Record:
-        """Add the keys in the newest readable revision, without which stored data is lost."""
+        """Add the keys in the newest readable revision, without which stored data or the way into machines is lost."""
         blobs = (self._read(), *(self._read_older(revision) for revision in sorted(self._older(), reverse=True)))
         known = (self._vault.peek(blob) for blob in blobs if blob is not None)
         present = next(filter(None, known), None)
         if present is None:
             return record
+        record = with_newer_ssh_keys(record, present)
         for kept in kept_volumes(present):
             record = with_kept_volume(record, kept)
         return with_keyring(record, keyring(present))

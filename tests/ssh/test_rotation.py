@@ -100,7 +100,7 @@ def machine(tmp_path):
 
 def test_no_old_key_opens_any_account_even_if_it_is_written_back(machine):
     assert machine.list_opened(machine.first_key) == list(ACCOUNTS)
-    for step in ("add", "log", "write", "revoke", "remove"):
+    for step in ("add", "log", "revoke", "remove"):
         with pytest.raises(Killed):
             machine.rotate(killed_after=step)
     machine.rotate()
@@ -118,6 +118,28 @@ def test_the_owners_revocations_stay_in_force(machine):
     machine.rotate()
     assert machine.list_opened(machine.first_key) == []
     assert not machine.opens(Secret(machine.host.key.read_text()), "free")
+
+
+def test_the_record_keeps_the_old_key_if_sshd_does_not_read_the_new_one(machine):
+    machine.shell(
+        "cp -a /home/free/.ssh/authorized_keys /home/free/.ssh/managed && "
+        "sed -i 's| .ssh/authorized_keys$| .ssh/managed|' /etc/ssh/sshd_config && systemctl reload ssh"
+    )
+    with pytest.raises(SlothError):
+        machine.rotate()
+    assert machine.opens(machine.record.ssh_key, "free")
+
+
+@pytest.mark.parametrize("file", ["sloth-revoked-keys", "authorized_keys"])
+def test_a_write_that_does_not_reach_the_disk_locks_nobody_out(machine, file):
+    machine.rotate()
+    # As after a power cut, a new file has only its beginning. What is appended to does not lose its earlier lines.
+    cut = f'case $1 in *{file}*) grep -q "{machine.record.ssh_public_key}" "$1" || {{ truncate -s 20 "$1"; exit 1; }};; esac'
+    script = quote(f"#!/bin/sh\n{cut}\n")
+    machine.shell(f"printf %s {script} >/usr/bin/sync.new && chmod 755 /usr/bin/sync.new && mv /usr/bin/sync.new /usr/bin/sync")
+    with pytest.raises(RuntimeError, match="the old key"):
+        machine.rotate()
+    assert machine.opens(machine.record.ssh_key, "free")
 
 
 def test_a_full_disk_does_not_lock_sloth_out(machine):

@@ -19,7 +19,7 @@ from sloth.backup.record import Proof, Restoring, tried_instead, unfinished_rest
 from sloth.backup.state import describe_fuller_copy
 from sloth.backup.volumes import kept_volumes
 from sloth.clouds.protection import refuse_if_protected
-from sloth.cluster.imported import describe_unrecorded_nodes
+from sloth.cluster.imported import check_imported_ssh_key, describe_unrecorded_nodes
 from sloth.cluster.volume_loss import Loss
 from sloth.errors import Interrupted, ManyErrors, SlothError, UsageError, flat
 from sloth.model.addon_plan import result_lines
@@ -84,6 +84,7 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
         flaws += describe_setbacks(live, manifest, _plan(context, manifest))
         flaws += check_longhorn(context, manifest, has_api=not (under_way or live.error), allowed=allow_data_loss or going_on)
         flaws += describe_replaced_keys(context, place, manifest, has_api=not (under_way or live.error))
+        check_imported_ssh_key(context)
         for text in () if going_on else describe_unrecorded_nodes(context, _WITHOUT_UNRECORDED):
             context.warn(text)
         if not yes and not going_on:

@@ -19,7 +19,7 @@ from sloth.phases.logins import LoginFor
 from sloth.phases.mesh import Mesh
 from sloth.phases.mesh_key import new_key_step, without_mesh_stamp
 from sloth.phases.server import working_server
-from sloth.phases.ssh_key import add_key, shut_out_old_keys
+from sloth.phases.ssh_key import add_key, check_logins, list_key_holders, shut_out_old_keys
 
 
 @dataclass(frozen=True)
@@ -77,13 +77,15 @@ class RotateSshKey:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Only on machines that sloth created, and on invited hosts; other existing hosts use their owner's key."""
-        holders = _list_holders(cluster)
+        holders = list_key_holders(cluster)
         _refuse_unfit_clouds(cluster.record)
         nodes = [node for node in cluster.nodes if node.name in holders and node.name in cluster.facts]
         away = [name for name in holders if name not in cluster.facts]
         if not cluster.record.ssh_old_public:
             cluster = yield from self._prepare(cluster)
             yield from add_key([node.name for node in nodes], cluster.record.ssh_next_public)
+            # Before the record gives up the old key, which no rollback brings back.
+            yield from check_logins(nodes, replace(cluster, record=_promoted(cluster.record, away)), self.login_for)
             cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: _promoted(record, away))))
         cluster = yield from shut_out_old_keys(nodes, cluster, self.login_for)
         return replace(cluster, record=(yield UpdateRecord(change=lambda record: _finished(record, away))))
@@ -94,14 +96,6 @@ class RotateSshKey:
             change = lambda record: replace(record, ssh_next=private, ssh_next_public=public)  # noqa: E731
             cluster = replace(cluster, record=(yield UpdateRecord(change=change)))
         return cluster
-
-
-def _list_holders(cluster: Cluster) -> list[str]:
-    """List the machines that the cluster's key opens, also invited hosts that `up` has not adopted yet."""
-    record = cluster.record
-    existing = {node.name: node.machine.existing for node in cluster.nodes}
-    made = [lease.name for lease in record.leases if not existing.get(lease.name, bool(record.node(lease.name).host))]
-    return list(dict.fromkeys([*made, *(name for name, known in record.nodes.items() if known.invited_key)]))
 
 
 def _refuse_unfit_clouds(record: Record) -> None:

@@ -21,7 +21,7 @@ from tests.unit.phases.driving import Driver, cluster, node
 from tests.unit.phases.orders import Named, Player
 
 NEW, OLD = "ssh-ed25519 NEW sloth-c", "ssh-ed25519 OLD sloth-c"
-SHUT_OUT = ["write /etc/ssh/sloth-revoked-keys", "revoke the old key", "remove the old key"]
+SHUT_OUT = ["revoke the old key", "remove the old key"]
 
 
 def machines(*, record=None, **machine):
@@ -42,23 +42,23 @@ def test_the_new_key_is_in_before_the_record_takes_it_and_the_old_one_goes_last(
     driver, go = rotate(machines())
     end = go()
     kinds = [type(order).__name__ for order in driver.orders]
-    assert kinds == ["UpdateRecord", "Each", "UpdateRecord", "UseLogins", "Each", "Each", "UpdateRecord"]
+    assert kinds == ["UpdateRecord", "Each", "UseLogins", "Each", "UpdateRecord", "UseLogins", "Each", "Each", "UpdateRecord"]
     assert [(r.ssh_public_key, r.ssh_next_public, r.ssh_old_public) for r in driver.kept] == [
         (OLD, NEW, ""),
         (NEW, "", OLD),
         (NEW, "", ""),
     ]
     assert end.record.ssh_key.reveal() == "new-private"
-    (connect,) = [order for order in driver.orders if isinstance(order, UseLogins)]
-    assert {login.key.reveal() for login in connect.logins} == {"new-private"}
-    assert driver.titles("a-1") == [["add the new key"], ["log in with the new key"], SHUT_OUT]
+    connects = [order for order in driver.orders if isinstance(order, UseLogins)]
+    assert {login.key.reveal() for connect in connects for login in connect.logins} == {"new-private"}
+    assert driver.titles("a-1") == [["add the new key"], *[["log in with the new key"]] * 2, SHUT_OUT]
 
 
 def test_hosts_that_were_there_before_keep_their_owners_key():
     driver, go = rotate(machines(existing=True))
     go()
     assert driver.titles("a-1") == []
-    assert len(driver.titles("a-2")) == 3
+    assert len(driver.titles("a-2")) == 4
 
 
 @pytest.mark.parametrize("cut", ["add the new key", "log in with the new key", *SHUT_OUT])

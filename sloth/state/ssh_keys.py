@@ -1,0 +1,51 @@
+"""Keeps the cluster's newest SSH key when a rollback or an import replaces the record: machines do not go back with it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from sloth.model.missed import SSH_KEY
+from sloth.model.record import NodeRecord, Record
+
+
+def with_newer_ssh_keys(record: Record, present: Record) -> Record:
+    """Take over what `present` knows of later rotations. Keys tell which is later, because an import renumbers revisions."""
+    has_same_key = record.ssh_public_key == present.ssh_public_key
+    if not record.ssh_public_key:
+        return record
+    if has_same_key and _rank_stage(record) == _rank_stage(present):
+        further = [name for name, node in present.nodes.items() if _count_due(node) < _count_due(record.node(name))]
+        return _with_node_keys(record, present, further)
+    is_replaced = record.ssh_public_key in (*present.ssh_retired_public, present.ssh_old_public)
+    is_behind = has_same_key and _rank_stage(record) < _rank_stage(present)
+    if not (is_replaced or is_behind):  # it is the later one, or another cluster's
+        return record
+    return replace(
+        _with_node_keys(record, present, list(record.nodes)),
+        ssh_key=present.ssh_key,
+        ssh_public_key=present.ssh_public_key,
+        ssh_next=present.ssh_next,
+        ssh_next_public=present.ssh_next_public,
+        ssh_old_public=present.ssh_old_public,
+        ssh_retired_public=present.ssh_retired_public,
+    )
+
+
+def _rank_stage(record: Record) -> tuple[bool, bool]:
+    """Order records with the same key: its predecessor is being removed, it is alone, its successor is being added."""
+    return not record.ssh_old_public, bool(record.ssh_next_public)
+
+
+def _count_due(node: NodeRecord) -> int:
+    """Count what a node that has missed a rotation still needs: the new key, then the removal of the old one."""
+    return (node.ssh_key is not None) + (SSH_KEY in node.missed)
+
+
+def _with_node_keys(record: Record, present: Record, names: list[str]) -> Record:
+    changes = {}
+    for name in names:
+        missed = {what: value for what, value in record.node(name).missed.items() if what != SSH_KEY}
+        if SSH_KEY in present.node(name).missed:
+            missed[SSH_KEY] = present.node(name).missed[SSH_KEY]
+        changes[name] = {"ssh_key": present.node(name).ssh_key, "missed": missed}
+    return record.with_nodes(changes)
