@@ -49,6 +49,11 @@ class NodeRecord:
         return self.joined and not self.setup_pending
 
     @property
+    def is_staying(self) -> bool:
+        """Whether it has had a machine, and its removal has not begun."""
+        return not self.leaving and (self.joined or bool(self.host_keys))
+
+    @property
     def was_reached(self) -> bool:
         """Whether sloth has worked on its machine, so that its recorded login is proven."""
         return self.joined or bool(self.mesh_public_key)

@@ -137,8 +137,10 @@ class CloudMachines(Machines):
         requests = {request.name: request for request in wanted}
         self._refuse_taken_names()
         off = self._off(requests)
-        # One of the others that has no server gets none: it leaves, and this run has no user-data for it.
+        # One of the others that has no server gets none: this run has no user-data for it. A member's disks wait for `delete`.
         there = {found.node for found in self._find_resources() if found.kind == "server"}
+        record = self.record() or Record(cluster=self.spec.name)
+        there |= {disk.node for disk in self.disks() if record.node(disk.node).is_staying}
         others = {name: place for name, place in self._recorded().items() if name in there}
         placements = {**others, **{name: request.placement for name, request in requests.items()}}
         self._staying = frozenset(requests)
@@ -159,7 +161,7 @@ class CloudMachines(Machines):
         # As in `apply`: a node that leaves later, or has yet to join, and has no server gets none.
         there = {item.node for item in found if item.kind == "server"}
         record = self.record() or Record(cluster=self.spec.name)
-        placements = {name: place for name, place in placements.items() if name in there or _is_kept(record, name)}
+        placements = {name: place for name, place in placements.items() if name in there or record.node(name).is_staying}
         later = [item for item in found if item.node in names and item.token in self.cloud.clinging]
         taken_over = [disk for disk in self.disks() if disk.node in names and disk.external]
         later = [item for item in later if key_of(item) not in map(key_of, taken_over)]
@@ -444,7 +446,3 @@ class CloudMachines(Machines):
         names = {layout.stack_name(self.cloud.name, number) for number in {0, *numbers}}
         apart = {stack_name(self.cloud.name), f"{self.cloud.name}-strays"}  # `publish` and Teardown see to these
         return sorted(names | (set(notes.stacks(self.engine.work)) - apart))
-
-
-def _is_kept(record: Record, name: str) -> bool:
-    return not record.node(name).leaving and (record.node(name).joined or bool(record.node(name).host_keys))

@@ -366,6 +366,18 @@ def test_a_volume_on_another_server_stays_there(elsewhere):
     assert [volume["serverId"] for volume in world.fake.all("Volume")] == [other]
 
 
+def test_starting_one_node_keeps_the_volume_of_a_deleted_server(elsewhere):
+    world = elsewhere("hcloud", work=1, options=VOLUME)
+    world.up()
+    world.record = world.record.with_nodes({"work-1": {"joined": True}})
+    edit(resources(world)["work-1-data"], serverId=0)
+    delete(world, resources(world)["work-1"])
+    world.up(["control-1"])
+    assert len(world.fake.all("Volume")) == 1 and world.servers() == ["control-1"]
+    world.delete("work-1")
+    assert not world.fake.all("Volume") and world.servers() == ["control-1"]
+
+
 def warnings(world):
     return "\n".join(event.title for event in world.events if event.kind == "warning")
 
