@@ -42,6 +42,7 @@ class Pruning:
     last_copies: Mapping[str, Sequence[str]]  # backup that stays only for them -> IDs of volumes
     relied_on: Sequence[StoredFile]  # what takes the place of the files that go
     spared: Sequence[str] = ()  # kept only by `spare_displaced`
+    awaiting_export: Sequence[str] = ()  # kept only by `spare_earlier_keys`
 
 
 def plan_pruning(
@@ -106,6 +107,14 @@ def spare_displaced(
     spared |= _keep_scheduled_runs(rows, policy, installed_schedule(record)[0], now)
     spared &= set(plan.going)
     return replace(plan, kept=sorted({*plan.kept, *spared}), going=sorted(set(plan.going) - spared), spared=sorted(spared))
+
+
+def spare_earlier_keys(plan: Pruning, rows: Sequence[Row], record: Record) -> Pruning:
+    """Also keep the backups of earlier keys: until the next export, no others may open without this machine."""
+    earlier = {fingerprint(keys.certificate) for keys in keyring(record)[1:]}
+    spared = {row.name for row in rows if row.manifest and row.manifest.sealed_for in earlier} & set(plan.going)
+    going = sorted(set(plan.going) - spared)
+    return replace(plan, kept=sorted({*plan.kept, *spared}), going=going, awaiting_export=sorted(spared))
 
 
 def _keep_scheduled_runs(rows: Sequence[Row], policy: Mapping[str, int], schedule: str, now: float) -> set[str]:

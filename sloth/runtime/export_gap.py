@@ -12,7 +12,7 @@ from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.object_store.url import parse_url
 from sloth.runtime.spec import data_root
-from sloth.state.export_note import read_note
+from sloth.state.export_note import BACKUP_KEY_PART, read_note
 from sloth.state.passphrase import uses_own_key_file
 
 
@@ -34,6 +34,14 @@ def find_export_gap(options: Options, record: Record) -> ExportGap | None:
     day = time.strftime("%Y-%m-%d", time.gmtime(note.at))
     text = f"the export of {day} ({note.file}) is outdated; changed since: {', '.join(lacking)}"
     return ExportGap(kind="outdated", text=text, hint=hint)
+
+
+def has_unexported_key(options: Options, record: Record) -> bool:
+    """Whether a backup key may be lost with this machine."""
+    if _outlives_this_machine(options):
+        return False
+    note = read_note(data_root(options), record.cluster)
+    return note is None or BACKUP_KEY_PART in note.list_lacking(record)
 
 
 def advise_export(options: Options, cluster: str) -> str:

@@ -17,6 +17,8 @@ from sloth.files.folders import private
 from sloth.files.paths import cluster_dir
 from sloth.model.record import Record
 
+BACKUP_KEY_PART = "a backup key"
+
 
 @dataclass(frozen=True, kw_only=True)
 class ExportNote:
@@ -39,7 +41,7 @@ def digest_parts(record: Record, keyed_with: Keys | None = None) -> dict[str, li
     """Return digests of what a recovery needs, by the words that name each part to the user."""
     nodes = record.nodes.items()
     parts = {
-        "a backup key": [keys.certificate for keys in keyring(record)],
+        BACKUP_KEY_PART: [keys.certificate for keys in keyring(record)],
         "copies of volumes that wait for their nodes": [kept.copy.file for kept in kept_volumes(record)],
         "the SSH key": [record.ssh_public_key] if record.ssh_public_key else [],
         "nodes": [f"{name} {sorted(node.host_keys)} {node.mesh_public_key}" for name, node in nodes if node.joined],

@@ -13,7 +13,7 @@ from sloth.backup.inventory import Inventory, describe_vanished
 from sloth.backup.newest import require_unambiguous
 from sloth.backup.pins import pin_sent
 from sloth.backup.place import Place
-from sloth.backup.pruning import Pruning, find_damage, plan_pruning, spare_displaced
+from sloth.backup.pruning import Pruning, find_damage, plan_pruning, spare_displaced, spare_earlier_keys
 from sloth.backup.record import keyring
 from sloth.backup.retention import policy_of
 from sloth.backup.state import Row, good_copies, judge, note_damage
@@ -26,6 +26,7 @@ from sloth.model.record import Record
 from sloth.model.words import name_some, pluralize
 from sloth.operations.backup.phase_sent import ask_for_sent
 from sloth.runtime.confirmation import confirm
+from sloth.runtime.export_gap import has_unexported_key
 from sloth.runtime.spec import known_spec, state_of
 
 IMPORTED_KEEP = "spec.backup.keep is that of an imported export, and a later spec may have kept more"
@@ -46,7 +47,7 @@ def prune_backups(
     policy = policy_of(spec.backup.keep)
     sent = ask_for_sent(options, loaded, record)
     inventory = open_inventory(place, record, policy, sent.words)
-    rows, plan = plan_with_reading(place, record, policy, forget, remember=not dry_run)
+    rows, plan = plan_with_reading(options, place, record, policy, forget, remember=not dry_run)
     if spare:
         plan = spare_displaced(plan, rows, record, policy, time.time(), forget=forget)
     losses = [*describe_vanished(inventory.find_vanished()), *inventory.describe_loss()]
@@ -142,6 +143,8 @@ def describe_pruning(place: Place, cluster: str, rows: Sequence[Row], plan: Prun
         lines.append(
             f"kept in case newer backups are false: {name_some(plan.spared)}; to be asked about them: sloth backup prune"
         )
+    if plan.awaiting_export:
+        lines.append(f"kept until an export has the new backup key: {name_some(plan.awaiting_export)}; sloth state export FILE")
     if lost:
         lines.append(f"{verb}: {loss}")
     lines += [f"{name} stays for the last good copy of {', '.join(ids)}" for name, ids in plan.last_copies.items()]
@@ -152,7 +155,7 @@ def describe_pruning(place: Place, cluster: str, rows: Sequence[Row], plan: Prun
 
 
 def plan_with_reading(
-    place: Place, record: Record, policy: Mapping[str, int], forget: Sequence[str] = (), *, remember: bool
+    options: Options, place: Place, record: Record, policy: Mapping[str, int], forget: Sequence[str] = (), *, remember: bool
 ) -> tuple[list[Row], Pruning]:
     """Plan until every file that the plan relies on has been read: a size does not show a changed byte."""
     rows, lineages = read_catalogue(place, record.cluster, record)
@@ -162,6 +165,8 @@ def plan_with_reading(
     found: dict[str, str] = {}
     while True:
         plan = plan_pruning(rows, record, policy, time.time(), forget)
+        if has_unexported_key(options, record):
+            plan = spare_earlier_keys(plan, rows, record)
         unread = [file for file in plan.relied_on if file.name not in read]
         if not unread:
             return rows, plan

@@ -109,7 +109,19 @@ def test_node_that_was_off_is_named_and_gives_no_volume_until_up(shop, world, da
     name = upload(shop)
     assert list_opened(shop.place, keys_of(world.state.load())).count(name) == 2
     assert not world.state.load().node("work-1").missed
-    assert old in data("backup prune --yes --allow-data-loss")["deleted"]
+    assert old in data("backup prune --yes --allow-data-loss")["kept"]  # no export is known
+
+
+def test_backups_that_the_last_export_opens_stay_until_the_next_export(shop, data, sloth, old):
+    data("state export old.json --show-secrets --yes")
+    data(ROTATE)
+    surplus = data("backup create")["name"]
+    data("backup create")
+    assert data("backup prune --yes --allow-data-loss")["deleted"] == [surplus]
+    assert "sloth state export" in " ".join(sloth("backup", "prune", "--unattended").output.split())
+    assert list_opened(shop.place, keys()) == [old] * 2
+    data("state export new.json --show-secrets --yes")
+    assert data("backup prune --unattended")["deleted"] == [old]
 
 
 def test_timers_get_the_key_although_the_spec_no_longer_has_them(shop, world, data, old):
