@@ -10,10 +10,12 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
+from sloth.cluster.refresh import comparison
 from sloth.errors import MachinesError
 from sloth.model import encryption
 from sloth.model.options import Options
 from sloth.model.secret import Secret
+from sloth.operations.state import refresh
 from sloth.runtime.spec import state_of
 from sloth.ssh.keys import fingerprint, new_pair
 from tests.cli.conftest import next_command
@@ -230,3 +232,40 @@ def test_upgrade_since_the_export_is_not_turned_back(world, lose_laptop):
         host.write("/etc/toy.version", "v1.36.4")
     assert "v1.36.4" in refusal("up", "--trust-import")["detail"]
     assert json.loads(works("state", "refresh", "--json"))["data"]["changes"] == ["recorded Kubernetes v1.36.4"]
+
+
+@pytest.mark.parametrize("upgraded", [["cp-1"], ["cp-1", "work-2"]])
+def test_half_done_upgrade_leaves_each_node_its_version(upgraded, world, lose_laptop, monkeypatch):
+    lose_laptop("nodes replace work-1")
+    for name in upgraded:
+        world.host(name).write("/etc/toy.version", "v1.36.4")
+    given, prepare = {}, toy.Toy.prepare
+
+    def note_version(self, node, cluster):
+        given[node.name] = cluster.version
+        return prepare(self, node, cluster)
+
+    monkeypatch.setattr(toy.Toy, "prepare", note_version)
+    monkeypatch.setattr(refresh, "choose_components", lambda _loaded, version, _record: {"coredns": version})
+    assert "v1.36.4" in refusal("up", "--trust-import")["detail"]
+    assert "unfinished upgrade" in works("state", "refresh")
+    assert load_record().components["v1.36.4"] == {"coredns": "v1.36.4"}
+    assert "not changed" in works("state", "refresh")
+    assert "upgrade apply --resume" in say("up --trust-import")
+    assert given == dict.fromkeys(world.living(), toy.VERSION) | dict.fromkeys(upgraded, "v1.36.4")
+
+
+def test_upgrade_is_proven_by_an_api_server_and_by_no_worker(world, lose_laptop, monkeypatch):
+    lose_laptop()
+    world.host("work-1").write("/etc/toy.version", "v1.36.9")
+    assert "not changed" in works("state", "refresh")
+    facts = toy._kube
+    monkeypatch.setattr(toy, "_kube", lambda host: [*facts(host), "kube.server=v1.36.4"])
+    works("state", "refresh")
+    assert load_record().upgrade == {"from": toy.VERSION, "to": "v1.36.4"}
+
+
+def test_node_that_no_mesh_shows_is_named(world, lose_laptop, monkeypatch):
+    lose_laptop("nodes add work")
+    monkeypatch.setattr(comparison, "ask_witnesses", lambda *_: [])  # as with Tailscale
+    assert "Kubernetes also has work-3" in say("state refresh")

@@ -5,7 +5,7 @@ The witnesses are the control-plane nodes whose host keys the record has. A work
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Protocol, runtime_checkable
@@ -108,14 +108,23 @@ class Comparison:
                 moved.append(replace(lease, mesh_address=peer.mesh_address, pod_cidr=peer.pod_cidr))
         return moved
 
-    def find_newer_version(self) -> str:
-        """Return the Kubernetes version of a finished upgrade that the record has missed; else ""."""
-        running = {self.view.fact(name).get("kube.version") for name in self.view.names} - {""}
-        with suppress(ValueError):  # there are several, or a program is damaged
-            (version,) = running
-            if self.witnesses and versions.parse(version) > versions.parse(self.cluster.record.kubernetes_version):
-                return "" if version == self.cluster.record.upgrade.get("to") else version
-        return ""
+    def list_unrecorded(self) -> list[str]:
+        """List the nodes that Kubernetes has and the record lacks, also those that no mesh shows."""
+        return sorted(readiness(self.view).keys() - set(self.view.names))
+
+    def find_missed_upgrade(self) -> tuple[str, str] | None:
+        """Return the oldest and the newest version after an upgrade that the record has missed; equal if it is finished."""
+        record = self.cluster.record
+        known = _sort_versions([record.kubernetes_version, str(record.upgrade.get("to", ""))])
+        witnessed = self._list_versions(self.witnesses)
+        if not known or not witnessed or versions.parse(witnessed[-1]) <= versions.parse(known[-1]):
+            return None
+        oldest = self._list_versions(self.view.names)[0]
+        return max(oldest, known[0], key=versions.parse), witnessed[-1]
+
+    def _list_versions(self, names: Iterable[str]) -> list[str]:
+        # kubeadm upgrades a node's API server before its kubelet.
+        return _sort_versions(self.view.fact(name).get(fact) for name in names for fact in ("kube.version", "kube.server"))
 
     def describe_gaps(self, *, ignored: Collection[str] = ()) -> list[str]:
         """List what `up` would cut off or turn back with this record. `ignored`: nodes that the user has given up."""
@@ -123,9 +132,18 @@ class Comparison:
         lines += [f"{lease.name}: its mesh address is now {lease.mesh_address}" for lease in self.list_moved()]
         if self.secret_keys:
             lines.append("Secrets are encrypted with a newer key")
-        if version := self.find_newer_version():
-            lines.append(f"the nodes run Kubernetes {version}")
+        if upgrade := self.find_missed_upgrade():
+            lines.append(f"the nodes run Kubernetes {' and '.join(dict.fromkeys(upgrade))}")
         return lines
+
+
+def _sort_versions(texts: Iterable[str]) -> list[str]:
+    """Sort the exact versions among these texts, oldest first."""
+    parsed = {}
+    for text in texts:
+        with suppress(ValueError):  # a silent node or a damaged program has none
+            parsed[versions.parse(text)] = text
+    return [parsed[numbers] for numbers in sorted(parsed)]
 
 
 def compare_record(context: RunContext) -> Comparison:

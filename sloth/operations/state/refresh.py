@@ -17,12 +17,14 @@ from sloth.model.gone_node import EXPLAIN_IMPORT, REFRESH, TRUST_IMPORT
 from sloth.model.options import Options, Outcome
 from sloth.model.originals import read_originals
 from sloth.model.phase import Phase, PhaseRun, UpdateRecord
+from sloth.model.words import name_some
 from sloth.phases.clean import remember
 from sloth.phases.connect import Connect
 from sloth.phases.kubeconfig import ReadKubeconfig
 from sloth.phases.machines import request
 from sloth.phases.preflight import choose_placements, with_placements
 from sloth.phases.survey import providers
+from sloth.runtime.components import choose_components
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.spec import known_spec
 
@@ -39,6 +41,8 @@ def refresh_record(options: Options, host_keys: Sequence[str] = ()) -> Outcome:
             refusals: list[StateError] = []
             if not news:
                 news, refusals = _accept_nodes(context, found, stated, accepted)
+            if not news:  # last: a node that was just accepted may have the older version
+                news = _follow_upgrade(context, found)
             if not news:
                 break
             changes += news
@@ -80,12 +84,23 @@ def _follow_witnesses(context: RunContext, found: Comparison) -> list[str]:
     if found.secret_keys:
         record = replace(record, encryption=found.secret_keys.dump())
         news.append("recorded the newer key of Secrets")
-    if version := found.find_newer_version():
-        record = replace(record, kubernetes_version=version, upgrade={})
-        news.append(f"recorded Kubernetes {version}")
     if news:
         context.record = context.adapters.state.save(record)
     return news
+
+
+def _follow_upgrade(context: RunContext, found: Comparison) -> list[str]:
+    """Save an upgrade, finished or not, so that `up` leaves each node its version and components."""
+    missed = found.find_missed_upgrade()
+    if missed is None:
+        return []
+    oldest, newest = missed
+    upgrade = {} if oldest == newest else {"from": oldest, "to": newest}
+    record = replace(context.record, kubernetes_version=oldest, upgrade=upgrade)
+    for version in missed:  # without any, a version gets those of an earlier sloth
+        record = record.with_components(version, choose_components(context.loaded, version, context.record))
+    context.record = context.adapters.state.save(record)
+    return [f"recorded the unfinished upgrade from {oldest} to {newest}" if upgrade else f"recorded Kubernetes {newest}"]
 
 
 def _accept_nodes(
@@ -141,6 +156,11 @@ def _describe(found: Comparison, changes: list[str]) -> Outcome:
     warnings = [
         f"{name} was not read: {view.fact(name).get(SILENT) or f'its machine is {view.machine(name)}'}" for name in unread
     ]
+    if unrecorded := found.list_unrecorded():
+        warnings.append(
+            f"Kubernetes also has {name_some(unrecorded)}, which a refresh cannot record and sloth will not manage: "
+            "import a newer export if there is one"
+        )
     lines = [*changes, *warnings, f"{record.cluster}: the record was {'updated' if changes else 'not changed'}"]
     if found.witnesses and is_unchecked_import(record):
         lines.append(f"The spec may be outdated too. {TRUST_IMPORT}")
