@@ -104,7 +104,7 @@ def test_machines_and_home_are_lost_and_two_commands_bring_the_data_back(tmp_pat
     move()
     typing += ["a slip of the hand", WORDS]
     said = works("state", "import", tmp_path / "shop.sloth")
-    assert said.endswith("if its machines are lost: sloth backup restore\nnext: sloth status\n")
+    assert said.endswith("only if all its machines are lost: sloth backup restore\nnext: sloth status\n")
     assert (Path("sloth.yaml").read_bytes(), typing) == (spec, [])
     works("backup", "restore", "--yes")
     assert world.living()["cp-1"].text(restore_flow.DATA) == "of the backup"

@@ -107,4 +107,4 @@ def advise_after_import(options: Options, record: Record, unpacking: Unpacking, 
         return [f"next: {sloth['plan']}"]
     has_hosts = any(node.host for node in record.nodes.values())
     hosts = ", put the new hosts' addresses into the spec, and keep their names" if has_hosts else ""
-    return [f"if its machines are lost{hosts}: {sloth['backup restore']}", f"next: {sloth['status']}"]
+    return [f"only if all its machines are lost{hosts}: {sloth['backup restore']}", f"next: {sloth['status']}"]
