@@ -176,7 +176,8 @@ def _merge(causes: Iterable[Cause]) -> list[Cause]:
     """One finding for each cause, however many suffer from it."""
     merged: dict[tuple[str, str, str], Cause] = {}
     for cause in sorted(causes, key=lambda each: (_WEIGHTS.index(each.weight), bool(each.doubt))):
-        key = cause.code, cause.subject, cause.summary
+        # A controller's lease and the check of the machines tell of the same outage in different words.
+        key = cause.code, cause.subject, "" if cause.code == "control-plane-down" else cause.summary
         first = merged.setdefault(key, cause)
         few = sum(each.source == "effect" for each in first.evidence) < _MOST_EFFECTS
         effects = [each for each in cause.evidence if each.source == "effect" and few]

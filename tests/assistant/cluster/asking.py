@@ -35,8 +35,8 @@ def approve(bed, cause):
     bed.sloth("approve", cause["plan"], "--wait", "0")
 
 
-def wait_until_nothing_is_wrong(bed):
+def wait_until_nothing_is_wrong(bed, *, ignored=()):
     def is_silent():
-        assert ask(bed, "what is wrong") == []
+        assert [cause for cause in ask(bed, "what is wrong") if cause["subject"] not in ignored] == []
 
     eventually(is_silent, timeout=PATIENCE, every=3)

@@ -116,7 +116,9 @@ TASKS = [
 
 @pytest.mark.parametrize("task", TASKS, ids=lambda task: task.name)
 def test_task(bed, task):
-    wait_until_nothing_is_wrong(bed)
+    # They exit while the task before has stopped the API, and health includes the last minutes.
+    controllers = [f"Pod kube-system/kube-{name}-control-1" for name in ("controller-manager", "scheduler")]
+    wait_until_nothing_is_wrong(bed, ignored=controllers if task.name == "etcd" else ())
     task.do(bed)
     try:
         causes = ask_until_named(bed, task.question)
