@@ -84,9 +84,7 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
         flaws += describe_setbacks(live, manifest, _plan(context, manifest))
         flaws += check_longhorn(context, manifest, has_api=not (under_way or live.error), allowed=allow_data_loss or going_on)
         flaws += describe_replaced_keys(context, place, manifest, has_api=not (under_way or live.error))
-        check_imported_ssh_key(context)
-        for text in () if going_on else describe_unrecorded_nodes(context, _WITHOUT_UNRECORDED):
-            context.warn(text)
+        _check_import(context, going_on=going_on)
         if not yes and not going_on:
             _ask(context, request, manifest, flaws)
         volumes = RestoreVolumes(context, place, manifest, request.begun)
@@ -123,6 +121,13 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
         "without_data": [view.as_dict() for view in report.without_data],
     }
     return name_silent(_describe_result(data, report, warnings, flaws), cluster)
+
+
+def _check_import(context: RunContext, *, going_on: bool) -> None:
+    """Refuse an imported record's replaced SSH key, and warn of nodes that the record lacks."""
+    check_imported_ssh_key(context)
+    for text in () if going_on else describe_unrecorded_nodes(context, _WITHOUT_UNRECORDED):
+        context.warn(text)
 
 
 def _describe_result(data: dict[str, Any], report: VolumeReport, of_addons: Sequence[str], flaws: Sequence[str]) -> Outcome:
