@@ -55,7 +55,9 @@ def test_nothing_listens_but_what_the_table_of_open_ports_has(bed):
             ports = {22} if "sshd" in service else set(map(int, re.findall(r"\b\d{2,5}\b", service)))
             allowed.setdefault(where, set()).update(ports)
     for node, role in (("control-1", "control plane"), ("work-1", "every node")):
-        listening = {line.split()[4] for line in bed.inside(node, "ss -H -lntu").splitlines()}
+        # `ss` also lists the unconnected UDP socket of a client that waits for an answer. A server's is still there later.
+        first, later = (bed.inside(node, f"sleep {seconds}; ss -H -lntu").splitlines() for seconds in (0, 6))
+        listening = {line.split()[4] for line in first} & {line.split()[4] for line in later}
         outside = {int(each.rpartition(":")[2]) for each in listening if not each.startswith(("127.", "[::1]"))}
         assert outside - {30000, *range(30000, 32768)} <= allowed["every node"] | allowed["some nodes"] | allowed.get(role, set())
         assert {22, 51820, 10250} <= outside
