@@ -18,6 +18,7 @@ from sloth.kube.kstatus import health
 from sloth.model.addon_plan import AddonPlan, ObjectChange
 from sloth.model.redaction import redact_field
 from sloth.model.secret import MASK, mask
+from sloth.model.secret_guesses import work_for_owner
 
 _HARMLESS = (".image", "spec.replicas")  # fields whose values are shown even beside secrets
 _SHORTEST = 6  # characters of a Secret's value that is searched for in other objects
@@ -82,6 +83,7 @@ def _describe(change: Change, fields: tuple[tuple[str, str, str], ...]) -> Objec
     return ObjectChange(action=change.action, kind=entry.kind, namespace=entry.namespace, name=entry.name, fields=fields)
 
 
+@work_for_owner()  # a member's guess elsewhere must not uncover a rendered value
 def _shown(
     field: Field, secrets: Collection[str], written: Collection[tuple[str, str]], *, hide_all: bool
 ) -> tuple[str, str, str]:

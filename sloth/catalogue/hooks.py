@@ -33,6 +33,7 @@ from sloth.kube.resource import title_of
 from sloth.kube.secret_data import as_stored
 from sloth.model.addon_plan import AddonLoss
 from sloth.model.limits import stretched
+from sloth.model.program_output import quote_output
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -353,6 +354,6 @@ def _hook_failed(addon: str, event: str, hook: Object, why: str) -> KubernetesEr
     return KubernetesError(
         "addons/hook-failed",
         f"{addon}: the {event} hook {hook['kind']} {name_of(hook)} failed",
-        detail=why,
+        detail=quote_output(why),
         hint=events if _FAILED in policies_of(hook) else logs,
     )

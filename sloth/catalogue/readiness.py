@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.catalogue.probes import answers
 from sloth.errors import KubernetesError
+from sloth.model.program_output import quote_output
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -36,7 +37,9 @@ def await_all_kinds(addon: str, entries: Sequence[Entry], seconds: float, client
     except KubernetesError as error:
         if error.code != "kube/not-healthy":
             raise
-        raise KubernetesError(error.code, f"{addon}: {error.summary}", detail=error.detail, hint=error.hint) from error
+        raise KubernetesError(
+            error.code, f"{addon}: {error.summary}", detail=quote_output(error.detail), hint=error.hint
+        ) from error
 
 
 def await_object(

@@ -9,6 +9,7 @@ from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object
 from sloth.errors import SlothError, UsageError
 from sloth.kube.faults import ImmutableFields
+from sloth.model.program_output import quote_output
 
 _ACCOUNT = re.compile(r'serviceaccount "([^"]*)" not found')
 _MISSING = re.compile(r"not found|was found|failed calling webhook")  # a namespace, a PriorityClass, the pods of a webhook
@@ -49,4 +50,5 @@ def explain_refusal(addon: str, error: SlothError, item: Object, *, confidential
         error.code, error.summary = "kube/invalid", f"{subject} of {addon} is invalid"
         error.args = (error.summary,)
         error.hint = f"correct {subject} in the source or values of `{addon}`, or with `patches`"
+    error.detail = quote_output(error.detail)
     return error

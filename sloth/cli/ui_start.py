@@ -5,13 +5,13 @@ from __future__ import annotations
 import logging
 import sys
 from contextlib import ExitStack
-from contextvars import Context
 from dataclasses import asdict, replace
 
 from sloth.cli.browser import open_browser
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.model.redaction import redact
+from sloth.model.secret_guesses import work_for_owner
 from sloth.runtime.run_command import show_outcome
 from sloth.runtime.spec import data_root, load
 from sloth.runtime.spec_place import remember_place
@@ -87,5 +87,5 @@ class _LogToUser(logging.Handler):
         self._user = options.user
 
     def emit(self, record: logging.LogRecord) -> None:
-        # Outside the context of a member's request, in which short secrets are not masked.
-        self._user.notify(Context().run(redact, self.format(record)))
+        with work_for_owner():
+            self._user.notify(redact(self.format(record)))

@@ -24,6 +24,7 @@ from sloth.hints import on_node
 from sloth.model.event import Event
 from sloth.model.limits import with_larger_factor
 from sloth.model.node import Login
+from sloth.model.program_output import quote_output
 from sloth.model.redaction import redact
 from sloth.model.secret import learn
 from sloth.model.step import Ask, Do, Put, Result, Script, Step, Upload, Wait
@@ -159,7 +160,7 @@ class _Trip:
 
     def _learn(self, pairs: Sequence[tuple[Step, Result]]) -> None:
         for step, result in pairs:
-            if isinstance(step, (Ask, Do)) and step.secret:
+            if isinstance(step, (Ask, Do)) and step.secret and result.out != step.expected:
                 learn(result.out)
 
     def _report(self, step: Step, result: Result) -> None:
@@ -234,7 +235,7 @@ def _evidence(step: Step, result: Result) -> str:
     shown = [f"$ {text[:_SHOWN]}{'…' if len(text) > _SHOWN else ''}"] if text else []
     hidden = isinstance(step, (Ask, Do)) and step.secret
     said = redact(result.err or ("" if hidden else result.out))
-    return "\n".join([*shown, *said.splitlines()[-_EVIDENCE:]])
+    return quote_output("\n".join([*shown, *said.splitlines()[-_EVIDENCE:]]))
 
 
 class Sessions:

@@ -25,7 +25,7 @@ def read_address(server: str, token: str, ca: str = "") -> Connection:
     token = token.strip()
     if not re.fullmatch(r"[!-~]+", token):
         raise _refuse("the token is empty, or has spaces or characters outside ASCII", "paste only the token, without `Bearer`")
-    return _check_address(Connection(server=server.strip().rstrip("/"), ca=authority, token=Secret(token)))
+    return _check_address(Connection(server=server.strip().rstrip("/"), ca=authority, token=Secret(token, quotable=False)))
 
 
 def read_kubeconfig(text: str, context: str = "") -> Connection:

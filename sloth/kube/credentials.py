@@ -108,7 +108,7 @@ class Credentials:
                     ) from error
                 text = ""  # being replaced right now: the last one may still do
             if text and (self._file_token is None or text != self._file_token.reveal()):
-                self._file_token = Secret(text)
+                self._file_token = Secret(text, quotable=False)
             self._file_at = self._now()
         if self._file_token is None:
             raise CredentialsError("kube/no-token", f"the token file {path} is empty", hint=f"ls -l {path}")
@@ -204,7 +204,7 @@ def read_credential(text: bytes, plugin: ExecPlugin) -> Given:
         token, key = status.get("token"), status.get("clientKeyData")
         expires = status.get("expirationTimestamp")
         given = Given(
-            token=Secret(token) if token else None,
+            token=Secret(token, quotable=False) if token else None,
             certificate=(status.get("clientCertificateData") or "").encode(),
             key=Secret(key) if key else None,
             expires=datetime.fromisoformat(expires.replace("Z", "+00:00")).timestamp() if expires else None,

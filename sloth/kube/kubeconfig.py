@@ -283,10 +283,10 @@ def connection_of(name: str, cluster: Mapping[str, Any], user: Mapping[str, Any]
         proxy=cluster.get("proxy-url") or "",
         client_certificate=certificate,
         client_key=Secret(key.decode("ascii", "replace")) if key else None,
-        token=Secret(token) if token else None,
+        token=Secret(token, quotable=False) if token else None,
         token_file=Path(file) if file else None,
         username=user.get("username") or "",
-        password=Secret(password) if password else None,
+        password=Secret(password, quotable=False) if password else None,
         namespace=namespace,
         name=name,
     )

@@ -11,6 +11,7 @@ from sloth.errors import KubernetesError
 from sloth.kube.faults import ApiError, fault_of, status_object
 from sloth.kube.request import APPLY_PATCH as APPLY_PATCH  # noqa: PLC0414
 from sloth.kube.request import Request as Request  # noqa: PLC0414  its documented import path
+from sloth.model.secret_guesses import note_object_names
 
 JSON = "application/json"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
@@ -66,6 +67,8 @@ def document(answer: Answer, request: Request) -> Object:
 
 def loads(body: bytes | msgspec.Raw, decoder: msgspec.json.Decoder[Any] = _OBJECT) -> Any:
     """One JSON object, or what the decoder makes of it. Raises KubernetesError for anything else."""
+    if isinstance(body, bytes):  # a Raw is part of a body that was here before
+        note_object_names(body)
     try:
         return decoder.decode(body)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:

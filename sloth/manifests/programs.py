@@ -10,6 +10,7 @@ from shlex import join
 
 from sloth.errors import KubernetesError
 from sloth.model.limits import stretched
+from sloth.model.program_output import quote_output
 from sloth.model.redaction import redact
 
 log = logging.getLogger(__name__)
@@ -29,7 +30,7 @@ def run_program(command: Sequence[str], env: Mapping[str, str] | None = None) ->
         raise _failure(command, str(error)) from error
     if done.returncode:
         said = redact(done.stderr.decode(errors="replace").strip())  # before it is cut, perhaps within a secret
-        raise _failure(command, f"exit code {done.returncode}\n{said[-_MUCH:]}")
+        raise _failure(command, f"exit code {done.returncode}\n{quote_output(said[-_MUCH:])}")
     return done.stdout
 
 

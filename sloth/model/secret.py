@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from typing import Any
 
-from sloth.model.secret_guesses import MIN_UNGUESSABLE, is_for_member, may_be_guess, note_read
+from sloth.model.secret_guesses import is_for_member, is_guessable, may_be_guess, note_read
 
 MASK = "***"
 _SHORTEST_MASKED = 6  # characters; masking shorter values would eat ordinary words
@@ -21,7 +21,7 @@ _UNRESERVED = re.compile(r"[A-Za-z0-9_.~-]")  # in addresses (RFC 3986)
 _IN_ADDRESS = [chr(byte) if _UNRESERVED.match(chr(byte)) else f"%{byte:02X}" for byte in range(256)]
 _known: set[str] = set()
 _by_head: dict[str, list[str]] = {}  # first characters -> values and their encodings that begin so, longest first
-_guessable: dict[str, str] = {}  # each encoding of a short value -> that value
+_guessable: dict[str, str] = {}  # each encoding of a guessable value -> that value
 _learning = threading.Lock()  # nodes are prepared in threads, and their keys all begin alike
 
 
@@ -29,18 +29,21 @@ class Secret:
     """A secret text. `str()`, `repr()` and f-strings give `***`; only `reveal()` returns the value.
 
     With `known` false the masker does not learn it: for large texts that are never printed and would slow masking down.
+    With `quotable` false no program prints it back, so a team's server need not mask it, which could confirm a guess.
     """
 
-    __slots__ = ("_value",)
+    __slots__ = ("_quotable", "_value")
 
-    def __init__(self, value: str, *, known: bool = True) -> None:
+    def __init__(self, value: str, *, known: bool = True, quotable: bool = True) -> None:
         self._value = value
+        self._quotable = quotable
         if known:
-            learn(value)
+            learn(value, quotable=quotable)
 
     def reveal(self) -> str:
         """The value itself, for code that sends or encrypts it."""
-        note_read(self._value)
+        if self._quotable and (whole := self._value.strip()) in _guessable:
+            note_read(whole)
         return self._value
 
     def __str__(self) -> str:
@@ -68,16 +71,20 @@ class Reference:
         return self.read(self.source)
 
 
-def learn(value: str) -> None:
+def learn(value: str, *, quotable: bool = True) -> None:
     """Mask this value and its usual encodings from now on; of several lines (a key, a kubeconfig), also random-looking parts."""
     whole = value.strip()
-    note_read(whole)
+    if len(whole) < _SHORTEST_MASKED:
+        return
+    can_be_guessed = is_guessable(whole)
+    if can_be_guessed and quotable:
+        note_read(whole)
     with _learning:
-        if len(whole) < _SHORTEST_MASKED or whole in _known:
+        if whole in _known:
             return
         _known.update(_list_parts(whole))
         for form in list_forms(whole):
-            if len(whole) < MIN_UNGUESSABLE:
+            if can_be_guessed:
                 _guessable[form] = whole
             forms = _by_head.setdefault(form[:_SHORTEST_MASKED], [])
             at = bisect(forms, (-len(form), form), key=lambda each: (-len(each), each))

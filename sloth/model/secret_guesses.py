@@ -1,66 +1,121 @@
-"""Decides where a short secret is masked by its value, while sloth works for the members of a team.
+"""Decides where a guessable secret is masked by its value, while sloth works for the members of a team.
 
 A mask in a text that a member wrote, such as a name in an error or the log of their pod, would confirm a guess.
-So only the task or thread that has read a short secret masks it: no other can print it by accident.
-Even that one leaves the words alone that members have given to it.
+So only the task or thread that has read a guessable secret masks it: no other can print it by accident.
+Even that one leaves members' words and the names of objects alone.
+The output of other programs may have both the secret and a guess, so there it is withheld whole.
 """
 
 from __future__ import annotations
 
 import json
 import os
+import re
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-MIN_UNGUESSABLE = 32  # characters; keys and tokens are masked everywhere
 MEMBER_WORDS = "SLOTH_MEMBER_WORDS"  # a JSON list, for the commands that a team's server starts
+_MIN_KEY_LENGTH = 32
+_MIN_RANDOM_LENGTH = 16
+_MIN_RANDOM_BITS = 50
+# A kind of piece, the bits of each character, and the max for a piece: a longer one may be a common word or a year.
+_PIECES = ((r"[A-Z]?[a-z]+|[A-Z]+", 4.7, 11), (r"[0-9]+", 3.3, 7), (r"[^A-Za-z0-9]", 2, 2))
+_OBJECT_NAME = rb'"(?:name|namespace|[a-zA-Z]+Name)": ?"([ !#-~]+)"'
 
-_inherited = set(json.loads(os.environ[MEMBER_WORDS])) if MEMBER_WORDS in os.environ else None
-# All tasks and threads of a request share one set. None: the work is for the owner.
-_words: ContextVar[set[str] | None] = ContextVar("words of members", default=_inherited)
+
+class _MemberText:
+    """What members may have written. All tasks and threads of a request share it."""
+
+    def __init__(self, words: Iterable[str] = ()) -> None:
+        self.words = set(words)
+        self.object_names: set[str] = set()  # apart, because a command reads them itself
+
+
+_inherited = _MemberText(json.loads(os.environ[MEMBER_WORDS])) if MEMBER_WORDS in os.environ else None
+# None: the work is for the owner.
+_text: ContextVar[_MemberText | None] = ContextVar("text of members", default=_inherited)
 # What a task or thread adds ends with it. None: it may have read any secret.
-_read: ContextVar[frozenset[str] | None] = ContextVar("short secrets read", default=None)
+_read: ContextVar[frozenset[str] | None] = ContextVar("guessable secrets read", default=None)
+_read_by_process: set[str] = set()
+
+
+def is_guessable(value: str) -> bool:
+    """Whether a list of words and their variations could contain it. When in doubt it could, unlike in `looks_random`."""
+    if not _MIN_RANDOM_LENGTH <= len(value) < _MIN_KEY_LENGTH:
+        return len(value) < _MIN_RANDOM_LENGTH
+    bits = sum(min(len(piece) * each, limit) for kind, each, limit in _PIECES for piece in set(re.findall(kind, value)))
+    return bits < _MIN_RANDOM_BITS
 
 
 @contextmanager
 def work_for_member() -> Iterator[None]:
     """Apply these rules to the block, and to the tasks and threads that inherit its context."""
-    words = _words.set(set())
+    text = _text.set(_MemberText())
     read = _read.set(frozenset())
     try:
         yield
     finally:
         _read.reset(read)
-        _words.reset(words)
+        _text.reset(text)
+
+
+@contextmanager
+def work_for_owner() -> Iterator[None]:
+    """Mask every secret in the block: for text that no member gets, or that none has written."""
+    text = _text.set(None)
+    try:
+        yield
+    finally:
+        _text.reset(text)
 
 
 def is_for_member() -> bool:
-    return _words.get() is not None
+    return _text.get() is not None
 
 
 def note_read(value: str) -> None:
-    """Note that the current task or thread has this secret."""
+    """Note that the current task or thread has this guessable secret."""
+    _read_by_process.add(value)
     read = _read.get()
-    if read is not None and len(value.strip()) < MIN_UNGUESSABLE:
-        _read.set(read | {value.strip()})
+    if read is not None:
+        _read.set(read | {value})
 
 
 def note_member_words(words: Iterable[object]) -> None:
     """Note what members may have written, before work that reads secrets repeats it."""
-    noted = _words.get()
-    if noted is not None:
-        noted.update([str(word) for word in words])
+    if text := _text.get():
+        text.words.update([str(word) for word in words])
+
+
+def note_object_names(body: bytes) -> None:
+    """Note the names in an answer of the Kubernetes API, unless the work has no secret that they could be a guess at."""
+    text = _text.get()
+    if text and _read.get() != frozenset():
+        text.object_names.update([name.decode() for name in re.findall(_OBJECT_NAME, body)])
 
 
 def list_member_words() -> list[str]:
-    return sorted(_words.get() or ())
+    text = _text.get()
+    return sorted(text.words) if text else []
+
+
+def has_guessable_secret() -> bool:
+    """Whether the work is for a member, and has read a secret that they could guess."""
+    return is_for_member() and bool(_list_read())
 
 
 def may_be_guess(value: str, forms: Iterable[str]) -> bool:
-    """Whether a copy of this short secret, in one of its encodings, must stay unmasked here."""
-    read = _read.get()
-    if read is not None and value not in read:
+    """Whether a copy of this guessable secret, in one of its encodings, must stay unmasked here."""
+    text = _text.get()
+    if text is None:
+        return False
+    if value not in _list_read():
         return True
-    written = "\n".join(list_member_words())
+    written = "\n".join(text.words | text.object_names)
     return any(form in written for form in forms)
+
+
+def _list_read() -> set[str] | frozenset[str]:
+    read = _read.get()
+    return _read_by_process if read is None else read

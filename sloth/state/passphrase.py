@@ -74,7 +74,7 @@ def _checked(text: str, whence: str) -> Secret:
             where=whence,
             hint="read -rs SLOTH_PASSPHRASE && export SLOTH_PASSPHRASE",
         )
-    return Secret(text)
+    return Secret(text, quotable=False)
 
 
 def _from_file(path: Path) -> Secret:

@@ -9,7 +9,6 @@ import os
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from contextvars import Context
 from dataclasses import asdict
 from functools import lru_cache
 from pathlib import Path
@@ -18,6 +17,7 @@ from typing import NamedTuple, TextIO
 
 from sloth.files.folders import private
 from sloth.model.event import BatchListener, Event
+from sloth.model.secret_guesses import work_for_owner
 from sloth.model.words import name_some, pluralize, printable, sort_names
 from sloth.terminal.alike import generalize, group_alike
 from sloth.terminal.progress import Phase, Progress, Work, duration
@@ -298,5 +298,5 @@ class _Handler(logging.Handler):
             text = self.format(record)
         except Exception:  # a log call with wrong arguments must not end a run
             text = f"{record.msg} {record.args}"
-        # Outside the context of a member's request, in which short secrets are not masked.
-        self._to(_format_line(record.created, Context().run(redact, f"{record.levelname.lower()} {record.name}: {text}")))
+        with work_for_owner():
+            self._to(_format_line(record.created, redact(f"{record.levelname.lower()} {record.name}: {text}")))

@@ -36,4 +36,4 @@ async def run_as_user(client: AsyncClient, words: Sequence[str], write: Writer) 
             run_helm(words, settings)
 
     # Not in the loop's pool: the writes that it waits for need threads of that pool.
-    await run_detached(lambda: context.run(run), "helm")
+    await run_detached(run, "helm")

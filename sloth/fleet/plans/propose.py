@@ -30,6 +30,7 @@ from sloth.kube import ApiError, kubeconfig
 from sloth.model.change import ActOnObjects, Change, EditSpec, Mend, RunOperation
 from sloth.model.redaction import redact
 from sloth.model.secret import MASK, mask
+from sloth.model.secret_guesses import work_for_owner
 from sloth.model.words import printable
 
 MOST_CHANGES, LARGEST = 50, 1 << 20  # bytes
@@ -88,6 +89,7 @@ async def make_plan(
     return await asyncio.to_thread(PlanStore.of(scope, queue).add, kept), parts
 
 
+@work_for_owner()
 def _may_hold_secret(changes: str, parts: Sequence[Part]) -> bool:
     """Whether the changes must be encrypted. Others are not, so a terminal with another passphrase can approve them."""
     if "Secret" in changes or any(step.entry.kind == "Secret" for part in parts for step in part.steps):

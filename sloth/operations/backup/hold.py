@@ -15,6 +15,7 @@ from sloth.errors import ConnectError, SlothError, StepError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Login
 from sloth.model.phase import Each, PhaseRun
+from sloth.model.program_output import quote_output
 from sloth.model.spec import BackupHook
 from sloth.model.step import Do, Put, Step, once
 from sloth.phases.looks import find_server_phases
@@ -93,7 +94,7 @@ class _Program:
             raise StepError(
                 "backup/hook-failed",
                 f"the hook of {self.claims} failed",
-                detail=result.err.strip(),
+                detail=quote_output(result.err.strip()),
                 where=self.login.node,
                 hint="sloth backup show",
             )

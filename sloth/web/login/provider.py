@@ -23,7 +23,7 @@ from joserfc.jws import JWSRegistry
 
 from sloth.errors import CredentialsError
 from sloth.kube.tls import trusting
-from sloth.model.secret_guesses import note_member_words
+from sloth.model.program_output import quote_output
 from sloth.model.spec import LOCAL_USER_PREFIX, OidcSpec
 from sloth.web.login.grant import Grant, GrantEnded
 
@@ -84,7 +84,6 @@ class Provider:
         return address, Attempt(state, nonce, verifier, callback, target, time.time())
 
     def finish(self, attempt: Attempt, code: str) -> Grant:
-        note_member_words([code])  # a refusal may quote it
         with self._connect() as (client, metadata):
             tokens = client.fetch_token(
                 metadata["token_endpoint"],
@@ -176,7 +175,7 @@ class Provider:
                 yield client, self._metadata
         except (httpx2.HTTPError, AuthlibBaseError, JoseError, ValueError, LookupError, TypeError) as error:
             detail = f"its answer has no {error}" if isinstance(error, KeyError) else str(error) or type(error).__name__
-            raise self.explain(detail) from None
+            raise self.explain(quote_output(detail) if isinstance(error, AuthlibBaseError) else detail) from None
 
     def _discover(self, client: OAuth2Client) -> Mapping[str, Any]:
         metadata: Mapping[str, Any] = _get(client, f"{self.spec.issuer.rstrip('/')}/.well-known/openid-configuration")

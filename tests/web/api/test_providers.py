@@ -11,7 +11,8 @@ from joserfc.jwk import ECKey
 from joserfc.jws import JWSRegistry
 
 from sloth.errors import CredentialsError
-from sloth.model.secret import MASK, Reference, Secret
+from sloth.model.program_output import WITHHELD_OUTPUT
+from sloth.model.secret import Reference, Secret
 from sloth.model.secret_guesses import work_for_member
 from sloth.model.spec import OidcSpec
 from sloth.web.login import provider
@@ -110,10 +111,10 @@ def test_user_is_told_of_linked_groups_and_of_a_missing_refresh_token(fake):
     assert "fewer groups" in notice and "no refresh token" in notice
 
 
-@pytest.mark.parametrize(("code", "shown"), [("code", MASK), ("summer-sun", "summer-sun")])
-def test_refusal_quotes_the_clients_secret_only_to_a_caller_who_sent_it(fake, code, shown):
+@pytest.mark.parametrize("code", ["code", "summer-sun"])
+def test_refusal_confirms_no_guess_at_the_clients_secret(fake, code):
     client = Provider(OidcSpec(issuer=fake.issuer, client_id="sloth", client_secret=Reference("summer-sun", Secret)))
     fake.refusal = (401, "summer-sun is not valid")
     with work_for_member(), pytest.raises(CredentialsError) as caught:
         client.finish(Attempt("state", "nonce", "v" * 43, "https://ui.example.com", "/", 0), code)
-    assert caught.value.detail.startswith(f"{shown} is not valid")
+    assert caught.value.detail == WITHHELD_OUTPUT
