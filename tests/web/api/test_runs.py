@@ -94,7 +94,9 @@ def test_lost_volume_and_deletion_are_each_put_to_the_user(monkeypatch, tmp_path
         assert "default/orders" in question["errors"][0]["detail"]
 
         Storage(client, tmp_path).local("later", "work-2")
-        question = toys.confirm(question)
+        loss = toys.confirm(question)
+        assert list_codes(loss) == ["volumes/would-be-lost"] and "default/later" in loss["errors"][0]["detail"]
+        question = toys.confirm(loss)
         assert question["state"] == "asking" and "default/later" in question["errors"][0]["detail"], (
             "the yes was to another question"
         )
