@@ -63,7 +63,7 @@ def join_info(node: Node, cluster: Cluster) -> Script[JoinInfo]:
             title="create a join token",
             run=f"kubeadm token create --ttl $((30 * {SHELL_FACTOR}))m --description 'made by sloth' --print-join-command",
             secret=True,
-            expected="kubeadm join --token predicted.token0000000000 --discovery-token-ca-cert-hash sha256:predicted",
+            expected=f"kubeadm join --token predicted.{'0' * 32} --discovery-token-ca-cert-hash sha256:predicted",
             hint="sloth status",
         ),
     ]

@@ -18,7 +18,7 @@ from sloth.kube.kstatus import health
 from sloth.model.addon_plan import AddonPlan, ObjectChange
 from sloth.model.redaction import redact_field
 from sloth.model.secret import MASK, mask
-from sloth.model.secret_guesses import work_for_owner
+from sloth.model.secret_guesses import has_guessable_secret
 
 _HARMLESS = (".image", "spec.replicas")  # fields whose values are shown even beside secrets
 _SHORTEST = 6  # characters of a Secret's value that is searched for in other objects
@@ -83,13 +83,13 @@ def _describe(change: Change, fields: tuple[tuple[str, str, str], ...]) -> Objec
     return ObjectChange(action=change.action, kind=entry.kind, namespace=entry.namespace, name=entry.name, fields=fields)
 
 
-@work_for_owner()  # a member's guess elsewhere must not uncover a rendered value
 def _shown(
     field: Field, secrets: Collection[str], written: Collection[tuple[str, str]], *, hide_all: bool
 ) -> tuple[str, str, str]:
     texts = (field.before, field.after)
     hide = any(mask(text) != text or any(value in text for value in secrets) for text in texts)
     hide = hide or any(redact_field(field.path, text) != text for text in texts)
+    hide = hide or has_guessable_secret()  # a value may be that secret, or a member's guess at it
     is_doubtful = hide_all and not field.path.endswith(_HARMLESS)
     before, after = (MASK if (hide or is_doubtful) and text else text for text in texts)
     if is_doubtful and not hide and _repeats_settings(field, written):

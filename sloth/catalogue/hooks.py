@@ -241,7 +241,7 @@ def _resource(item: Object) -> str:
 
 
 def _report(say: Say, addon: str, hook: Object, problem: str) -> None:
-    say(f"{addon}: still waiting for {hook['kind']} {name_of(hook)}: {problem}")
+    say(f"{addon}: still waiting for {hook['kind']} {name_of(hook)}: {quote_output(problem)}")
 
 
 def _can_continue(addon: str, hook: Object, live: Object, client: Client) -> bool:

@@ -37,9 +37,7 @@ def await_all_kinds(addon: str, entries: Sequence[Entry], seconds: float, client
     except KubernetesError as error:
         if error.code != "kube/not-healthy":
             raise
-        raise KubernetesError(
-            error.code, f"{addon}: {error.summary}", detail=quote_output(error.detail), hint=error.hint
-        ) from error
+        raise KubernetesError(error.code, f"{addon}: {error.summary}", detail=error.detail, hint=error.hint) from error
 
 
 def await_object(
@@ -54,7 +52,11 @@ def await_object(
         return
     condition = _CONDITIONS.get(entry.kind, "")
     if any_kind or condition or entry.kind in _SETTLING:
-        client.wait(entry.resource, entry.name, entry.namespace or None, until=condition, seconds=seconds, every=every)
+        try:
+            client.wait(entry.resource, entry.name, entry.namespace or None, until=condition, seconds=seconds, every=every)
+        except KubernetesError as error:
+            error.detail = quote_output(error.detail)  # a status can have the last words of a container
+            raise
 
 
 def _is_ready_without(silent: Sequence[str], client: Client, workload: Mapping[str, Any]) -> bool:

@@ -11,6 +11,7 @@ from typing import Any
 
 from sloth.errors import CredentialsError
 from sloth.model import own_secrets
+from sloth.model.program_output import quote_output
 from sloth.model.secret import Secret
 
 TIMEOUT = 60  # seconds for a command; a password manager may ask its owner
@@ -129,7 +130,7 @@ def _from_command(words: Sequence[str]) -> str:
         raise _failed(words, f"cannot be run: {getattr(error, 'strerror', error)}") from None
     if done.returncode != 0:
         evidence = done.stderr.decode(errors="replace").strip().splitlines()[-5:]
-        raise _failed(words, f"failed with exit code {done.returncode}", "\n".join(evidence))
+        raise _failed(words, f"failed with exit code {done.returncode}", quote_output("\n".join(evidence)))
     return _require_text(text, f"the output of `{words[0]}`")
 
 

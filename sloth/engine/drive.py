@@ -197,6 +197,7 @@ def _reads(step: Step) -> bool:
 def _failure(step: Step, result: Result, node: str) -> StepError:
     hint = on_node(step.hint, node) if isinstance(step, (Do, Wait)) and step.hint else "sloth up"
     if failure := delivery_error(result.err, node):
+        failure.detail = quote_output(failure.detail)
         return failure
     if _NO_SPACE in result.err.lower():
         return StepError(

@@ -17,7 +17,7 @@ from sloth.contracts.distribution import JoinInfo
 from sloth.k3s_family.clean import reset
 from sloth.k3s_family.config import founding_text, joining_text
 from sloth.k3s_family.registration import membership_text
-from sloth.k3s_family.secure_token import PREDICTED_TOKEN, SERVER_TOKEN, format_token, no_token_error
+from sloth.k3s_family.secure_token import PREDICTED_PASSWORD, PREDICTED_TOKEN, SERVER_TOKEN, format_token, no_token_error
 from sloth.k3s_family.state import (
     PORTS,
     ask_state,
@@ -84,7 +84,7 @@ def join_info(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[JoinI
     steps: list[Step] = [
         Wait(title="wait for the Kubernetes API", until=variant.admin.api_answers, diagnose=WHY, hint="sloth status"),
         Ask(title="read the server token", run=f"cat {full}", secret=True, expected=PREDICTED_TOKEN),
-        Ask(title="read the agent token", run=f"cat {variant.agent_token}", secret=True, expected="predicted"),
+        Ask(title="read the agent token", run=f"cat {variant.agent_token}", secret=True, expected=PREDICTED_PASSWORD),
     ]
     _, server, agent = yield from run_steps(steps)
     parts = SERVER_TOKEN.search(server.out)

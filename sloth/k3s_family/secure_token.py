@@ -9,7 +9,8 @@ from sloth.model.node import Node
 from sloth.model.secret import Secret
 
 SERVER_TOKEN = re.compile(r"^K10(?P<ca_hash>[0-9a-f]{64})::server:(?P<password>\S+)$", re.M)
-PREDICTED_TOKEN = f"K10{'0' * 64}::server:predicted"  # for a rehearsal
+PREDICTED_PASSWORD = f"predicted{'0' * 32}"  # a short one would count as a guessable secret
+PREDICTED_TOKEN = f"K10{'0' * 64}::server:{PREDICTED_PASSWORD}"  # for a rehearsal
 
 
 def format_token(ca_hash: str, user: str, password: str) -> Secret:

@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.model.secret import MASK
+from sloth.model.secret import MASK, knows_guessable_value
 from sloth.model.secret_guesses import is_for_member
 
 _REQUEST_WORDS = re.compile(r"(get|list|watch|create|replace|patch|apply|delete|log of) ([a-z][\w.-]*)(?= |$)")  # Resource.words
@@ -98,7 +98,7 @@ def fault_of(status: dict[str, Any], http: int, what: str, body: bytes = b"") ->
     """The failure that a Status object means. Watches send one within an answer of 200."""
     http = int(status.get("code") or http)
     reason = str(status.get("reason") or _BY_STATUS.get(http, ""))
-    if is_for_member():
+    if is_for_member() and knows_guessable_value():
         body = b""  # unlike the API server, a proxy before it may quote the server's credentials
     message = str(status.get("message") or body[:_MUCH].decode(errors="replace").strip() or f"HTTP {http}")
     case = _BY_REASON.get(reason) or _BY_REASON.get(_BY_STATUS.get(http, ""), _SERVER)

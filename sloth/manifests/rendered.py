@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError
+from sloth.model.secret_guesses import work_for_owner
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -55,6 +56,7 @@ def kustomize(folder: str, mirror: str = "") -> tuple[str, bytes]:
     """Render a kustomization, also one with `helmCharts`; `mirror` may have Helm. Raises KubernetesError."""
     from sloth.manifests.helm import find_helm, isolated_environment
     from sloth.manifests.programs import run_program
+    from sloth.model.program_output import quote_output
 
     tool, kubectl = shutil.which("kustomize"), shutil.which("kubectl")
     if not (tool or kubectl):
@@ -65,9 +67,11 @@ def kustomize(folder: str, mirror: str = "") -> tuple[str, bytes]:
         )
     command = [tool, "build", folder] if tool else [str(kubectl), "kustomize", folder]
     try:
-        return f"kustomize {folder}", run_program(command)
+        with work_for_owner():  # its messages decide about a second try
+            return f"kustomize {folder}", run_program(command)
     except KubernetesError as error:
         if "must specify --enable-helm" not in error.detail:  # kustomize, api/internal/builtins/HelmChartInflationGenerator.go
+            error.detail = quote_output(error.detail)
             raise
     command += ["--enable-helm", "--helm-command", find_helm(mirror)]
     return f"kustomize {folder}", run_program(command, isolated_environment())

@@ -12,6 +12,7 @@ from shlex import quote
 from sloth.errors import KubernetesError
 from sloth.manifests.source_pins import without_login
 from sloth.model.limits import stretched
+from sloth.model.program_output import quote_output
 from sloth.model.spec import AddonSpec
 
 _SECONDS = 300.0  # for each command
@@ -69,7 +70,7 @@ def _git(spec: AddonSpec, folder: Path, *words: str, part: str = "") -> str:
         )
         if done.returncode == 0:
             return done.stdout
-        why = done.stderr.strip() or f"exit code {done.returncode}"
+        why = quote_output(without_login(done.stderr.strip())) or f"exit code {done.returncode}"
     except subprocess.TimeoutExpired:
         why = f"timed out after {stretched(_SECONDS):g} s"
     except OSError as error:

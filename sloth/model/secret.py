@@ -155,6 +155,11 @@ def mask_spans(text: str, spans: Iterable[tuple[int, int]]) -> str:
     return "".join([*parts, text[done:]]) if parts else text
 
 
+def knows_guessable_value() -> bool:
+    """Whether any secret of this process is guessable, also one that is not `quotable`."""
+    return bool(_guessable)
+
+
 def known_values() -> frozenset[str]:
     """All known secrets, for tests that search a run's output."""
     return frozenset(_known)

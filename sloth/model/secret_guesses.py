@@ -21,6 +21,8 @@ _MIN_RANDOM_LENGTH = 16
 _MIN_RANDOM_BITS = 50
 # A kind of piece, the bits of each character, and the max for a piece: a longer one may be a common word or a year.
 _PIECES = ((r"[A-Z]?[a-z]+|[A-Z]+", 4.7, 11), (r"[0-9]+", 3.3, 7), (r"[^A-Za-z0-9]", 2, 2))
+# Join tokens of kubeadm and key ids of AWS: random, but often with long runs of letters.
+_GENERATED = r"[a-z0-9]{6}\.[a-z0-9]{16}|A[KS]IA[A-Z0-9]{16}"
 _OBJECT_NAME = rb'"(?:name|namespace|[a-zA-Z]+Name)": ?"([ !#-~]+)"'
 
 
@@ -45,7 +47,7 @@ def is_guessable(value: str) -> bool:
     if not _MIN_RANDOM_LENGTH <= len(value) < _MIN_KEY_LENGTH:
         return len(value) < _MIN_RANDOM_LENGTH
     bits = sum(min(len(piece) * each, limit) for kind, each, limit in _PIECES for piece in set(re.findall(kind, value)))
-    return bits < _MIN_RANDOM_BITS
+    return bits < _MIN_RANDOM_BITS and not re.fullmatch(_GENERATED, value)
 
 
 @contextmanager
@@ -93,6 +95,12 @@ def note_object_names(body: bytes) -> None:
     text = _text.get()
     if text and _read.get() != frozenset():
         text.object_names.update([name.decode() for name in re.findall(_OBJECT_NAME, body)])
+
+
+def note_listing(listing: str) -> None:
+    """Note what kubectl has listed on a node: names and counts of objects, but none of their data."""
+    if text := _text.get():
+        text.object_names.add(listing)
 
 
 def list_member_words() -> list[str]:

@@ -13,6 +13,7 @@ from typing import Any
 
 from sloth.errors import MachinesError, SlothError
 from sloth.model.names import Entry, NamePlan
+from sloth.model.program_output import quote_output
 from sloth.model.redaction import redact
 from sloth.names.providers import load_provider
 
@@ -148,7 +149,7 @@ class OctoDns:
             raise MachinesError(
                 "dns/provider-failed",
                 f"{self._name}: cannot read or change {plan.host}",
-                detail=redact(f"{type(error).__name__}: {error}")[:2000],
+                detail=quote_output(redact(f"{type(error).__name__}: {error}")[:2000]),
                 where="spec.network.dns",
                 hint="check the address and the credentials in spec.network.dns.options",
             ) from None

@@ -11,6 +11,7 @@ from sloth.model.host_setup import HostCommand, HostFile, HostSetup
 from sloth.model.node import Node
 from sloth.model.redaction import redact
 from sloth.model.secret import Reference, Secret
+from sloth.model.secret_guesses import work_for_owner
 from sloth.model.step import Do, Put, Step
 from sloth.node_setup.custom.notes import Note, hash_text, make_note
 from sloth.node_setup.host import OWN_SYSCTL
@@ -167,6 +168,7 @@ def _add_key(line: str, user: str) -> Entry:
     return _make_entry(note, step)
 
 
+@work_for_owner()  # no member writes commands
 def _name_command(command: HostCommand) -> str:
     if command.name:
         return command.name

@@ -11,6 +11,7 @@ from sloth.catalogue.longhorn.state import selects_instance_manager
 from sloth.kube.wire import Object
 from sloth.kube.workloads.budgets import is_operated
 from sloth.kube.workloads.verdict import judge_count
+from sloth.model.secret_guesses import note_listing
 
 SYSTEM = "kube-system"
 _TAB = '{"\\t"}'
@@ -128,6 +129,7 @@ echo '= workloads'
 
 def split_sections(text: str) -> dict[str, list[str]]:
     """Return the lines below each `= NAME`."""
+    note_listing(text)
     parts: dict[str, list[str]] = {}
     for line in text.splitlines():
         if line.startswith("= "):

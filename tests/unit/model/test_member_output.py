@@ -7,25 +7,36 @@ import random
 import string
 import subprocess
 import sys
+from contextlib import suppress
 from types import SimpleNamespace
-from unittest.mock import MagicMock
+from unittest.mock import MagicMock, patch
 
 import pytest
 
 from sloth.catalogue.comparison import _shown
+from sloth.catalogue.hooks import _report
+from sloth.catalogue.readiness import await_ready
 from sloth.catalogue.refusals import explain_refusal
+from sloth.contracts.secret_ref import resolve
 from sloth.engine.drive import drive
-from sloth.errors import SlothError
+from sloth.errors import KubernetesError, SlothError
 from sloth.fleet.plans.propose import _may_hold_secret
 from sloth.fleet.threads import run_detached
+from sloth.k3s_family import member
 from sloth.kube.faults import fault_of
 from sloth.kube.wire import loads
 from sloth.manifests.programs import run_program
+from sloth.manifests.rendered import kustomize
+from sloth.manifests.repository import _git
 from sloth.model.program_output import WITHHELD_OUTPUT
 from sloth.model.secret import MASK, Secret, mask
-from sloth.model.secret_guesses import MEMBER_WORDS, is_guessable, note_member_words, work_for_member
+from sloth.model.secret_guesses import MEMBER_WORDS, has_guessable_secret, is_guessable, note_member_words, work_for_member
 from sloth.model.step import Do, Result
+from sloth.names.zone import OctoDns
+from sloth.node_setup.custom.entries import _name_command
+from sloth.phases.rolling.overview import split_sections
 from sloth.state.passphrase import passphrase
+from tests.unit.distributions.kubeadm.clusters import KUBEADM
 
 GUESS = "autumn-2031"
 OTHER = "spring-2032"
@@ -48,6 +59,39 @@ def refuse_addon(text):
     raise explain_refusal("db", fault_of({"message": text}, 403, "apply"), item, confidential=False)
 
 
+def fail_download(text):
+    fail_step(f"{text}\nsloth-error artifacts/mirror-unreachable kubelet cannot be fetched")
+
+
+def fail_secret_command(text):
+    resolve({"command": ["sh", "-c", 'echo "$0" >&2; false', text]})
+
+
+def fail_wait(text):
+    client = MagicMock()
+    client.wait.side_effect = KubernetesError("kube/not-healthy", "db is not healthy", detail=text, hint="sloth health")
+    await_ready([MagicMock(kind="Deployment")], 1, client)
+
+
+def fail_dns(text):
+    with OctoDns._explain(SimpleNamespace(_name="dns"), SimpleNamespace(host="api.example.com")):
+        raise OSError(text)
+
+
+def fail_git(text):
+    with patch("subprocess.run", return_value=SimpleNamespace(returncode=1, stderr=text)):
+        _git(SimpleNamespace(name="db", git="file:///db", ref="main"), "db", "fetch")
+
+
+def fail_kustomize(text):
+    failed = SimpleNamespace(returncode=1, stderr=text.encode())
+    with patch("shutil.which", return_value="kustomize"), patch("subprocess.run", return_value=failed):
+        kustomize("db")
+
+
+FAILURES = [fail_step, fail_program, refuse_addon, fail_download, fail_secret_command, fail_wait, fail_dns, fail_git]
+
+
 def read_failure(fail, secret):
     with work_for_member(), pytest.raises(SlothError) as caught:
         note_member_words([GUESS])
@@ -55,7 +99,7 @@ def read_failure(fail, secret):
     return caught.value.as_dict()
 
 
-@pytest.mark.parametrize("fail", [fail_step, fail_program, refuse_addon])
+@pytest.mark.parametrize("fail", FAILURES)
 def test_failure_is_the_same_for_a_right_and_a_wrong_guess(fail, caplog):
     assert read_failure(fail, GUESS) == read_failure(fail, OTHER)
     assert f"cannot give {MASK}" in caplog.text and OTHER not in caplog.text
@@ -95,11 +139,22 @@ def test_passphrase_is_masked_only_for_the_owner_unless_a_program_gets_it_too(mo
         assert mask(Secret(GUESS).reveal()) == MASK
 
 
-def test_member_gets_no_page_of_a_proxy():
+def test_member_gets_no_page_of_a_proxy_beside_a_guessable_token(monkeypatch):
+    Secret(GUESS, quotable=False)
     page = b"no such login: admin-login"
     assert fault_of({}, 401, "list", page).detail == page.decode()
     with work_for_member():
         assert fault_of({}, 401, "list", page).detail == "HTTP 401"
+        monkeypatch.setattr("sloth.model.secret._guessable", {})
+        assert fault_of({}, 401, "list", page).detail == page.decode()
+
+
+def test_name_that_a_node_has_listed_confirms_no_guess():
+    with work_for_member():
+        Secret(GUESS)
+        Secret(OTHER)
+        split_sections(f"= budgets\nshop {GUESS} 0\n")
+        assert mask(f"{GUESS} {OTHER}") == f"{GUESS} {MASK}"
 
 
 def test_guess_uncovers_no_rendered_value_and_is_stored_sealed():
@@ -123,3 +178,48 @@ def test_random_secret_is_masked_in_work_that_has_not_read_it():
     with work_for_member():
         note_member_words([RANDOM])
         assert mask(RANDOM) == MASK
+
+
+@pytest.mark.parametrize("quotable", [True, False], ids=["password", "passphrase"])
+def test_plan_of_an_addon_confirms_no_guess_in_an_open_field(quotable):
+    with work_for_member():
+        Secret(GUESS, quotable=quotable)
+        for guess in (GUESS, "Europe/Berlin"):
+            note_member_words([guess])
+            shown = _shown(SimpleNamespace(path="data.zone", before="UTC", after=guess), (), (), hide_all=False)
+            assert shown[1:] == ((MASK, MASK) if quotable else ("UTC", guess))
+
+
+def test_name_of_an_object_uncovers_no_secret_in_the_progress_of_a_run():
+    with work_for_member():
+        Secret(GUESS)
+        loads(json.dumps({"name": f"list-of-{GUESS}"}).encode())
+        lines = [_name_command(SimpleNamespace(name="", run=f"enroll {GUESS}"))]
+        _report(lines.append, "db", {"kind": "Job", "metadata": {"name": "setup"}}, f"cannot use {GUESS}")
+    assert lines == [f"`enroll {MASK}`", f"db: still waiting for Job setup: {WITHHELD_OUTPUT}"]
+
+
+def test_kustomize_gets_helm_though_its_output_is_withheld(monkeypatch, tmp_path):
+    assert read_failure(fail_kustomize, GUESS)["detail"] == WITHHELD_OUTPUT
+    program = tmp_path / "kustomize"
+    program.write_text('#!/bin/sh\n[ "$3" = --enable-helm ] || { echo must specify --enable-helm >&2; exit 1; }\necho built\n')
+    program.chmod(0o700)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr("sloth.manifests.helm.find_helm", lambda _: "helm")
+    with work_for_member():
+        Secret(GUESS)
+        assert kustomize("db")[1] == b"built\n"
+
+
+@pytest.mark.parametrize("value", ["qzkwmd.xjvbrtplhg4nwcsy", "AKIAIOSFODNN7EXAMPLE"])
+def test_generated_token_with_few_digits_is_not_guessable(value):
+    assert not is_guessable(value)
+
+
+@pytest.mark.parametrize("join_info", [KUBEADM.join_info, lambda *given: member.join_info(*given, MagicMock())])
+def test_rehearsal_of_a_join_withholds_no_output(join_info):
+    with work_for_member():
+        script = join_info(MagicMock(), SimpleNamespace(answering_control_plane=[]))
+        with suppress(StopIteration):
+            script.send([Result(exit=0, out=getattr(step, "expected", "")) for step in next(script)])
+        assert not has_guessable_secret()
