@@ -23,6 +23,9 @@ from collections.abc import Sequence
 
 from sloth.model.secret import mask
 
+# Their evidence is what `--yes` or `--allow-data-loss` would agree to, so none of it is cut or withheld.
+CONSENT_CODES = ("usage/no-terminal", "volumes/would-be-lost", "addons/data-loss", "recover/needs-decision")
+
 
 class SlothError(Exception):
     """An error with a code, a summary, evidence and a hint. Masks secrets in all texts."""

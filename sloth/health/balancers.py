@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator
 from sloth.health.finding import healthy, unknown, warning
 from sloth.health.view import BALANCERS, View
 from sloth.model.finding import Finding
+from sloth.model.secret_guesses import note_object_names
 from sloth.security.source_ranges import GROUPS_SINCE, RULES, find_ignored
 
 _AREA = "balancers"
@@ -35,6 +36,7 @@ def check_source_ranges(view: View) -> Iterator[Finding]:
             services = json.loads(listing)["items"]
         except ValueError:
             continue
+        note_object_names(listing.encode())
         ignored = list(find_ignored(services, view.addons, since))
         for service in ignored:
             subject = f"{service.namespace}/{service.name}"

@@ -13,6 +13,7 @@ from sloth.health.finding import critical, healthy, unknown, warning
 from sloth.health.nodes import known_to_kubernetes
 from sloth.health.view import FOLDERS, VOLUMES, View
 from sloth.model.finding import Finding
+from sloth.model.secret_guesses import note_object_names
 from sloth.model.volume import Volume, is_local, read_volume
 from sloth.model.volume_view import Sources, VolumeView, advise, find_pool_mounts, with_disks
 from sloth.model.words import pluralize
@@ -35,6 +36,7 @@ def read(view: View) -> list[Volume] | None:
     text = next((text for _, text in view.spoken(VOLUMES) if text.rstrip().rpartition("\n")[2] == END), None)
     if text is None:
         return None
+    note_object_names(text.encode())
     items = [_read_row(row) for row in (line.split("\t") for line in text.split("\n")) if len(row) in (4, 6)]
     found = (read_volume(item) for item in items if is_local(item["spec"]))
     return [volume for volume in found if volume and volume.nodes]

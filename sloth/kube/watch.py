@@ -19,6 +19,7 @@ from sloth.kube.faults import ApiError, fault_of
 from sloth.kube.resource import Resource, key_of
 from sloth.kube.retry import DEFAULT, Policy
 from sloth.kube.wire import JSON, Object, Pause, Request
+from sloth.model.secret_guesses import note_object_names
 
 SERVER_SECONDS = (240, 300)  # the server ends a watch after a time in this range, so that watches do not end all at once
 
@@ -137,6 +138,7 @@ class Watch:
             raise wrong
 
     def _parsed(self, line: bytes) -> _Frame:
+        note_object_names(line)
         try:
             return self._decoder.decode(line)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as wrong:

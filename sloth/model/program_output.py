@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 import os
 
-from sloth.model.redaction import redact
 from sloth.model.secret_guesses import MEMBER_WORDS, has_guessable_secret, work_for_owner
 
 WITHHELD_OUTPUT = "the output is only in the server's log: it may quote a secret that is easy to guess"
@@ -16,6 +15,8 @@ def quote_output(text: str) -> str:
     """Return a program's output as evidence. Whether it is withheld does not depend on what it says."""
     if not text or not has_guessable_secret():
         return text
+    from sloth.model.redaction import redact  # its patterns would slow every start
+
     # The server prints warnings for its owner. A command has a log file, and members read what it prints.
     level = logging.INFO if MEMBER_WORDS in os.environ else logging.WARNING
     with work_for_owner():

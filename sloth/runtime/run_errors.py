@@ -14,6 +14,7 @@ from sloth.hints import advises_up, replace_up, with_cluster
 from sloth.model.event import Event
 from sloth.model.gone_node import IMPORT_DOUBT, REFRESH
 from sloth.model.record import Record
+from sloth.model.secret_guesses import has_guessable_secret
 from sloth.phases.no_room import advise_removing_first
 from sloth.phases.unfinished import find_blocker
 from sloth.runtime.admission import explain_move
@@ -37,6 +38,8 @@ def complete_errors(error: BaseException, context: OpenRun, log: LogFile | None)
     explain_move(flat([error]), context.loaded.spec, context.record)
     for each in flat([error]):
         _complete(each, context)
+        if has_guessable_secret():  # the member gets no evidence
+            _log.info("%s: %s\n%s", each.code, each.summary, each.detail)
     error.log_path = str(log.path) if log and not log.trouble else ""  # type: ignore[attr-defined]
 
 

@@ -9,7 +9,7 @@ from rich.console import Console
 from rich.panel import Panel
 from rich.text import Text
 
-from sloth.errors import ConfigError, ManyErrors, SlothError
+from sloth.errors import CONSENT_CODES, ConfigError, ManyErrors, SlothError
 from sloth.hints import for_shell
 from sloth.model.options import Options
 from sloth.model.redaction import redact
@@ -18,8 +18,6 @@ from sloth.terminal.alike import MANY
 from sloth.terminal.console import stderr
 from sloth.terminal.json_view import errors_of
 
-# Their evidence is what `--yes` or `--allow-data-loss` would agree to, so none of it is cut.
-_CONSENTS = ("usage/no-terminal", "volumes/would-be-lost", "addons/data-loss", "recover/needs-decision")
 _EVIDENCE = 20  # lines of a failure that stands alone
 _EVIDENCE_EACH = 4  # lines of each failure in a group
 _IN_FULL = 3  # failures of a group that are shown; the others are named
@@ -57,7 +55,7 @@ def _one(group: Sequence[SlothError], console: Console, *, debug: bool) -> None:
     shown = group if debug else group[: _NAMED if alike else _IN_FULL]
     body = Text("\n").join(_summary(error) if alike else _body(error, None if debug else limit) for error in shown)
     if alike:
-        body.append_text(_evidence(group[0].detail, None if debug or group[0].code in _CONSENTS else _EVIDENCE))
+        body.append_text(_evidence(group[0].detail, None if debug or group[0].code in CONSENT_CODES else _EVIDENCE))
     if len(group) > len(shown):
         names = [error.where or error.summary for error in group[len(shown) :]]
         others = ", ".join(names if len(names) <= MANY else [*names[:MANY], "…"])

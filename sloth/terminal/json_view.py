@@ -8,8 +8,9 @@ from contextlib import suppress
 from dataclasses import asdict, is_dataclass
 from typing import Any
 
-from sloth.errors import ConfigError, ManyErrors, SlothError, flat
+from sloth.errors import CONSENT_CODES, ConfigError, ManyErrors, SlothError, flat
 from sloth.model.secret import mask
+from sloth.model.secret_guesses import has_guessable_secret
 
 API_VERSION = "sloth.dev/v1"
 _LARGE = 500_000  # characters, from which loading msgspec pays
@@ -23,9 +24,18 @@ def envelope(kind: str, *, data: Any = None, warnings: Sequence[str] = (), error
         "ok": error is None,
         "data": data_of(error) if data is None else data,
         "warnings": [mask(text) for text in warnings],
-        "errors": [each.as_dict() for each in errors_of(error)],
+        "errors": [_describe_error(each) for each in errors_of(error)],
     }
     return _write_indented(document)
+
+
+def _describe_error(error: SlothError) -> dict[str, object]:
+    """Return its JSON form. Any evidence may be a program's output, except that of a question or of a problem in the spec."""
+    if not has_guessable_secret() or error.code in CONSENT_CODES or error.code.startswith("config/"):
+        return error.as_dict()
+    from sloth.model.program_output import quote_output
+
+    return {**error.as_dict(), "detail": quote_output(error.detail)}
 
 
 def _write_indented(document: Mapping[str, Any]) -> str:

@@ -17,7 +17,7 @@ from typing import NamedTuple, TextIO
 
 from sloth.files.folders import private
 from sloth.model.event import BatchListener, Event
-from sloth.model.secret_guesses import work_for_owner
+from sloth.model.secret_guesses import has_guessable_secret, work_for_owner
 from sloth.model.words import name_some, pluralize, printable, sort_names
 from sloth.terminal.alike import generalize, group_alike
 from sloth.terminal.progress import Phase, Progress, Work, duration
@@ -206,7 +206,10 @@ class JsonLines:
         self._stream = stream
 
     def take(self, event: Event) -> None:
-        self._stream.write(json.dumps(asdict(event)) + "\n")
+        fields = asdict(event)
+        if has_guessable_secret():
+            fields["detail"] = ""  # it may be a program's output; the log file has it
+        self._stream.write(json.dumps(fields) + "\n")
         self._stream.flush()
 
     def close(self) -> None:

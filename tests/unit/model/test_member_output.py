@@ -8,6 +8,7 @@ import string
 import subprocess
 import sys
 from contextlib import suppress
+from io import StringIO
 from types import SimpleNamespace
 from unittest.mock import MagicMock, patch
 
@@ -28,6 +29,7 @@ from sloth.kube.wire import loads
 from sloth.manifests.programs import run_program
 from sloth.manifests.rendered import kustomize
 from sloth.manifests.repository import _git
+from sloth.model.event import Event
 from sloth.model.program_output import WITHHELD_OUTPUT
 from sloth.model.secret import MASK, Secret, mask
 from sloth.model.secret_guesses import MEMBER_WORDS, has_guessable_secret, is_guessable, note_member_words, work_for_member
@@ -36,6 +38,8 @@ from sloth.names.zone import OctoDns
 from sloth.node_setup.custom.entries import _name_command
 from sloth.phases.rolling.overview import split_sections
 from sloth.state.passphrase import passphrase
+from sloth.terminal.json_view import envelope
+from sloth.terminal.streams import JsonLines
 from tests.unit.distributions.kubeadm.clusters import KUBEADM
 
 GUESS = "autumn-2031"
@@ -223,3 +227,14 @@ def test_rehearsal_of_a_join_withholds_no_output(join_info):
         with suppress(StopIteration):
             script.send([Result(exit=0, out=getattr(step, "expected", "")) for step in next(script)])
         assert not has_guessable_secret()
+
+
+@pytest.mark.parametrize("code", ["cloud/failed", "git/failed", "kube/invalid", "plugin/unknown", "volumes/would-be-lost"])
+def test_run_prints_no_evidence_but_that_of_a_question(code):
+    lines = StringIO()
+    with work_for_member():
+        Secret(GUESS)
+        printed = envelope("Error", error=SlothError(code, "it failed", detail="evidence", hint="sloth up"))
+        JsonLines(lines).take(Event(kind="note", title="it failed", detail="evidence"))
+    assert ("evidence" in printed) == (code == "volumes/would-be-lost")
+    assert "evidence" not in lines.getvalue()
