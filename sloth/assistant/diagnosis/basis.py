@@ -48,7 +48,7 @@ async def describe_basis(reader: Reader, facts: Facts) -> str:
     pods = await list_pods_of(reader, reader.subject) if reader.subject else []
     if not pods:
         return "Judged without a pod or log." if reader.subject and reader.subject["kind"] in ("CronJob", "Job") else ""
-    sources = "status and log" if facts.last_lines else "status"
+    sources = "status and known error patterns in its log" if facts.last_lines or facts.frequent_line else "status"
     containers = [container for pod in list_live(pods) for container in parts(pod["spec"], "containers")]
     unprobed = sorted({text(container, "name") for container in containers if not container.get("readinessProbe")})
     if unprobed:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import defaultdict
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
 from sloth.assistant.diagnosis.case import Case, find_owner, get_template, refer
@@ -29,11 +29,12 @@ from sloth.kube.workloads.view import part, text
 Standing = Literal["current", "over", "harmless"]
 _LAST_LINES = 4
 _LATELY = 3600  # seconds
+_RECENT = 300  # seconds before the newest line of a workload's logs
 
 
 @dataclass(frozen=True)
 class Repeated:
-    """An error line or a warning, and how often it was seen."""
+    """A log line or a warning, and how often it was seen."""
 
     subject: str
     text: str
@@ -50,6 +51,7 @@ class Facts:
     warnings: Sequence[Repeated] = ()
     last_change: LastChange | None = None
     last_lines: Sequence[str] = ()
+    frequent_line: Repeated | None = None
 
 
 async def gather_facts(reader: Reader) -> Facts:
@@ -60,8 +62,48 @@ async def gather_facts(reader: Reader) -> Facts:
     errors, warnings, change = await asyncio.gather(
         _gather_errors(reader, workloads), _gather_warnings(reader, items, workloads), _find_change(reader, items, workloads)
     )
-    last_lines = await _read_last_lines(reader, workloads[0]) if workloads and not reader.surveyed else []
-    return Facts(errors, warnings, change, last_lines)
+    if reader.surveyed or not workloads:
+        return Facts(errors, warnings, change)
+    last_lines = await _read_last_lines(reader, workloads[0])
+    return Facts(errors, warnings, change, last_lines, await _find_frequent_line(reader, workloads[0]))
+
+
+async def _find_frequent_line(reader: Reader, item: Object) -> Repeated | None:
+    """Find the recent line that is repeated most, or else the newest. Only a person can tell a failure in unknown words."""
+    logs: dict[str, list[DatedLine]] = defaultdict(list)
+    for case in await _list_cases(reader, [item]):
+        logs[_name_container(case)] += [line for line in (await sift_log(case)).current if line.text.strip()]
+    newest = min((line.age or 0 for log in logs.values() for line in log), default=0)
+    found = []
+    for subject, log in logs.items():
+        found += _count_lines(subject, [line for line in log if (line.age or 0) <= newest + _RECENT], "current")
+    # The kubelet's own requests would outnumber what the program has to say.
+    best = max(found, key=lambda each: ("kube-probe/" not in each.text, each.count, -(each.age or 0)), default=None)
+    return _quote_line(best) if best else None
+
+
+async def _list_cases(reader: Reader, workloads: Sequence[Object]) -> list[Case]:
+    """List the containers whose logs are read."""
+    pods = {refer(pod): pod for item in workloads for pod in await choose_pods(reader, item)}
+    return [
+        Case(reader, await find_owner(reader, pod), pod, name=each["name"]) for pod in pods.values() for each in list_started(pod)
+    ]
+
+
+def _name_container(case: Case) -> str:
+    return f"{refer(case.owner)}, container {case.name}"
+
+
+def _count_lines(subject: str, lines: Sequence[DatedLine], standing: Standing) -> list[Repeated]:
+    """Count the lines that are alike, the most frequent first. They are not masked yet."""
+    ordered = sorted(lines, key=lambda line: -(line.age or 0))
+    ages = dict(ordered)
+    groups = group_errors([line.text for line in ordered], wanted=bool)
+    return [Repeated(subject, group.line, group.count, ages[group.line], standing) for group in groups]
+
+
+def _quote_line(line: Repeated) -> Repeated:
+    return replace(line, text=quote("log", line.text)[0].text)
 
 
 async def _read_last_lines(reader: Reader, item: Object) -> list[str]:
@@ -74,22 +116,16 @@ async def _read_last_lines(reader: Reader, item: Object) -> list[str]:
 
 
 async def _gather_errors(reader: Reader, workloads: Sequence[Object]) -> list[Repeated]:
-    pods = {refer(pod): pod for item in workloads for pod in await choose_pods(reader, item)}
-    cases = [
-        Case(reader, await find_owner(reader, pod), pod, name=each["name"]) for pod in pods.values() for each in list_started(pod)
-    ]
+    cases = await _list_cases(reader, workloads)
     lines: dict[tuple[str, Standing], list[DatedLine]] = defaultdict(list)
     for case, log in zip(cases, await asyncio.gather(*map(sift_log, cases)), strict=True):
-        subject = f"{refer(case.owner)}, container {case.name}"
+        subject = _name_container(case)
         lines[subject, "current"] += [line for line in log.current if line.text in log.errors]
         lines[subject, "over"] += [line for line in log.past if line.text in log.errors]
         lines[subject, "harmless"] += [line for line in log.harmless if line.text in log.errors]
-    ranked = []
+    ranked: list[tuple[int, Repeated]] = []
     for (subject, standing), some in lines.items():
-        some.sort(key=lambda line: -(line.age or 0))
-        ages = dict(some)
-        for rank, group in enumerate(group_errors([line.text for line in some], wanted=bool)):
-            ranked.append((rank, Repeated(subject, quote("log", group.line)[0].text, group.count, ages[group.line], standing)))
+        ranked += enumerate(map(_quote_line, _count_lines(subject, some, standing)))
     # The first group of each container comes before any second one, so that a noisy program hides no other.
     ranked.sort(key=lambda pair: (pair[1].standing != "current", pair[0], -pair[1].count, pair[1].subject))
     return [each for _, each in ranked]

@@ -72,6 +72,7 @@ async def build_report(reader: Reader, found: Sequence[Cause], facts: Facts) -> 
     gaps = sorted({*reader.gaps, *reader.trusted_ports})
     if reader.trusted_ports and not causes:
         state = ", ".join(filter(None, (state, "listening ports not checked")))
+    unknown_words = ["failures that a log reports in unknown words"] if reader.logs_read else []
     verdict = _decide(reader, causes, reservation)
     return Report(
         verdict=verdict,
@@ -84,7 +85,7 @@ async def build_report(reader: Reader, found: Sequence[Cause], facts: Facts) -> 
         ages=reader.ages,
         notes=[*(notes if reader.surveyed or not causes else ()), *reader.notes],
         checked=_list_checked(reader),
-        not_checked=list(dict.fromkeys([*gaps, *reader.limits, "whether programs give the right answers"])),
+        not_checked=list(dict.fromkeys([*gaps, *reader.limits, *unknown_words, "whether programs give the right answers"])),
     )
 
 

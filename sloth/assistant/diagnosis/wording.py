@@ -50,6 +50,7 @@ def describe_cause(cause: Cause, plan: Plan | str, withhold: Collection[str], ag
 def describe_facts(report: Report, withhold: Collection[str]) -> dict[str, Any]:
     change = report.facts.last_change
     newest = report.facts.last_lines[-1:]
+    frequent = [report.facts.frequent_line] if report.facts.frequent_line and report.verdict == "healthy" else []
     return {
         "state": _clean(report.state),
         "basis": _clean(report.basis),
@@ -58,6 +59,7 @@ def describe_facts(report: Report, withhold: Collection[str]) -> dict[str, Any]:
         "errors": _describe_repeated(report.facts.errors, withheld="log" in withhold),
         "warnings": _describe_repeated(report.facts.warnings, withheld="event" in withhold),
         "last_lines": [] if "log" in withhold else [_clean(each) for each in report.facts.last_lines],
+        "frequent_line": next(iter(_describe_repeated(frequent, withheld="log" in withhold)), None),
         "last_line_age": _round(report.ages.find(newest[0])) if newest else None,
         "last_change": change and {"subject": _clean(change.subject), "at": change.at, "text": _clean(change.text)},
         "checked": [_clean(each) for each in report.checked],
@@ -138,6 +140,11 @@ def write_headline(data: Row) -> str:
     return f"I cannot tell what is wrong with {data['subject']}, if anything: {why}."
 
 
+def write_frequent_line(facts: Row, subject: str) -> str:
+    """Write the log line that a page shows with the verdict `healthy`; empty if there is none."""
+    return f"Logged {_write_repeated(facts['frequent_line'], subject)}" if facts["frequent_line"] else ""
+
+
 def _count_rest(causes: Sequence[Row]) -> str:
     more = len(causes) - MOST_SHOWN
     return f"And {pluralize(more, 'more cause')}: ask about a namespace, or use --output json." if more > 0 else ""
@@ -162,6 +169,7 @@ def _choose_facts(data: Row, shown: Collection[str]) -> list[tuple[str, str]]:
     if data["verdict"] == "proved" and data["last_lines"]:
         rows = []
     rows = [(label, row) for label, row in rows if _identify(row["text"]) not in shown][:_FEW]
+    rows += [("log", data["frequent_line"])] if data["frequent_line"] else []
     lines = [(label, _write_repeated(row, data["subject"])) for label, row in rows]
     seen = {*shown, *(_identify(row["text"]) for _, row in rows)}
     newest = [line for line in data["last_lines"][-1:] if _identify(line) not in seen]
@@ -204,6 +212,9 @@ def _write_facts(data: Mapping[str, Any]) -> str:
             texts.append("more with --output json")
         lines += [(label, text) for text in texts or ["none seen"]]
     quoted = {each["text"] for cause in data["causes"] for each in cause["evidence"]} | {row["text"] for row in data["errors"]}
+    if frequent := data["frequent_line"]:
+        lines.append(("log", _write_repeated(frequent, data["subject"])))
+        quoted.add(frequent["text"])
     lines += [("log", line) for line in data["last_lines"] if line not in quoted]
     change = data["last_change"]
     lines.append(("change", f"{change['at']}: {change['subject']} was {change['text']}" if change else "not known"))

@@ -13,7 +13,7 @@ from sloth.assistant.diagnosis.questions import Start, start_at, start_at_pod
 from sloth.assistant.diagnosis.reader import Reader
 from sloth.assistant.diagnosis.symptoms import find_named, group_alike
 from sloth.assistant.diagnosis.tree import investigate_with
-from sloth.assistant.diagnosis.wording import describe_facts
+from sloth.assistant.diagnosis.wording import describe_facts, write_frequent_line
 from sloth.assistant.diagnosis.workloads import list_pods_of
 from sloth.errors import SlothError, flat
 from sloth.fleet.scope import Scope
@@ -124,6 +124,7 @@ async def _diagnose(reader: Reader, item: Object) -> Diagnosis:
     own = [cause for cause in found if not has_relatives or str(target) in (cause.subject, *cause.affects)]
     is_inconclusive = bool(reader.gaps or report.reservation) and not found
     basis = f"Its health is not known: {facts['reservation']}." if report.reservation else facts["basis"]
+    basis = f"{basis} {write_frequent_line(facts, str(target))}".strip()
     return Diagnosis(causes, _choose_tone(own), not_checked=facts["failed_checks"], is_inconclusive=is_inconclusive, basis=basis)
 
 

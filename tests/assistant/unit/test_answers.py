@@ -168,10 +168,23 @@ def test_only_peers_need_a_headless_service(load, replicas, expected):
 def test_what_is_over_has_its_age_and_the_newest_line_follows(load):
     assert say(stage(load, RETRIES + WORK), "check target/web").text.splitlines()[:3] == [
         "Deployment target/web is healthy: 1 of 1 ready, no restarts, listening ports not checked."
-        " Judged by status and log; no readiness probe in container app.",
+        " Judged by status and known error patterns in its log; no readiness probe in container app.",
         f"  error   3x in container app, last 9m54s ago (over): {REFUSED}",
-        "  newest  10s ago: ok",
+        "  log     31x in container app, last 10s ago: ok",
     ]
+
+
+def test_healthy_answer_shows_what_the_log_repeats_in_unknown_words(load):
+    start = [(590, "loading")] * 20
+    probes = ['"GET /ready HTTP/1.1" 200 "kube-probe/1.36"'] * 2
+    kube = stage(load, [*start, *repeat("Lager voll, password=hunter2-secret", *probes), (1, "tick")])
+    answer = say(kube, "check target/web")
+    assert answer.data["verdict"] == "healthy"
+    for text in (answer.text, answer.data["details"]):
+        assert "  log     4x in container app, last 5s ago: Lager voll" in text
+    assert "hunter2" not in repr(answer)
+    withheld = kube.run(lambda scope: explain(scope, "target/web", withhold=("log",)))
+    assert withheld.data["frequent_line"]["count"] == 4 and "Lager" not in repr(withheld)
 
 
 def test_an_old_error_counts_while_its_reason_stays(load):

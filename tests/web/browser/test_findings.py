@@ -1,6 +1,7 @@
 """The assistant's findings on the overview, on an object's page and in Ctrl K; accepted warnings."""
 
 import asyncio
+import re
 import threading
 
 import pytest
@@ -124,6 +125,12 @@ def test_pages_claim_no_more_than_is_known(kube, site, page, hurry):
     expect(page.locator(".object-state")).to_contain_text("Its health is not known: it has not run yet.")
     check_screen(page, "unknown-object")
     [ready] = [pod["metadata"]["name"] for pod in kube.find("Pod") if pod["metadata"]["namespace"] == "selector"]
+    kube.write_log("selector", ready, "<b>Lager</b> voll\n" * 3 + "tick")
     page.goto(f"{site.url}{C}/objects/pods/{ready}?namespace=selector")
     expect(page.locator(".object-state")).to_contain_text("no readiness probe in container app")
+    expect(page.locator(".object-state")).to_contain_text(re.compile("Logged 3x .*: <b>Lager<.b> voll"))
     check_screen(page, "healthy-object")
+    page.keyboard.press("Control+k")
+    enter(page.get_by_role("combobox", name="Go to, ask, or get a plan"), f"check pod selector/{ready}")
+    expect(page.get_by_text(re.compile(r"3. in .*, container app: <b>Lager<.b> voll"))).to_be_visible()
+    check_screen(page, "healthy-answer")

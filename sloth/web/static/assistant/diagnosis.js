@@ -17,6 +17,11 @@ function countCauses(causes, shown) {
   return `${formatCount(causes.length, "cause")}: ${counts.filter(Boolean).join(", ")}.${rest}`
 }
 
+/** @param {string} source @param {any} row @returns {Fact} */
+function describeRepeated(source, { count, subject, text, age }) {
+  return { source, age, text: `${count}× in ${subject}: ${text}` }
+}
+
 /** What the findings have not quoted. @param {any} data @param {Finding[]} findings @returns {Fact[]} */
 function listOtherFacts({ errors, warnings, last_lines: lines, last_change: change, checked, not_checked: unchecked }, findings) {
   const quoted = new Set(findings.flatMap(({ evidence }) => evidence.map(({ text }) => text)))
@@ -25,7 +30,7 @@ function listOtherFacts({ errors, warnings, last_lines: lines, last_change: chan
     rows
       .filter(({ text }) => !quoted.has(text))
       .slice(0, MOST_FACTS)
-      .map(({ count, subject, text, age }) => ({ source, age, text: `${count}× in ${subject}: ${text}` }))
+      .map((row) => describeRepeated(source, row))
   /** @param {string} source @param {string[]} texts */
   const label = (source, texts) => texts.map((text) => ({ source, text }))
   const repeated = [...describe("error", errors), ...describe("warning", warnings)]
@@ -61,6 +66,7 @@ export function Diagnosis({ cluster, answer: { summary, about, findings, data, p
   const notes = [...data.notes, ...data.failed_checks.map((/** @type {string} */ check) => `Not checked: ${check}`)]
   const isLinked = findings.some(({ subject }) => subject === data.subject)
   return html`<p class="headline"><strong>${summary}</strong> ${findings.length > 1 && countCauses(data.causes, findings.length)}</p>
+    ${data.frequent_line && html`<${Quoted} facts=${[describeRepeated("log", data.frequent_line)]} />`}
     ${about && !isLinked && html`<p>Open ${linkMention(cluster, { subject: data.subject, about })}</p>`}
     ${findings.length > 0 && html`<ul class="answer-causes" aria-label="Causes">${findings.map(draw)}</ul>`}
     ${notes.map((note) => !summary.includes(note) && html`<p class="soft">${note}</p>`)}
