@@ -11,9 +11,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from enum import Flag, auto
 
+from sloth import registry
 from sloth.backup.record import is_unchecked_import as is_unchecked_import  # noqa: PLC0414
 from sloth.backup.record import unfinished_restore
 from sloth.backup.volumes import kept_volumes
+from sloth.certificates.abilities import SealsTokenKeys
 from sloth.errors import ConfigError, KubernetesError, SlothError, StateError
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
@@ -129,7 +131,8 @@ def find_unfinished(spec: ClusterSpec, record: Record) -> Iterator[Unfinished]:
     if replacement := find_replacement(spec, record):
         yield replacement
     is_next = not (record.authorities or record.join_tokens)  # else it waits for them, so they must not wait for it
-    token_key = Kind.SEALED_TOKEN_KEY if is_next and spec.kubernetes.distribution in ("k3s", "rke2") else Kind.TOKEN_KEY
+    is_sealed = record.service_account_key and isinstance(registry.distribution(spec.kubernetes.distribution), SealsTokenKeys)
+    token_key = Kind.SEALED_TOKEN_KEY if is_next and is_sealed else Kind.TOKEN_KEY
     rotations = (
         (Kind.AUTHORITIES, record.authorities, "certificate authorities", "sloth certs rotate --ca"),
         (Kind.TOKENS, record.join_tokens, "join tokens", "sloth certs rotate --join-tokens"),
