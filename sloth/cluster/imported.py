@@ -37,6 +37,7 @@ from sloth.phases.inspect import Inspect
 from sloth.phases.local_volumes import ListVolumes
 from sloth.phases.looks import connect_phases
 from sloth.phases.machines import Machines
+from sloth.phases.plan import plan as plan_nodes
 from sloth.phases.ssh_key import list_key_holders
 from sloth.phases.unfinished import find_blocker, is_unchecked_import
 from sloth.runtime.context import RunContext, admit_first, run_context
@@ -245,7 +246,22 @@ def _refuse_gaps(options: Options, loaded: Loaded, replacing: Collection[str] = 
         _judge_ssh_key(context, found.cluster, found.view, replacing)
     if gaps := found.describe_gaps(ignored=replacing):
         raise _refuse(context.record, "does not match the running cluster", gaps, hint=REFRESH)
+    if not found.is_control_plane_silent:
+        _refuse_silent_servers(found, loaded, replacing)
     return found
+
+
+def _refuse_silent_servers(found: Comparison, loaded: Loaded, replacing: Collection[str]) -> None:
+    """Refuse while a control-plane node that stays is silent: an upgrade may have reached only that one, or all others."""
+    record = found.cluster.record
+    silent = {lease.name for lease in found.list_silent_members() if lease.role == "control-plane"}.difference(replacing)
+    if silent:
+        silent &= {lease.name for lease in plan_nodes(loaded.spec, record).leases}
+    if silent:
+        lines = [f"{name} does not answer, and may run another version of Kubernetes" for name in sorted(silent)]
+        hint = "sloth start" if silent.issubset(found.view.stopped) else EXPLAIN_IMPORT
+        summary = f"the imported record of {record.cluster} could not be compared with the whole control plane"
+        raise StateError("state/outdated-import", summary, detail="\n".join(lines), hint=hint)
 
 
 def _set_mark(options: Options, cluster: str, imported_at: int) -> None:

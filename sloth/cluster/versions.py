@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from sloth.errors import ConfigError, KubernetesError
 from sloth.etcd.versions import IMAGE_FACT
 from sloth.model.cluster import Cluster
+from sloth.model.gone_node import REFRESH
+from sloth.model.missed import RESTORE
 from sloth.model.node import Node
 from sloth.model.phase import PhaseRun, Say
 from sloth.model.versions import allows, join_version, minor_text, newest_first, parse
@@ -24,6 +25,7 @@ class Versions:
         """Members keep their version; new nodes get one that is compatible with the rest."""
         if not cluster.record.upgrade:
             refuse_downgrade(cluster)
+            _refuse_unrecorded_versions(cluster)
             return cluster
         yield Say(
             text=f"an upgrade to {cluster.record.upgrade['to']} is not finished: sloth upgrade apply --resume", warning=True
@@ -40,7 +42,31 @@ class Versions:
         nodes = tuple(unbaked(node) if node.name in other else node for node in cluster.nodes)
         cluster = replace(cluster, nodes=nodes, versions=other)
         refuse_downgrade(cluster)
+        _refuse_unrecorded_versions(cluster)
         return cluster
+
+
+def _refuse_unrecorded_versions(cluster: Cluster) -> None:
+    """Refuse to downgrade a member that was silent when the record was refreshed. Only an API server proves an upgrade."""
+    target = str(cluster.record.upgrade.get("to", cluster.version))
+    for node in cluster.nodes:
+        facts = cluster.fact(node.name)
+        if facts.get("kube.state") != "joined" or RESTORE in cluster.record.node(node.name).missed:
+            continue
+        server = facts.get("kube.server") if node.is_control_plane else ""
+        release = server or facts.get("kube.version")
+        is_ahead = _is_newer(server, target)
+        is_between = _is_newer(release, cluster.at(node.name).version) and _is_newer(target, release)
+        if is_ahead or is_between:
+            summary = f"{node.name} runs {release}, which the record does not know: it would be downgraded"
+            raise KubernetesError("upgrade/newer-node", summary, hint=REFRESH if is_ahead else "sloth upgrade apply --resume")
+
+
+def _is_newer(version: str, other: str) -> bool:
+    try:
+        return parse(version) > parse(other)
+    except ValueError:  # a damaged program has no version, and is replaced
+        return False
 
 
 def _version(node: Node, cluster: Cluster, servers: list[str]) -> str:
@@ -59,9 +85,8 @@ def newer_members(cluster: Cluster) -> dict[str, str]:
         release = facts.get("kube.version")
         if facts.get(IMAGE_FACT) or facts.get("kube.state", "none") == "none":
             continue
-        with suppress(ValueError):  # a damaged program has no version, and is replaced
-            if parse(release) > parse(cluster.at(node.name).version):
-                found[node.name] = release
+        if _is_newer(release, cluster.at(node.name).version):
+            found[node.name] = release
     return found
 
 

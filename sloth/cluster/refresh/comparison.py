@@ -117,10 +117,21 @@ class Comparison:
         record = self.cluster.record
         known = _sort_versions([record.kubernetes_version, str(record.upgrade.get("to", ""))])
         witnessed = self._list_versions(self.witnesses)
-        if not known or not witnessed or versions.parse(witnessed[-1]) <= versions.parse(known[-1]):
+        if not known or not witnessed:
             return None
-        oldest = self._list_versions(self.view.names)[0]
-        return max(oldest, known[0], key=versions.parse), witnessed[-1]
+        if versions.parse(witnessed[-1]) > versions.parse(known[-1]):
+            oldest = self._list_versions(self.view.names)[0]
+            return max(oldest, known[0], key=versions.parse), witnessed[-1]
+        # That witness was silent when an earlier refresh recorded the upgrade.
+        is_one_behind = versions.parse(witnessed[0]) < versions.parse(known[0]) and witnessed[-1] == known[-1]
+        return (witnessed[0], known[-1]) if is_one_behind else None
+
+    def list_silent_members(self) -> list[Lease]:
+        """List the members that have a machine and do not answer: nothing proves their version."""
+        record = self.cluster.record
+        members = [name for name, node in record.nodes.items() if node.joined and not node.leaving]
+        silent = [name for name in members if name in self.machines and not self.view.answered(name)]
+        return [lease for lease in self.view.leases if lease.name in silent and not is_shut_out(record, lease.name)]
 
     def _list_versions(self, names: Iterable[str]) -> list[str]:
         # kubeadm upgrades a node's API server before its kubelet.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -14,6 +15,7 @@ from sloth.errors import StateError, UsageError, raise_all
 from sloth.health.view import SILENT
 from sloth.model.cluster import Cluster
 from sloth.model.gone_node import EXPLAIN_IMPORT, REFRESH, TRUST_IMPORT
+from sloth.model.missed import UPGRADE, with_missed
 from sloth.model.options import Options, Outcome
 from sloth.model.originals import read_originals
 from sloth.model.phase import Phase, PhaseRun, UpdateRecord
@@ -97,6 +99,11 @@ def _follow_upgrade(context: RunContext, found: Comparison) -> list[str]:
     oldest, newest = missed
     upgrade = {} if oldest == newest else {"from": oldest, "to": newest}
     record = replace(context.record, kubernetes_version=oldest, upgrade=upgrade)
+    silent = found.list_silent_members()
+    if not upgrade:
+        record = with_missed(record, [lease.name for lease in silent if lease.role == "worker"], UPGRADE)
+    if any(lease.role == "control-plane" for lease in silent):  # after a rollback, nothing else would compare it again
+        record = replace(record, imported_at=int(time.time()))
     for version in missed:  # without any, a version gets those of an earlier sloth
         record = record.with_components(version, choose_components(context.loaded, version, context.record))
     context.record = context.adapters.state.save(record)

@@ -163,3 +163,18 @@ def test_a_dead_cluster_goes_back_only_to_a_release_that_the_spec_names_exactly(
         restore("1.36")
     restore(K3S_OLD.removeprefix("v"))
     assert "goes back" in world.said
+
+
+@pytest.mark.parametrize(
+    ("facts", "upgrade", "hint"),
+    [
+        ({"kube.server": NEW}, {}, "sloth state refresh"),
+        ({"kube.server": "v1.36.99"}, {"to": NEW}, "sloth upgrade apply --resume"),
+    ],
+)
+def test_kubeadm_node_that_returns_with_an_unrecorded_version_is_not_downgraded(facts, upgrade, hint):
+    world = EtcdWorld("3.6.16")
+    with pytest.raises(KubernetesError, match="would be downgraded") as caught:
+        world.play(Versions(), world.inspected(OLD, OLD, facts=facts, upgrade=upgrade))
+    assert caught.value.hint == hint
+    world.play(Versions(), world.inspected(OLD, OLD, facts={"kube.server": NEW}, upgrade={"to": NEW}))
