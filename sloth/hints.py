@@ -52,6 +52,11 @@ def advise_first_spec(otherwise: str, then: str = "") -> str:
     return otherwise if os.path.lexists("sloth.yaml") else f"sloth init > sloth.yaml{then}"
 
 
+def advise_renewal(*, is_rotating_authorities: bool) -> str:
+    """Return the command that gives the record a client certificate which the API server accepts."""
+    return "sloth certs rotate --ca" if is_rotating_authorities else "sloth certs rotate"
+
+
 def continue_command(options: Options) -> str:
     """The command as it was typed, if that continues an interrupted run; else ""."""
     if not _is_repeatable(options.command):

@@ -11,6 +11,7 @@ from sloth.engine.adapters import Adapters
 from sloth.engine.drive import Sessions
 from sloth.engine.prefetch import Connect, Prefetcher
 from sloth.errors import InternalError, SlothError, UsageError
+from sloth.hints import advise_renewal
 from sloth.model.event import Event, PodNote
 from sloth.model.phase import Api
 from sloth.model.program_output import quote_output
@@ -74,8 +75,8 @@ class ApiRequests:
             ok, changed = True, order.changes and answer is True
             return answer
         except SlothError as error:
-            if error.code == "kube/unauthorized" and order.servers:  # the record's own certificate has run out
-                error.hint = "sloth certs rotate"
+            if error.code == "kube/unauthorized" and order.servers:  # the record's own certificate is refused
+                error.hint = advise_renewal(is_rotating_authorities=bool(record.authorities))
             raise
         finally:
             if order.changes:

@@ -94,7 +94,7 @@ class Connection:
     patience: float = 0.0
     """Seconds without an answer after which a request counts as lost; 0: a minute."""
     renewal: str = ""
-    """The command that gives other credentials when these have run out, where it is known."""
+    """The command that gives other credentials when these are refused, where it is known."""
 
     def __post_init__(self) -> None:
         """Accept plain strings for secrets, certificates and the token file."""

@@ -83,13 +83,13 @@ class Credentials:
         return None
 
     def _check_certificate(self) -> None:
-        """The server says only `Unauthorized`, whatever is wrong. Raises ApiError if the certificate in hand says what."""
+        """The server says only `Unauthorized`, whatever is wrong. Raises ApiError if the reason or the remedy is known."""
         shown = None if self._connection.plugin else self.certificate()
         why = unfit(shown[0], self._now()) if shown else ""
-        if why:
+        if why or (shown and self._connection.renewal):
             raise ApiError(
                 "kube/unauthorized",
-                f"the client certificate {why}",
+                f"the client certificate {why or 'is not accepted'}",
                 detail="the API server answered Unauthorized",
                 hint=self._connection.renewal or _ELSEWHERE,
                 status=401,

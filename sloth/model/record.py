@@ -97,6 +97,7 @@ class Record:
     authorities: Secret | None = None  # the rotation of certificate authorities under way: sloth.certificates.rotation
     join_tokens: Secret | None = None  # the rotation of join tokens under way: sloth.model.join_tokens
     service_account_key: Secret | None = field(default=None, metadata={"optional": True})  # the new one, during its rotation
+    rotated_at: int = field(default=0, metadata={"optional": True})  # Unix seconds of the last change to those three
     hardening: str = field(default="", metadata={"optional": True})  # the level that nodes get: sloth.model.hardening
     hardening_under_way: bool = field(default=False, metadata={"optional": True})  # some nodes may still have the former one
     addons: Mapping[str, str] = field(default_factory=lambda: EMPTY)  # installed ones -> version
@@ -136,6 +137,10 @@ class Record:
         """Change fields of many nodes. `with_node` in a loop would copy all nodes for each one."""
         changed = {name: replace(self.node(name), **fields) for name, fields in changes.items()}
         return replace(self, nodes={**self.nodes, **changed})
+
+    def with_rotation(self, now: float, **keys: Any) -> Record:
+        """Set or clear the keys of a rotation under way. `rotated_at` rises even if the clock is behind."""
+        return replace(self, rotated_at=max(int(now), self.rotated_at + 1), **keys)
 
     def with_components(self, version: str, components: Mapping[str, str]) -> Record:
         """Record the components of a version, and forget those of versions that no node runs any more."""

@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 
 from sloth.contracts.api import ApiEndpoint, endpoints
 from sloth.errors import SlothError, UsageError
+from sloth.hints import advise_renewal
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.runtime.spec import cluster_name, known_clusters, known_spec, state_of
@@ -56,7 +57,8 @@ def connection(
 
         return replace(recorded_tokens(options, record).serve(found), renewal="sloth up")
     route = _route(options, record, found.server, tell or options.user.notify, via_ssh=via_ssh)
-    return replace(found, route=route, renewal=f"sloth certs rotate --cluster {record.cluster}")
+    renewal = advise_renewal(is_rotating_authorities=bool(record.authorities))
+    return replace(found, route=route, renewal=f"{renewal} --cluster {record.cluster}")
 
 
 def connection_in(kubeconfig: str, namespace: str = "") -> Connection:

@@ -35,13 +35,7 @@ def leaves(tools: Tools) -> list[Phase]:
 
 def authorities(tools: Tools, make: MakeAuthority, sign: CrossSign) -> list[Phase]:
     """Replace the certificate authorities. The record's kubeconfig trusts both as soon as all nodes do."""
-    return [
-        *_before_restarts(tools),
-        RotateAuthorities(tools.distribution, make, sign, until="trust", title="Trust new certificate authorities"),
-        ReadKubeconfig(tools.distribution),
-        RotateAuthorities(tools.distribution, make, sign),
-        ReadKubeconfig(tools.distribution),
-    ]
+    return [*_before_restarts(tools), RotateAuthorities(tools.distribution, make, sign)]
 
 
 def service_account_key(tools: Tools) -> list[Phase]:

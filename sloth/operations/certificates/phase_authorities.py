@@ -6,6 +6,7 @@ the new authorities would be locked out when the old ones are removed.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Generator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -15,7 +16,7 @@ from typing import Any
 from sloth.certificates.abilities import CrossSigns, RotatesAuthorities
 from sloth.certificates.kubelets import RenewKubelets
 from sloth.certificates.renew import refuse_absent, refuse_silent
-from sloth.certificates.rotation import Authority, Rotation, Stage, parse
+from sloth.certificates.rotation import Authority, Rotation, parse
 from sloth.contracts.distribution import Distribution
 from sloth.errors import UsageError
 from sloth.model.cluster import Cluster
@@ -23,6 +24,7 @@ from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Script, run_steps
+from sloth.phases.kubeconfig import ReadKubeconfig
 from sloth.phases.quorum import guard_restart, other_server
 from sloth.phases.server import working_server
 
@@ -41,20 +43,17 @@ _SAID = {
 
 @dataclass(frozen=True)
 class RotateAuthorities:
-    """Continue from the recorded stage, or start with the first one, up to and including `until`."""
+    """Continue from the recorded stage, or start with the first one."""
 
     distribution: Distribution
     make: MakeAuthority
     sign: CrossSign
-    until: Stage = "drop"
     now: Callable[[], datetime] = field(default=lambda: datetime.now(UTC), repr=False)
     title: str = "Rotate certificate authorities"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises UsageError if the distribution cannot do this, KubernetesError while a node is unreachable or unhealthy."""
         distribution = self._require_ability()
-        if self._behind(cluster):
-            return cluster
         refuse_absent(cluster, "cannot rotate the certificate authorities")
         refuse_silent(cluster, "cannot rotate the certificate authorities", detail=_SILENT, then=GO_ON)
         rotation = parse(cluster.record.authorities)
@@ -64,16 +63,13 @@ class RotateAuthorities:
         while True:
             cluster = yield from self._stage(distribution, rotation, cluster)
             yield Say(text=_SAID[rotation.stage])
-            done, later = rotation.stage, rotation.next()
+            # Before the stage counts as done: the next one may refuse the recorded certificate, and the last has no next run.
+            cluster = yield from ReadKubeconfig(self.distribution).run(cluster)
+            later = rotation.next()
             cluster = replace(cluster, record=(yield _keep(later)))
-            if later is None or done == self.until:
+            if later is None:
                 return cluster
             rotation = later
-
-    def _behind(self, cluster: Cluster) -> bool:
-        """Whether an earlier run has completed this stage."""
-        rotation = parse(cluster.record.authorities)
-        return self.until != "drop" and rotation is not None and rotation.stage != "trust"
 
     def _require_ability(self) -> RotatesAuthorities:
         if isinstance(self.distribution, RotatesAuthorities):
@@ -147,4 +143,4 @@ def _read_pairs(paths: Mapping[str, str], keys: Mapping[str, str]) -> Script[dic
 
 def _keep(rotation: Rotation | None) -> UpdateRecord:
     kept = rotation.dump() if rotation else None
-    return UpdateRecord(change=lambda record: replace(record, authorities=kept))
+    return UpdateRecord(change=lambda record: record.with_rotation(time.time(), authorities=kept))

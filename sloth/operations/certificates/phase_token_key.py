@@ -6,6 +6,7 @@ them back to the old key between two runs.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Generator
 from dataclasses import dataclass, replace
 from typing import Any
@@ -90,5 +91,5 @@ class RotateTokenKey:
 
 
 def _keep(key: Secret | None, cluster: Cluster) -> PhaseRun:
-    record = yield UpdateRecord(change=lambda record: replace(record, service_account_key=key))
+    record = yield UpdateRecord(change=lambda record: record.with_rotation(time.time(), service_account_key=key))
     return replace(cluster, record=record)

@@ -6,6 +6,7 @@ rejoin.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -64,4 +65,4 @@ class RotateTokens:
 
 def _keep(tokens: JoinTokens | None) -> UpdateRecord:
     kept = tokens.dump() if tokens else None
-    return UpdateRecord(change=lambda record: replace(record, join_tokens=kept))
+    return UpdateRecord(change=lambda record: record.with_rotation(time.time(), join_tokens=kept))

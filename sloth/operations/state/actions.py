@@ -19,6 +19,7 @@ from sloth.model.words import name_some
 from sloth.operations.state import transfer
 from sloth.operations.state.differences import differences, lines
 from sloth.operations.state.export_keys import VARIABLE, choose_keys
+from sloth.operations.state.later_keys import with_later_keys, with_newer_rotations
 from sloth.operations.state.record_file import read_export, refuse_existing, write_export
 from sloth.operations.state.unopened import keep_unopened
 from sloth.operations.state.unpack import plan_unpacking
@@ -26,7 +27,7 @@ from sloth.runtime.cloud_engine import unlock_engine, write_engine_state
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.export_gap import advise_export
-from sloth.runtime.spec import DEFAULT_SPEC, cluster_name, data_root, known_clusters, state_of
+from sloth.runtime.spec import DEFAULT_SPEC, cluster_name, data_root, known_clusters, peek_record, state_of
 from sloth.state.export_file import Export, dump_export
 from sloth.state.passphrase import given_passphrase
 from sloth.state.record_json import readable
@@ -184,7 +185,8 @@ def import_record(options: Options, file: Path, *, yes: bool, passphrase_file: P
     end_dry_run(options, *warnings, becomes, *(f"{path} is created." for path in written))
     with _locked(state, "state import"):
         keep_unopened(options, state, name)
-        saved = state.restore(transfer.mark_imported(options, record))
+        marked = transfer.mark_imported(options, record)
+        saved = state.restore(with_newer_rotations(marked, peek_record(options, name)))
         write_engine_state(name, data_root(options), options.state, export.stacks)
     more = transfer.unpack_files(options, name, unpacking)
     if not transfer.needs_key_file(file):
@@ -233,7 +235,7 @@ def roll_back(options: Options, revision: int, *, yes: bool) -> Outcome:
     end_dry_run(options, *warnings)
     with _locked(state, "state rollback"):
         keep_unopened(options, state, name)
-        saved = state.restore(record)
+        saved = state.restore(with_later_keys(record, state, options.user.warn))
     data = {"cluster": name, "revision": saved.revision, "from": revision}
     text = f"{name}: restored revision {revision} as revision {saved.revision}"
     return Outcome("StateRollback", data=data, text=text, warnings=warnings)

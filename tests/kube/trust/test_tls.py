@@ -116,6 +116,16 @@ def test_a_client_certificate_that_ran_out_is_named(server, renewal, hint):
     assert caught.value.hint.endswith(hint)
 
 
+def test_a_refused_certificate_gets_the_remedy_of_its_connection(server):
+    chain, key = certificate(10)
+    server.tokens.clear()
+    finish = "sloth certs rotate --ca"
+    connection = Connection(server.url, ca=authority(), client_certificate=chain, client_key=Secret(key.decode()), renewal=finish)
+    with Client(connection, policy=QUICK) as client, pytest.raises(ApiError) as caught:
+        client.get("namespaces", "default")
+    assert (caught.value.code, caught.value.hint) == ("kube/unauthorized", finish)
+
+
 def test_only_a_certificate_that_is_not_valid_now_is_blamed():
     assert unfit(certificate(10)[0]) == ""
     assert "clock" in unfit(certificate(400)[0])

@@ -107,8 +107,8 @@ def signed(name, old, key):
     return Authority(old=f"CROSSED\n{old}", new=f"NEW {name}\n", key=Secret(f"below {key.reveal()}", known=False))
 
 
-def phase(able, until="drop"):
-    return RotateAuthorities(able, made(), signed, until=until, now=lambda: datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC))
+def phase(able):
+    return RotateAuthorities(able, made(), signed, now=lambda: datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC))
 
 
 def test_each_stage_is_taken_by_all_before_the_next_and_spread():
@@ -143,7 +143,7 @@ def test_the_record_has_a_stage_and_the_new_keys_before_a_node_takes_it():
 
 def test_where_old_ones_sign_too_their_keys_are_read_and_the_new_ones_are_made_of_both():
     player = Nodes(Crossing())
-    player.play(phase(player.able, until="trust"), start())
+    player.play(phase(player.able), start())
     first = parse(player.of(UpdateRecord)[0].change(start().record).authorities).authorities["etcd"]
     assert first.old == "CROSSED\nwhat cat /pki/etcd/ca.crt says\n"
     assert first.new == "NEW etcd 20260102T030405Z\n", "two on one day have names of their own"
@@ -153,9 +153,9 @@ def test_where_old_ones_sign_too_their_keys_are_read_and_the_new_ones_are_made_o
 def test_the_sum_is_told_before_each_control_plane_restarts():
     able = Able()
     player = Nodes(able)
-    player.play(phase(able, until="trust"), start())
+    player.play(phase(able), start())
     said = [order.text for order in player.of(Say)]
-    assert [text.partition("while ")[2][:4] for text in said if text.startswith("etcd")] == list(SERVERS)
+    assert [text.partition("while ")[2][:4] for text in said if text.startswith("etcd")] == list(SERVERS) * len(STAGES)
 
 
 @pytest.mark.parametrize("stage", STAGES)
@@ -175,19 +175,6 @@ def test_cut_off_anywhere_the_next_run_goes_on_and_does_nothing_twice(stage, nod
     assert len(applied) == len(set(applied)) == len(STAGES) * 5
     order = [STAGES.index(each[2]) for each in applied]
     assert order == sorted(order)
-
-
-def test_up_to_a_stage_and_then_the_rest():
-    able = Able()
-    player = Nodes(able)
-    half = player.play(phase(able, until="trust"), start())
-    assert {each[2] for each in player.history} == {"trust"} and parse(half.record.authorities).stage == "leaves"
-    untouched = Nodes(able)
-    untouched.play(phase(able, until="trust"), half)
-    assert untouched.orders == [], "taken already by an earlier run"
-    rest = Nodes(able)
-    rest.play(phase(able), half)
-    assert {each[2] for each in rest.history} == {"leaves", "nodes", "drop"}
 
 
 @pytest.mark.parametrize(("away", "code"), [("cp-2", "certs/servers-absent"), ("work-2", "certs/nodes-absent")])

@@ -1,0 +1,109 @@
+"""Keeps a rollback from bringing back replaced keys: nodes do not go back with the record.
+
+The store does the same for the SSH key and the backup key, which tell their own order.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from dataclasses import replace
+
+from sloth.backup.record import is_unchecked_import, unfinished_restore, with_restoring
+from sloth.backup.way_back import way_back, with_way_back
+from sloth.contracts.state import StoredState
+from sloth.errors import StateError
+from sloth.model import encryption, missed
+from sloth.model.gone_node import REFRESH
+from sloth.model.record import Record
+
+_MISSED_ROTATIONS = (missed.BACKUP_KEY, missed.CERTIFICATES, missed.MESH_KEY, missed.POD_TOKENS)
+
+
+def with_later_keys(record: Record, state: StoredState, warn: Callable[[str], None]) -> Record:
+    """Give a revision the keys of those after it. Raises StateError."""
+    revisions, unreadable = _read_later(record, state)
+    for later in reversed(revisions):
+        may_be_older = is_unchecked_import(later) and later.imported_at != record.imported_at
+        record = _with_newer_keys(record, later) if may_be_older else _with_all_keys(record, later)
+    if unreadable < 2 or not record.founded:  # one save cannot both finish a rotation and replace its key
+        return record
+    warn(f"{unreadable} later revisions cannot be read, and may have newer keys: run `{REFRESH}`")
+    if record.authorities or record.join_tokens or record.service_account_key:
+        warn("the unfinished rotation in this record is not resumed: if it was never finished, start it again")
+        record = record.with_rotation(record.rotated_at, authorities=None, join_tokens=None, service_account_key=None)
+    return replace(record, imported_at=int(time.time()))
+
+
+def with_newer_rotations(record: Record, other: Record | None) -> Record:
+    """Take over the rotations of another record of this cluster, if it has the later step of one."""
+    if other and other.mesh_seed == record.mesh_seed and other.rotated_at > record.rotated_at:
+        return _with_rotations(record, other)
+    return record
+
+
+def _read_later(record: Record, state: StoredState) -> tuple[list[Record], int]:
+    """Return the later revisions, from the newest to one that is no unchecked import, and how many between do not open."""
+    revisions = []
+    unreadable = 0
+    for version in state.versions():
+        if version.revision == record.revision:
+            break
+        sealed = state.sealed(0 if version.current else version.revision)
+        try:
+            later = state.opened(sealed, f"revision {version.revision}")
+        except StateError:
+            unreadable += 1
+            continue
+        if later.mesh_seed != record.mesh_seed:  # another cluster of this name
+            continue
+        revisions.append(later)
+        if not is_unchecked_import(later):
+            break
+    return revisions, unreadable
+
+
+def _with_all_keys(record: Record, later: Record) -> Record:
+    record = replace(_with_rotations(record, later), encryption=later.encryption)
+    # A restore changes these keys too, and its way back holds the former ones.
+    record = with_way_back(with_restoring(record, unfinished_restore(later)), way_back(later))
+    return _with_node_keys(record, later, list(record.nodes))
+
+
+def _with_newer_keys(record: Record, imported: Record) -> Record:
+    """Take only the keys that are provably newer: the rollback may undo the import of an outdated export."""
+    record = with_newer_rotations(record, imported)
+    if _rank_encryption(imported) > _rank_encryption(record):
+        record = replace(record, encryption=imported.encryption)
+    same = [name for name, node in record.nodes.items() if imported.node(name).host_keys == node.host_keys]
+    rotated = [name for name in same if imported.node(name).mesh_rotations > record.node(name).mesh_rotations]
+    return _with_node_keys(record, imported, rotated)
+
+
+def _rank_encryption(record: Record) -> tuple[int, bool]:
+    """Order by the newest key, then by whether its predecessors are gone."""
+    found = encryption.parse(record.encryption) or encryption.Encryption()
+    return found.serial, len(found.keys) <= 1
+
+
+def _with_rotations(record: Record, later: Record) -> Record:
+    return replace(
+        record,
+        authorities=later.authorities,
+        join_tokens=later.join_tokens,
+        service_account_key=later.service_account_key,
+        rotated_at=later.rotated_at,
+        kubeconfig=later.kubeconfig,
+    )
+
+
+def _with_node_keys(record: Record, later: Record, names: list[str]) -> Record:
+    """Take over mesh keys, and the rotations that wait for a node. One that has left is no peer until sloth has read its key."""
+    changes = {}
+    for name in names:
+        before, now = record.node(name), later.node(name)
+        waiting = {what: value for what, value in before.missed.items() if what not in _MISSED_ROTATIONS}
+        waiting |= {what: value for what, value in now.missed.items() if what in _MISSED_ROTATIONS}
+        key = now.mesh_public_key if before.was_reached else ""  # a key would vouch for a login that was never tried
+        changes[name] = {"mesh_public_key": key, "mesh_rotations": now.mesh_rotations, "missed": waiting}
+    return record.with_nodes(changes)
