@@ -75,6 +75,10 @@ there=''
 for path in @FILES@; do [ ! -e "/$path" ] || there="$there $path"; done
 # shellcheck disable=SC2086  # a list of paths without blanks
 tar -C / -cf "$work/files.tar" $there || die "could not pack$there"
+# This node may have been off during a rotation. It asks after it has read its data, so a replaced key gets nothing newer.
+sealed_for=$(openssl x509 -in "$own/certificate.pem" -outform DER | sha256sum | cut -d' ' -f1)
+replaced=$(etcd get "@REPLACED@$sealed_for" --print-value-only 2>"$work/said") || die "etcd did not say whether the backup key is valid: $(tail -n 3 "$work/said")"
+[ -z "$replaced" ] || die 'the backup key of this node was replaced, so no backup was made; with the newest record, run: sloth up'
 
 line=$(printf '{"schema": 1, "name": "%s", "cluster": "%s", "taken": %s, "node": "%s", "distribution": "%s", "kubernetes": "%s"' \
   "$name" @CLUSTER@ "$taken" @NODE@ @DISTRIBUTION@ @KUBERNETES@)
@@ -91,7 +95,6 @@ part=$spool/.$name.part
 openssl cms -encrypt -binary -stream -aes-256-gcm -outform DER -recip "$own/certificate.pem" -keyopt rsa_padding_mode:oaep \
   -keyopt rsa_oaep_md:sha256 -keyopt rsa_mgf1_md:sha256 -in "$work/all.tar.gz" -out "$part" || die 'could not seal'
 rm "$work/all.tar.gz"
-sealed_for=$(openssl x509 -in "$own/certificate.pem" -outform DER | sha256sum | cut -d' ' -f1)
 line=$line$(printf ', "archive_size": %s, "archive_sha256": "%s", "sealed_for": "%s"}' "$(size "$part")" "$(digest "$part")" "$sealed_for")
 volumes=''
 if [ -n "$with_volumes" ]; then

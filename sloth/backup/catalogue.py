@@ -34,10 +34,9 @@ from sloth.backup.place import Place
 from sloth.backup.record import Keys, dated_in_future, has_backups, keyring, other_place, passed_over, place_used, proof
 from sloth.backup.retention import DAY
 from sloth.backup.scripts import Sending, send_to_folder, send_to_s3
-from sloth.backup.seal import is_sealed_manifest
 from sloth.backup.seen import Seen, locate_seen
 from sloth.backup.state import Row as Row  # noqa: PLC0414
-from sloth.backup.state import judge
+from sloth.backup.state import judge, mark_author
 from sloth.backup.trusted import check_manifest
 from sloth.backup.trusted import read_trusted_manifest as read_trusted_manifest  # noqa: PLC0414
 from sloth.errors import ConfigError, KubernetesError, SlothError, StateError, UsageError
@@ -212,8 +211,7 @@ def read_row(place: Place, name: str, keys: Sequence[Keys], files: Mapping[str, 
         return Row(name, taken_at(name), problem=error.summary)
     notes = tuple(f"{file} was replaced; sloth reads its version {version.id}" for file, version in earlier.items())
     row = replace(judge(place, manifest, files, replaced), is_replaced=bool(replaced or earlier), earlier_versions=notes)
-    row = replace(row, is_manual=is_sealed_manifest(text, name, keys))
-    return mark_superseded(row, lineages or Lineages())
+    return mark_superseded(mark_author(row, text, keys), lineages or Lineages())
 
 
 def _add_sizes(name: str, files: Mapping[str, int]) -> int:
@@ -222,6 +220,8 @@ def _add_sizes(name: str, files: Mapping[str, int]) -> int:
 
 def mark_superseded(row: Row, lineages: Lineages) -> Row:
     """Note in a row that a former node made its backup after a restore, or that a rehearsal made it."""
+    if row.is_unvouched:
+        return row
     if row.contents and lineages.is_of_rival(row.contents):
         return replace(row, superseded=f"superseded: {row.contents.node} made it in a copy that was restored onto other machines")
     successor = lineages.find_successor(row.contents) if row.contents else None

@@ -18,7 +18,7 @@ def find_ambiguity(rows: Sequence[Row], lineages: Lineages) -> str:
         return newer.problem
     if lineages.unreadable:
         return f"{lineages.unreadable[0]}, the note of a restore, is damaged or was not sealed by this record's owner"
-    manifests = [row.contents for row in rows if row.contents]
+    manifests = [row.contents for row in rows if row.contents and not row.is_unvouched]
     if doubt := _doubt_rehearsal(manifests, lineages):
         return doubt
     # Without its note, a restore shows as two lineages that upload in turn.
@@ -50,7 +50,7 @@ def _doubt_rehearsal(manifests: Sequence[Manifest], lineages: Lineages) -> str:
 def require_unambiguous(rows: Sequence[Row], lineages: Lineages, place: Place, *, restoring: bool = False) -> None:
     """Raise KubernetesError `backup/which` if there is a reason."""
     reason = find_ambiguity(rows, lineages)
-    newest = next((row.contents for row in rows if row.contents), None)
+    newest = next((row.contents for row in rows if row.contents and not row.is_unvouched), None)
     if not reason and restoring and newest and newest.lineage in lineages.rivals:
         reason = f"{newest.name} is of a cluster that another copy of the record has restored onto other machines"
     if reason:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import asdict, dataclass, fields, replace
+from dataclasses import asdict, dataclass, field, fields, replace
 from secrets import token_hex
 from typing import Any
 
-from sloth.backup.certificate import list_replaced, replaces
+from sloth.backup.certificate import fingerprint, list_replaced, replaces
 from sloth.model.gone_node import EXPLAIN_IMPORT, destroys
 from sloth.model.record import Record
 from sloth.model.secret import Secret
@@ -15,6 +15,7 @@ from sloth.model.secret import Secret
 # Kept when the cluster is deleted.
 _OUTLIVE = (
     "keys", "older", "last", "place", "restored", "passed", "lineage", "lineage_more", "drilled", "inventory", "imported_keep",
+    "vouched",
 )  # fmt: skip
 _REVISION_GAP = 1_000_000_000  # more than a cluster is expected to write after a backup
 
@@ -27,6 +28,7 @@ class Keys:
     key: Secret
     signing_key: Secret
     signing_public: str
+    vouches_for: frozenset[str] = field(default=frozenset(), compare=False)  # see sloth.backup.rotation
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -62,7 +64,16 @@ def keys_of(record: Record) -> Keys | None:
 def keyring(record: Record) -> tuple[Keys, ...]:
     """All keys that decrypt backups of this cluster: the current ones, then replaced ones and those of replaced records."""
     stored = [record.backup.get("keys"), *record.backup.get("older", ())]
-    return _put_newest_first([Keys(**values) for values in stored if values])  # a rollback by an older sloth does not
+    ring = [Keys(**values) for values in stored if values]
+    if vouched := record.backup.get("vouched"):
+        ring = [replace(keys, vouches_for=frozenset(vouched.get(fingerprint(keys.certificate), ()))) for keys in ring]
+    return _put_newest_first(ring)  # a rollback by an older sloth does not
+
+
+def is_vouched(digest: str, signer: str, ring: Sequence[Keys]) -> bool:
+    """Tell whether the key with the fingerprint `signer` counts for the file with this digest or seal."""
+    is_replaced = any(signer in list_replaced(keys.certificate) for keys in ring)
+    return not is_replaced or any(digest in keys.vouches_for for keys in ring)
 
 
 def _put_newest_first(ring: Sequence[Keys]) -> tuple[Keys, ...]:
@@ -106,10 +117,15 @@ def with_keys(record: Record, keys: Keys) -> Record:
 def with_keyring(record: Record, others: Iterable[Keys]) -> Record:
     """Add these keys for decryption. If there were none, the first becomes the current one; else only its successor does."""
     have = keyring(record)
-    ring = _put_newest_first(list({keys.certificate: keys for keys in (*have, *others)}.values()))
-    if len(ring) == len(have):
+    merged: dict[str, Keys] = {}
+    for keys in (*have, *others):
+        known = merged.get(keys.certificate, keys)
+        merged[keys.certificate] = replace(keys, vouches_for=known.vouches_for | keys.vouches_for)
+    ring = _put_newest_first(list(merged.values()))
+    vouched = {fingerprint(keys.certificate): sorted(keys.vouches_for) for keys in ring if keys.vouches_for}
+    if len(ring) == len(have) and vouched == record.backup.get("vouched", {}):
         return record
-    return _with(with_keys(record, ring[0]), older=[_plain(keys) for keys in ring[1:]])
+    return _with(with_keys(record, ring[0]), older=[_plain(keys) for keys in ring[1:]], vouched=vouched)
 
 
 def record_after_delete(record: Record) -> Record | None:
@@ -228,7 +244,9 @@ def installed_schedule(record: Record) -> tuple[str, str]:
 
 
 def _plain(keys: Keys) -> dict[str, Any]:
-    return {field.name: getattr(keys, field.name) for field in fields(keys)}  # `asdict` would copy secrets
+    values = {each.name: getattr(keys, each.name) for each in fields(keys)}  # `asdict` would copy secrets
+    del values["vouches_for"]  # an earlier release fails on fields that it does not know here
+    return values
 
 
 def _with(record: Record, **changes: Mapping[str, Any] | list[Any] | str) -> Record:

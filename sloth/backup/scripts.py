@@ -29,6 +29,7 @@ RESTORE = "/var/lib/sloth/restore"  # an opened backup while it is being restore
 PROGRAM = f"{OWN}/backup"
 CERTIFICATE = f"{OWN}/certificate.pem"
 SIGNING_KEY = f"{OWN}/sign.pem"
+REPLACED_IN_ETCD = "/sloth/replaced-backup-keys/"  # and a fingerprint
 _PLACE = re.compile(r"@([A-Z0-9]+)@")
 
 
@@ -68,6 +69,7 @@ def program(origin: Origin, replaced_keys: Sequence[str] = ()) -> str:
         KUBERNETES=quote(origin.kubernetes),
         LINEAGE=quote(origin.lineage),
         REPLACES=rf", \"replaced_keys\": \"{' '.join(replaced_keys)}\"" if replaced_keys else "",
+        REPLACED=REPLACED_IN_ETCD,
         ETCD=origin.etcd_flags,
         FILES=" ".join(quote(path.lstrip("/")) for path in origin.paths),
     )

@@ -7,10 +7,10 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from sloth.backup.keys import sign
+from sloth.backup.keys import fingerprint, sign
 from sloth.backup.manifest import split
 from sloth.backup.names import MANIFEST
-from sloth.backup.record import Keys
+from sloth.backup.record import Keys, is_vouched
 
 _FIELD = "seal"
 
@@ -21,7 +21,21 @@ def with_seal(values: Mapping[str, Any], file: str, keys: Keys) -> dict[str, Any
 
 
 def is_sealed(values: Mapping[str, Any], file: str, ring: Sequence[Keys]) -> bool:
-    """Tell whether the owner of one of these keys has written these values into that file."""
+    """Tell whether the owner of one of these keys has written these values into that file, before its key was replaced."""
+    seal = str(values.get(_FIELD))
+    return _has_seal(values, file, [keys for keys in ring if is_vouched(seal, fingerprint(keys.certificate), ring)])
+
+
+def read_seal(text: bytes, file: str, ring: Sequence[Keys]) -> str:
+    """Return the seal in the first line of a file if it counts, or else ""."""
+    try:
+        values = json.loads(text.partition(b"\n")[0])
+        return str(values[_FIELD]) if is_sealed(values, file, ring) else ""
+    except (ValueError, AttributeError):
+        return ""
+
+
+def _has_seal(values: Mapping[str, Any], file: str, ring: Sequence[Keys]) -> bool:
     rest = {name: value for name, value in values.items() if name != _FIELD}
     found = json.dumps(values.get(_FIELD))
     return any(hmac.compare_digest(found, json.dumps(_compute(rest, file, keys))) for keys in ring)
@@ -36,7 +50,7 @@ def seal_manifest(text: bytes, name: str, keys: Keys) -> bytes:
 
 def is_sealed_manifest(text: bytes, name: str, ring: Sequence[Keys]) -> bool:
     """Tell whether a command has stored this trusted manifest, and not a node."""
-    return is_sealed(json.loads(split(text).line), name + MANIFEST, ring)
+    return _has_seal(json.loads(split(text).line), name + MANIFEST, ring)
 
 
 def _compute(values: Mapping[str, Any], file: str, keys: Keys) -> str:

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import Any, Literal
 
 from sloth.backup.cms import MAX_GREETING, find_start
 from sloth.backup.manifest import ALL_VOLUMES, Manifest
 from sloth.backup.names import ARCHIVE, DAMAGED, VERIFIED, backup_of_volume, cluster_of, taken_at
+from sloth.backup.pins import digest_manifest
 from sloth.backup.place import Place
+from sloth.backup.record import Keys, is_vouched
+from sloth.backup.seal import is_sealed_manifest
 from sloth.errors import StateError
 from sloth.model.volume import VolumeCopy
 
@@ -63,7 +66,9 @@ class Row:
     problem: str = ""  # why it cannot
     contents: Manifest | None = None  # the trusted manifest, whatever became of the files
     copies: tuple[StoredCopy, ...] = ()
-    superseded: str = ""  # why it never counts as the newest: a former node made it after a restore
+    superseded: str = ""  # why it never counts as the newest: a former node made it after a restore, or `is_unvouched`
+    is_unvouched: bool = False  # a replaced key has signed it, maybe after the rotation
+    digest: str = ""  # of the signed line of `contents`
     lacks_key: bool = False  # the record cannot open it, which says nothing about its files
     has_newer_key: bool = False  # the key that it lacks has replaced the record's
     size: int = 0  # bytes of its files, if its manifest cannot tell
@@ -176,6 +181,15 @@ def judge(place: Place, manifest: Manifest, files: Mapping[str, int], found: Map
     is_damaged = bool(problem) or any(stored.problem for stored in copies)
     verified = _read_verified(place, name) if name + VERIFIED in files and not is_damaged else 0
     return Row(name, taken_at(name), verified, None if problem else manifest, problem, manifest, copies)
+
+
+def mark_author(row: Row, text: bytes, ring: Sequence[Keys]) -> Row:
+    """Note in a row who can have stored its manifest, whose signature is valid."""
+    digest = digest_manifest(text)
+    if row.contents and is_vouched(digest, row.contents.sealed_for, ring):
+        return replace(row, digest=digest, is_manual=is_sealed_manifest(text, row.name, ring))
+    reason = "superseded: a replaced key has signed it, and it was not seen at the rotation, so it may be false"
+    return replace(row, digest=digest, is_unvouched=True, superseded=reason)
 
 
 def read_damage(place: Place, name: str) -> dict[str, str]:

@@ -26,7 +26,7 @@ _WORDS = {
     UPGRADE: "its upgrade",
     CERTIFICATES: "the renewal of its certificates",
     POD_TOKENS: "new tokens for its pods; until then the API may refuse them",
-    BACKUP_KEY: "the new backup key; until then the old key opens what its timer backs up",
+    BACKUP_KEY: "the new backup key; until then its scheduled backups fail, or the old key opens them",
     MESH_KEY: "its new mesh key; until then its peers refuse it",
     SSH_KEY: "its new SSH key; until then the old key still opens it",
 }

@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Generator
 from dataclasses import replace
+from typing import Any
 
 from sloth.backup import node_files
 from sloth.backup.certificate import list_replaced, replaces
 from sloth.backup.record import founding_lineage, keys_of
-from sloth.backup.scripts import CERTIFICATE, Origin
+from sloth.backup.scripts import CERTIFICATE, REPLACED_IN_ETCD, Origin
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.saves import require_backups
-from sloth.errors import KubernetesError
+from sloth.errors import KubernetesError, raise_all
 from sloth.model.cluster import Cluster
 from sloth.model.missed import BACKUP_KEY, without_missed
 from sloth.model.node import Node
-from sloth.model.phase import PhaseRun, UpdateRecord
-from sloth.model.step import Ask, Script, Step, run_step
+from sloth.model.phase import Each, Order, PhaseRun, UpdateRecord
+from sloth.model.step import Ask, Do, Retry, Script, Step, once, run_step
+from sloth.phases.server import working_server
 from sloth.phases.silence import ask_answering
 
 KEY_REPLACED = "backup/key-replaced"
@@ -24,6 +26,46 @@ KEY_REPLACED = "backup/key-replaced"
 
 def update_keys(cluster: Cluster, distribution: Distribution, names: Collection[str] = ()) -> PhaseRun:
     """Run `update_key` on these nodes, and on those that have missed a rotation. Raises SlothError."""
+    server = working_server(cluster)
+    failures = []
+    if server and not cluster.fact(server.name).is_untouched and _has_outdated_server(cluster):
+        failures = yield from publish_replaced(server, cluster, distribution)
+    cluster = yield from _update_answering(cluster, distribution, names)  # also if etcd is down
+    if _has_outdated_server(cluster):
+        raise_all("the old backup key is not revoked", failures)
+    return cluster
+
+
+def publish_replaced(server: Node, cluster: Cluster, distribution: Distribution) -> Generator[Order, Any, list[Exception]]:
+    """Name the replaced keys in etcd, where `backup.sh` looks for its own. Returns the failure, if any.
+
+    The name of the current key would not do: a restore brings back an older one, which would stop all backups.
+    """
+    keys = keys_of(cluster.record)
+    replaced = list_replaced(keys.certificate) if keys else []
+    if not replaced:
+        return []
+    flags = require_backups(distribution).etcd_access().flags(server.mesh_address)
+    title = "revoke the old backup key in etcd"
+    steps: list[Step] = [
+        Do(
+            title=title,
+            unless=f"etcdctl get {REPLACED_IN_ETCD}{each} {flags} | grep -q .",
+            run=f"etcdctl put {REPLACED_IN_ETCD}{each} replaced {flags}",
+            retry=Retry(attempts=3, delay=3.0, reason="etcd may be electing a leader"),
+            hint="sloth up",
+        )
+        for each in replaced
+    ]
+    answers = yield Each(title=title, scripts={server.name: once(steps)}, gather=True)
+    return [answer for answer in answers.values() if isinstance(answer, Exception)]
+
+
+def _has_outdated_server(cluster: Cluster) -> bool:
+    return any(lease.role == "control-plane" and _has_missed(lease.name, cluster) for lease in cluster.record.leases)
+
+
+def _update_answering(cluster: Cluster, distribution: Distribution, names: Collection[str]) -> PhaseRun:
     in_reach = [node for node in cluster.answering if not cluster.fact(node.name).is_untouched]
     nodes = [node for node in in_reach if node.name in names or _has_missed(node.name, cluster)]
     if not nodes:

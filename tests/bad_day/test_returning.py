@@ -224,3 +224,17 @@ def test_later_change_of_an_image_replaces_the_note(world):
     world.must("images load old.tar")
     world.must("up")
     assert list(world.host("work-1").facts["images"]) == ["example.com/old:1"]
+
+
+def test_backup_key_of_an_absent_control_plane_node_is_revoked_or_the_run_fails(world):
+    world.off.add("cp-3")
+    servers = [world.host(name) for name in ("cp-1", "cp-2")]
+    for host in servers:
+        override(host, r"etcdctl put /sloth/replaced.*", lambda *_: 1)
+    done = world.sloth("certs rotate --yes --backup-key")
+    assert done.exit_code not in (0, 13) and "revoke the old backup key" in done.output
+    assert [name for name, node in world.state.load().nodes.items() if node.missed] == ["cp-3"]
+    for host in servers:
+        host.handlers.pop(0)
+    assert world.sloth("up").exit_code == 13
+    assert any(key.startswith("/sloth/replaced") for key in world.shared)

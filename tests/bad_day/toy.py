@@ -382,6 +382,8 @@ _OWN = [
     (r"umask 077; rm -rf \S+/verify .* -xzf (\S+) .*", lambda host, match: host.files.pop(match[1]) and None),
     (r"echo active .*", lambda *_: "active inactive"),
     (r"etcdctl put /sloth/lineage .*", _yes),
+    (r"etcdctl get (/sloth/replaced\S+) .*", lambda host, match: int(match[1] not in host.world.shared)),
+    (r"etcdctl put (/sloth/replaced\S+) .*", lambda host, match: host.world.shared.update({match[1]: "replaced"})),
     (r"etcdctl member list -w json .*", _known),
     (r"etcdctl endpoint status --cluster .*", _status),
     (r"etcdctl endpoint status -w simple .*", lambda *_: ""),

@@ -211,7 +211,7 @@ def back_up(shop, monkeypatch):
         snapshot = Snapshot(shop.list_keys(), start=lambda: None, get=lambda path: shop.client.send(Request("GET", path)).body)
         found = saved._read(snapshot, None, shop.name, {}, is_named=True)
 
-        def find(context, place, _namespace, backup):
+        def find(context, place, _namespace, backup, **_):
             shop.asked_for = backup
             return saved.Saved(**{**vars(found), "manifest": choose(place, "shop", context.record, name)})
 

@@ -22,6 +22,7 @@ from sloth.model.phase import Order
 from sloth.model.volume import CONTINUES, FILLED_FROM, UNDONE, Volume
 from sloth.model.volume_view import BackupCopy, describe_predecessor
 from sloth.runtime.backup_files import open_copy
+from sloth.runtime.backup_trust import require_trust
 
 if TYPE_CHECKING:
     from sloth.runtime.context import RunContext
@@ -134,13 +135,15 @@ def read_copies_at(place: Place, cluster: str, context: RunContext, chosen: str)
     return Copies(place, sort_newest_first(rows), keyring(record))
 
 
-def read_one_backup(context: RunContext, backup: str) -> Copies:
-    """Read only this backup. Raises SlothError."""
+def read_one_backup(context: RunContext, backup: str, *, allowed: bool) -> Copies:
+    """Read the copies of this backup. `allowed`: also if it may be false. Raises SlothError."""
     spec = context.loaded.spec
     place = place_of(context.options, spec)
     row = find_row(place, spec.name, context.record, backup)
     if row.contents is None:
         read_trusted_manifest(place, backup, keyring(context.record))  # raises what is wrong with it
+    else:
+        require_trust(context.options, place, context.record, row.contents, allowed=allowed)
     return Copies(place, [row], keyring(context.record), backup)
 
 

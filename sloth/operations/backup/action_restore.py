@@ -47,6 +47,7 @@ from sloth.phases.inspect import Inspect
 from sloth.phases.plan import plan
 from sloth.phases.unfinished import pass_gate
 from sloth.runtime.artifacts import deliver_versions
+from sloth.runtime.backup_trust import Consent, require_trust
 from sloth.runtime.components import restored_components
 from sloth.runtime.confirmation import confirm_data_loss
 from sloth.runtime.context import RunContext, run_context
@@ -76,6 +77,7 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
         under_way = unfinished_restore(context.record)
         manifest, request = _choose_restore(context, place, name, survivor, under_way)
         going_on = under_way is not None and under_way.id == request.id
+        consent = require_trust(options, place, context.record, manifest, allowed=allow_data_loss) if manifest else Consent()
         if request.survivor and not going_on:
             _count(context, request)
         state, flaws = _describe_state(context, place, manifest, named=bool(name))
@@ -87,6 +89,8 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
         _check_import(context, going_on=going_on)
         if not yes and not going_on:
             _ask(context, request, manifest, flaws)
+        if consent.digest and options.dry_run is None:  # before copies are chosen, or anything is encrypted
+            context.record = context.adapters.state.save(consent.apply(context.record))
         volumes = RestoreVolumes(context, place, manifest, request.begun)
         has_api = going_on or not (under_way or live.error)  # a restore that goes on has looked before it began
         search = _search_folders(volumes, has_api=has_api, allowed=allow_data_loss)
@@ -95,11 +99,7 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
         if not going_on and not survivor:
             _save_present(context, place)
         younger = _younger(place, manifest) if manifest else None
-        record = with_machines_before(with_tried(context.record, request.name, younger or ()), request.name)
-        context.record = context.adapters.state.save(with_claims_before(record, live.volumes))
-        _use(context, manifest, _version(context, manifest))
-        if not context.record.founded:
-            context.remember_document()  # after `down`: default addons are recorded only before the first node joins
+        _record_attempt(context, request, manifest, younger or (), live)
         with rolled_back_on_failure(context, request):
             cluster = _run_flow(context, request, volumes, search)
         context.remember_document()
@@ -128,6 +128,17 @@ def _check_import(context: RunContext, *, going_on: bool) -> None:
     check_imported_ssh_key(context)
     for text in () if going_on else describe_unrecorded_nodes(context, _WITHOUT_UNRECORDED):
         context.warn(text)
+
+
+def _record_attempt(
+    context: RunContext, request: Restoring, manifest: Manifest | None, younger: Sequence[str], live: Loss
+) -> None:
+    """Record what the restore has found, and choose its version."""
+    record = with_machines_before(with_tried(context.record, request.name, younger), request.name)
+    context.record = context.adapters.state.save(with_claims_before(record, live.volumes))
+    _use(context, manifest, _version(context, manifest))
+    if not context.record.founded:
+        context.remember_document()  # after `down`: default addons are recorded only before the first node joins
 
 
 def _describe_result(data: dict[str, Any], report: VolumeReport, of_addons: Sequence[str], flaws: Sequence[str]) -> Outcome:
@@ -232,7 +243,7 @@ def _describe_state(context: RunContext, place: Place, manifest: Manifest | None
     passed_over = [row for row in rows if row.taken > chosen.taken and row.problem and not named]
     flaws = [f"{row.name} is {row.state}: {'; '.join(row.reasons)}" for row in (*passed_over, chosen) if row.reasons]
     if newer := next((row for row in rows if row.has_newer_key), None):
-        flaws.append(f"{newer.problem}. Run that again afterwards, or new machines encrypt with the replaced key")
+        flaws.append(f"{newer.problem}. The cluster gets a fresh key, which no export has: sloth state export FILE")
     stale = [chosen] if named else [row for row in rows if row.taken > chosen.taken]
     flaws += [f"{row.name} is {row.superseded}" for row in stale if row.superseded][:3]
     for stored in chosen.copies:

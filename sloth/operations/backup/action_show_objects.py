@@ -20,6 +20,7 @@ from sloth.operations.backup.namespace.manifests import without_identity
 from sloth.operations.backup.snapshot.objects import Key, Snapshot
 from sloth.operations.backup.snapshot.reader import open_reader
 from sloth.operations.backup.snapshot.table import print_yaml
+from sloth.runtime.backup_trust import require_trust
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import known_spec
 
@@ -40,6 +41,7 @@ def show_objects(options: Options, name: str, wanted: Filter, *, show_secrets: b
     place = place_of(options, loaded.spec)
     with run_context(options, loaded, "backup", lock=False, quiet=True) as context:
         manifest = choose(place, loaded.spec.name, context.record, name)
+        require_trust(options, place, context.record, manifest, allowed=None)
         with open_reader(context, place, manifest) as reader:
             snapshot = reader.open(manifest)
             contents = snapshot.read(_select(snapshot, wanted, manifest.name))

@@ -19,6 +19,7 @@ from sloth.operations.backup.fetch import open_backup
 from sloth.operations.backup.flow import verify
 from sloth.operations.backup.reporting import as_one_run, tell_nodes
 from sloth.runtime.backup_files import damaged
+from sloth.runtime.backup_trust import require_trust
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.spec import known_spec
 from sloth.runtime.volume_copies import key_of, verify_copy
@@ -32,6 +33,7 @@ def verify_backup(options: Options, name: str) -> Outcome:
     place = place_of(options, loaded.spec)
     with run_context(options, loaded, "backup") as context, as_one_run(context):
         manifest = _choose(context, place, name)
+        require_trust(options, place, context.record, manifest, allowed=None)
         failures = _check_files(context, place, manifest)
         tell_nodes(context, place)
         raise_all(f"{manifest.name} is damaged", failures)

@@ -28,7 +28,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import Do, Retry, once
-from sloth.phases.backup_key import update_program
+from sloth.phases.backup_key import publish_replaced, update_program
 from sloth.runtime.context import RunContext
 
 
@@ -42,6 +42,8 @@ class MarkData:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Best effort, so that timers that fire during the restore know it. `BeginLineage` insists."""
         yield from _put_key(self.distribution, cluster, required=False)
+        if restore := unfinished_restore(cluster.record):  # the data may be older than a rotation; `update_keys` insists
+            yield from publish_replaced(cluster.node(restore.node), cluster, self.distribution)
         return cluster
 
 

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from sloth.backup.catalogue import place_of
 from sloth.certificates.pod_tokens import require_token_key_rotation
 from sloth.certificates.renew import require_renewal
 from sloth.cluster.imported import settle_import
@@ -104,7 +105,11 @@ def _describe(name: str, data: dict[str, Any], but: str = "") -> Outcome:
 
 def _rotate(options: Options, name: str) -> tuple[Outcome, Cluster]:
     flows: dict[str, Callable[[Tools], list[Phase]]] = {
-        "backup-key": lambda tools: certs.backup_key(tools, is_spec_applied=context.record.document == dict(context.loaded.raw)),
+        "backup-key": lambda tools: certs.backup_key(
+            tools,
+            lambda: place_of(options, context.loaded.spec),
+            is_spec_applied=context.record.document == dict(context.loaded.raw),
+        ),
         "ca": lambda tools: certs.authorities(tools, make_authority, cross_sign),
         "certificates": certs.leaves,
         "encryption-key": certs.encryption_key,
@@ -169,7 +174,7 @@ WORDS = {
             "key for older backups. A scheduled backup that is running is stopped."
         ),
         "new backups are encrypted with a new key",
-        "the old key, which opens older backups and can sign false ones; the record's passphrase; credentials for the backups",
+        "the old key, which opens older backups; the record's passphrase; credentials for the backups",
         "fill in `sloth state export FILE`",
     ),
     "encryption-key": Words(

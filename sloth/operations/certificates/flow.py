@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
+from sloth.backup.place import Place
 from sloth.certificates.renew import RenewCertificates
 from sloth.contracts.lifecycle import RotatesTokens
 from sloth.model.phase import Phase
@@ -43,10 +44,10 @@ def service_account_key(tools: Tools) -> list[Phase]:
     return [*_before_restarts(tools), RotateTokenKey(tools.distribution)]
 
 
-def backup_key(tools: Tools, *, is_spec_applied: bool) -> list[Phase]:
+def backup_key(tools: Tools, find_place: Callable[[], Place], *, is_spec_applied: bool) -> list[Phase]:
     """Replace the backup key. The schedule's stamps follow, unless that would apply a change of the spec."""
     stamps = [BackupSchedule(tools.distribution, tools.backup_sending)] if is_spec_applied else []
-    return [*inspect_phases(tools), RotateBackupKey(tools.distribution), *stamps]
+    return [*inspect_phases(tools), RotateBackupKey(tools.distribution, find_place), *stamps]
 
 
 def join_tokens(tools: Tools) -> list[Phase]:

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from sloth.backup.keys import make_keys
-from sloth.backup.record import keyring, with_keyring
+from sloth.backup.place import Place
+from sloth.backup.rotation import list_trusted, make_successor, with_successor
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.saves import require_backups
+from sloth.errors import Interrupted, SlothError
 from sloth.model.cluster import Cluster
-from sloth.model.missed import BACKUP_KEY, with_missed
-from sloth.model.phase import PhaseRun, UpdateRecord
+from sloth.model.phase import PhaseRun, Say, UpdateRecord
 from sloth.phases.backup_key import update_keys
 
 
@@ -22,11 +23,19 @@ class RotateBackupKey:
     """
 
     distribution: Distribution
+    find_place: Callable[[], Place]  # raises SlothError
     title: str = "Replace the backup key"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Each node counts as having missed the key until it has it, so `status` shows an interruption, and `up` ends it."""
         require_backups(self.distribution)
-        keys = make_keys(cluster.spec.name, replacing=keyring(cluster.record))
-        record = yield UpdateRecord(change=lambda record: with_missed(with_keyring(record, [keys]), record.nodes, BACKUP_KEY))
+        trusted: set[str] = set()
+        try:
+            trusted = list_trusted(self.find_place(), cluster.record)
+        except Interrupted:
+            raise
+        except SlothError as error:  # a leaked key must go, also while the place is away
+            yield Say(text=f"{error.summary}; older backups will need their name and --allow-data-loss", warning=True)
+        keys = make_successor(cluster.record, trusted)
+        record = yield UpdateRecord(change=lambda record: with_successor(record, keys))
         return (yield from update_keys(replace(cluster, record=record), self.distribution))

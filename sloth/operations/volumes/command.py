@@ -64,8 +64,9 @@ def register(group: typer.Typer) -> None:
         from sloth.operations.volumes.restore import restore_into, restore_volumes
 
         if into:
-            return run_destructive(options, partial(restore_into, names=names, backup=backup, claim=into), dry_run=dry_run)
-        work = partial(restore_volumes, names=names, backup=backup)
+            create = partial(restore_into, names=names, backup=backup, claim=into, allowed=allow_data_loss)
+            return run_destructive(options, create, dry_run=dry_run)
+        work = partial(restore_volumes, names=names, backup=backup, allowed=allow_data_loss)
         return run_destructive(options, work, dry_run=dry_run, accepted=yes or allow_data_loss)
 
     @verb(group, "adopt")

@@ -18,12 +18,12 @@ from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.spec import known_spec
 
 
-def restore_volumes(options: Options, names: Sequence[str], backup: str) -> Outcome:
+def restore_volumes(options: Options, names: Sequence[str], backup: str, *, allowed: bool = False) -> Outcome:
     """Give claims the data of their copies. Raises SlothError; before any change, unless a copy is damaged or a node fails."""
     loaded = known_spec(options)
     refuse_if_protected(loaded.spec, "its data cannot be replaced")
     with run_context(options, loaded, "volumes-restore") as context:
-        copies = _read_copies(context, backup)
+        copies = _read_copies(context, backup, allowed=allowed)
         wanted = [Wanted(name, overwrite=True, leaves_silent_node=True) for name in dict.fromkeys(names)]
         plan = _require_all(restore_claims(context, copies, wanted, plan_only=True))
         wanted = [_limit(each, planned) for each, planned in zip(wanted, plan, strict=True)]
@@ -36,7 +36,7 @@ def restore_volumes(options: Options, names: Sequence[str], backup: str) -> Outc
     return _outcome(loaded.spec.name, results, "sloth backup create --volumes" if backup else "sloth health")
 
 
-def restore_into(options: Options, names: Sequence[str], backup: str, claim: str) -> Outcome:
+def restore_into(options: Options, names: Sequence[str], backup: str, claim: str, *, allowed: bool = False) -> Outcome:
     """Create a claim with the data of another, which need not exist any more. Raises SlothError."""
     if len(set(names)) > 1:
         raise UsageError("usage/not-together", "--into takes the data of one claim", hint="sloth volumes restore --help")
@@ -45,15 +45,15 @@ def restore_into(options: Options, names: Sequence[str], backup: str, claim: str
     require_claim_name(claim)
     loaded = known_spec(options)
     with run_context(options, loaded, "volumes-restore") as context:
-        copies = _read_copies(context, backup)
+        copies = _read_copies(context, backup, allowed=allowed)
         wanted = [Wanted(claim, source=names[0])]
         [result] = _require_all(restore_claims(context, copies, wanted, plan_only=options.dry_run is not None))
         end_dry_run(options, f"This claim is created on {result.node}, and nothing is lost:", f"  {result}", *result.notes)
     return _outcome(loaded.spec.name, [result], "sloth health")
 
 
-def _read_copies(context: RunContext, backup: str) -> Copies:
-    return read_one_backup(context, backup) if backup else read_copies(context)
+def _read_copies(context: RunContext, backup: str, *, allowed: bool) -> Copies:
+    return read_one_backup(context, backup, allowed=allowed) if backup else read_copies(context)
 
 
 def _require_all(results: list[ClaimResult]) -> list[ClaimResult]:

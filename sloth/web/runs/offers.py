@@ -37,7 +37,7 @@ class StoredBackup(BaseModel):
     volumes: list[str] = Field([], description="The claims and volumes of which it has a good copy.")
     missing_volumes: list[str] = Field([], description="Those that were asked for and not copied.")
     damaged_volumes: list[str] = Field([], description="Those whose copy is damaged.")
-    superseded: bool = Field(default=False, description="A former node made it after a restore: it never counts as the newest.")
+    superseded: bool = Field(default=False, description="A former node or a replaced key made it: it never counts as the newest.")
 
 
 class AddonOffer(BaseModel):

@@ -16,7 +16,7 @@ from sloth import registry
 from sloth.backup import node_files
 from sloth.backup.names import MARK
 from sloth.backup.record import with_keys
-from sloth.backup.scripts import LIST_SENT, RUN, SPOOL
+from sloth.backup.scripts import LIST_SENT, REPLACED_IN_ETCD, RUN, SPOOL
 from sloth.backup.timer import OWN, UNITS
 from sloth.kube import Client
 from sloth.model.step import Result
@@ -87,11 +87,16 @@ class Shop:
         kinds = {"pv": "PersistentVolume", "pvc": "PersistentVolumeClaim", "nodes": "Node"}
         items = [{**item, "kind": kind} for short, kind in kinds.items() for item in self.storage.client.list(short)]
         (self.folder / "objects.json").write_text(json.dumps({"items": items}))
+        self.site.data.with_suffix(".replaced").write_text("\n".join(self.list_revoked()))
         self.clock += 1
         env = {**os.environ, "ETCD_DATA": str(self.site.data), "TAKEN": str(self.clock)}
         words = ["sh", "-c", self.localize(node, command)]
         done = subprocess.run(words, capture_output=True, text=True, env=env, check=False, timeout=120)
         return Result(exit=done.returncode, out=done.stdout.strip(), err=done.stderr)
+
+    def list_revoked(self):
+        """The toy keeps these keys of etcd as files."""
+        return [path for path in self.world.host("cp-1").files if path.startswith(REPLACED_IN_ETCD)]
 
     def command_of(self, node, unit):
         return re.search(r"^ExecStart=(.*)", self.world.host(node).text(unit), re.MULTILINE)[1]

@@ -2,18 +2,23 @@
 
 import json
 import re
-from dataclasses import replace
+from dataclasses import asdict, replace
 
 import pytest
 
+from sloth.backup.inventory_file import Stored, write_inventory
+from sloth.backup.keys import fingerprint, sign
+from sloth.backup.lineage import Lineage
+from sloth.backup.places import FolderPlace
 from sloth.backup.record import keyring, keys_of
 from sloth.backup.scripts import CERTIFICATE
-from sloth.backup.timer import UNITS
+from sloth.backup.seal import with_seal
+from sloth.backup.timer import OWN, UNITS
 from sloth.health.backups import TIMER_PROBE, check_timer
 from sloth.health.view import View
 from sloth.model.facts import Facts
 from sloth.runtime.export_gap import find_export_gap
-from tests.unit.backup.material import keys, list_opened
+from tests.unit.backup.material import forge_backup, keys, list_opened
 
 pytestmark = pytest.mark.needs("openssl", "socat", "jq")
 ROTATE = "certs rotate --backup-key --yes"
@@ -75,6 +80,7 @@ def test_old_record_names_the_cause_and_changes_neither_place_nor_nodes(shop, wo
     files = {path: path.read_bytes() for path in shop.place.iterdir()}
     refused = [
         f"restore {new} --yes",
+        f"restore {old} --yes",
         "restore --yes",
         f"verify {new}",
         "prune --yes",
@@ -85,12 +91,12 @@ def test_old_record_names_the_cause_and_changes_neither_place_nor_nodes(shop, wo
     for line in refused:
         code, document = envelope("backup", *line.split())
         assert code == 15 and "rotate --backup-key" in json.dumps(document["errors"]), line
-    for line in ("backup list", "up", f"backup restore {old} --yes --allow-data-loss"):
+    for line in ("backup list", "up"):
         done = sloth(*line.split())
         assert done.exit_code == 0 and "rotate --backup-key" in " ".join(done.output.split()), line
         assert {host.text(CERTIFICATE) for host in world.living().values()} == {keys_of(rotated).certificate}, line
     world.host("cp-1").write(CERTIFICATE, "")  # as on a new machine
-    data("backup create")
+    assert "was replaced" in json.dumps(envelope("backup", "create")[1]["errors"])
     assert {path: path.read_bytes() for path in files} == files
     data(ROTATE)  # the way on, if the newer record is lost
     data("backup create")
@@ -146,3 +152,82 @@ def test_rollback_to_a_former_passphrase_does_not_lose_the_new_key(shop, world, 
         world.host("cp-1").text(CERTIFICATE),
         keys().certificate,
     ]
+
+
+def list_superseded(data):
+    return [row["name"] for row in data("backup list")["backups"] if row["superseded"]]
+
+
+def test_false_backup_of_the_old_key_is_never_chosen_and_needs_consent(shop, data, envelope, old):
+    data(ROTATE)
+    false = forge_backup(shop.place, old, keys(), shop.clock + 100)
+    data(ROTATE)  # a second rotation must not vouch for it
+    data("state export new.json --show-secrets --yes")
+    shop.change_machine()
+    assert list_superseded(data) == [false]
+    assert "overwritten" not in json.dumps(envelope("backup", "prune", "--dry-run"))
+    assert data("backup prune --yes --allow-data-loss")["kept"] == [old]
+    assert data("backup verify")["name"] == old
+    for line in (
+        "backup restore --yes",
+        "backup restore --yes --namespace shop",
+        "backup verify",
+        "backup drill",
+        "backup show --objects",
+        "volumes restore default/db --yes --backup",
+        "volumes restore default/db --into other --backup",
+    ):
+        assert [error["code"] for error in envelope(*line.split(), false)[1]["errors"]] == ["backup/untrusted"], line
+    assert data("backup restore --allow-data-loss")["from"] == old
+
+
+def test_backup_that_was_away_at_the_rotation_is_restored_with_consent(shop, data, sloth, old):
+    away = shop.place.rename(shop.folder / "away")
+    assert "--allow-data-loss" in sloth(*ROTATE.split()).output
+    away.rename(shop.place)
+    data(f"volumes restore default/db --backup {old} --allow-data-loss --dry-run")
+    data(f"backup restore {old} --allow-data-loss --dry-run")
+    assert list_superseded(data) == [old]
+    data(f"backup restore {old} --allow-data-loss")
+    assert list_superseded(data) == []
+
+
+def test_seals_of_the_old_key_cannot_put_a_new_backup_aside(shop, world, data, old):
+    data(ROTATE)
+    new, key = data("backup create")["name"], fingerprint(keys_of(world.state.load()).certificate)
+    note = Lineage(id="f" * 16, cluster="shop", source=old, at=shop.clock, ended=[""], certificates=[key], until=0, later=[])
+    line = json.dumps(with_seal(asdict(note), note.file, keys())).encode() + b"\n"
+    (shop.place / note.file).write_bytes(sign(line, keys().signing_key))
+    write_inventory(FolderPlace(shop.place), "shop", keys(), Stored(pins={new: f"{'0' * 64} {key}"}))
+    shop.change_machine()
+    assert {(row["state"], row["superseded"]) for row in data("backup list")["backups"]} == {("whole", False)}
+
+
+def test_node_with_the_old_key_makes_no_backup_even_after_an_older_one_was_restored(shop, world, data, old):
+    host = world.host("cp-1")
+    before = {path: file for path, file in host.files.items() if path.startswith(OWN)}
+    for line in (ROTATE, f"backup restore {old} --allow-data-loss"):
+        for key in shop.list_revoked():  # the snapshot lacks it
+            del host.files[key]
+        data(line)
+        upload(shop)
+        host.files.update(before)
+        refused = shop.fire_timer()
+        assert refused.exit == 1 and "was replaced" in refused.err
+    assert list_opened(shop.place, keys()) == [old] * 2
+
+
+def test_restore_with_an_old_record_makes_a_fresh_key(shop, world, data, old):
+    before = world.state.load()
+    data(ROTATE)
+    data("backup create")
+    false = forge_backup(shop.place, old, keys(), shop.clock - 100)
+    world.state.save(replace(before, revision=world.state.load().revision))
+    for host in world.living().values():
+        host.write(CERTIFICATE, "")  # as on new machines
+    data(f"backup restore {old} --allow-data-loss")
+    assert list_superseded(data) == [false]
+    fresh, replaced = keyring(world.state.load())
+    name = upload(shop)
+    assert list_opened(shop.place, fresh).count(name) == 2
+    assert set(list_opened(shop.place, replaced)) == {old, false}

@@ -2,15 +2,17 @@
 
 import base64
 import json
+import time
 from types import SimpleNamespace
 
 import pytest
 
 from sloth.backup.record import keys_of
+from sloth.backup.timer import OWN
 from sloth.state.places import state_at
 from tests.e2e.cluster import eventually
 from tests.e2e.two_nodes.test_volumes import STORE
-from tests.unit.backup.material import list_opened
+from tests.unit.backup.material import forge_backup, list_opened
 
 pytestmark = pytest.mark.timeout(1500)
 NODE = "control-1"
@@ -51,13 +53,11 @@ def shop(bed):
     bed.kubectl("apply", "-f", "-", stdin=STORE.replace("IMAGE", pause))
     bed.kubectl("rollout", "status", "deployment/orders", "--timeout=300s", timeout=310)
     write_rows(bed, "old")
+    bed.inside(NODE, f"cp -a {OWN} /root/before")
     return SimpleNamespace(place=place, old=bed.json("backup", "create")["data"]["name"], leaked=read_keys(bed))
 
 
 def test_old_key_opens_nothing_after_a_kill_and_a_rotation_amid_a_backup(bed, shop):
-    assert bed.killed_at("read the public backup key", *ROTATE).returncode == -9
-    bed.sloth("unlock", code=None)
-    assert "its backup timer encrypts with another key" in json.dumps(bed.json("health", code=None))
     bed.inside(NODE, "sed -i '1a sleep 600' /etc/sloth/backup/pack")  # a large volume
     bed.inside(NODE, "systemctl start --no-block sloth-backup.service")
 
@@ -65,6 +65,9 @@ def test_old_key_opens_nothing_after_a_kill_and_a_rotation_amid_a_backup(bed, sh
         assert bed.inside(NODE, "ls /var/lib/sloth/backup/scheduled/work/volumes/members || true")
 
     eventually(is_copying)
+    assert bed.killed_at("read the public backup key", *ROTATE).returncode == -9
+    bed.sloth("unlock", code=None)
+    assert "its backup timer encrypts with another key" in json.dumps(bed.json("health", code=None))
     done = bed.sloth(*ROTATE)
     print(done.stderr, done.stdout)
     assert bed.inside(NODE, "systemctl show --value -p MainPID sloth-backup.service") == "0"
@@ -78,6 +81,25 @@ def test_old_key_opens_nothing_after_a_kill_and_a_rotation_amid_a_backup(bed, sh
     assert bed.up()["changed"] == []
 
 
+def check_old_key_is_refused(bed):
+    """Give the node the files that it would have if it had been off during the rotation."""
+    bed.inside(NODE, f"mv {OWN} /root/after && cp -a /root/before {OWN}")
+    sent = bed.inside(NODE, "cat /var/lib/sloth/backup/sent")
+    assert bed.inside(NODE, "systemctl start sloth-backup.service 2>/dev/null || echo failed") == "failed"
+    assert "key of this node was replaced" in bed.inside(NODE, "journalctl --sync; journalctl -u sloth-backup -n 8")
+    assert bed.inside(NODE, "cat /var/lib/sloth/backup/sent") == sent
+    assert "backup-failed" in json.dumps(bed.json("health", code=None))
+    bed.inside(NODE, f"rm -r {OWN} && mv /root/after {OWN}")
+
+
+def test_old_key_makes_no_backup_on_the_node_and_none_that_counts_elsewhere(bed, shop):
+    check_old_key_is_refused(bed)
+    false = forge_backup(shop.place, shop.old, shop.leaked, int(time.time()))
+    assert bed.json("backup", "verify")["data"]["name"] != false
+    assert bed.json("backup", "restore", false, "--yes", code=15)["errors"][0]["code"] == "backup/untrusted"
+    (shop.place / f"{false}.tar.gz.cms").unlink()
+
+
 def test_old_and_new_backups_come_back_and_the_new_key_stays(bed, shop):
     current = read_keys(bed)
     for name, secrets in ((shop.old, ["old"]), (shop.new, ["new", "old"])):
@@ -86,6 +108,7 @@ def test_old_and_new_backups_come_back_and_the_new_key_stays(bed, shop):
         bed.sloth("volumes", "restore", "default/orders", "--backup", name, "--yes", "--allow-data-loss")
         assert bed.kubectl("get", "secrets", "-o", "jsonpath={.items[*].metadata.name}").split() == secrets
         assert bed.inside(NODE, f"cat {find_folder(bed)}/rows") == secrets[0]
+        check_old_key_is_refused(bed)
         assert fire_timer(bed, shop.place) in list_opened(shop.place, current)
     assert list_opened(shop.place, shop.leaked) == [shop.old] * 2
 

@@ -113,6 +113,8 @@ HANDLERS = [
     (r"listed=.*", lambda *_: None),
     (r"(\{ )?etcdctl member list .*", lambda *_: "a1, started, cp-1, https://10.90.0.1:2380, https://10.90.0.1:2379, false"),
     (r"etcdctl put /sloth/lineage (\w+) .*", lambda host, match: host.write(LINEAGE, match[1])),
+    (r"etcdctl get (/sloth/replaced\S+) .*", lambda host, match: int(not host.has(match[1]))),
+    (r"etcdctl put (/sloth/replaced\S+) .*", lambda host, match: host.write(match[1], "replaced")),
     (r"etcdctl endpoint .*", lambda *_: "[]"),
 ]
 

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-from sloth.backup.keys import make_keys
+from sloth.backup.keys import make_keys, sign
+from sloth.backup.names import ARCHIVE, MANIFEST, cluster_of, name_of
 from sloth.backup.record import Keys
 from sloth.backup.scripts import RUN, Origin, program
 from sloth.backup.timer import OWN
@@ -25,6 +27,8 @@ case "$*" in
     printf '[{"Endpoint":"x","HashKV":{"header":{"revision":50},"hash":%s,' $hash
     printf '"compact_revision":%s,"hash_revision":42}}]\n' "${at:-11}" ;;
   *"get /sloth/lineage --print-value-only --rev=42") cat "$ETCD_DATA.lineage" 2>/dev/null || true ;;
+  *"get /sloth/replaced-backup-keys/"*) [ -z "$ETCD_NO_QUORUM" ] || exit 1
+    for word in "$@"; do case $word in /sloth/*) grep -sx "$word" "$ETCD_DATA.replaced" || true ;; esac; done ;;
   *"--count-only --rev=42"*) printf '"Revision" : 42\\n"Count" : 9\\n' ;;
   *) echo "unexpected: $*" >&2; exit 9 ;;
 esac
@@ -100,3 +104,13 @@ def list_opened(place: Path, held: Keys) -> list[str]:
     files = sorted(place.glob("*.cms"))
     done = {file: subprocess.run([*words, str(file)], input=key, capture_output=True, check=False) for file in files}
     return [file.name.partition(".")[0] for file in files if done[file].returncode == 0]
+
+
+def forge_backup(place: Path, source: str, held: Keys, taken: int) -> str:
+    """Store a backup again with another time, as the holder of its key can. Returns the new name."""
+    name = name_of(cluster_of(source), taken)
+    values = json.loads((place / f"{source}{MANIFEST}").read_bytes().splitlines()[0])
+    line = json.dumps({**values, "name": name, "taken": taken}).encode() + b"\n"
+    (place / f"{name}{ARCHIVE}").write_bytes((place / f"{source}{ARCHIVE}").read_bytes())
+    (place / f"{name}{MANIFEST}").write_bytes(sign(line, held.signing_key))
+    return name

@@ -25,6 +25,10 @@ ONE, TWO = make_keys("shop"), make_keys("shop")
 BARE = Record(cluster="shop")
 
 
+def as_stored(keys):
+    return {name: getattr(keys, name) for name in ("certificate", "key", "signing_key", "signing_public")}
+
+
 def test_others_keys_come_behind_those_in_use_and_only_once():
     record = with_keys(BARE, ONE)
     both = with_keyring(record, [TWO, ONE, TWO])
@@ -72,9 +76,18 @@ def test_no_order_of_imports_makes_a_replaced_key_current_or_loses_one():
         record = with_keyring(with_keys(BARE, first), [TWO, *others])
         assert record.backup["keys"]["certificate"] == third.certificate, "where an older sloth looks"
         assert len(keyring(record_after_delete(record))) == 4
-        by_older_sloth = replace(BARE, backup={"keys": vars(first), "older": [vars(keys) for keys in others]})
+        by_older_sloth = replace(BARE, backup={"keys": as_stored(first), "older": [as_stored(keys) for keys in others]})
         assert keys_of(by_older_sloth) == third
 
 
 def test_damaged_certificate_on_a_node_replaces_nothing():
     assert not replaces("cut o", ONE.certificate) and not replaces("é", ONE.certificate)
+
+
+def test_what_a_key_vouches_for_goes_wherever_the_key_goes(state):
+    second = replace(make_keys("shop", replacing=[ONE]), vouches_for=frozenset("a"))
+    rotated = state.save(with_keyring(BARE, [second, ONE]))
+    assert rotated.backup["keys"] == as_stored(second), "an older sloth knows no other fields"
+    state.save(with_keyring(rotated, [replace(second, vouches_for=frozenset("b"))]))
+    for older in (rotated, BARE):
+        assert keys_of(record_after_delete(state.restore(older))).vouches_for == {"a", "b"}

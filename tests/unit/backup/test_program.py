@@ -305,3 +305,8 @@ def test_nodes_and_this_machine_write_to_the_same_key(tmp_path, monkeypatch, pre
         place_at(parse_url(to), {"access_key_id": "a", "secret_access_key": "b"}).write("shop-1.json", b"x")
         server.shutdown()
     assert keys_written[1:] == [f"/b/{prefix}/shop-1.json"] * 2
+
+
+def test_no_backup_is_made_if_etcd_cannot_tell_whether_the_key_was_replaced(site):
+    assert "whether the backup key is valid" in site.make(code=1, ETCD_NO_QUORUM="yes").stderr
+    assert list(site.spool.iterdir()) == []

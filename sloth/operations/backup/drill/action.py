@@ -22,6 +22,7 @@ from sloth.operations.backup.drill.restore import drill_copy
 from sloth.operations.backup.drill.result import Check, DrillResult
 from sloth.operations.backup.drill.volumes import is_limit_of_copy
 from sloth.runtime.artifacts import mirror_dir
+from sloth.runtime.backup_trust import require_trust
 from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.kept_images import KeptImages
 from sloth.runtime.spec import cluster_name, data_root, known_spec, state_of
@@ -49,6 +50,7 @@ def drill_backup(options: Options, request: DrillRequest) -> Outcome:
     record = state_of(options, cluster).load() or Record(cluster=cluster)
     place = place_of(options, source.spec)
     manifest = choose(place, cluster, record, request.name, certain=True)
+    require_trust(options, place, record, manifest, allowed=None)
     result = DrillResult(manifest, others=_check_catalogue(place, record, manifest, named=bool(request.name)))
     copy = CopyCluster.of(options, cluster)
     require_room(copy, manifest)

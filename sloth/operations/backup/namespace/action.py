@@ -72,7 +72,7 @@ def restore_namespace(options: Options, request: Request) -> Outcome:
         begun = _use_api(context, "Look at the namespace", lambda client: _await_namespace(client, context, request.namespace))
         if begun and not request.backup:
             options.user.notify(f"continuing the unfinished restore of {begun}")
-        saved = find_namespace(context, place, request.namespace, request.backup or begun)
+        saved = find_namespace(context, place, request.namespace, request.backup or begun, allowed=request.allow_data_loss)
         claims = Claims(saved)
         addons = context.record.addons
         plan = _use_api(context, "Compare with the backup", lambda client: _compare(client, claims, request, addons))

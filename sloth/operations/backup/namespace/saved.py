@@ -14,6 +14,7 @@ from sloth.kube.wire import Object
 from sloth.operations.backup.namespace.manifests import CLAIM, PASSING_KINDS, UNFINISHED, is_default, kind_of, labels_of
 from sloth.operations.backup.snapshot.objects import Key, Snapshot
 from sloth.operations.backup.snapshot.reader import open_reader
+from sloth.runtime.backup_trust import require_trust
 from sloth.runtime.context import RunContext
 
 # Field that names a cluster-scoped object -> its kind in etcd's keys.
@@ -50,10 +51,11 @@ class _Lacking(Exception):
     """A backup is of no use for the namespace. The text continues a sentence about the backup."""
 
 
-def find_namespace(context: RunContext, place: Place, namespace: str, backup: str) -> Saved:
+def find_namespace(context: RunContext, place: Place, namespace: str, backup: str, *, allowed: bool = False) -> Saved:
     """Read the namespace from that backup, or from the newest that has it with its contents. Raises SlothError."""
     cluster = context.loaded.spec.name
     first = choose(place, cluster, context.record, backup)
+    require_trust(context.options, place, context.record, first, allowed=allowed)
     rows = [] if backup else [row for row in catalogue(place, cluster, context.record) if not row.superseded]
     older = [row.manifest for row in rows if row.manifest and row.taken < first.taken]
     passed_over: dict[str, str] = {}

@@ -1,0 +1,48 @@
+"""Replaces the backup key in a record.
+
+Whoever has a replaced key can still sign and seal with it. So the new key vouches for the files that exist at the rotation,
+and a replaced key counts only for those.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+
+from sloth.backup.catalogue import catalogue
+from sloth.backup.inventory_file import SUFFIX
+from sloth.backup.keys import make_keys
+from sloth.backup.place import Place
+from sloth.backup.record import Keys, keyring, with_keyring
+from sloth.backup.seal import read_seal
+from sloth.backup.state import Row
+from sloth.errors import KubernetesError
+from sloth.model.missed import BACKUP_KEY, with_missed
+from sloth.model.record import Record
+
+
+def list_trusted(place: Place, record: Record) -> set[str]:
+    """List the digests of the manifests, and the seals of the other files, that count now. Raises SlothError."""
+    rows = catalogue(place, record.cluster, record)
+    if problem := describe_newer_key(rows):  # this record cannot tell what its key has signed since
+        raise KubernetesError("backup/key-replaced", problem, where=place.address, hint="sloth explain backup/key-replaced")
+    texts = {file: text.encode() for file, text in place.seen.list_all("note").items()}
+    texts[record.cluster + SUFFIX] = place.read(record.cluster + SUFFIX)
+    seals = {read_seal(text, file, keyring(record)) for file, text in texts.items()}
+    digests = {row.digest for row in rows if not row.is_unvouched}
+    return (seals | digests) - {""}
+
+
+def describe_newer_key(rows: Sequence[Row]) -> str:
+    """Give a sentence if a backup shows that another record has replaced this record's key, or else ""."""
+    return next((row.problem for row in rows if row.has_newer_key), "")
+
+
+def make_successor(record: Record, trusted: Iterable[str] = ()) -> Keys:
+    """Make keys that replace all of the record's."""
+    return replace(make_keys(record.cluster, replacing=keyring(record)), vouches_for=frozenset(trusted))
+
+
+def with_successor(record: Record, keys: Keys) -> Record:
+    """Make these keys the current ones. Each node counts as having missed them until it has them."""
+    return with_missed(with_keyring(record, [keys]), record.nodes, BACKUP_KEY)

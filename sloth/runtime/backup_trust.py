@@ -1,0 +1,58 @@
+"""Guards the use of a backup that whoever has a replaced key may have made."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from sloth.backup.catalogue import catalogue
+from sloth.backup.manifest import Manifest
+from sloth.backup.place import Place
+from sloth.backup.record import keyring, with_keyring
+from sloth.backup.rotation import describe_newer_key, make_successor, with_successor
+from sloth.errors import KubernetesError
+from sloth.model.flags import ALLOW_DATA_LOSS
+from sloth.model.options import Options
+from sloth.model.record import Record
+from sloth.runtime.confirmation import ask
+
+
+@dataclass(frozen=True)
+class Consent:
+    """What the user has accepted; by default, nothing."""
+
+    digest: str = ""  # of the doubtful manifest
+    is_key_replaced: bool = False  # the record's current key, by another record
+
+    def apply(self, record: Record) -> Record:
+        """Trust the backup from now on, and keep a replaced key from the restored cluster."""
+        if self.is_key_replaced:
+            record = with_successor(record, make_successor(record))
+        if not self.digest:
+            return record
+        return with_keyring(record, [replace(keyring(record)[0], vouches_for=frozenset([self.digest]))])
+
+
+def require_trust(options: Options, place: Place, record: Record, manifest: Manifest, *, allowed: bool | None) -> Consent:
+    """Go on with a doubtful backup only with the user's consent. Raises SlothError.
+
+    `allowed`: whether `--allow-data-loss` was given. A command without that flag passes None, and asks.
+    """
+    rows = catalogue(place, manifest.cluster, record)
+    row = next((row for row in rows if row.contents == manifest), None)
+    if row is None:
+        summary = f"the manifest of {manifest.name} has changed during this run"
+        raise KubernetesError("backup/damaged", summary, where=place.address, hint="sloth backup list")
+    newer = describe_newer_key(rows)
+    if not newer and not row.is_unvouched:
+        return Consent()
+    summary = f"{manifest.name} may be false: a replaced key has signed it"
+    reason = newer or "it was not seen when that key was replaced"
+    if allowed:
+        options.user.warn(f"{summary}; {reason}")
+    elif allowed is not None:
+        hint = f"if you know that it is genuine, add {ALLOW_DATA_LOSS}"
+        raise KubernetesError("backup/untrusted", summary, detail=reason, where=place.address, hint=hint)
+    elif not options.user.can_answer or not ask(options.user, f"{summary}; {reason}. Continue?"):
+        hint = "sloth explain backup/untrusted"
+        raise KubernetesError("backup/untrusted", summary, detail=reason, where=place.address, hint=hint)
+    return Consent(row.digest, is_key_replaced=bool(newer))
