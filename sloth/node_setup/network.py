@@ -21,6 +21,8 @@ POD_NETWORK_UNITS = ("sloth-pod-network", "sloth-pod-dns")
 CONF_DIR = "/etc/cni/net.d"
 _NAME = "10-sloth.conflist"
 _SCRIPT = "/usr/local/lib/sloth/pod-network"
+_FILTER_SCRIPT = "/usr/local/lib/sloth/early-filter.sh"
+_FILTER_PROGRAM = "/usr/local/lib/sloth/early-filter.pl"
 _DNS_SCRIPT = "/usr/local/lib/sloth/pod-dns"
 _POD_INTERFACES = {"mesh": ("cni0",), "calico": ("cali*", "bpfin.cali", "bpfout.cali"), "cilium": ("lxc*", "cilium_*")}
 # Calico's eBPF programs mark what they have seen, and what they have approved for its whole way, such as their tunnel to another
@@ -69,9 +71,9 @@ def cni_path(conf_dir: str = CONF_DIR) -> str:
 def _render_pod_rules(cluster: Cluster) -> str:
     """Render the nftables rules that admit the pod network's own traffic on a host that drops forwarded traffic."""
     cni = cluster.spec.network.cni
-    rules = ["$(print_all_but_uplinks)"] if cni == "none" else [f'iifname "{name}" accept' for name in _POD_INTERFACES[cni]]
+    rules = ["$(print_all_but_outer)"] if cni == "none" else [f'iifname "{name}" accept' for name in _POD_INTERFACES[cni]]
     if cni in ("calico", "none"):
-        rules += [f'{_CALICO_SEEN} oifname "cali*" accept', f"{_CALICO_APPROVED} accept"]
+        rules += [f'$unless_unfiltered {_CALICO_SEEN} oifname "cali*" accept', f"$unless_unfiltered {_CALICO_APPROVED} accept"]
     return "; ".join(rules)
 
 
@@ -80,6 +82,22 @@ def _render_bypass_test(spec: ClusterSpec) -> str:
     if spec.network.cni == "none" and spec.network.kube_proxy.enabled:
         return "[ -e /sys/class/net/cilium_host ]"  # of a Cilium whose version and values are not known
     return "true" if bypasses_filter(spec) else BYPASS_TEST
+
+
+def _list_early_filter_files(cluster: Cluster) -> list[Put]:
+    """List the files of the filter that runs before a pod network's eBPF; none for the default network."""
+    network = cluster.spec.network
+    if network.cni == "mesh":
+        return []
+    script = HOSTING.text(
+        "early-filter.sh",
+        CNI=network.cni,
+        SERVICES=network.services,
+        MESH=cluster.spec.mesh.cidr,
+        INTERFACE=cluster.record.mesh_interface,
+        PROGRAM=_FILTER_PROGRAM,
+    )
+    return [Put(path=_FILTER_PROGRAM, content=HOSTING.text("early-filter.pl")), Put(path=_FILTER_SCRIPT, content=script)]
 
 
 def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR, *, restart: str = "") -> list[Step]:
@@ -106,13 +124,21 @@ def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR, *,
         SERVICES_INTACT="*'ip kube-proxy'*" if has_table else "*",
         WAKE=WAKE_KUBE_PROXY if wakes else "",
     )
-    unit = Unit(name=POD_NETWORK_UNITS[0], reads=[_SCRIPT], binary="/usr/sbin/nft")
+    filter_files = _list_early_filter_files(cluster)
+    require_filter = Do(
+        title="keep the host's neighbours from its pods",
+        unless=f"! {_SCRIPT} state | grep -q early-filter",
+        run=f"{_SCRIPT} filter",
+        hint="ip -details link show",
+    )
+    unit = Unit(name=POD_NETWORK_UNITS[0], reads=[_SCRIPT, *(file.path for file in filter_files)], binary="/usr/sbin/nft")
     dns = Unit(name=POD_NETWORK_UNITS[1], reads=[_DNS_SCRIPT], binary="/usr/bin/socat")
     text = json.dumps(cni_config(node, cluster), indent=2) + "\n"
     config = Put(path=cni_path(conf_dir), content=text, mode=private_mode(cluster))
     return [
         *([config] if network.cni == "mesh" else []),  # others write their own
         *([] if network.kube_proxy.is_default else [write_mark(KUBE_PROXY_MARK, "set")]),
+        *filter_files,
         Put(path=_SCRIPT, content=script, mode=0o755),
         *unit.steps(),
         Do(
@@ -123,6 +149,7 @@ def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR, *,
         ),
         Put(path=_DNS_SCRIPT, content=HOSTING.text("pod-dns.sh", ADDRESS=node.mesh_address), mode=0o755),
         *dns.steps(),
+        *([require_filter] if filter_files else []),
     ]
 
 

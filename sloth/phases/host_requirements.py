@@ -10,7 +10,6 @@ from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.host_needs import MIN_FREE_DISK, OLDEST_SYSTEMS, SUPPORTED_SYSTEMS, HostNeeds
 from sloth.model.node import Node
-from sloth.model.packet_filter import bypasses_filter
 
 CLOCK_LIMIT = 30.0  # seconds; certificates and tokens of a new cluster are valid from "now" on
 # TCP ports that Kubernetes listens on (kubernetes.io, "Ports and Protocols"), kube-proxy's and the local API balancer's.
@@ -50,13 +49,11 @@ def list_firewall_warnings(cluster: Cluster) -> list[str]:
         "dropped": "other traffic from outside the cluster to pods and ClusterIPs is dropped after `sloth up`",
         "firewalld": "traffic from outside the cluster to ClusterIPs is dropped after `sloth up`, also from trusted zones",
     }
-    ebpf = "; a pod network that serves Services with eBPF can still let neighbours reach the host's pods"
-    exception = ebpf if bypasses_filter(cluster.spec) else ""
     warnings = []
     for firewall, limit in limits.items():
         names = [name for name, facts in cluster.facts.items() if facts.get("forwarding") == firewall]
         if names:
-            warnings.append(f"{', '.join(names)}: {published}; {limit}{exception}")
+            warnings.append(f"{', '.join(names)}: {published}; {limit}")
     return warnings
 
 

@@ -37,15 +37,19 @@ def list_reached(caller, addresses=EVERYTHING, port=80):
     return set(caller(f"{' '.join(calls)} wait").split())
 
 
-def start_pod_network(host, cni="mesh", *, kube_proxy=True):
+def start_pod_network(host, cni="mesh", *, kube_proxy=True, has_tcx=True):
     cluster = host.lab.cluster()
     network = cluster.spec.network
     network = replace(network, cni=cni, kube_proxy=replace(network.kube_proxy, enabled=kube_proxy))
     cluster = replace(cluster, spec=replace(cluster.spec, network=network))
-    [script] = (step for step in pod_network_steps(host.node, cluster) if getattr(step, "path", "") == SCRIPT)
-    host.put(SCRIPT, script.content, 0o755)
+    steps = pod_network_steps(host.node, cluster)
+    for step in steps:
+        if getattr(step, "path", "").startswith("/usr/local/lib/"):
+            # An older kernel answers to tcx as this one does to a hook that it does not know.
+            host.put(step.path, step.content if has_tcx else step.content.replace("INGRESS => 46", "INGRESS => 999"), step.mode)
     host(f"{SCRIPT} up")
     assert host(f"{SCRIPT} state") == ""
+    return steps
 
 
 def rename_link(host, old, new):
@@ -107,7 +111,7 @@ def add_far_pod(host):
 
 
 CILIUM_HEADER = "mkdir -p /run/cilium/state/globals; echo '#define DSR_ENCAP_NONE 2' >/run/cilium/state/globals/node_config.h"
-CALICO_MARK = "nft insert rule netdev ebpf in meta mark set 0x1000000"
+CALICO_MARK = "ip link add bpfin.cali type veth peer name bpfout.cali; nft insert rule netdev ebpf in meta mark set 0x1000000"
 
 
 @pytest.mark.parametrize(

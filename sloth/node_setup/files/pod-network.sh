@@ -1,5 +1,5 @@
 #!/bin/sh
-# Usage: pod-network up|down|watch|repair|state. Pod traffic that leaves the cluster gets the host's address; pods, services and
+# Usage: pod-network up|down|watch|repair|state|filter. Pod traffic that leaves the cluster gets the host's address; pods, services and
 # mesh see the pod's own. A host whose FORWARD policy is DROP (Docker, ufw) would eat pod traffic, so it is accepted there by name.
 # A reload of the host's firewall deletes these rules and those of Kubernetes: `watch` brings them back, `state` names them.
 set -u
@@ -14,22 +14,10 @@ name_firewall() {
   if printf '%s\n' "$forward" | grep -Eq '^-(P FORWARD DROP|A FORWARD -j (DROP|REJECT))( |$)'; then echo iptables; return; fi
   ! has_firewalld || echo firewalld
 }
-list_route_devices() { ip -4 route show "$@" | sed -n 's/.* dev \([^ ]*\).*/\1/p'; }
-# Interfaces with the default route, or with a network card below them (bridge, VLAN, bond), unless they lead to pods.
-list_uplinks() {
-  {
-    list_route_devices default
-    for card in /sys/class/net/*/device /sys/class/net/*/lower_*/device /sys/class/net/*/lower_*/lower_*/device \
-      /sys/class/net/*/lower_*/lower_*/lower_*/device; do
-      [ ! -e "$card" ] || echo "$card"
-    done | cut -d/ -f5
-  } | grep -vxF -e "$(list_route_devices root "$pods")" | sort -u
-}
-# The interfaces of the user's own pod network can have any name.
-print_all_but_uplinks() {
-  uplinks=$(list_uplinks | sed 's/.*/"&"/' | paste -sd, -)
-  if [ -n "$uplinks" ]; then echo "iifname != { $uplinks } accept"; else echo accept; fi
-}
+# Clusters with the default pod network have no early filter. For the others, its file replaces these two.
+filter_early() { filter_problems='' if_filtered='' unless_unfiltered=''; }
+print_bridge_marks() { :; }
+[ ! -e /usr/local/lib/sloth/early-filter.sh ] || . /usr/local/lib/sloth/early-filter.sh
 # Limits what passes a closed host to what the cluster needs. A narrower rule in FORWARD would not do: before it, kube-router
 # accepts everything for pods that no NetworkPolicy forbids. `accept` ends only this table's part, so policies still apply.
 print_limits() {
@@ -59,13 +47,15 @@ $(! has_firewalld || echo "$local_services")
   }
   chain only_cluster { jump admit; drop; }
 NFT
+  print_bridge_marks
 }
 print_pod_limits() {
   published='ct status dnat accept' # host ports, NodePorts and load balancers
   if is_filter_bypassed; then
     # eBPF translates before every hook of netfilter, so a NodePort looks like a call to one of this node's pods. It sends calls
     # for other nodes' pods there itself (cilium, bpf/lib/nodeport.h), and may leave pods' calls to other hosts unmasqueraded.
-    echo "$published; ip saddr $pods drop; oifname != { \"@INTERFACE@\", \"tailscale0\" } accept"
+    # Only the early filter tells the two apart.
+    echo "$published; ip saddr $pods drop; $if_filtered oifname != { \"@INTERFACE@\", \"tailscale0\" } accept"
   else
     echo "ip saddr $pods drop; $published"
   fi
@@ -78,6 +68,7 @@ has_limits() { nft list chain ip sloth_pods forward 2>/dev/null | grep -q 'hook 
 has_current_limits() { nft list chain ip sloth_pods "$(name_limits "$(print_limits)")" >/dev/null 2>&1; }
 up() {
   tables=$(nft list tables) forward=$(iptables -w -S FORWARD 2>/dev/null)
+  filter_early attach
   limits=$(print_limits)
   nft -f - <<NFT || return
 table ip sloth_pods {}
@@ -105,6 +96,8 @@ look() {
   case $tables in @SERVICES_INTACT@) ;; *) [ ! -e $seen.services ] || lost="$lost services" ;; esac
   case $forward in *KUBE-ROUTER-FORWARD*) ;; *) [ ! -e $seen.policies ] || lost="$lost policies" ;; esac
   has_calico || [ ! -e $seen.calico ] || lost="$lost calico"
+  filter_early check
+  [ -z "$filter_problems" ] || lost="$lost early-filter"
   if [ -n "$(name_firewall)" ]; then has_current_limits; else ! has_limits; fi &&
     [ -z "$(printf '%s\n' "$forward" | plan_forwarding "$pods")" ] || lost="$lost forwarding"
   case $ports in *'-A PREROUTING'*) ;; *) [ ! -s $seen.ports ] || lost="$lost ports" ;; esac
@@ -153,7 +146,7 @@ repair() {
   esac
   [ -z "$lost" ] || [ "$lost" = "${announced:-}" ] || echo "restoring the rules for:" $lost
   announced=$lost restarted=''
-  case $lost in *masquerading* | *forwarding*) up || return ;; esac
+  case $lost in *masquerading* | *forwarding* | *early-filter*) up || return ;; esac
   case $lost in *services*) rewrite services kube-proxy ;; esac
   case $lost in *policies*) rewrite policies kube-router ;; esac
   case $lost in *services*) ;; *calico*) rewrite calico felix ;; esac # to start, it needs the API's Service
@@ -167,7 +160,10 @@ up) mkdir -p /run/sloth; up ;;
 repair) max_pause=$((first_pause * 2)) && repair ;; # somebody waits for it
 watch) while :; do repair; sleep 5; done ;;
 state) look && [ -z "$lost" ] || echo "drift.rules=${lost# }" ;;
+filter) require_early_filter ;;
 down)
+  tables='' forward=''
+  filter_early remove
   nft delete table ip sloth_pods 2>/dev/null
   nft delete table ip sloth_no_policies 2>/dev/null
   forget_forwarding "$pods"

@@ -62,6 +62,7 @@ def test_a_new_cluster_gets_and_keeps_todays_defaults(chart_values, client, fiel
     values = chart_values(fields, EMPTY)
     assert values["cni"] == {"chainingMode": "portmap", "exclusive": False}
     assert (values["enableIPv4Masquerade"], values.get("nodePort")) == (masquerades, node_ports)
+    assert values.get("extraConfig", {}).get("bpf-filter-priority") == ("2" if masquerades else None)
     install_agent(client, values["annotations"])
     assert chart_values(fields, RUNNING) == chart_values(fields, EMPTY) == values
 
