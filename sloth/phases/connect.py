@@ -15,9 +15,11 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Login, Node
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.phase import UseLogins as Use
+from sloth.model.public_key import bare
 from sloth.model.record import Record
 from sloth.model.step import Ask, Do, Result, Script, run_step, run_steps
 from sloth.node_setup.private_address import ensure_private_address
+from sloth.node_setup.sshd import RELOAD_SSHD
 from sloth.phases.clean import remember
 from sloth.phases.logins import LoginFor, Logins
 from sloth.phases.silence import ask_answering
@@ -46,7 +48,7 @@ for key in {_SSH}/ssh_host_*_key; do
 done
 sshd=$(command -v sshd || echo /usr/sbin/sshd)
 mkdir -p /run/sshd && "$sshd" -t || exit
-systemctl reload ssh 2>/dev/null || systemctl reload sshd || exit
+{RELOAD_SSHD} || exit
 rm -f ssh_host_*_key"""
 _ACTIVE = f"[ -d {STAGE} ] && ! ls {STAGE} | grep -q '_key$'"
 
@@ -119,7 +121,7 @@ def _make(node: Node, cluster: Cluster) -> Script[tuple[str, ...]]:
             Ask(title="read the new host keys", run=_READ, expected=expected),
         ]
     )
-    keys = tuple(" ".join(line.split()[:2]) for line in results[1].out.splitlines() if len(line.split()) > 1)
+    keys = tuple(bare(line) for line in results[1].out.splitlines() if len(line.split()) > 1)
     if len(keys) != len(_TYPES):
         raise ConnectError(
             "connect/no-host-keys",

@@ -11,8 +11,10 @@ from sloth.model import missed
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, UpdateRecord
+from sloth.model.public_key import bare
 from sloth.model.record import Record
 from sloth.model.step import Ask, Do, Step, once
+from sloth.node_setup.sshd import RELOAD_SSHD
 from sloth.node_setup.text import HOSTING
 from sloth.phases.connect import Connect
 from sloth.phases.logins import LoginFor
@@ -64,24 +66,20 @@ def add_key(names: Sequence[str], line: str) -> Generator[Order, Any, None]:
     yield Each(title="add the new key", scripts={name: once(_allow(line)) for name in names})
 
 
-def _key_of(line: str) -> str:
-    return " ".join(line.split()[:2])
-
-
 def _allow(line: str) -> Do:
     return Do(
         title="add the new key",
-        unless=f"{_HOME}grep -qF {quote(_key_of(line))} {_FILE}",
+        unless=f"{_HOME}grep -qF {quote(bare(line))} {_FILE}",
         run=f'{_HOME}[ -z "$(tail -c 1 {_FILE})" ] || echo >>{_FILE}; echo {quote(line)} >>{_FILE} && sync {_FILE}',
     )
 
 
 def _forbid(node: Node, lines: Sequence[str]) -> list[Step]:
-    keys = [_key_of(line) for line in lines]
+    keys = [bare(line) for line in lines]
     removals: list[Step] = [Do(title="remove the old key", run=HOSTING.text("remove-ssh-key.sh", KEY=quote(key))) for key in keys]
     if node.machine.existing:  # its sshd is its owner's, and it has no user-data with the key
         return removals
-    revoke = HOSTING.text("revoke-ssh-keys.sh", LIST=_REVOKED, KEYS=quote("\n".join(keys)))
+    revoke = HOSTING.text("revoke-ssh-keys.sh", LIST=_REVOKED, KEYS=quote("\n".join(keys)), RELOAD=RELOAD_SSHD)
     return [Do(title="revoke the old key", run=revoke, hint="journalctl -u ssh -n 20"), *removals]
 
 

@@ -12,6 +12,7 @@ from functools import partial
 
 from sloth.errors import MachinesError
 from sloth.model.event import Event
+from sloth.model.public_key import bare
 from sloth.pulumi import notes
 from sloth.pulumi.compare import Comparison, compare
 from sloth.pulumi.events import Change, Report
@@ -63,14 +64,14 @@ def delete_retired_key(task: Task, comparison: Comparison) -> Comparison:
 
 def _find_retired_key(task: Task, report: Report) -> _RetiredKey | None:
     """Find a key that this record has replaced. Any other key may be a newer record's, or somebody else's."""
-    retired = [line.split()[:2] for line in task.retired_ssh_keys]
+    retired = [bare(line) for line in task.retired_ssh_keys]
     for urn, reading in report.readings.items():
         field = (task.cloud.ssh_keys or {}).get(reading.token)
         if not (retired and field and reading.live):
             continue
         text = str(reading.live.get(field) or reading.stored.get(field) or "")
         # An import cannot read the key at every cloud, and what is unknown may be the old one.
-        if not text or text.split()[:2] in retired:
+        if not text or bare(text) in retired:
             change = Change(token=reading.token, name=reading.name, action="update", causes=(field,), urn=urn)
             return _RetiredKey(change, reading.id, text)
     return None

@@ -14,9 +14,10 @@ from typing import TYPE_CHECKING
 from sloth.errors import ConnectError
 from sloth.model.limits import stretched
 from sloth.model.node import Login
+from sloth.model.public_key import bare
 from sloth.ssh.errors import name_place
 from sloth.ssh.identities import Keyring, describe_ignored
-from sloth.ssh.keys import bare, fingerprint, public_line
+from sloth.ssh.keys import fingerprint, public_line
 
 if TYPE_CHECKING:
     from sloth.ssh.transport import Wire

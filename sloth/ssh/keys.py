@@ -17,6 +17,7 @@ from shlex import quote
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from sloth.errors import ConnectError
+from sloth.model.public_key import bare
 from sloth.model.secret import Secret
 
 if TYPE_CHECKING:
@@ -44,11 +45,6 @@ def new_pair(comment: str = "") -> KeyPair:
     private = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.OpenSSH, serialization.NoEncryption())
     public = key.public_key().public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
     return KeyPair(private=Secret(private.decode()), public=f"{public.decode()} {comment}".strip())
-
-
-def bare(line: str) -> str:
-    """A public key without its comment, for comparisons: `type base64`."""
-    return " ".join(line.split()[:2])
 
 
 def fingerprint(line: str) -> str:

@@ -20,4 +20,4 @@ case $(printf '%s\n' "$settings" | sed -n 's/^revokedkeys //ip') in
 *) exit 0 ;;
 esac
 write_whole "$setting" "RevokedKeys $list" || exit
-systemctl reload ssh 2>/dev/null || systemctl reload sshd
+@RELOAD@
