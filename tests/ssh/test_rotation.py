@@ -113,6 +113,23 @@ def test_no_old_key_opens_any_account_even_if_it_is_written_back(machine):
     assert machine.list_opened(machine.record.ssh_key) == ["free"]
 
 
+def test_the_old_key_is_revoked_without_an_include(machine):
+    config = "/etc/ssh/sshd_config"
+    machine.shell(f"sed -i -e /^Include/d -e '$a Match User nobody' {config} && chmod 600 {config} && systemctl reload ssh")
+    before = machine.shell(f"cat {config}")
+    machine.shell(f"mount --bind {config} {config}")  # nothing can replace it
+    with pytest.raises(RuntimeError, match="sshd does not use the list"):
+        machine.rotate()
+    assert machine.opens(machine.record.ssh_key, "free")
+    machine.shell(f"umount {config}")
+    machine.rotate()
+    machine.rotate()
+    assert machine.shell(f"stat -c %a {config}; cat {config}") == f"600\nRevokedKeys /etc/ssh/sloth-revoked-keys\n{before}"
+    machine.shell(f"printf '\\n%s\\n' {quote(machine.first_public)} | tee -a /home/*/.ssh/authorized_keys")
+    assert machine.list_opened(machine.first_key) == []
+    assert machine.list_opened(machine.record.ssh_key) == ["free"]
+
+
 def test_the_owners_revocations_stay_in_force(machine):
     machine.shell("echo 'RevokedKeys /lab/user.pub' >>/etc/ssh/sshd_config; systemctl reload ssh")
     machine.rotate()
