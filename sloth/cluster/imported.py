@@ -142,15 +142,8 @@ def _probe(context: RunContext) -> Cluster | None:
         return None
 
 
-def check_imported_ssh_key(context: RunContext) -> None:
-    """Raise StateError if a machine refuses the SSH key of an imported record. For commands that skip the comparison."""
-    cluster = _probe(context) if is_unchecked_import(context.record) else None
-    if cluster:
-        _judge_ssh_key(context, cluster, view_of(cluster, context.tools.distribution, time.time()))
-
-
-def _judge_ssh_key(context: RunContext, cluster: Cluster, view: View, ignored: Collection[str] = ()) -> None:
-    """Refuse a key that may have been replaced after a leak, before new machines get it. Warn if no machine can tell."""
+def _refuse_rejected_key(cluster: Cluster, view: View, ignored: Collection[str]) -> None:
+    """Name the reason why nodes cannot be compared, which a refresh would not cure."""
     holders = [name for name in list_key_holders(cluster) if cluster.record.node(name).was_reached]
     refusing = [name for name in holders if name not in ignored and view.fact(name).get(SILENT_CODE) == "connect/auth-refused"]
     if refusing:
@@ -159,11 +152,6 @@ def _judge_ssh_key(context: RunContext, cluster: Cluster, view: View, ignored: C
             f"the SSH key of the imported record does not open {name_some(refusing)}: no machine was created",
             detail="The key may have been replaced after the export: import a newer one.",
             hint=EXPLAIN_IMPORT,
-        )
-    if holders and not any(map(view.answered, holders)):
-        context.warn(
-            "no machine has confirmed the export's SSH key, which new machines get. "
-            "If it was replaced after the export, replace it again: sloth certs rotate --ssh-key"
         )
 
 
@@ -219,7 +207,11 @@ def _require_current(options: Options, loaded: Loaded, record: Record, replacing
         _refuse_missing_machines(found)
         with run_context(options, loaded, "up") as context:  # only this starts servers, and opens firewalls to a new address
             tools = context.tools
-            phases: list[Phase] = [Machines(tools.make_key), Connect(tools.login_for), Inspect(tools.distribution, lenient=True)]
+            phases: list[Phase] = [
+                Machines(tools.make_key, tools.login_for),
+                Connect(tools.login_for),
+                Inspect(tools.distribution, lenient=True),
+            ]
             context.run(phases, context.cluster(as_recorded=True))
         found = _refuse_gaps(options, loaded, replacing)
     if found and found.is_control_plane_silent:
@@ -228,10 +220,10 @@ def _require_current(options: Options, loaded: Loaded, record: Record, replacing
 
 
 def _refuse_missing_machines(found: Comparison) -> None:
-    """Refuse to start the servers if that would also create one, with an SSH key that the control plane has not confirmed."""
+    """Refuse to start the servers if that would also create one, whose node may have been removed after the export."""
     if missing := [name for name in list_key_holders(found.cluster) if name not in found.machines]:
         lines = [
-            f"No control-plane node answers, and {name_some(missing)} would be created with a key that may have been replaced.",
+            f"No control-plane node answers, and {name_some(missing)} would be created, perhaps after its removal.",
             "First start the control plane, or admit your address to its SSH port, in the provider's console.",
         ]
         raise _refuse(found.cluster.record, "could not be compared with the cluster", lines, hint=REFRESH)
@@ -243,7 +235,7 @@ def _refuse_gaps(options: Options, loaded: Loaded, replacing: Collection[str] = 
         if context.is_managed:
             return None
         found = compare_record(context)
-        _judge_ssh_key(context, found.cluster, found.view, replacing)
+        _refuse_rejected_key(found.cluster, found.view, replacing)
     if gaps := found.describe_gaps(ignored=replacing):
         raise _refuse(context.record, "does not match the running cluster", gaps, hint=REFRESH)
     if not found.is_control_plane_silent:

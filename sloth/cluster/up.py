@@ -51,7 +51,7 @@ def machine_phases(tools: Tools) -> list[Phase]:
         ReadLinks(tools.read_link),
         Leases(tools.make_key, tools.make_seed),
         Preflight(renews_images=True),
-        Machines(tools.make_key, strict=True, skips_silent=True),
+        Machines(tools.make_key, tools.login_for, strict=True, skips_silent=True),
         ReadCalls(tools),
         Connect(tools.login_for),
         Inspect(tools.distribution, skips_silent=True),

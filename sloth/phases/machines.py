@@ -17,8 +17,10 @@ from sloth.model.phase import MakeMachines, PhaseRun, SurveyMachines, Together, 
 from sloth.model.plan import MachineRequest
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
 from sloth.phases.clean import remember
+from sloth.phases.current_ssh_key import ensure_current_key
 from sloth.phases.fallback import fall_back, forget_refusals
 from sloth.phases.leases import MakeKey
+from sloth.phases.logins import LoginFor
 from sloth.phases.originals import record_originals
 from sloth.phases.outdated_machines import report_outdated
 from sloth.phases.sizes import follow_sizes
@@ -29,6 +31,7 @@ class Machines:
     """Create missing and start stopped machines, with the next size or location where a cloud has no capacity."""
 
     make_key: MakeKey
+    login_for: LoginFor | None  # to check the SSH key that new machines get; None skips that
     title: str = "Machines"
     strict: bool = False  # enlarge disks, and refuse a spec that existing machines cannot follow instead of a warning
     skips_silent: bool = False  # members that only the user can start stay off, and `Inspect` takes them for silent
@@ -44,6 +47,7 @@ class Machines:
         if self.strict:
             cluster = yield from follow_sizes(cluster, self.targets)
         yield from report_outdated(cluster, before, strict=self.strict)
+        cluster = yield from self._check_ssh_key(cluster, before)
         cluster = yield from self._give_boot_keys(cluster, [x.name for x in cluster.plan.leases if x.name not in before])
         off = _find_staying_off(cluster, before, self.targets) if self.skips_silent else frozenset()
         while True:  # each round uses up a size in a location
@@ -66,6 +70,21 @@ class Machines:
         nodes = tuple(node_of(lease, machines[lease.name], cluster.spec) for lease in cluster.plan.leases)
         cluster = replace(cluster, nodes=nodes, fresh=frozenset(fresh), changed=cluster.changed | fresh)
         return (yield from remember(cluster))
+
+    def _check_ssh_key(self, cluster: Cluster, surveyed: Mapping[str, Machine]) -> PhaseRun:
+        """Make sure that the machines which are added to an existing cluster get no replaced key."""
+        plan = cluster.plan
+        new = [lease.name for lease in plan.leases if lease.name not in surveyed]
+        if not (new and cluster.record.founded and self.login_for):
+            return cluster
+        machines = dict(surveyed)
+        for provider in sorted({lease.provider for lease in plan.remove} - {lease.provider for lease in plan.leases}):
+            survey = yield SurveyMachines(provider=provider)
+            machines |= {machine.name: machine for machine in survey}
+        leases = [lease for lease in (*plan.leases, *plan.remove) if lease.name in machines]
+        nodes = tuple(node_of(lease, machines[lease.name], cluster.spec) for lease in leases)
+        record = yield from ensure_current_key(replace(cluster, nodes=nodes), new, self.make_key, self.login_for)
+        return replace(cluster, record=record)
 
     def _give_boot_keys(self, cluster: Cluster, born: list[str]) -> PhaseRun:
         """Save a one-time host key for each new machine; keys of an earlier machine with that name are removed."""

@@ -7,9 +7,10 @@ from dataclasses import replace
 from shlex import quote
 from typing import Any
 
+from sloth.clouds.node_identity import cloud_named
 from sloth.model import missed
 from sloth.model.cluster import Cluster
-from sloth.model.node import Node
+from sloth.model.node import Lease, Node
 from sloth.model.phase import Each, Order, PhaseRun, UpdateRecord
 from sloth.model.public_key import bare
 from sloth.model.record import Record
@@ -64,6 +65,38 @@ def check_logins(nodes: Sequence[Node], cluster: Cluster, login_for: LoginFor) -
 def add_key(names: Sequence[str], line: str) -> Generator[Order, Any, None]:
     """Let a public key open these nodes."""
     yield Each(title="add the new key", scripts={name: once(_allow(line)) for name in names})
+
+
+def list_unfit_clouds(leases: Sequence[Lease]) -> list[str]:
+    """List the clouds of these nodes whose plugin does not say how its key changes."""
+    plugins = map(cloud_named, sorted({lease.provider for lease in leases}))
+    return [cloud.name for cloud in plugins if cloud and cloud.ssh_keys is None]
+
+
+def with_next_key(record: Record, away: list[str]) -> Record:
+    """Make the next key the cluster's, and remember the old one for its removal. Absent nodes keep the key that opens them."""
+    record = record.with_nodes({name: {"ssh_key": record.ssh_key_for(name)} for name in away})
+    promoted = replace(
+        record,
+        ssh_old_public=record.ssh_public_key,
+        ssh_retired_public=(*record.ssh_retired_public, record.ssh_public_key),
+        ssh_key=record.ssh_next,
+        ssh_public_key=record.ssh_next_public,
+        ssh_next=None,
+        ssh_next_public="",
+    )
+    return _with_notes(promoted, away)
+
+
+def with_rotation_ended(record: Record, away: list[str]) -> Record:
+    """End the rotation. A node may have left after an interruption, with both keys."""
+    return replace(_with_notes(record, away), ssh_old_public="")
+
+
+def _with_notes(record: Record, away: list[str]) -> Record:
+    for name in away:
+        record = missed.with_missed(record, [name], missed.SSH_KEY, "\n".join(missed.list_old_ssh_keys(record, name)))
+    return record
 
 
 def _allow(line: str) -> Do:

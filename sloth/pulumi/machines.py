@@ -43,6 +43,7 @@ from sloth.pulumi.protections import find_protected
 from sloth.pulumi.questions import ask
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.settle import Task
+from sloth.pulumi.ssh_key import list_retired_keys
 from sloth.pulumi.stack import EngineStack
 from sloth.pulumi.supervise import LAST, supervise
 from sloth.pulumi.switched_off import refuse_off, with_start_hint
@@ -381,7 +382,7 @@ class CloudMachines(Machines):
                 gone_volumes=frozenset(f"{server.name}-{volume.name}" for server in going for volume in server.volumes),
                 leaving=leaving & {server.name for server in plan.servers},
                 off=off & {server.name for server in plan.servers},
-                retired_ssh_keys=(self.record() or Record(cluster=self.spec.name)).ssh_retired_public,
+                retired_ssh_keys=list_retired_keys(self.record(), plan.ssh_public_key),
             )
         return tasks
 

@@ -13,6 +13,7 @@ from functools import partial
 from sloth.errors import MachinesError
 from sloth.model.event import Event
 from sloth.model.public_key import bare
+from sloth.model.record import Record
 from sloth.pulumi import notes
 from sloth.pulumi.compare import Comparison, compare
 from sloth.pulumi.events import Change, Report
@@ -26,6 +27,12 @@ class _RetiredKey:
     change: Change  # as a plan shows it
     id: str
     text: str  # "" if it is unknown
+
+
+def list_retired_keys(record: Record | None, wanted: str) -> tuple[str, ...]:
+    """List the keys that `wanted` replaces. The saved record's own is among them if a rehearsal has made a new one."""
+    keys = (*record.ssh_retired_public, record.ssh_public_key) if record else ()
+    return tuple(key for key in keys if key not in ("", wanted))
 
 
 def compare_for_plan(task: Task) -> Comparison:

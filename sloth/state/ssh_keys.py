@@ -20,8 +20,9 @@ def with_newer_ssh_keys(record: Record, present: Record) -> Record:
     is_behind = has_same_key and _rank_stage(record) < _rank_stage(present)
     if not (is_replaced or is_behind):  # it is the later one, or another cluster's
         return record
+    behind = [name for name, node in present.nodes.items() if _count_due(node)]  # `record` lacks those that were added later
     return replace(
-        _with_node_keys(record, present, list(record.nodes)),
+        _with_node_keys(record, present, [*record.nodes, *behind]),
         ssh_key=present.ssh_key,
         ssh_public_key=present.ssh_public_key,
         ssh_next=present.ssh_next,

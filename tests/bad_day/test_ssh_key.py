@@ -3,13 +3,17 @@
 import time
 from dataclasses import replace
 from itertools import combinations
+from types import SimpleNamespace
 
 import pytest
 
 from sloth.model.record import Record
+from sloth.phases import ssh_key
 from sloth.runtime.logins import make_key
 from sloth.state.ssh_keys import with_newer_ssh_keys
+from tests.bad_day import props
 from tests.bad_day.test_returning import RESTORE, ROTATE_SSH_KEY, assert_only_present_key_opens
+from tests.bad_day.world import AT_HOME
 
 TRUST = "up --yes --trust-import --allow-data-loss"
 
@@ -53,6 +57,19 @@ def test_after_a_rollback_old_and_new_machines_have_only_the_new_key(world):
     assert not world.opens(before.ssh_key, "work-3")
 
 
+@pytest.mark.parametrize(("line", "name"), [("nodes add work", "work-3"), ("nodes replace work-1 --allow-data-loss", "work-1")])
+def test_a_rollback_keeps_the_key_of_a_later_machine_that_has_missed_the_rotation(world, line, name):
+    before = world.state.load()
+    world.must(f"{line} --yes")
+    world.off.add(name)
+    world.sloth(ROTATE_SSH_KEY)
+    world.bring_back()
+    world.state.restore(before)
+    world.must("state refresh")
+    world.must("up --yes")
+    assert_only_present_key_opens(world)
+
+
 @pytest.mark.parametrize(("line", "is_stopped"), [("up --yes", False), (TRUST, False), (TRUST, True), (RESTORE, False)])
 def test_an_old_export_creates_no_machine(world, line, is_stopped):
     import_old_export_alone(world)
@@ -72,8 +89,80 @@ def test_one_node_that_refuses_the_key_can_be_given_up(world):
     assert world.opens(world.state.load().ssh_key, "work-1")
 
 
-def test_a_key_that_no_machine_can_confirm_is_announced(world):
-    import_old_export_alone(world)
-    world.machines.delete(list(world.living()))
-    for line in (f"{RESTORE} --dry-run", "up --yes"):
-        assert "sloth certs rotate --ssh-key" in " ".join(world.sloth(line).output.split()), line
+def copy_old_record(world, off=()):
+    """Put back the record from before a rotation, without an import. Return its key."""
+    copied = world.state.load()
+    world.off.update(off)
+    world.sloth(ROTATE_SSH_KEY)
+    world.bring_back()
+    world.state.save(replace(copied, revision=world.state.load().revision))
+    return copied.ssh_key
+
+
+@pytest.mark.parametrize("line", ["up --yes", "plan", RESTORE])
+def test_a_copied_record_creates_no_machine_although_one_node_accepts_its_key(world, line):
+    copy_old_record(world, off=["cp-1"])
+    world.machines.delete(["work-1"])
+    assert "SSH key does not open cp-2" in world.sloth(f"{line} --output json").stdout
+    assert "work-1" not in world.living()
+
+
+def test_a_copied_record_invites_no_host(world):
+    copy_old_record(world, off=["cp-1"])
+    props.add_home_host(world)
+    assert "SSH key does not open cp-2" in world.sloth("nodes invite pi --via cp-1 --output json").stdout
+    assert not world.state.load().invitations
+
+
+def test_a_node_that_has_missed_the_rotation_does_not_confirm_the_old_key(world):
+    stolen = copy_old_record(world, off=["cp-1"])
+    world.machines.delete(["work-1"])
+    for name in ("cp-2", "cp-3"):
+        world.machines.stop(name)
+    world.sloth("up --yes")
+    assert not world.opens(stolen, "work-1")
+
+
+@pytest.mark.parametrize("go_back", [import_old_export_alone, copy_old_record])
+def test_after_a_total_loss_machines_get_a_fresh_key(world, go_back):
+    go_back(world)
+    stolen = world.state.load().ssh_key
+    world.machines.delete([name for name in world.living() if name != AT_HOME])
+    assert "gets a new one" in " ".join(world.sloth(f"{RESTORE} --dry-run").output.split())
+    assert world.state.load().ssh_key == stolen
+    world.must(RESTORE)
+    assert_only_present_key_opens(world)
+    assert not world.opens(stolen, "cp-1")
+
+
+def test_a_resumed_restore_keeps_its_fresh_key(world):
+    world.machines.delete([name for name in world.living() if name != AT_HOME])
+    assert world.kill(RESTORE, lambda _: bool(world.machines.survey()))
+    world.must(RESTORE)
+    assert_only_present_key_opens(world)
+    assert len(world.state.load().ssh_retired_public) == 1
+
+
+def test_stopped_machines_follow_the_fresh_key_and_lose_that_of_an_unfinished_rotation(world):
+    assert world.kill(ROTATE_SSH_KEY, lambda _: len(world.host("cp-1").facts["ssh keys"]) == 2)
+    before = world.state.load()
+    world.machines.stop_all()
+    world.write(workers=3)
+    world.must("up --yes")
+    assert_only_present_key_opens(world)
+    assert world.state.load().ssh_key not in (before.ssh_key, before.ssh_next)
+
+
+def test_a_confirmed_key_stays_while_nodes_are_off(world):
+    key = world.state.load().ssh_key
+    world.off.update(["cp-1", "work-1"])
+    world.sloth("nodes add work --yes")
+    assert world.opens(key, "work-3")
+
+
+def test_the_key_stays_at_a_cloud_that_cannot_change_it(world, monkeypatch):
+    monkeypatch.setattr(ssh_key, "cloud_named", lambda name: SimpleNamespace(name=name, ssh_keys=None))
+    key = world.state.load().ssh_key
+    world.machines.delete([name for name in world.living() if name != AT_HOME])
+    world.must(RESTORE)
+    assert world.opens(key, "cp-1")

@@ -34,9 +34,17 @@ def three(world, sloth):
 
 @pytest.fixture
 def dialled(world, monkeypatch):
-    """The nodes to which connections were tried."""
-    names, real = [], world.open
-    monkeypatch.setattr(world, "open", lambda login: names.append(login.node) or real(login))
+    """The nodes to which connections were tried. As in `SilentNodes`, a login that waits once is not dialled again."""
+    names, failed, real = [], [], world.open
+
+    def dial(login):
+        if not (login.waits_once and login in failed):
+            names.append(login.node)
+        if login.node in world.refused:
+            failed.append(login)
+        return real(login)
+
+    monkeypatch.setattr(world, "open", dial)
     return names
 
 

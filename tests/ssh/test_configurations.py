@@ -255,7 +255,7 @@ def test_the_user_that_got_in_is_recorded(host, alice, key, user):
     loaded = from_document(make_document({"name": "a", "address": "127.0.0.1", "port": host.port}))
     with run_context(Options(state_dir=alice.home / "data", log_file=False), loaded, "status") as context:
         tools = context.tools
-        phases = [Leases(tools.make_key, tools.make_seed), Machines(tools.make_key), Connect(tools.login_for)]
+        phases = [Leases(tools.make_key, tools.make_seed), Machines(tools.make_key, tools.login_for), Connect(tools.login_for)]
         cluster = context.run(phases, context.cluster())
     assert (cluster.record.node("rack-a").host["user"], cluster.nodes[0].machine.user) == (user, user)
 

@@ -11,8 +11,10 @@ from sloth.cluster.refresh.comparison import Comparison, ask_witnesses
 from sloth.cluster.refresh.questions import AskNodes, Peer, read_identity, scan_host_keys
 from sloth.errors import StateError
 from sloth.mesh.layout import layout_of
+from sloth.model.facts import Facts
 from sloth.model.gone_node import REFRESH
-from sloth.model.node import Lease, Login, Machine
+from sloth.model.missed import SSH_KEY
+from sloth.model.node import Lease, Login, Machine, Node
 from sloth.model.originals import read_originals, with_originals
 from sloth.model.record import NodeRecord, Record
 from sloth.model.spec import ClusterSpec, PoolSpec
@@ -36,8 +38,12 @@ def accept_node(context: RunContext, found: Comparison, name: str, stated_key: s
         if not keys:
             raise _ask_for_key(name, "no known control-plane node reaches it through the mesh")
         login = replace(login, host_keys=keys, key=context.record.ssh_key)
-    phase = AskNodes(f"Identify {name}", (login,), {name: read_identity(node, found.cluster, context.tools.distribution)})
-    context.attempt([phase], context.cluster(as_recorded=True))
+    known = context.record.node(name)
+    phase = _identify(context, found, node, login)
+    if name in phase.errors and known.ssh_key and not machine.existing:  # this machine has missed a rotation
+        phase = _identify(context, found, node, replace(login, key=known.ssh_key))
+    elif not machine.existing:
+        known = replace(known, ssh_key=None)
     if error := phase.errors.get(name):
         raise _explain_login(context, found, machine, login, error.summary)
     host_keys, facts = phase.answers[name]
@@ -47,11 +53,18 @@ def accept_node(context: RunContext, found: Comparison, name: str, stated_key: s
     is_member = mesh_key == peer.public_key if peer else is_joined
     if not is_member or not (host_keys or machine.existing):
         raise _refuse(name, "its machine is not the member that the cluster has", f"sloth explain {NOT_ACCEPTED}")
-    known = context.record.node(name)
     if known.mesh_public_key != mesh_key:
-        known = NodeRecord(mesh_public_key=mesh_key, architecture=facts.get("arch"))
+        missed = {what: value for what, value in known.missed.items() if what == SSH_KEY}
+        known = NodeRecord(mesh_public_key=mesh_key, architecture=facts.get("arch"), ssh_key=known.ssh_key, missed=missed)
     known = replace(known, host_keys=() if machine.existing else host_keys, boot_key=None, boot_public_key="")
     return _with_node(context.record, lease, replace(known, joined=known.joined or is_joined))
+
+
+def _identify(context: RunContext, found: Comparison, node: Node, login: Login) -> AskNodes[tuple[tuple[str, ...], Facts]]:
+    script = read_identity(node, found.cluster, context.tools.distribution)
+    phase = AskNodes(f"Identify {node.name}", (login,), {node.name: script})
+    context.attempt([phase], context.cluster(as_recorded=True))
+    return phase
 
 
 def _find_lease(found: Comparison, name: str) -> Lease:

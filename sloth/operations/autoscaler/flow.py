@@ -41,7 +41,7 @@ def grow(tools: Tools, new: Collection[str], members: Collection[str]) -> list[P
     """Create and join nodes whose leases are in the record."""
     own: list[Phase] = [
         Preflight(renews_images=True),
-        Machines(tools.make_key),
+        Machines(tools.make_key, login_for=None),  # the shared record has just opened the control plane
         Connect(tools.login_for),
         Inspect(tools.distribution),
     ]

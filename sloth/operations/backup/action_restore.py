@@ -19,7 +19,7 @@ from sloth.backup.record import Proof, Restoring, tried_instead, unfinished_rest
 from sloth.backup.state import describe_fuller_copy
 from sloth.backup.volumes import kept_volumes
 from sloth.clouds.protection import refuse_if_protected
-from sloth.cluster.imported import check_imported_ssh_key, describe_unrecorded_nodes
+from sloth.cluster.imported import describe_unrecorded_nodes
 from sloth.cluster.volume_loss import Loss
 from sloth.errors import Interrupted, ManyErrors, SlothError, UsageError, flat
 from sloth.model.addon_plan import result_lines
@@ -124,8 +124,7 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
 
 
 def _check_import(context: RunContext, *, going_on: bool) -> None:
-    """Refuse an imported record's replaced SSH key, and warn of nodes that the record lacks."""
-    check_imported_ssh_key(context)
+    """Warn of nodes that an imported record lacks."""
     for text in () if going_on else describe_unrecorded_nodes(context, _WITHOUT_UNRECORDED):
         context.warn(text)
 

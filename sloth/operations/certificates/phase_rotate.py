@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from sloth.clouds.node_identity import cloud_named
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import RevokesTokens
 from sloth.errors import UsageError
 from sloth.mesh.layout import layout_of
-from sloth.model import missed
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
@@ -19,7 +17,15 @@ from sloth.phases.logins import LoginFor
 from sloth.phases.mesh import Mesh
 from sloth.phases.mesh_key import new_key_step, without_mesh_stamp
 from sloth.phases.server import working_server
-from sloth.phases.ssh_key import add_key, check_logins, list_key_holders, shut_out_old_keys
+from sloth.phases.ssh_key import (
+    add_key,
+    check_logins,
+    list_key_holders,
+    list_unfit_clouds,
+    shut_out_old_keys,
+    with_next_key,
+    with_rotation_ended,
+)
 
 
 @dataclass(frozen=True)
@@ -85,10 +91,10 @@ class RotateSshKey:
             cluster = yield from self._prepare(cluster)
             yield from add_key([node.name for node in nodes], cluster.record.ssh_next_public)
             # Before the record gives up the old key, which no rollback brings back.
-            yield from check_logins(nodes, replace(cluster, record=_promoted(cluster.record, away)), self.login_for)
-            cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: _promoted(record, away))))
+            yield from check_logins(nodes, replace(cluster, record=with_next_key(cluster.record, away)), self.login_for)
+            cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: with_next_key(record, away))))
         cluster = yield from shut_out_old_keys(nodes, cluster, self.login_for)
-        return replace(cluster, record=(yield UpdateRecord(change=lambda record: _finished(record, away))))
+        return replace(cluster, record=(yield UpdateRecord(change=lambda record: with_rotation_ended(record, away))))
 
     def _prepare(self, cluster: Cluster) -> PhaseRun:
         if cluster.record.ssh_next is None:
@@ -100,8 +106,7 @@ class RotateSshKey:
 
 def _refuse_unfit_clouds(record: Record) -> None:
     """Refuse a plugin that does not say how its key changes: every later `up` might want to replace its servers."""
-    plugins = map(cloud_named, sorted({lease.provider for lease in record.leases}))
-    clouds = [cloud.name for cloud in plugins if cloud and cloud.ssh_keys is None]
+    clouds = list_unfit_clouds(record.leases)
     if clouds:
         raise UsageError(
             "certs/ssh-key-at-cloud",
@@ -109,29 +114,3 @@ def _refuse_unfit_clouds(record: Record) -> None:
             detail="the cloud's plugin does not declare `ssh_keys`; nothing was changed",
             hint="sloth explain certs/ssh-key-at-cloud",
         )
-
-
-def _promoted(record: Record, away: list[str]) -> Record:
-    """Make the next key the cluster's, and remember the old one for its removal. Absent nodes keep the key that opens them."""
-    record = record.with_nodes({name: {"ssh_key": record.ssh_key_for(name)} for name in away})
-    promoted = replace(
-        record,
-        ssh_old_public=record.ssh_public_key,
-        ssh_retired_public=(*record.ssh_retired_public, record.ssh_public_key),
-        ssh_key=record.ssh_next,
-        ssh_public_key=record.ssh_next_public,
-        ssh_next=None,
-        ssh_next_public="",
-    )
-    return _with_notes(promoted, away)
-
-
-def _finished(record: Record, away: list[str]) -> Record:
-    """End the rotation. A node may have left after an interruption, with both keys."""
-    return replace(_with_notes(record, away), ssh_old_public="")
-
-
-def _with_notes(record: Record, away: list[str]) -> Record:
-    for name in away:
-        record = missed.with_missed(record, [name], missed.SSH_KEY, "\n".join(missed.list_old_ssh_keys(record, name)))
-    return record

@@ -30,7 +30,7 @@ def phases(tools: Tools, report: Reporter) -> list[Phase]:
     return [
         Leases(tools.make_key, tools.make_seed),
         Preflight(),
-        Machines(tools.make_key),
+        Machines(tools.make_key, login_for=None),  # it is only rehearsed, and a new key is no drift
         MachineDrift(report),
         NameDrift(report),
         Connect(tools.login_for, rotate=False),

@@ -45,7 +45,8 @@ def invite_host(options: Options, name: str, *, out: Path | None = None, via: st
     with run_context(options, loaded, _VERB) as context:
         _require_filter(context)
         node = _describe(context, name)
-        invite = Invite(node=node, key=public_key, fingerprints=_list_fingerprints(context, node), seconds=seconds, via=via)
+        fingerprints = _list_fingerprints(context, node)
+        invite = Invite(tools=context.tools, node=node, key=public_key, fingerprints=fingerprints, seconds=seconds, via=via)
         cluster = context.run([*connect_phases(context.tools), invite], context.cluster(as_recorded=True))
     invitation = find_invitation(cluster.record, name)
     assert invitation  # noqa: S101  the phase has recorded it

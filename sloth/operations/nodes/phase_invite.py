@@ -19,7 +19,9 @@ from sloth.model.phase import Each, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import once
 from sloth.phases.clean import remember
+from sloth.phases.current_ssh_key import ensure_current_key
 from sloth.phases.invitations import read_offers, set_state, tell_entries
+from sloth.phases.tools import Tools
 
 _ASKED = 3  # nodes that could take the call
 
@@ -28,6 +30,7 @@ _ASKED = 3  # nodes that could take the call
 class Invite:
     """Afterwards the record has the node's new invitation."""
 
+    tools: Tools
     node: Node
     key: str  # public half of the one-time key
     fingerprints: tuple[str, ...]
@@ -42,6 +45,9 @@ class Invite:
         earlier = find_invitation(cluster.record, name)
         offers = yield from read_offers([*(node.name for node in candidates), *([earlier.entry] if earlier else [])], cluster)
         entry = _choose_entry(candidates, offers)
+        if not cluster.record.node(name).was_reached:  # for a member, an invitation is the way back in
+            record = yield from ensure_current_key(cluster, (), self.tools.make_key, self.tools.login_for)
+            cluster = replace(cluster, record=record)
         if earlier:
             cluster = yield from set_state(cluster, earlier, "cancelled")
             later = "" if earlier.entry in offers else f"; {earlier.entry} does not answer, and the next `sloth up` tells it"
@@ -119,6 +125,6 @@ def _find_free_number(taken: set[int], entry: str) -> int:
 def _with_invitation(record: Record, invitation: Invitation) -> Record:
     """The key of a caller that was never adopted counts no longer: it may have been a stranger's."""
     if not record.node(invitation.node).was_reached:
-        record = record.with_node(invitation.node, invited_key="")
+        record = record.with_node(invitation.node, invited_key="", ssh_key=None)
     until = max(record.invited_until, invitation.expires)
     return replace(record, invitations=(*record.invitations, invitation), invited_until=until)

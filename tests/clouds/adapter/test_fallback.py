@@ -32,7 +32,7 @@ def up(world):
     )
     machines.record = lambda: player.record
     start = replace(cluster(), spec=world.spec, record=world.record, plan=Plan(leases=(lease("work-1", provider=world.cloud),)))
-    world.record = player.play(Machines(make_key), player.play(Preflight(), start)).record
+    world.record = player.play(Machines(make_key, None), player.play(Preflight(), start)).record
     placement = world.record.placements(world.cloud)["work-1"]
     return placement["size"], placement["location"]
 

@@ -12,8 +12,10 @@ from sloth import registry
 from sloth.cluster import down_action
 from sloth.cluster.release import CloudResources
 from sloth.files.paths import cache_dir
+from sloth.phases import current_ssh_key
 from sloth.pulumi.machines import CloudMachines
 from tests.cli.test_takeover import GIVEN, cheap_keys, move, refusal, run, works  # noqa: F401  fixtures
+from tests.clouds.adapter.test_life import lose
 from tests.unit.app.world import World
 
 
@@ -77,3 +79,28 @@ def test_replaced_server_and_its_volume_are_adopted(name, size, flags, elsewhere
     works("plan", "--exit-code")
     works("down", "--yes", "--allow-data-loss")
     assert not [item.name for item in cloud.fake.items.values() if item.name.startswith(("work-", "cp-"))]
+
+
+def test_a_fresh_ssh_key_replaces_no_server(elsewhere, tmp_path, monkeypatch):
+    cloud = elsewhere("hcloud")
+    world = put_hosts_behind_servers(tmp_path, monkeypatch)
+    pools = [
+        {"name": "cp", "role": "control-plane", "provider": "hcloud", "count": 1},
+        {"name": "work", "role": "worker", "provider": "hcloud", "count": 1},
+    ]
+    spec = {"access": {"ssh": ["198.51.100.7/32"], "api": ["198.51.100.7/32"]}, "providers": cloud.spec.providers, "pools": pools}
+    world.spec.write_text(
+        json.dumps({"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": "demo"}, "spec": spec})
+    )
+    works("up")
+    doubtful = world.state.load().ssh_public_key
+    lose(cloud, "work-1")
+    cloud.calls()
+
+    monkeypatch.setattr(current_ssh_key, "_is_confirmed", lambda *_: False)
+    world.host("cp-1").handlers.insert(0, (re.compile(".*(authorized_keys|RevokedKeys).*", re.DOTALL), lambda *_: ""))
+    assert "0 to replace, 0 to delete" in works("plan")
+    works("up", "--yes")
+    assert {part for _, part in cloud.calls() if not part.startswith("work-1")} == {"key"}
+    assert {item.name for item in cloud.fake.items.values() if doubtful in str(item.inputs)} <= {"cp-1"}
+    works("plan", "--exit-code")

@@ -99,7 +99,7 @@ def test_the_price_is_announced_and_the_architecture_saved_before_the_next_attem
     chosen = {"local": {"cp-1": old | {"size": "big", "price": 20.0}}}
     player = Player({SurveyMachines: (), MakeMachines: fail, ChoosePlacements: chosen})
     with pytest.raises(RuntimeError):
-        player.play(Machines(make_key), cluster("cp-1", record=record))
+        player.play(Machines(make_key, None), cluster("cp-1", record=record))
     assert "20.00 instead of 4.50 EUR" in player.of(Say)[0].text
     assert player.record.placements("local") == chosen["local"]
     assert player.record.node("cp-1").architecture == ""

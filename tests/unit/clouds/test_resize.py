@@ -90,7 +90,7 @@ def test_shrinking_is_refused_before_the_record_or_a_machine_changes():
     start = at_aws({"disk": 60}, {"disk": 50})
     player = Player({SurveyMachines: (), MeasureMachines: {"work-1": Measured(size="s", disks={"/": 60})}})
     with refused("cloud/shrink"):
-        player.play(Machines(None, strict=True), start)
+        player.play(Machines(None, None, strict=True), start)
     assert [type(order) for order in player.orders] == [SurveyMachines, MeasureMachines]
 
 

@@ -39,7 +39,7 @@ def dashed(**running):
 
 def test_new_machines_get_a_one_time_key_before_they_are_made():
     player = dashed()
-    end = player.play(Machines(make_key), cluster("cp-1", "work-1"))
+    end = player.play(Machines(make_key, None), cluster("cp-1", "work-1"))
     kinds = [type(order) for order in player.orders]
     assert kinds == [SurveyMachines, UpdateRecord, MakeMachines]
     (made,) = player.of(MakeMachines)
@@ -52,7 +52,7 @@ def test_new_machines_get_a_one_time_key_before_they_are_made():
 
 def test_machines_that_run_are_left_alone():
     player = dashed(cp_1=True, work_1=True)
-    end = player.play(Machines(make_key), cluster("cp-1", "work-1"))
+    end = player.play(Machines(make_key, None), cluster("cp-1", "work-1"))
     assert [type(order) for order in player.orders] == [SurveyMachines, MakeMachines]
     assert end.fresh == end.changed == frozenset()
 
@@ -61,7 +61,7 @@ def test_a_stopped_machine_is_fresh_but_keeps_its_keys():
     start = cluster("cp-1", "work-1")
     start = replace(start, record=start.record.with_node("work-1", host_keys=("ssh-ed25519 A",), mesh_public_key="m"))
     player = dashed(cp_1=True, work_1=False)
-    end = player.play(Machines(make_key), start)
+    end = player.play(Machines(make_key, None), start)
     assert end.fresh == {"work-1"}
     assert end.record == start.record
 
@@ -69,7 +69,7 @@ def test_a_stopped_machine_is_fresh_but_keeps_its_keys():
 def test_keys_of_an_earlier_machine_are_void():
     start = cluster("cp-1")
     known = {"host_keys": ("ssh-ed25519 A",), "mesh_public_key": "m", "boot_key": None, "joined": True}
-    end = dashed().play(Machines(make_key), replace(start, record=start.record.with_node("cp-1", **known)))
+    end = dashed().play(Machines(make_key, None), replace(start, record=start.record.with_node("cp-1", **known)))
     now = end.record.node("cp-1")
     assert now.host_keys == ()
     assert now.mesh_public_key == ""
@@ -82,7 +82,7 @@ def test_a_run_that_was_cut_off_before_making_uses_the_same_key():
     boot = Secret("the first one", known=False)
     start = replace(start, record=start.record.with_node("cp-1", boot_key=boot, boot_public_key="first"))
     player = dashed()
-    player.play(Machines(make_key), start)
+    player.play(Machines(make_key, None), start)
     assert player.of(UpdateRecord) == []
     assert player.of(MakeMachines)[0].wanted[0].boot_key_public == "first"
 
@@ -91,7 +91,7 @@ def test_each_provider_is_asked_for_its_own():
     start = cluster("cp-1", "work-1")
     leases = (start.plan.leases[0], replace(start.plan.leases[1], provider="ssh"))
     player = dashed()
-    player.play(Machines(make_key), replace(start, plan=Plan(leases=leases)))
+    player.play(Machines(make_key, None), replace(start, plan=Plan(leases=leases)))
     asked = [(order.provider, [want.name for want in order.wanted]) for order in player.of(MakeMachines)]
     assert asked == [("local", ["cp-1"]), ("ssh", ["work-1"])]
 
@@ -99,7 +99,7 @@ def test_each_provider_is_asked_for_its_own():
 def test_a_provider_that_fails_stops_the_phase():
     player = Player({SurveyMachines: MachinesError("local/no-engine", "no engine", hint="sloth doctor --fix")})
     with pytest.raises(MachinesError):
-        player.play(Machines(make_key), cluster("cp-1"))
+        player.play(Machines(make_key, None), cluster("cp-1"))
 
 
 def test_an_existing_host_is_handed_over_by_name():
@@ -165,6 +165,6 @@ def test_where_a_node_was_placed_is_handed_over():
     start = cluster("cp-1", "work-1")
     start = replace(start, record=start.record.with_placements("local", {"work-1": {"size": "s", "location": "l"}}))
     player = dashed()
-    player.play(Machines(make_key), start)
+    player.play(Machines(make_key, None), start)
     (made,) = player.of(MakeMachines)
     assert [dict(want.placement) for want in made.wanted] == [{}, {"size": "s", "location": "l"}]

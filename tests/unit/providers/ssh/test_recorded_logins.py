@@ -67,7 +67,9 @@ class Operator(User):
         (self.home / ".ssh/config").write_text(config.replace("; ", "\n"))
         with run_context(self.options, load(*hosts, **options), "status") as context:
             tools = context.tools
-            self.cluster = context.run([Leases(tools.make_key, tools.make_seed), Machines(tools.make_key)], context.cluster())
+            self.cluster = context.run(
+                [Leases(tools.make_key, tools.make_seed), Machines(tools.make_key, tools.login_for)], context.cluster()
+            )
             self.logins = [context.login(node) for node in self.cluster.nodes]
             context.adapters.state.save(context.record.with_nodes({name: {"joined": joins} for name in context.record.nodes}))
         return self.logins[0].address, self.logins[0].port, self.logins[0].user

@@ -1,0 +1,95 @@
+"""Keeps a replaced SSH key from new machines. A record cannot know that it is an old copy, so the existing machines are asked."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Generator, Sequence
+from dataclasses import replace
+from typing import Any
+
+from sloth.errors import ConnectError, StepError, raise_all
+from sloth.model import missed
+from sloth.model.cluster import Cluster
+from sloth.model.node import Node
+from sloth.model.phase import Each, Order, Say, UpdateRecord
+from sloth.model.record import Record
+from sloth.model.secret import Secret
+from sloth.model.step import Ask, once
+from sloth.model.words import name_some
+from sloth.phases.connect import Connect
+from sloth.phases.leases import MakeKey
+from sloth.phases.logins import LoginFor
+from sloth.phases.ssh_key import list_key_holders, list_unfit_clouds, with_next_key, with_rotation_ended
+
+_TITLE = "check the SSH key"
+_FRESH_KEY = (
+    "the existing machines cannot confirm that the record's SSH key is current, so the cluster gets a new one. "
+    "Older exports lack it: run `sloth state export FILE` afterwards"
+)
+
+
+def ensure_current_key(
+    cluster: Cluster, new: Collection[str], make_key: MakeKey, login_for: LoginFor
+) -> Generator[Order, Any, Record]:
+    """Return a record whose key the `new` machines may get. `cluster.nodes` are those that exist. Raises ConnectError."""
+    record = cluster.record
+    holders = list_key_holders(cluster)
+    if _is_key_unused(record, holders):
+        return record
+    witnesses = [node for node in cluster.nodes if node.name in holders and record.node(node.name).was_reached]
+    opened = yield from _log_in(cluster, witnesses, login_for)
+    if _is_confirmed([node for node in witnesses if not record.node(node.name).ssh_key], opened):
+        return record
+    if list_unfit_clouds([lease for lease in record.leases if record.node(lease.name).was_reached]):
+        return record  # such a cluster refuses every rotation
+    yield Say(text=_FRESH_KEY, warning=True)
+    private, public = make_key(f"sloth-{cluster.spec.name}")
+    away = [name for name in holders if name not in new]
+    saved: Record = yield UpdateRecord(change=lambda record: _with_fresh_key(record, private, public, away))
+    return saved
+
+
+def _is_key_unused(record: Record, holders: Sequence[str]) -> bool:
+    """Return whether the first machines with this key are still on their way: another key would not open them."""
+    nodes = [node for node in map(record.node, holders) if not node.ssh_key]
+    is_invited = any(each.login_key == record.ssh_public_key.strip() for each in record.invitations)
+    is_ordered = any(node.boot_key for node in nodes)
+    return (is_invited or is_ordered) and not any(node.mesh_public_key for node in nodes)
+
+
+def _log_in(cluster: Cluster, nodes: Sequence[Node], login_for: LoginFor) -> Generator[Order, Any, set[str]]:
+    """Return the nodes that the record opens. Raises ConnectError if one that stays refuses its key."""
+    asked = [node.name for node in nodes if node.machine.running and cluster.answers(node.name)]
+    scripts = {name: once(Ask(title=_TITLE, run="true")) for name in asked}
+    if not scripts:
+        return set()
+    ways = tuple(node for node in cluster.nodes if node.machine.running and cluster.record.node(node.name).was_reached)
+    yield from Connect(login_for, rotate=False).run(replace(cluster, nodes=ways))
+    answers = yield Each(title=_TITLE, scripts=scripts, gather=True, may_fail=True)
+    failures = {name: answer for name, answer in answers.items() if isinstance(answer, (ConnectError, StepError))}
+    raise_all(_TITLE, [answer for name, answer in answers.items() if isinstance(answer, Exception) and name not in failures])
+    staying = {lease.name for lease in cluster.plan.leases}
+    if refusing := sorted(name for name, error in failures.items() if error.code == "connect/auth-refused" and name in staying):
+        raise ConnectError(
+            "connect/auth-refused",
+            f"the record's SSH key does not open {name_some(refusing)}: no machine was created",
+            detail=f"{failures[refusing[0]].summary}\nThe key may have been replaced after this record was copied or exported.",
+            where=refusing[0],
+            hint="sloth explain connect/auth-refused",
+        )
+    return set(answers) - set(failures)
+
+
+def _is_confirmed(witnesses: Sequence[Node], opened: Collection[str]) -> bool:
+    """Judge the logins. Any node may have missed a rotation, but not half of the control plane: a rotation needs its quorum."""
+    servers = [node.name for node in witnesses if node.is_control_plane]
+    if servers:
+        return 2 * sum(name in opened for name in servers) >= len(servers)
+    return any(node.name in opened for node in witnesses)
+
+
+def _with_fresh_key(record: Record, private: Secret, public: str, away: list[str]) -> Record:
+    """Record a rotation that all existing machines have missed. The keys of an unfinished one are as doubtful, and go too."""
+    for name in away:
+        doubtful = [*missed.list_old_ssh_keys(record, name), record.ssh_next_public]
+        record = missed.with_missed(record, [name], missed.SSH_KEY, "\n".join(doubtful))
+    return with_rotation_ended(with_next_key(replace(record, ssh_next=private, ssh_next_public=public), away), away)
