@@ -45,7 +45,9 @@ def test_tenant_sees_their_namespace_and_nothing_of_others(kube, client, namespa
         overview = await_overview(tenant, C, lambda found: found["risks"], namespace=namespace)
         assert (overview["sentence"], overview["unread"]) == (f"Namespace {namespace} is healthy.", ["nodes"])
         assert subjects(overview["risks"]) == [("budget", f"{namespace}/web")]
-        (event,) = tenant.get(f"{C}/timeline", params={"namespace": namespace}).json()["items"]
+        changes = tenant.get(f"{C}/timeline", params={"namespace": namespace}).json()["items"]
+        assert {each["about"]["namespace"] for each in changes} == {namespace}
+        (event,) = [each for each in changes if each["about"]["kind"] != "services"]  # the API server can warn of a new address
         assert (event["summary"], event["about"]["kind"]) == ("it is odd", "deployments.apps")
         assert tenant.get(f"{C}/usage", params={"namespace": namespace}).json()["source"] == "requests"
         assert code_of(tenant.get(f"{C}/nodes")) == (403, "web/forbidden")
