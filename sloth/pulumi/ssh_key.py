@@ -70,7 +70,7 @@ def delete_retired_key(task: Task, comparison: Comparison) -> Comparison:
 
 
 def _find_retired_key(task: Task, report: Report) -> _RetiredKey | None:
-    """Find a key that this record has replaced. Any other key may be a newer record's, or somebody else's."""
+    """Find a key that this record has replaced, or whose servers are lost. Others may be a newer record's, or a stranger's."""
     retired = [bare(line) for line in task.retired_ssh_keys]
     for urn, reading in report.readings.items():
         field = (task.cloud.ssh_keys or {}).get(reading.token)
@@ -78,7 +78,14 @@ def _find_retired_key(task: Task, report: Report) -> _RetiredKey | None:
             continue
         text = str(reading.live.get(field) or reading.stored.get(field) or "")
         # An import cannot read the key at every cloud, and what is unknown may be the old one.
-        if not text or bare(text) in retired:
+        if not text or bare(text) in retired or _is_left_over(task, reading.token, reading.id, text):
             change = Change(token=reading.token, name=reading.name, action="update", causes=(field,), urn=urn)
             return _RetiredKey(change, reading.id, text)
     return None
+
+
+def _is_left_over(task: Task, token: str, key_id: str, text: str) -> bool:
+    """Return whether another key of this cluster has outlived all servers, as that of an earlier restore of the same export."""
+    is_ours = any((item.token, item.id) == (token, key_id) for item in task.found)
+    has_servers = any(item.kind == "server" for item in task.found)
+    return is_ours and not has_servers and bare(text) != bare(task.plan.ssh_public_key)

@@ -1,8 +1,11 @@
 """The `up` after a rotation of the SSH key: new servers get only the new key, and no existing one is touched."""
 
+import shutil
+
 import pytest
 
 from sloth.pulumi import ssh_key
+from tests.clouds.adapter.test_life import lose
 from tests.clouds.adapter.world import failing
 from tests.clouds.plugins import CLOUDS
 from tests.clouds.specs import KEY, with_new_ssh_key
@@ -100,3 +103,18 @@ def test_a_cloud_is_added_after_a_rotation_and_loses_a_node_after_the_next(elsew
     world.delete("work-1")
     assert {name for _, name in world.calls() if not name.startswith("work-1")} <= KEY_NAMES
     assert plan(world) == []
+
+
+def test_a_second_recovery_from_one_export_replaces_the_key_of_the_first(elsewhere, tmp_path_factory):
+    world = elsewhere("hcloud", work=0)
+    world.up()
+    exported, stacks = world.record, tmp_path_factory.mktemp("export") / "stacks"
+    shutil.copytree(world.folder, stacks, symlinks=True)
+    for _ in range(2):
+        former = world.record.ssh_public_key
+        lose(world, "control-1")
+        shutil.rmtree(world.folder)
+        shutil.copytree(stacks, world.folder, symlinks=True)
+        world.record = with_new_ssh_key(exported)
+        assert len(world.up()) == 1
+        assert not list_holders(world, former)
