@@ -18,8 +18,9 @@ from sloth.certificates.kubelets import RenewKubelets
 from sloth.certificates.renew import refuse_absent, refuse_silent
 from sloth.certificates.rotation import Authority, Rotation, parse
 from sloth.contracts.distribution import Distribution
-from sloth.errors import UsageError
+from sloth.errors import StateError, UsageError
 from sloth.model.cluster import Cluster
+from sloth.model.gone_node import EXPLAIN_IMPORT
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
 from sloth.model.secret import Secret
@@ -56,9 +57,11 @@ class RotateAuthorities:
         distribution = self._require_ability()
         refuse_absent(cluster, "cannot rotate the certificate authorities")
         refuse_silent(cluster, "cannot rotate the certificate authorities", detail=_SILENT, then=GO_ON)
-        rotation = parse(cluster.record.authorities)
+        recorded = parse(cluster.record.authorities)
+        rotation = (yield from _follow_servers(distribution, recorded, cluster)) if recorded else None
         if rotation is None:
             rotation = yield from self._begin(distribution, cluster)
+        if rotation is not recorded:
             cluster = replace(cluster, record=(yield _keep(rotation)))
         while True:
             cluster = yield from self._stage(distribution, rotation, cluster)
@@ -116,6 +119,39 @@ class RotateAuthorities:
             title="distribute the authorities", scripts={first.name: distribution.spread_authorities(first, cluster, rotation)}
         )
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
+
+
+def _follow_servers(
+    distribution: RotatesAuthorities, rotation: Rotation, cluster: Cluster
+) -> Generator[Order, Any, Rotation | None]:
+    """Return the rotation as far as it has really come, or None if a later one has replaced it: the record may be a copy."""
+    name, path = next(iter(distribution.authorities().items()))
+    authority = rotation.authorities[name]
+    signers = yield Each(title="read the authorities", scripts={node.name: _read([path]) for node in cluster.control_plane})
+    others = [server for server, texts in signers.items() if not _is_in_bundle(texts[0], authority.old + authority.new)]
+    if len(others) == len(signers):
+        yield Say(text="the cluster has other authorities than the unfinished rotation knows: starting a new one", warning=True)
+        return None
+    if others:
+        summary = f"the record does not know the certificate authority of {', '.join(others)}: nothing was changed"
+        detail = "A later rotation may be unfinished: finish it with the record that began it."
+        raise StateError("state/outdated-import", summary, detail=detail, hint=EXPLAIN_IMPORT)
+    switched = [node for node in cluster.control_plane if not _is_in_bundle(signers[node.name][0], authority.old)]
+    if not switched or rotation.stage == "drop":
+        return rotation
+    last = replace(rotation, stage="drop")
+    dropped = yield Each(
+        title="read the stage", scripts={node.name: distribution.has_authorities(node, last) for node in switched}
+    )
+    if any(dropped.values()):
+        return last
+    # `trust` would put the old certificate next to the new key.
+    is_past_trust = rotation.stage == "trust" and not isinstance(distribution, CrossSigns)
+    return replace(rotation, stage="leaves") if is_past_trust else rotation
+
+
+def _is_in_bundle(certificate: str, bundle: str) -> bool:
+    return "".join(certificate.split()) in "".join(bundle.split())
 
 
 def _unless_done(distribution: RotatesAuthorities, node: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:

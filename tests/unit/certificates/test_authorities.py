@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 import pytest
 
 from sloth.certificates.rotation import STAGES, Authority, parse
-from sloth.errors import KubernetesError, StepError, UsageError
+from sloth.errors import KubernetesError, StateError, StepError, UsageError
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, Say, UpdateRecord
 from sloth.model.secret import Secret
@@ -52,12 +52,13 @@ class Nodes(Group):
         self.able = able
         self.breaks = list(breaks)
         self.history = []
+        self.signers = []  # what the next readings show instead of the old authority
 
     def _one(self, script, gather):
         if not isinstance(script, tuple):
             name = script.__qualname__
             if name == "_read":
-                return ["OLD KUBERNETES\n", "OLD ETCD\n"]
+                return [self.signers.pop(0) if self.signers else "OLD KUBERNETES\n", "OLD ETCD\n"]
             if name == "_read_pairs":
                 return read_pairs(script)
             if name == "_unless_done":
@@ -210,3 +211,32 @@ def test_a_distribution_that_cannot_says_so():
     with pytest.raises(UsageError) as caught:
         Nodes(Able()).play(phase(Named()), start())
     assert caught.value.code == "certs/authorities-stay"
+
+
+def export_during_trust():
+    player = Nodes(Able(), breaks=[("cp-1", "trust")])
+    with pytest.raises(StepError):
+        player.play(phase(player.able), start())
+    return replace(start(), record=player.record), parse(player.record.authorities)
+
+
+@pytest.mark.parametrize(("able", "reached"), [(Able, "leaves"), (Able, "drop"), (Crossing, "trust"), (Crossing, "drop")])
+def test_an_export_does_not_take_its_rotation_back(able, reached):
+    exported, rotation = export_during_trust()
+    player = Nodes(able())
+    player.able.has["cp-1"] = f"{rotation.id} {reached}"
+    player.signers = [rotation.authorities["kubernetes"].new]
+    player.play(phase(player.able), exported)
+    assert player.history[0] == ("apply", "cp-2", reached)
+
+
+def test_an_export_does_not_bring_back_authorities_that_a_later_rotation_has_replaced():
+    exported, _ = export_during_trust()
+    player = Nodes(Able(), breaks=[("cp-1", "trust")])
+    player.signers = ["LATER\n"]
+    with pytest.raises(StateError, match="authority of cp-1"):
+        player.play(phase(player.able), exported)
+    player.signers = ["LATER\n"] * 4
+    with pytest.raises(StepError):
+        player.play(phase(player.able), exported)
+    assert parse(player.record.authorities).authorities["kubernetes"].old == "LATER\n"
