@@ -48,6 +48,15 @@ def ensure_current_key(
     return saved
 
 
+def refuse_replaced_key(cluster: Cluster, login_for: LoginFor) -> Generator[Order, Any, None]:
+    """Raise ConnectError if a control-plane machine refuses the key. For runs that must not make a new one.
+
+    Invited hosts are not asked: two that have lost the key would block each other's invitation.
+    """
+    made = [node for node in cluster.control_plane if not node.machine.existing]
+    yield from _log_in(cluster, [node for node in made if cluster.record.node(node.name).was_reached], login_for)
+
+
 def _is_key_unused(record: Record, holders: Sequence[str]) -> bool:
     """Return whether the first machines with this key are still on their way: another key would not open them."""
     nodes = [node for node in map(record.node, holders) if not node.ssh_key]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.model.missed import SSH_KEY
+from sloth.model.missed import SSH_KEY, with_missed
 from sloth.model.record import NodeRecord, Record
 
 
@@ -21,8 +21,9 @@ def with_newer_ssh_keys(record: Record, present: Record) -> Record:
     if not (is_replaced or is_behind):  # it is the later one, or another cluster's
         return record
     behind = [name for name, node in present.nodes.items() if _count_due(node)]  # `record` lacks those that were added later
+    merged = _with_node_keys(record, present, [*record.nodes, *behind])
     return replace(
-        _with_node_keys(record, present, [*record.nodes, *behind]),
+        _with_keys_of_other_machines(merged, record, present) if is_replaced else merged,
         ssh_key=present.ssh_key,
         ssh_public_key=present.ssh_public_key,
         ssh_next=present.ssh_next,
@@ -30,6 +31,14 @@ def with_newer_ssh_keys(record: Record, present: Record) -> Record:
         ssh_old_public=present.ssh_old_public,
         ssh_retired_public=present.ssh_retired_public,
     )
+
+
+def _with_keys_of_other_machines(merged: Record, record: Record, present: Record) -> Record:
+    """Keep the key of machines that `present` does not know. A restore onto others makes a new key, which never reaches them."""
+    made = {name: node for name, node in record.nodes.items() if node.host_keys and not node.host}
+    unknown = [name for name, node in made.items() if set(node.host_keys).isdisjoint(present.node(name).host_keys)]
+    keys = {name: {"ssh_key": record.ssh_key_for(name)} for name in unknown if not _count_due(merged.node(name))}
+    return with_missed(merged.with_nodes(keys), keys, SSH_KEY, record.ssh_public_key)
 
 
 def _rank_stage(record: Record) -> tuple[bool, bool]:

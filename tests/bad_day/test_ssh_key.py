@@ -166,3 +166,23 @@ def test_the_key_stays_at_a_cloud_that_cannot_change_it(world, monkeypatch):
     world.machines.delete([name for name in world.living() if name != AT_HOME])
     world.must(RESTORE)
     assert world.opens(key, "cp-1")
+
+
+def test_a_restore_onto_other_machines_does_not_take_the_key_of_the_first_ones(world):
+    exported = world.state.load()
+    private, public = make_key("sloth-shop")
+    others = exported.with_nodes({name: {"host_keys": (public,)} for name in exported.nodes if name != AT_HOME})
+    world.state.save(replace(others, ssh_key=private, ssh_public_key=public, ssh_retired_public=(exported.ssh_public_key,)))
+    record = world.state.restore(exported)
+    assert record.ssh_key == private
+    assert all(world.opens(record.ssh_key_for(name), name) for name in world.living())
+    world.must("up --yes")
+    assert_only_present_key_opens(world)
+
+
+def test_a_copied_record_invites_no_member_again(world):
+    copy_old_record(world, off=["cp-1"])
+    props.add_home_host(world)
+    world.state.save(world.state.load().with_node("home-pi", joined=True))
+    assert "SSH key does not open cp-2" in world.sloth("nodes invite home-pi --via cp-1 --output json").stdout
+    assert not world.state.load().invitations

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Sequence
 from sloth.model.phase import Phase
 from sloth.operations.autoscaler.phase_join import Labels, LeaveOthers, Peers
 from sloth.operations.autoscaler.phase_keep import KeepNodesWithVolumes
-from sloth.operations.autoscaler.phase_look import FindAll, InspectMembers, MarkVanished, Only
+from sloth.operations.autoscaler.phase_look import CheckSshKey, FindAll, InspectMembers, MarkVanished, Only
 from sloth.operations.autoscaler.phase_remove import Remove
 from sloth.phases.addon_packages import AddonPackages
 from sloth.phases.backup_schedule import BackupSchedule
@@ -41,12 +41,15 @@ def grow(tools: Tools, new: Collection[str], members: Collection[str]) -> list[P
     """Create and join nodes whose leases are in the record."""
     own: list[Phase] = [
         Preflight(renews_images=True),
-        Machines(tools.make_key, login_for=None),  # the shared record has just opened the control plane
+        Machines(tools.make_key, login_for=None),  # it sees only the new nodes, and nobody would export a fresh key
         Connect(tools.login_for),
         Inspect(tools.distribution),
     ]
+    find, *inspect = inspect_phases(tools)
     return [
-        *inspect_phases(tools),
+        find,
+        CheckSshKey(tools.login_for),
+        *inspect,
         *(Only(phase, new) for phase in own),
         Peers(new),
         LeaveOthers(new),

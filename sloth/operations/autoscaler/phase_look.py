@@ -12,8 +12,10 @@ from sloth.model.node import Machine
 from sloth.model.phase import Each, Phase, PhaseRun, Say, SurveyMachines, Together
 from sloth.model.plan import Plan
 from sloth.node_setup.kubectl.api import check_node_alive
+from sloth.phases.current_ssh_key import refuse_replaced_key
 from sloth.phases.inspect import Inspect
 from sloth.phases.leave_check import MarkLeaving
+from sloth.phases.logins import LoginFor
 from sloth.phases.machines import node_of
 from sloth.phases.server import kubectl_of, server_of
 
@@ -63,6 +65,18 @@ class InspectMembers:
         names = [node.name for node in cluster.nodes if cluster.record.node(node.name).joined]
         cluster = yield from Only(Inspect(self.distribution, lenient=True), names).run(cluster)
         server_of(cluster)
+        return cluster
+
+
+@dataclass(frozen=True)
+class CheckSshKey:
+    """Buy nothing with a replaced key. A control-plane node that lets this run in may have missed the rotation."""
+
+    login_for: LoginFor
+    title: str = "Check the SSH key"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        yield from refuse_replaced_key(cluster, self.login_for)
         return cluster
 
 

@@ -19,7 +19,7 @@ from sloth.model.phase import Each, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import once
 from sloth.phases.clean import remember
-from sloth.phases.current_ssh_key import ensure_current_key
+from sloth.phases.current_ssh_key import ensure_current_key, refuse_replaced_key
 from sloth.phases.invitations import read_offers, set_state, tell_entries
 from sloth.phases.tools import Tools
 
@@ -45,7 +45,9 @@ class Invite:
         earlier = find_invitation(cluster.record, name)
         offers = yield from read_offers([*(node.name for node in candidates), *([earlier.entry] if earlier else [])], cluster)
         entry = _choose_entry(candidates, offers)
-        if not cluster.record.node(name).was_reached:  # for a member, an invitation is the way back in
+        if cluster.record.node(name).was_reached:  # for a member, an invitation is the way back in
+            yield from refuse_replaced_key(cluster, self.tools.login_for)
+        else:
             record = yield from ensure_current_key(cluster, (), self.tools.make_key, self.tools.login_for)
             cluster = replace(cluster, record=record)
         if earlier:

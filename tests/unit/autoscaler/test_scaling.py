@@ -6,7 +6,7 @@ from dataclasses import replace
 import grpc
 import pytest
 
-from sloth.errors import MachinesError
+from sloth.errors import ConnectError, MachinesError
 from sloth.operations.autoscaler.recorded import laid_out
 from sloth.phases.inspect import Inspect
 from sloth.runtime.artifacts import pinned_images
@@ -166,3 +166,17 @@ def test_a_machine_that_the_cloud_forgets_to_list_stays_while_its_node_lives(sca
     monkeypatch.setattr(phase_look, "vanished_nodes", lambda cluster: ["work-1"])
     scaled.scale({"batch": 1})
     assert scaled.scale(remove=["batch-1"]) == ["work-1"]
+
+
+def test_nothing_is_bought_with_a_key_that_a_control_plane_node_refuses(scaled, monkeypatch):
+    scaled.up("control-plane, count: 1", "control-plane, count: 3")
+    connect = scaled.world.open
+
+    def open_only_first(login):
+        if login.node in ("cp-2", "cp-3"):
+            raise ConnectError("connect/auth-refused", f"{login.node} refuses the key", hint="sloth health")
+        return connect(login)
+
+    monkeypatch.setattr(scaled.world, "open", open_only_first)
+    assert "work-2" not in scaled.scale({"work": 1})
+    assert [code for code, _ in scaled.caller.loop().errors] == ["connect/auth-refused"]
