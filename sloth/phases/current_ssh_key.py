@@ -28,7 +28,7 @@ _FRESH_KEY = (
 
 
 def ensure_current_key(
-    cluster: Cluster, new: Collection[str], make_key: MakeKey, login_for: LoginFor
+    cluster: Cluster, new: Collection[str], make_key: MakeKey, login_for: LoginFor, *, restores: bool = False
 ) -> Generator[Order, Any, Record]:
     """Return a record whose key the `new` machines may get. `cluster.nodes` are those that exist. Raises ConnectError."""
     record = cluster.record
@@ -38,6 +38,9 @@ def ensure_current_key(
     witnesses = [node for node in cluster.nodes if node.name in holders and record.node(node.name).was_reached]
     opened = yield from _log_in(cluster, witnesses, login_for)
     if _is_confirmed([node for node in witnesses if not record.node(node.name).ssh_key], opened):
+        return record
+    if not restores and any(node.is_control_plane for node in witnesses):
+        # No node joins before these servers let the key in. A new key would lock every export out of them.
         return record
     if list_unfit_clouds([lease for lease in record.leases if record.node(lease.name).was_reached]):
         return record  # such a cluster refuses every rotation

@@ -36,6 +36,7 @@ class Machines:
     strict: bool = False  # enlarge disks, and refuse a spec that existing machines cannot follow instead of a warning
     skips_silent: bool = False  # members that only the user can start stay off, and `Inspect` takes them for silent
     targets: Collection[str] = ()  # if there are any, so do all other members that are stopped
+    restores: bool = False  # new machines get the cluster's data from a backup, without its control plane
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Survey and apply at all providers in parallel. Nodes with a new or restarted machine become `fresh`."""
@@ -83,7 +84,9 @@ class Machines:
             machines |= {machine.name: machine for machine in survey}
         leases = [lease for lease in (*plan.leases, *plan.remove) if lease.name in machines]
         nodes = tuple(node_of(lease, machines[lease.name], cluster.spec) for lease in leases)
-        record = yield from ensure_current_key(replace(cluster, nodes=nodes), new, self.make_key, self.login_for)
+        record = yield from ensure_current_key(
+            replace(cluster, nodes=nodes), new, self.make_key, self.login_for, restores=self.restores
+        )
         return replace(cluster, record=record)
 
     def _give_boot_keys(self, cluster: Cluster, born: list[str]) -> PhaseRun:

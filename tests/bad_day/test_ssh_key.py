@@ -119,8 +119,27 @@ def test_a_node_that_has_missed_the_rotation_does_not_confirm_the_old_key(world)
     world.machines.delete(["work-1"])
     for name in ("cp-2", "cp-3"):
         world.machines.stop(name)
-    world.sloth("up --yes")
+    world.sloth(RESTORE)
     assert not world.opens(stolen, "work-1")
+
+
+@pytest.mark.parametrize("off", [[], ["cp-1"]])
+def test_a_copied_record_joins_no_node_to_a_stopped_cluster(world, off):
+    copy_old_record(world, off=off)
+    world.machines.stop_all()
+    world.write(workers=3)
+    for _ in range(2):
+        assert "connect/auth-refused" in world.sloth("up --yes --output json").stdout
+        node = world.state.load().node("work-3")
+        assert not node.joined and not node.mesh_public_key
+
+
+def test_exports_still_open_a_cluster_that_has_grown_while_it_was_stopped(world):
+    exported = world.state.load().ssh_key
+    world.machines.stop_all()
+    world.write(workers=3)
+    world.must("up --yes")
+    assert world.opens(exported, "cp-1") and world.opens(exported, "work-3")
 
 
 @pytest.mark.parametrize("go_back", [import_old_export_alone, copy_old_record])
@@ -130,7 +149,7 @@ def test_after_a_total_loss_machines_get_a_fresh_key(world, go_back):
     world.machines.delete([name for name in world.living() if name != AT_HOME])
     assert "gets a new one" in " ".join(world.sloth(f"{RESTORE} --dry-run").output.split())
     assert world.state.load().ssh_key == stolen
-    world.must(RESTORE)
+    assert "which no export has" in " ".join(world.must(RESTORE).output.split())
     assert_only_present_key_opens(world)
     assert not world.opens(stolen, "cp-1")
 
@@ -147,7 +166,8 @@ def test_stopped_machines_follow_the_fresh_key_and_lose_that_of_an_unfinished_ro
     assert world.kill(ROTATE_SSH_KEY, lambda _: len(world.host("cp-1").facts["ssh keys"]) == 2)
     before = world.state.load()
     world.machines.stop_all()
-    world.write(workers=3)
+    world.machines.delete(["work-1"])
+    world.must(RESTORE)
     world.must("up --yes")
     assert_only_present_key_opens(world)
     assert world.state.load().ssh_key not in (before.ssh_key, before.ssh_next)

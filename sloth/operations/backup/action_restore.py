@@ -100,6 +100,7 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
             _save_present(context, place)
         younger = _younger(place, manifest) if manifest else None
         _record_attempt(context, request, manifest, younger or (), live)
+        ssh_key = context.record.ssh_public_key
         with rolled_back_on_failure(context, request):
             cluster = _run_flow(context, request, volumes, search)
         context.remember_document()
@@ -120,7 +121,7 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
         "volumes": [copy.id for copy in volumes.restored],
         "without_data": [view.as_dict() for view in report.without_data],
     }
-    return name_silent(_describe_result(data, report, warnings, flaws), cluster)
+    return name_silent(_describe_result(data, report, warnings, [*flaws, *_describe_new_key(ssh_key, cluster)]), cluster)
 
 
 def _check_import(context: RunContext, *, going_on: bool) -> None:
@@ -138,6 +139,12 @@ def _record_attempt(
     _use(context, manifest, _version(context, manifest))
     if not context.record.founded:
         context.remember_document()  # after `down`: default addons are recorded only before the first node joins
+
+
+def _describe_new_key(former: str, cluster: Cluster) -> list[str]:
+    if former in ("", cluster.record.ssh_public_key):
+        return []
+    return ["the cluster has a new SSH key, which no export has: sloth state export FILE"]
 
 
 def _describe_result(data: dict[str, Any], report: VolumeReport, of_addons: Sequence[str], flaws: Sequence[str]) -> Outcome:

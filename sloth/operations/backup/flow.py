@@ -73,7 +73,7 @@ def restore(
     return [
         Leases(tools.make_key, tools.make_seed),
         Preflight(renews_images=True),
-        Machines(tools.make_key, tools.login_for, skips_silent=True),
+        Machines(tools.make_key, tools.login_for, skips_silent=True, restores=True),
         Connect(tools.login_for),
         Inspect(tools.distribution, skips_silent=True, if_silent=partial(restore_without_silent, request)),
         FitEtcdToData(tools.distribution, backup.manifest if backup else None),

@@ -98,6 +98,8 @@ def test_a_fresh_ssh_key_replaces_no_server(elsewhere, tmp_path, monkeypatch):
     cloud.calls()
 
     monkeypatch.setattr(current_ssh_key, "_is_confirmed", lambda *_: False)
+    ensure = current_ssh_key.ensure_current_key
+    monkeypatch.setattr("sloth.phases.machines.ensure_current_key", lambda *given, **_: ensure(*given, restores=True))
     world.host("cp-1").handlers.insert(0, (re.compile(".*(authorized_keys|RevokedKeys).*", re.DOTALL), lambda *_: ""))
     assert "0 to replace, 0 to delete" in works("plan")
     works("up", "--yes")
