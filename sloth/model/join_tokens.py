@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Any
 
 from sloth.model.secret import Secret
@@ -24,6 +25,10 @@ class JoinTokens:
         """Convert to one secret text for the record."""
         kept = {"id": self.id, "agent": self.agent.reveal(), "server": self.server.reveal() if self.server else None}
         return Secret(json.dumps(kept, sort_keys=True))
+
+
+def begin_rotation(now: datetime, agent: Secret) -> JoinTokens:
+    return JoinTokens(id=f"{now:%Y%m%dT%H%M%SZ}", agent=agent)
 
 
 def parse(text: Secret | None) -> JoinTokens | None:

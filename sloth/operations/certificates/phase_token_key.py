@@ -41,7 +41,7 @@ class RotateTokenKey:
         """Raises UsageError if the distribution cannot do this, KubernetesError while a control-plane node is unhealthy."""
         refuse_absent(cluster, "cannot replace the service account key")
         found = yield from self._read_keys(cluster)
-        key = cluster.record.service_account_key or make_token_key()
+        key = _choose_key(cluster.record.service_account_key, found)
         cluster = yield from _keep(key, cluster)
         only_new = frozenset({derive_public_key(key)})
         is_dropping = any(keys.trusted == only_new for keys in found.values())
@@ -88,6 +88,13 @@ class RotateTokenKey:
             cluster = yield from renew_pod_tokens(self.distribution, node, server, cluster, waits=True)
         yield from pause_on(server, _REREAD)
         return cluster
+
+
+def _choose_key(pending: Secret | None, found: dict[str, TokenKeys]) -> Secret:
+    """Go on with the pending key only if a server may have it: in a copied record, it can be one that was replaced since."""
+    if pending and any(derive_public_key(pending) in keys.trusted or not keys.is_loaded for keys in found.values()):
+        return pending
+    return make_token_key()
 
 
 def _keep(key: Secret | None, cluster: Cluster) -> PhaseRun:

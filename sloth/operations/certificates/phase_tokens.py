@@ -15,7 +15,7 @@ from sloth.certificates.renew import refuse_absent, refuse_silent
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import RotatesTokens
 from sloth.model.cluster import Cluster
-from sloth.model.join_tokens import JoinTokens, parse
+from sloth.model.join_tokens import JoinTokens, begin_rotation, parse
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.phases.quorum import guard_restart, other_server
@@ -42,7 +42,7 @@ class RotateTokens:
         refuse_silent(cluster, "cannot rotate join tokens", detail=_SILENT, then=GO_ON)
         tokens = parse(cluster.record.join_tokens)
         if tokens is None:
-            tokens = JoinTokens(id=f"{self.now():%Y%m%dT%H%M%SZ}", agent=self.make_seed())
+            tokens = begin_rotation(self.now(), self.make_seed())
             cluster = replace(cluster, record=(yield _keep(tokens)))
         first, *others = cluster.control_plane
         if tokens.server is None:

@@ -19,7 +19,7 @@ from sloth.model.words import name_some
 from sloth.operations.state import transfer
 from sloth.operations.state.differences import differences, lines
 from sloth.operations.state.export_keys import VARIABLE, choose_keys
-from sloth.operations.state.later_keys import with_later_keys, with_newer_rotations
+from sloth.operations.state.later_keys import with_fresh_join_tokens, with_later_keys, with_newer_rotations
 from sloth.operations.state.record_file import read_export, refuse_existing, write_export
 from sloth.operations.state.unopened import keep_unopened
 from sloth.operations.state.unpack import plan_unpacking
@@ -185,7 +185,7 @@ def import_record(options: Options, file: Path, *, yes: bool, passphrase_file: P
     end_dry_run(options, *warnings, becomes, *(f"{path} is created." for path in written))
     with _locked(state, "state import"):
         keep_unopened(options, state, name)
-        marked = transfer.mark_imported(options, record)
+        marked = with_fresh_join_tokens(transfer.mark_imported(options, record))
         saved = state.restore(with_newer_rotations(marked, peek_record(options, name)))
         write_engine_state(name, data_root(options), options.state, export.stacks)
     more = transfer.unpack_files(options, name, unpacking)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from dataclasses import replace
+from datetime import UTC, datetime
 
 from sloth.backup.record import is_unchecked_import, unfinished_restore, with_restoring
 from sloth.backup.way_back import way_back, with_way_back
@@ -15,7 +16,9 @@ from sloth.contracts.state import StoredState
 from sloth.errors import StateError
 from sloth.model import encryption, missed
 from sloth.model.gone_node import REFRESH
+from sloth.model.join_tokens import begin_rotation
 from sloth.model.record import Record
+from sloth.runtime.logins import make_seed
 
 _MISSED_ROTATIONS = (missed.BACKUP_KEY, missed.CERTIFICATES, missed.MESH_KEY, missed.POD_TOKENS)
 
@@ -40,6 +43,13 @@ def with_newer_rotations(record: Record, other: Record | None) -> Record:
     if other and other.mesh_seed == record.mesh_seed and other.rotated_at > record.rotated_at:
         return _with_rotations(record, other)
     return record
+
+
+def with_fresh_join_tokens(record: Record) -> Record:
+    """Let an export's unfinished rotation start again: a later one may have replaced its tokens."""
+    if not record.join_tokens:
+        return record
+    return replace(record, join_tokens=begin_rotation(datetime.now(UTC), make_seed()).dump())
 
 
 def _read_later(record: Record, state: StoredState) -> tuple[list[Record], int]:

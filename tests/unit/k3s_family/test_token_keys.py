@@ -12,7 +12,7 @@ from sloth.phases.unfinished import find_blocker
 from tests.unit.distributions.kubeadm.run import run
 
 from .clusters import BOTH, K3S, NAMES, RKE2, cluster
-from .token_servers import Servers, Stopped, drive
+from .token_servers import Servers, Stopped, drive, list_ids
 
 pytestmark = pytest.mark.needs("openssl")
 
@@ -84,3 +84,12 @@ def test_quorum_guard_also_refuses_the_restart_that_renews_the_tokens_on_a_serve
     joined = {node.name: Facts(values={"kube.state": "joined"}) for node in of.nodes}
     with pytest.raises(Stopped, match="quorum"):
         drive(phase_token_key.RotateTokenKey(K3S)._renew_tokens(replace(of, facts=joined)), obey)
+
+
+def test_pending_key_that_no_server_has_is_not_brought_back(tmp_path, monkeypatch):
+    servers = Servers(K3S, tmp_path, monkeypatch)
+    replaced = phase_token_key.make_token_key()
+    servers.cluster = replace(servers.cluster, record=replace(servers.cluster.record, service_account_key=replaced))
+    servers.rotate()
+    servers.assert_rotated()
+    assert list_ids(servers.datastore) != list_ids(replaced.reveal())

@@ -11,6 +11,7 @@ from sloth.model.join_tokens import JoinTokens, parse
 from sloth.model.phase import Each, Say, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.operations.certificates.phase_tokens import RotateTokens
+from sloth.operations.state.later_keys import with_fresh_join_tokens
 from tests.unit.phases.orders import Named, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
@@ -110,3 +111,11 @@ def test_a_distribution_that_keeps_none_is_left_alone():
     player = Nodes()
     assert player.play(phase(Named()), start()).changed == frozenset()
     assert player.orders == []
+
+
+def test_an_imported_rotation_gives_no_node_the_tokens_of_the_export():
+    exported = JoinTokens(id="20250102T030405Z", agent=Secret("stale", known=False), server=Secret("stale", known=False))
+    record = with_fresh_join_tokens(replace(start().record, join_tokens=exported.dump()))
+    player = Nodes()
+    player.play(phase(), replace(start(), record=record))
+    assert [each[1] for each in player.history if "stale" not in each] == list(NODES)
