@@ -15,6 +15,7 @@ def test_no_rules_that_crash_the_nft_of_kube_proxy():
     crashing = re.compile(r"\btype (ipv[46]_addr|inet_service|inet_proto|ifname|mark)\b|\bv?map \{(?!.*\$_)")  # not Perl's
     folders = ("templates/mesh", "templates/cloud", "sloth/mesh", "sloth/node_setup")
     paths = [path for each in folders for path in (ROOT / each).rglob("*") if path.is_file() and path.suffix != ".pyc"]
+    paths = [path for path in paths if path.suffix != ".pl" or "nft" in path.read_text()]
     assert TAILNET in paths
     assert [f"{path.name}: {found[0]}" for path in paths if (found := crashing.search(path.read_text()))] == []
 
