@@ -168,7 +168,12 @@ def with_restored(record: Record, what: Proof, passed: Iterable[str] | None) -> 
 
 def with_tried(record: Record, name: str, younger: Iterable[str]) -> Record:
     """Record which backup a restore tries, and the newer ones, such as that which it has made first."""
-    return _with(record, tried={"name": name, "younger": sorted(younger)})
+    return _with(record, tried={"name": name, "younger": sorted(younger), "ssh_key": ssh_key_before_restore(record)})
+
+
+def ssh_key_before_restore(record: Record) -> str:
+    """Return the public SSH key from before the first attempt of an unfinished restore, else the present one."""
+    return str(record.backup.get("tried", {}).get("ssh_key", record.ssh_public_key))
 
 
 def tried_instead(record: Record, newest: str) -> str:
@@ -227,8 +232,8 @@ def other_place(record: Record, address: str) -> str:
 
 
 def has_backups(record: Record) -> bool:
-    """Whether backups were made or scheduled. A key alone does not tell: every export creates one."""
-    in_use = record.backup.get("last") or place_used(record) or installed_schedule(record)[0]
+    """Whether backups were made, restored or scheduled. A key alone does not tell: every export creates one."""
+    in_use = record.backup.get("last") or record.backup.get("passed") or place_used(record) or installed_schedule(record)[0]
     return bool(keyring(record) and in_use)
 
 

@@ -51,7 +51,7 @@ def test_after_a_rollback_old_and_new_machines_have_only_the_new_key(world):
     world.off.add("cp-1")
     world.sloth(ROTATE_SSH_KEY)
     world.bring_back()
-    world.must(f"state rollback {before.revision} --yes")
+    assert "newer SSH key" not in world.must(f"state rollback {before.revision} --yes").output
     world.must("nodes add work --yes")
     assert_only_present_key_opens(world)
     assert not world.opens(before.ssh_key, "work-3")
@@ -157,9 +157,10 @@ def test_after_a_total_loss_machines_get_a_fresh_key(world, go_back):
 def test_a_resumed_restore_keeps_its_fresh_key(world):
     world.machines.delete([name for name in world.living() if name != AT_HOME])
     assert world.kill(RESTORE, lambda _: bool(world.machines.survey()))
-    world.must(RESTORE)
+    assert "which no export has" in " ".join(world.must(RESTORE).output.split())
     assert_only_present_key_opens(world)
     assert len(world.state.load().ssh_retired_public) == 1
+    assert "which no export has" not in " ".join(world.must(RESTORE).output.split())
 
 
 def test_stopped_machines_follow_the_fresh_key_and_lose_that_of_an_unfinished_rotation(world):
@@ -193,6 +194,7 @@ def test_a_restore_onto_other_machines_does_not_take_the_key_of_the_first_ones(w
     private, public = make_key("sloth-shop")
     others = exported.with_nodes({name: {"host_keys": (public,)} for name in exported.nodes if name != AT_HOME})
     world.state.save(replace(others, ssh_key=private, ssh_public_key=public, ssh_retired_public=(exported.ssh_public_key,)))
+    assert "moves them to that key" in " ".join(world.sloth(f"state rollback {exported.revision} --dry-run").output.split())
     record = world.state.restore(exported)
     assert record.ssh_key == private
     assert all(world.opens(record.ssh_key_for(name), name) for name in world.living())

@@ -11,12 +11,13 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.backup.agreed_keep import is_imported_keep
-from sloth.backup.record import with_keys, with_place
+from sloth.backup.record import Proof, with_keys, with_place, with_restored
 from sloth.cli.main import app
 from sloth.errors import StateError
+from sloth.model.join_tokens import JoinTokens
 from sloth.model.options import Options
 from sloth.model.record import Record
-from sloth.model.secret import known_values
+from sloth.model.secret import Secret, known_values
 from sloth.operations.state.transfer import mark_imported
 from sloth.phases.unfinished import pass_gate
 from sloth.runtime.export_gap import find_export_gap
@@ -370,3 +371,20 @@ def test_reminder_comes_with_backups_and_lasts_until_a_current_export_opens_else
     assert find_export_gap(replace(shared, state="s3://bucket/a"), record) is None
     assert find_export_gap(replace(shared, state="s3://bucket/a?endpoint=http://127.0.0.1:9000"), record).kind == "missing"
     assert find_export_gap(replace(shared, state=""), record).kind == "missing"
+
+
+def test_an_export_from_the_middle_of_a_rotation_says_how_to_finish_it(world, exported, move):
+    rotation = JoinTokens(id="20250102T030405Z", agent=Secret("pending", known=False))
+    world.state.save(replace(world.state.load(), join_tokens=rotation.dump()))
+    works("state", "export", "middle.sloth", env=GIVEN)
+    move("first")
+    assert "join tokens" not in works("state", "import", exported, env=GIVEN)
+    move("second")
+    assert "sloth certs rotate --join-tokens" in works("state", "import", exported.with_name("middle.sloth"), env=GIVEN)
+
+
+def test_an_export_from_before_the_first_backup_is_outdated_by_a_restore(world, exported):
+    record = replace(world.state.load(), ssh_public_key="ssh-ed25519 another")
+    assert find_export_gap(world.options, record) is None
+    restored = with_restored(record, Proof(name="demo-20250102T030405Z", at=1, seconds=1), [])
+    assert find_export_gap(world.options, restored).text.endswith("changed since: the SSH key")

@@ -15,7 +15,15 @@ from sloth.backup.keys import make_keys
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import backups_in, taken_at
 from sloth.backup.place import Place
-from sloth.backup.record import Proof, Restoring, tried_instead, unfinished_restore, with_restored, with_tried
+from sloth.backup.record import (
+    Proof,
+    Restoring,
+    ssh_key_before_restore,
+    tried_instead,
+    unfinished_restore,
+    with_restored,
+    with_tried,
+)
 from sloth.backup.state import describe_fuller_copy
 from sloth.backup.volumes import kept_volumes
 from sloth.clouds.protection import refuse_if_protected
@@ -100,7 +108,7 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
             _save_present(context, place)
         younger = _younger(place, manifest) if manifest else None
         _record_attempt(context, request, manifest, younger or (), live)
-        ssh_key = context.record.ssh_public_key
+        ssh_key = ssh_key_before_restore(context.record)
         with rolled_back_on_failure(context, request):
             cluster = _run_flow(context, request, volumes, search)
         context.remember_document()

@@ -19,7 +19,13 @@ from sloth.model.words import name_some
 from sloth.operations.state import transfer
 from sloth.operations.state.differences import differences, lines
 from sloth.operations.state.export_keys import VARIABLE, choose_keys
-from sloth.operations.state.later_keys import with_fresh_join_tokens, with_later_keys, with_newer_rotations
+from sloth.operations.state.later_keys import (
+    describe_key_changes,
+    describe_restarted_rotation,
+    with_fresh_join_tokens,
+    with_later_keys,
+    with_newer_rotations,
+)
 from sloth.operations.state.record_file import read_export, refuse_existing, write_export
 from sloth.operations.state.unopened import keep_unopened
 from sloth.operations.state.unpack import plan_unpacking
@@ -188,7 +194,7 @@ def import_record(options: Options, file: Path, *, yes: bool, passphrase_file: P
         marked = with_fresh_join_tokens(transfer.mark_imported(options, record))
         saved = state.restore(with_newer_rotations(marked, peek_record(options, name)))
         write_engine_state(name, data_root(options), options.state, export.stacks)
-    more = transfer.unpack_files(options, name, unpacking)
+    more = [*transfer.unpack_files(options, name, unpacking), *describe_restarted_rotation(record, saved)]
     if not transfer.needs_key_file(file):
         transfer.note_export(options, record, file)
     data = {"cluster": name, "revision": saved.revision, "from": record.revision, **({"files": written} if written else {})}
@@ -251,18 +257,18 @@ def unlock_cluster(options: Options) -> Outcome:
 
 
 def _forgotten(options: Options, state: StoredState, record: Record) -> tuple[str, ...]:
-    """Warning about nodes whose host keys are in the current record but not in this one."""
+    """Warn of machines that only one of this record and the current one knows."""
     try:
         now = state.load()
     except StateError:  # it cannot be opened: that may be why it is replaced
         return ()
     nodes = now.nodes if now else {}
     lost = sorted(name for name, node in nodes.items() if node.host_keys != record.node(name).host_keys)
-    if not lost:
-        return ()
     text = f"this record does not contain the host keys of {', '.join(lost)}: sloth will refuse to log in there"
-    options.user.notify(text)
-    return (text,)
+    warnings = (*([text] if lost else []), *describe_key_changes(record, now))
+    for warning in warnings:
+        options.user.notify(warning)
+    return warnings
 
 
 @contextmanager

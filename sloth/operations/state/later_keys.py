@@ -18,7 +18,9 @@ from sloth.model import encryption, missed
 from sloth.model.gone_node import REFRESH
 from sloth.model.join_tokens import begin_rotation
 from sloth.model.record import Record
+from sloth.model.words import name_some
 from sloth.runtime.logins import make_seed
+from sloth.state.ssh_keys import with_newer_ssh_keys
 
 _MISSED_ROTATIONS = (missed.BACKUP_KEY, missed.CERTIFICATES, missed.MESH_KEY, missed.POD_TOKENS)
 
@@ -50,6 +52,28 @@ def with_fresh_join_tokens(record: Record) -> Record:
     if not record.join_tokens:
         return record
     return replace(record, join_tokens=begin_rotation(datetime.now(UTC), make_seed()).dump())
+
+
+def describe_key_changes(record: Record, present: Record | None) -> list[str]:
+    """Warn of machines that `up` would move to the SSH key of `present`, which may be the record of a trial restore."""
+    if present is None:
+        return []
+    merged = with_newer_ssh_keys(record, present)
+    names = [name for name, node in merged.nodes.items() if node.ssh_key and node.ssh_key != present.node(name).ssh_key]
+    if not names or merged.ssh_public_key == record.ssh_public_key:
+        return []
+    return [
+        f"the present record has a newer SSH key. If the earlier machines of {name_some(sorted(names))} still exist, the next "
+        "`up` moves them to that key, and other copies of the record stop opening them. "
+        "To keep their key, import their export with --state-dir and an empty folder"
+    ]
+
+
+def describe_restarted_rotation(exported: Record, saved: Record) -> list[str]:
+    """Warn that an import has left a rotation of join tokens to be done."""
+    if not (exported.join_tokens and saved.join_tokens):
+        return []
+    return ["the export was made during a rotation of join tokens: finish it with `sloth certs rotate --join-tokens`"]
 
 
 def _read_later(record: Record, state: StoredState) -> tuple[list[Record], int]:
