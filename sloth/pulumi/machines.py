@@ -382,6 +382,7 @@ class CloudMachines(Machines):
                 gone_volumes=frozenset(f"{server.name}-{volume.name}" for server in going for volume in server.volumes),
                 leaving=leaving & {server.name for server in plan.servers},
                 off=off & {server.name for server in plan.servers},
+                wanted=self._staying - gone,
                 retired_ssh_keys=list_retired_keys(self.record(), plan.ssh_public_key),
             )
         return tasks

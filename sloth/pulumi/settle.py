@@ -21,7 +21,7 @@ from sloth.pulumi.notes import Note
 from sloth.pulumi.program import Answers, Ids
 from sloth.pulumi.reader import EngineReader
 from sloth.pulumi.sizes import grow_system_disks
-from sloth.pulumi.ssh_key import compare_for_plan, delete_retired_key
+from sloth.pulumi.ssh_key import compare_for_plan, delete_retired_key, refuse_foreign_key
 from sloth.pulumi.stack import EngineStack, Program
 from sloth.pulumi.task import Task, node_of
 from sloth.pulumi.unlisted import find_moved
@@ -51,6 +51,7 @@ def settle(task: Task) -> tuple[bool, Answers]:
         if task.off:
             task.stack.seen_off(task.off, task.cloud.starts)
         comparison = delete_retired_key(task, compare(task))
+        refuse_foreign_key(task, comparison.report)
         if note is not None and _is_settled(task, note, comparison):
             warn(task, comparison)
             _sweep(task)

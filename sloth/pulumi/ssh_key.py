@@ -14,12 +14,14 @@ from sloth.errors import MachinesError
 from sloth.model.event import Event
 from sloth.model.public_key import bare
 from sloth.model.record import Record
+from sloth.model.words import name_some
 from sloth.pulumi import notes
 from sloth.pulumi.compare import Comparison, compare
 from sloth.pulumi.events import Change, Report
 from sloth.pulumi.import_delete import import_and_destroy
 from sloth.pulumi.stack import EngineStack
 from sloth.pulumi.task import Task
+from sloth.pulumi.unlisted import server_ids
 
 
 @dataclass(frozen=True)
@@ -67,6 +69,24 @@ def delete_retired_key(task: Task, comparison: Comparison) -> Comparison:
             hint="wait a minute, then run the command again",
         )
     return comparison
+
+
+def refuse_foreign_key(task: Task, report: Report) -> None:
+    """Refuse to create servers while the cloud has another key under the name of the cluster's. Raises MachinesError."""
+    new = sorted(task.wanted.difference(server_ids(task.found)))
+    if not new:
+        return
+    for reading in report.readings.values():
+        field = (task.cloud.ssh_keys or {}).get(reading.token, "")
+        text = str((reading.live or {}).get(field) or "")
+        if text and bare(text) != bare(task.plan.ssh_public_key):
+            raise MachinesError(
+                "cloud/foreign-key",
+                f"{task.cloud.name}: {task.plan.named(reading.name)} is not the SSH key of this record: no machine was created",
+                detail=f"its id is {reading.id}; {name_some(new)} would get that key",
+                where=task.cloud.name,
+                hint="sloth explain cloud/foreign-key",
+            )
 
 
 def _find_retired_key(task: Task, report: Report) -> _RetiredKey | None:

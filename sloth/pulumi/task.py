@@ -26,6 +26,7 @@ class Task:
     gone_volumes: frozenset[str] = frozenset()  # logical names of their data volumes
     leaving: frozenset[str] = frozenset()  # nodes that go soon: until then their resources stay as they are
     off: frozenset[str] = frozenset()  # nodes whose servers are switched off, to be started
+    wanted: frozenset[str] = frozenset()  # nodes that must have a server after this run, in any stack
     retired_ssh_keys: Sequence[str] = ()  # public keys that rotations have replaced
 
     @property

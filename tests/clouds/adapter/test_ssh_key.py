@@ -118,3 +118,23 @@ def test_a_second_recovery_from_one_export_replaces_the_key_of_the_first(elsewhe
         world.record = with_new_ssh_key(exported)
         assert len(world.up()) == 1
         assert not list_holders(world, former)
+
+
+def test_a_key_pair_that_another_project_has_replaced_reaches_no_server(elsewhere):
+    """Nova's key pairs belong to the user (Compute API, "Keypairs"), so a restore into another project replaces this one."""
+    world = elsewhere("openstack", work=0)
+    world.up()
+    world.calls()
+    other = with_new_ssh_key(world.record).ssh_public_key
+    (pair,) = world.fake.all("Keypair")
+    pair.inputs["publicKey"] = pair.outputs["publicKey"] = other
+    world.up()
+    world.work = 1
+    assert failing(world.up).code == "cloud/foreign-key"
+    assert world.calls() == []
+
+    del world.fake.items[pair.token, pair.id]
+    assert len(world.up()) == 2
+    assert {name for _, name in world.calls() if not name.startswith("work-1")} == {"ssh-key"}
+    assert not list_holders(world, other)
+    assert plan(world) == []
