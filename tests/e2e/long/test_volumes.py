@@ -37,6 +37,11 @@ def store(bed):
     return SimpleNamespace(inside=inside, backup=backup, saved=inside(LOOK), place=bed.folder / "place", path=volume["path"])
 
 
+def only_advises_export(answer):
+    [warning] = answer["warnings"]
+    return warning.startswith("the only key to the backups")
+
+
 def works_again(bed):
     eventually(lambda: runs(bed), timeout=300, every=1)
     assert findings(bed) == [("healthy", "")]
@@ -55,7 +60,7 @@ def test_replaced_node_gets_the_newest_data(bed, store):
     before, container = store.inside(LOOK), bed.container("work-1")
     assert "claim default/orders" in error_of(bed, "nodes", "replace", "work-1", "--keep-volumes", code=2)["detail"]
     done = bed.json("nodes", "replace", "work-1", "--keep-volumes", "--yes")
-    assert done["warnings"] == [] and bed.container("work-1") != container
+    assert only_advises_export(done) and bed.container("work-1") != container
     assert store.inside(LOOK) == before and not list(store.place.glob("kept-*"))
     works_again(bed)
 
@@ -73,7 +78,7 @@ def test_up_finishes_a_replacement_that_was_killed_before_the_new_node_had_the_d
     copy.rename(bed.folder / "away")
     assert error_of(bed, "up", "--yes", code=15)["code"] == "volumes/copy-missing"
     (bed.folder / "away").rename(copy)
-    assert bed.json("up", "--yes")["warnings"] == []
+    assert only_advises_export(bed.json("up", "--yes"))
     assert store.inside(LOOK) == before and not copy.exists()
     works_again(bed)
 
