@@ -154,7 +154,7 @@ def test_a_terminal_of_the_command_line(config):
     try:
         until(ours, b"#")
         assert termios.tcgetattr(theirs)[3] & termios.ICANON == 0
-        os.write(ours, b"echo b''egin; sleep 1000\n")
+        os.write(ours, b"(echo b''egin; exec sleep 1000)\n")  # one process, or Ctrl-C could come before `sleep` exists
         until(ours, b"begin\r\n")
         os.write(ours, b"\x03")
         until(ours, b"#")
