@@ -456,7 +456,8 @@ def test_host_without_notes_keeps_what_is_older(lab, updated):
         up(lab, existing=False, mesh_interface=SHARED.interface)
     if updated:
         up(lab)
-        assert lab.inside("n-1", "systemctl start sloth-history && ls /var/lib/sloth/history").split() == ["nodes", "today"]
+        kept = lab.inside("n-1", "systemctl start sloth-history && ls /var/lib/sloth/history").split()
+        assert kept == ["nodes", "pods", "today"]
     down(lab)
     # What such a release overwrote is lost.
     lab.inside("n-1", "mv /srv/kubectl /usr/local/bin/ && systemctl start wg-quick@wg0")
