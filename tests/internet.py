@@ -25,6 +25,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from sloth.model.versions import numbers
+
 HUB, HUB_AUTH, HUB_BLOBS = "registry-1.docker.io", "auth.docker.io", "production.cloudflare.docker.com"
 MIRROR = "mirror.example.com"  # of any registry
 _K8S_BACKEND = "europe-west3-docker.pkg.dev"
@@ -107,7 +109,7 @@ class Internet:
                 return 200, {}, b"other content"
             if request.host in _ASSETS:
                 return 302, {"Location": f"https://{_ASSETS[request.host]}{request.path}"}, b""
-            if request.host in _CHANNELS or request.path.startswith("/release/stable-"):
+            if request.host in _CHANNELS or request.path.startswith("/release/stable"):
                 return self._newest(request)
             if request.host in _ASSETS.values():
                 return 200, {}, self._release_file(*request.path.split("/")[-2:])
@@ -121,6 +123,8 @@ class Internet:
         else:
             own = [version for version in self.announced if "+" not in version]
             files = {f"/release/stable-{version[1:].rpartition('.')[0]}.txt": version for version in own}
+            if own:
+                files["/release/stable.txt"] = max(own, key=numbers)
         return (200, {}, files[request.path].encode()) if request.path in files else (404, {}, b"")
 
     def _release_file(self, folder, name):
