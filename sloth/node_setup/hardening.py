@@ -69,7 +69,11 @@ def component_flags(part: str, cluster: Cluster) -> dict[str, str]:
     theirs = cluster.spec.kubernetes.args.get(part, {})
     if part == "controllerManager" and is_cis(cluster):
         return {"terminated-pod-gc-threshold": "1000", **theirs}  # 1.3.1
-    if part != "apiServer" or not cluster.record.hardening:
+    if part != "apiServer":
+        return dict(theirs)
+    if _PLUGINS in theirs or is_cis(cluster):
+        theirs = {**theirs, _PLUGINS: _admission_plugins(theirs, cluster)}
+    if not cluster.record.hardening:
         return dict(theirs)
     if not is_cis(cluster):
         return {**AUDIT_FLAGS, **theirs}
@@ -78,12 +82,16 @@ def component_flags(part: str, cluster: Cluster) -> dict[str, str]:
         "tls-cipher-suites": ",".join(_CIPHER_SUITES),  # 1.2.29
         "service-account-extend-token-expiration": "false",  # 1.2.30
     }
-    return {**AUDIT_FLAGS, **ours, **theirs, _PLUGINS: _admission_plugins(theirs)}
+    return {**AUDIT_FLAGS, **ours, **theirs}
 
 
-def _admission_plugins(theirs: Mapping[str, str]) -> str:
+def _admission_plugins(theirs: Mapping[str, str], cluster: Cluster) -> str:
     """Ours and the user's. The API server does not start with a plugin that is also disabled, or that lacks its configuration."""
-    ours = ["NodeRestriction", "DenyServiceExternalIPs", *([] if _ADMISSION_FLAG in theirs else ["EventRateLimit"])]
+    ours = ["NodeRestriction"]  # every distribution's default, which the flag would replace
+    if is_cis(cluster):
+        ours += ["DenyServiceExternalIPs", *([] if _ADMISSION_FLAG in theirs else ["EventRateLimit"])]
+    elif "NodeRestriction" in theirs[_PLUGINS].split(","):
+        return theirs[_PLUGINS]  # another order would restart the API servers
     disabled = theirs.get("disable-admission-plugins", "").split(",")
     names = [*(name for name in ours if name not in disabled), *theirs.get(_PLUGINS, "").split(",")]
     return ",".join(dict.fromkeys(filter(None, names)))

@@ -57,6 +57,22 @@ def test_users_flags_win_and_their_admission_plugins_are_added(plugin):
     assert flags["enable-admission-plugins"] == "NodeRestriction,DenyServiceExternalIPs,EventRateLimit,AlwaysPullImages"
 
 
+@ALL
+@pytest.mark.parametrize("level", ["", "standard", "cis"])
+@pytest.mark.parametrize("disabled", ["", "NodeRestriction"])
+def test_node_restriction_stays_beside_the_users_plugins_unless_disabled(plugin, level, disabled):
+    theirs = {"enable-admission-plugins": "AlwaysPullImages", "disable-admission-plugins": disabled}
+    enabled = api_flags(plugin, at(plugin, level, args={"apiServer": theirs}))["enable-admission-plugins"].split(",")
+    assert "AlwaysPullImages" in enabled
+    assert ("NodeRestriction" in enabled) == (not disabled)
+
+
+@pytest.mark.parametrize("theirs", [{}, {"enable-admission-plugins": "AlwaysPullImages,NodeRestriction"}])
+def test_api_server_that_has_node_restriction_keeps_its_flag(theirs):
+    flags = api_flags(KUBEADM, at(KUBEADM, "standard", args={"apiServer": theirs}))
+    assert flags.get("enable-admission-plugins") == theirs.get("enable-admission-plugins")
+
+
 def test_no_plugin_is_enabled_that_would_keep_the_api_server_from_starting():
     theirs = {"admission-control-config-file": "/x", "disable-admission-plugins": "DenyServiceExternalIPs"}
     assert api_flags(KUBEADM, at(KUBEADM, "cis", args={"apiServer": theirs}))["enable-admission-plugins"] == "NodeRestriction"
