@@ -9,6 +9,7 @@ import secrets
 
 import pytest
 
+from tests.clouds.fakes.aws import VOLUME
 from tests.e2e.cloud_bed import cloud_bed
 
 SPEC = """apiVersion: sloth.dev/v1
@@ -80,6 +81,12 @@ def test_one_node_less_goes_from_kubernetes_and_from_the_cloud(clouds):
 
 
 def test_down_leaves_nothing_at_either(clouds):
-    assert "0 billable resources left" in clouds.sloth("down", "--yes").stdout
+    # A stranger's cluster of the same name has a disk at AWS, whose tags cannot tell the two apart.
+    strangers = clouds.fakes["aws"].strangers.values()
+    disk = next(item for item in strangers if (item.token, item.name) == (VOLUME, f"of {clouds.name}"))
+    report = f", 1 billable resources left\nvolume {disk.id} "
+    assert report in clouds.sloth("down", "--yes").stdout
     assert [str(key) for fake in clouds.fakes.values() for key in fake.items] == []
     assert clouds.leftovers() and len(clouds.leftovers()) == 1  # the lab's own network
+    for fake in clouds.fakes.values():
+        fake.assert_strangers_unchanged()
