@@ -86,7 +86,7 @@ def load(
     given = texts or {}
     contents = {name: given[name] if name in given else file_bytes(name) for name in names}
     refuse_other_kind(contents[names[0]], names[0])
-    trees = [apply_renames(read(contents[name], name)) for name in names]
+    trees = [apply_renames(read(contents[name], name, strict=True)) for name in names]
     uses = [use for _, found in trees for use in found]
     if refusals := [use.refusal(names) for use in uses if use.expired]:
         raise combine(refusals, names)

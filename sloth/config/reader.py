@@ -69,8 +69,8 @@ class _Loader(yaml.SafeLoader):
         return node
 
 
-def read(text: bytes, file: str) -> Tree:
-    """Parse one spec file. Raises ConfigError."""
+def read(text: bytes, file: str, *, strict: bool = False) -> Tree:
+    """Parse one spec file. Raises ConfigError. `strict` also refuses a key without `:`, which old exports may hold."""
     document = _decode(text, file)
     try:
         node = _compose(document, file)
@@ -81,7 +81,7 @@ def read(text: bytes, file: str) -> Tree:
     except (ValueError, OverflowError):
         # PyYAML lets `chr()` fail on an escape such as "\U00110000".
         raise _impossible_escape(document, file) from None
-    return _Builder(file).tree(node, 0)
+    return _Builder(file, strict=strict).tree(node, 0)
 
 
 def _decode(text: bytes, file: str) -> str:
@@ -216,8 +216,9 @@ def _too_big(mark: Mark, *, deep: bool) -> ConfigError:
 class _Builder:
     """Converts nodes to trees and expands aliases."""
 
-    def __init__(self, file: str) -> None:
+    def __init__(self, file: str, *, strict: bool) -> None:
         self._file = file
+        self._strict = strict
         self._count = 0
 
     def tree(self, node: yaml.Node, depth: int, key: Mark | None = None) -> Tree:
@@ -237,6 +238,8 @@ class _Builder:
         found: dict[str, Tree] = {}
         for key_node, value_node in node.value:
             mark = _mark(self._file, key_node.start_mark)
+            if self._strict:
+                _refuse_bare_key(key_node, value_node, mark)
             name = _key(key_node, mark)
             if name in found:
                 first = found[name].key
@@ -248,6 +251,19 @@ class _Builder:
                 )
             found[name] = self.tree(value_node, depth + 1, mark)
         return found
+
+
+def _refuse_bare_key(key: yaml.Node, value: yaml.Node, mark: Mark) -> None:
+    """Refuse `{a: b,c}` and `{a:1}`: YAML makes `c` and `a:1` keys of null, which a spec drops."""
+    between = (key.end_mark.buffer or "")[key.end_mark.pointer : value.start_mark.pointer]
+    is_alias = value.start_mark.pointer < key.end_mark.pointer  # it has the marks of its anchor
+    if isinstance(key, yaml.ScalarNode) and not is_alias and not re.search(r"^[^#\n]*:", between, re.MULTILINE):
+        raise ConfigError(
+            "config/syntax",
+            "YAML reads the text here as a key without a value",
+            where=str(mark),
+            hint="put quotes around a value that contains a comma, or write `key: value` with a space",
+        )
 
 
 def _is_plain(node: yaml.Node) -> bool:

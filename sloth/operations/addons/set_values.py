@@ -27,7 +27,8 @@ def parse_settings(settings: Sequence[str], schema: Mapping[str, Any]) -> Values
         field = _find_field(schema, path)
         is_text = field.get("type") == "string" and not field.get("secret")
         is_yaml = not is_text and (text.startswith(("{", "[", '"', "'")) or _TYPED.fullmatch(text))
-        values[path] = read(f"value: {text}".encode(errors="replace"), f"--set {key}").plain()["value"] if is_yaml else text
+        line = f"value: {text}".encode(errors="replace")
+        values[path] = read(line, f"--set {key}", strict=True).plain()["value"] if is_yaml else text
     return values
 
 

@@ -46,7 +46,7 @@ def tenant(name: str, file: Path | None, flags: Mapping[str, Any]) -> Tenant:
             hint="choose another name, such as `shop`",
         )
     over = build_tree({key: value for key, value in flags.items() if value is not None}, Mark(_FLAGS, 1, 1))
-    tree = without_nulls(merge(read(file_bytes(str(file)), str(file)), over) if file else over)
+    tree = without_nulls(merge(read(file_bytes(str(file)), str(file), strict=True), over) if file else over)
     schema = json.loads(files("sloth.operations.tenants").joinpath("tenant.schema.json").read_text("utf-8"))
     given = _texts(tree.plain())
     findings = explain_all(faults(schema, given), Places(tree)) or list(check_amounts(Places(tree)))
