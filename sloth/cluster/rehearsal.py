@@ -107,7 +107,7 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = (), *, r
             warnings.append(text)
             context.warn(text)
         if lacking := context.guard.list_without_copy():
-            warnings.append(f"`up` stores a copy of the state on {', '.join(lacking)}, for root only; nothing restarts")
+            warnings.append(f"`up` stores a copy of the state on {', '.join(lacking)}, for root only; that restarts nothing")
             context.warn(warnings[-1])
     revision = cluster.record.revision
     return Rehearsed(

@@ -138,6 +138,8 @@ def _advise_removal(path: Path) -> str:
         return f"{hint}; credentials come from environment variables, which `sloth doctor` names"
     if path[:-1] in (("spec", "maintenance"), ("spec", "backup")) and str(path[-1]).lower() in ("timezone", "time_zone", "tz"):
         return f"{hint}, and convert the time: windows and schedules are in UTC"
+    if path[:-1] == ("spec", "kubernetes", "kubelet"):
+        return f"{hint}, or move it below `config` if it is a field of KubeletConfiguration"
     return hint
 
 
