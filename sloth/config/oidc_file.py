@@ -21,7 +21,7 @@ from sloth.model.spec import OidcSpec
 
 def load_oidc(path: Path) -> OidcSpec | None:
     """The file is checked as a part of a spec, so that it gets the same rules and messages. Raises ConfigError."""
-    tree = read(file_bytes(str(path)), str(path))
+    tree = read(file_bytes(str(path)), str(path), strict=True)
     if tree.value is None:  # merging would drop the field, and nobody could log in
         tree = replace(tree, value={})
     for name in ("oidc", "access", "spec"):

@@ -3,6 +3,7 @@
 import pytest
 
 from sloth.config.load import load
+from sloth.config.oidc_file import load_oidc
 from sloth.config.reader import read
 from sloth.errors import ConfigError
 
@@ -37,3 +38,10 @@ def test_spec_is_refused_but_its_stored_copy_is_read(tmp_path):
     with pytest.raises(ConfigError, match="a key without a value"):
         load([file])
     assert read(file.read_bytes(), file.name).plain()["metadata"] == {"name": "demo"}
+
+
+def test_login_file_of_the_web_ui_is_refused(tmp_path):
+    file = tmp_path / "oidc.yaml"
+    file.write_text("{issuer: 'https://login.example.com', clientId: sloth, usernameClaim:sub}")
+    with pytest.raises(ConfigError, match="a key without a value"):
+        load_oidc(file)
