@@ -1,7 +1,8 @@
-"""sloth: one YAML file, one command, one highly available Kubernetes cluster, and the same tool to operate it.
+"""sloth creates a highly available Kubernetes cluster from one YAML file with one command, and then operates the cluster.
 
-The plugin folders (`providers`, `distributions`, `addons`, `templates`) lie next to this package in a checkout and inside it
-in a wheel. The lines below make both look the same (`sloth.providers.local`), see docs/decisions/0001-packaging.md.
+The plugin directories (`providers`, `distributions`, `addons`, `templates`) are next to this package in a checkout, but inside
+the package in a wheel. The code below makes imports such as `sloth.providers.local` work in both layouts. See
+docs/decisions/0001-packaging.md.
 """
 
 from pathlib import Path

@@ -1,4 +1,7 @@
-"""The API for a cloud plugin's `drift.py` and `direct.py` modules, and for the markers in its Pulumi program."""
+"""The API with which a cloud plugin detects changes made outside sloth (drift) and calls its cloud's API directly.
+
+It is used in the plugin's `drift.py` and `direct.py`, and in its Pulumi program to mark the properties that sloth owns.
+"""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Applications and their databases: parsing, rendering, rollouts and revisions."""
+"""Parses, renders and rolls out the applications and databases that a spec lists as addons, and tracks their revisions."""

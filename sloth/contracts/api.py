@@ -44,7 +44,7 @@ class ApiSession(Protocol):
 
 
 class ApiTransport(Protocol):
-    """Creates API sessions."""
+    """Opens connections to a cluster's Kubernetes API."""
 
     def open(
         self,

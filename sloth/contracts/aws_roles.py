@@ -55,7 +55,7 @@ def find_profile(variable: Callable[[str], object]) -> str:
 
 
 def find_mfa_key(profile: str | None, region: str | None) -> dict[str, str]:
-    """Return credentials for `boto3.Session` if the profile requires MFA.
+    """Return credentials for `boto3.Session` if the AWS profile requires MFA, or else an empty dict.
 
     The profile defaults to the one that the environment selects. Raises CredentialsError.
     """

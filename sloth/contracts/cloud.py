@@ -1,4 +1,4 @@
-"""Defines the interface of a cloud plugin, which consists of data, a three-part Pulumi program and two queries.
+"""Defines the interface of a cloud plugin, which describes a cloud, declares its resources with Pulumi and queries its API.
 
 The Pulumi adapter (`sloth.pulumi`) runs the program and the queries. A plugin never starts anything itself and keeps no state.
 The plugin class contains only data and validation. Code that needs the SDK (`pulumi_NAME`) lives in sibling modules, which are
@@ -12,7 +12,7 @@ imported on first use:
     dns.py          records(plan), and listed(plan) if the SDK can list records; only with the `dns` ability
     drift.py        RULES, which cover drift that Pulumi's own comparison misses; optional
     protections.py  read_protected(items, reader), for deletion protection that the survey cannot see; optional
-    addresses.py    RULES, with which pools keep their public addresses; only with the `addresses` ability
+    addresses.py    RULES, which describe how nodes keep their public addresses; only with the `addresses` ability
     direct.py       resources(api), for resource types that the Pulumi plugin cannot manage; optional, does not use the SDK
     prices.py       API, and price_list(get) or hourly(get, region, size); optional, does not use the SDK
     options.json    JSON Schema properties of the cloud-specific provider fields, except secrets
@@ -21,7 +21,8 @@ imported on first use:
     tagless.json    the IDs with which Pulumi imports resources that have no tags
     kubernetes.json the conventions of this cloud's Kubernetes controllers
 
-A method marked "Runs as a query" is called inside a Pulumi program that only reads and declares no resources. See
+A method marked "Runs as a query" is called inside a read-only Pulumi program. The survey is the query that lists the cluster's
+resources. A type token is Pulumi's name for a resource type, and an ability is a field of `Abilities`. See
 docs/contributing/write-a-cloud.md.
 """
 
@@ -76,8 +77,8 @@ class Cloud(CloudSpec):
     user: ClassVar[str] = "sloth"  # the login user, which the user data creates with sudo access
     credentials: ClassVar[Sequence[Credential]] = ()
     credentials_hint: ClassVar[str] = ""  # the hint for missing credentials; the default suggests exporting the variables
-    # Set if the cloud rejects a mix of login methods. The variables of other methods are then hidden even if the environment, not
-    # the spec, selects the method.
+    # Set if the cloud rejects a mix of login methods. The environment variables of the unused methods are then hidden from the
+    # Pulumi plugin, even if the environment rather than the spec selects the method.
     one_way_in: ClassVar[bool] = False
     # Set if the Pulumi plugin falls back to credential files and the machine's identity when neither the spec nor the environment
     # selects a login method.
@@ -85,14 +86,14 @@ class Cloud(CloudSpec):
     settings: ClassVar[Mapping[str, str]] = {}  # additional environment variables for the Pulumi plugin
     # Pulumi plugin settings that have no environment variable, such as `aws:maxRetries`. They must not contain secrets.
     config: ClassVar[Mapping[str, str]] = {}
-    # Maps a regular expression for an error to the environment variables to retry with. This is needed because a stack keeps the
-    # settings that it was created with.
+    # Maps a regular expression for a Pulumi error to the environment variables with which to retry the operation. A Pulumi stack
+    # keeps the settings that it was created with, so an older stack can conflict with the current `settings`.
     former_settings: ClassVar[Mapping[str, Mapping[str, str]]] = {}
     # Maps a server's type token to the properties that contain user data. These properties are encrypted in the Pulumi state even
     # if the cloud returns them in plain text.
     sealed: ClassVar[Mapping[str, Sequence[str]]] = {}
-    # Maps a type token to a property that an import cannot read and whose absence would force a replacement. The property must
-    # not be a secret.
+    # Maps a type token to a property that Pulumi cannot read back when it imports the resource, and whose absence would force a
+    # replacement. The property must not be a secret.
     write_only: ClassVar[Mapping[str, str]] = {}
     # Maps the type token of an immutable SSH key resource to the property that contains the public key. Empty if the cloud has no
     # such resource. None means that servers may not tolerate a new `plan.ssh_public_key`, so key rotation is refused.
@@ -107,17 +108,18 @@ class Cloud(CloudSpec):
     # Type tokens of resources that can be deleted only after the resources that they are attached to, or that they contain.
     clinging: ClassVar[frozenset[str]] = frozenset()
     files: ClassVar[Mapping[str, str]] = {}  # path -> content; written on every node before its SSH server starts
-    # The cloud CLI command that deletes `{ids}`. It is suggested for resources that the survey reports, that block a deletion,
-    # and that Pulumi cannot delete.
+    # The cloud CLI command that deletes the resources `{ids}`. sloth suggests this command to the user if the survey finds
+    # resources that block a deletion and that Pulumi cannot delete.
     clear: ClassVar[str] = ""
     # Maps a server's type token to the property that controls its power state, and to that property's values for on and off.
     # Without an entry, Pulumi cannot start a server, so sloth shows the `power_on` command instead.
     starts: ClassVar[Mapping[str, tuple[str, Any, Any]]] = {}
     # The cloud CLI command that starts the server `{id}` in `{region}`. `{id:/-1}` is the last slash-separated part of the ID.
     power_on: ClassVar[str] = ""
-    faults: ClassVar[Sequence[tuple[str, str, str]]] = ()  # (regular expression, kind, hint); see sloth.pulumi.faults
+    # The cloud's known error messages, each as (regular expression, kind, hint). See sloth.pulumi.faults.
+    faults: ClassVar[Sequence[tuple[str, str, str]]] = ()
     longest_wait: ClassVar[float] = LONGEST_WAIT  # the timeout of the Pulumi plugin's slowest operation, in seconds
-    # Overrides `prices.API`: an environment variable that contains a URL, and the path to append to that URL.
+    # Lets the environment override the price list's URL (`prices.API`): the name of a URL variable, and the path to append.
     price_endpoint: ClassVar[tuple[str, str] | None] = None
     price_wait: ClassVar[float] = 3.0  # how long a plan waits for a price, in seconds
     prices_need_login: ClassVar[bool] = False  # whether the price list requires the token from `questions.access_token`
@@ -186,7 +188,7 @@ class Cloud(CloudSpec):
         return advice
 
     def list_faults(self, spec: ClusterSpec) -> Sequence[tuple[str, str, str]]:
-        """Return `faults`, with hints adapted to this spec."""
+        """Return the cloud's known error messages (`faults`), with hints adapted to this spec."""
         return self.faults
 
     def ground(self, plan: CloudPlan) -> Shared:
@@ -237,10 +239,7 @@ class Cloud(CloudSpec):
         return self._part("prices").price_list(get) if self._prices_have("price_list") else None
 
     def hourly(self, get: Callable[[str, str], Any], location: str, size: str) -> float | None:
-        """Return the hourly price of a machine in US dollars.
-
-        This is for clouds whose full price list is too long to download.
-        """
+        """Return the hourly price of one machine size in US dollars, for clouds whose full price list is too long to download."""
         return self._part("prices").hourly(get, self.region(location), size) if self._prices_have("hourly") else None
 
     @property
@@ -260,14 +259,14 @@ class Cloud(CloudSpec):
         return bool(self._package() and find_spec(".prices", self._package())) and hasattr(self._part("prices"), name)
 
     def drift_rules(self) -> DriftRules:
-        """Return the rules of the plugin's `drift.py`, or the defaults if it has none."""
+        """Return the rules for detecting changes made outside sloth, from the plugin's `drift.py` or else the defaults."""
         if not self._package() or find_spec(f"{self._package()}.drift") is None:
             return DriftRules()
         rules: DriftRules = self._part("drift").RULES
         return rules
 
     def address_rules(self) -> AddressRules:
-        """Return the rules of the plugin's `addresses.py`. Only for clouds with the `addresses` ability."""
+        """Return the rules for keeping a node's public address. Only for clouds with the `addresses` ability."""
         rules: AddressRules = self._part("addresses").RULES
         return rules
 
@@ -279,7 +278,7 @@ class Cloud(CloudSpec):
         return found
 
     def has_direct_resources(self) -> bool:
-        """Whether the plugin has a `direct.py`."""
+        """Return whether the plugin has a `direct.py`, which manages some resource types without Pulumi."""
         return bool(self._package()) and find_spec(f"{self._package()}.direct") is not None
 
     def direct_resources(self, api: CloudApi) -> Mapping[str, DirectResource]:
@@ -344,7 +343,7 @@ class Cloud(CloudSpec):
         return list(question(self, spec)) if question else []
 
     def read_network_problems(self, spec: ClusterSpec, reader: CloudReader) -> list[str]:
-        """Like `network_problems`, but for problems that are visible only through the cloud's API. Raises LookupError."""
+        """List the problems of the existing network that only the cloud's API reveals, not Pulumi. Raises LookupError."""
         return []
 
     def login(self, spec: ClusterSpec, machine: Machine) -> Mapping[str, Any]:
@@ -359,7 +358,7 @@ class Cloud(CloudSpec):
         return ""
 
     def options_schema(self) -> Mapping[str, Any]:
-        """Return the JSON Schema for both the common fields and the cloud-specific fields."""
+        """Return the JSON Schemas of the provider and pool fields in the spec, both the common and the cloud-specific ones."""
         provider = {**provider_fields(self.example, (self.default_image, *self.fallback_images)), **self.own_fields()}
         if self.abilities.existing:
             provider["bastion"] = BASTION
@@ -406,7 +405,7 @@ class Cloud(CloudSpec):
         region: str,
         zone: str = "",
     ) -> Machine:
-        """Build the `Machine` that a survey reports for a server.
+        """Build the `Machine` that represents a cloud server in the result of `survey`.
 
         `network` is the cloud's ID of the server's network. In a region without zones, the region also serves as the zone.
         """

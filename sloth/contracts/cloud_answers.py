@@ -16,7 +16,7 @@ _WITH_SDK = ("program", "questions", "dns")
 
 
 def import_part(name: str, package: str | None) -> ModuleType:
-    """Import a module of a cloud or managed service plugin, and prepare the SDK if the module calls provider functions."""
+    """Import a module of a cloud or managed service plugin. If the module uses the SDK, apply `fill_null_collections` too."""
     module = import_module(f".{name}", package)
     if name in _WITH_SDK:
         fill_null_collections()

@@ -53,7 +53,8 @@ def describe_excess_targets(limits: Limits, spec: ClusterSpec, cloud: str) -> st
     has_workers = any(pool.role == "worker" and pool.most for pool in spec.pools)
     pools = [pool for pool in spec.pools if pool.provider == cloud]
     count = sum(pool.most for pool in pools if pool.role == "worker" or pool.schedulable or not has_workers)
-    # A patch selects the type, through an annotation of the Service or a variable of the cloud's controller.
+    # Users select the load balancer type in an addon patch, which sets a Service annotation or a variable of the cloud controller
+    # manager.
     patches = str([entry.patches for entry in spec.addons])
     named = [each for each in limits.balancer_targets if each[0] in patches]
     kind, most = named[-1] if named else limits.balancer_targets[0]
@@ -65,7 +66,7 @@ def describe_excess_targets(limits: Limits, spec: ClusterSpec, cloud: str) -> st
 
 
 def check_firewall(limits: Limits, cloud: str, access: AccessSpec) -> Iterator[ConfigError]:
-    """Yield an error if the firewall would have too many sources."""
+    """Yield an error if the firewall rules for `spec.access` would have more source CIDRs than the cloud allows."""
     plan = CloudPlan(
         cluster="", network="", options={}, servers=(), access_ssh=access.ssh, access_api=access.api, open_ports=access.ports
     )

@@ -41,14 +41,15 @@ class CloudSpec(Provider):
     control_plane_size: ClassVar[str] = ""  # a size with 2 CPUs and 4 GB for starter specs, if the example size is larger
     default_image: ClassVar[str] = "debian-12"
     fallback_images: ClassVar[Sequence[str]] = ()  # tried in order if the cloud does not offer the default image
-    # Set if the catalogue includes every requested image ID that exists, so that pinned images can be verified.
+    # Set if the `catalogue` query looks up the requested image IDs, so that sloth can verify that a pinned image still exists.
     finds_image_ids: ClassVar[bool] = False
     role_field: ClassVar[str] = ""  # the pool field that grants cloud permissions to the pool's nodes
-    # The addresses where pods could obtain those permissions unless the node blocks them.
+    # The metadata service addresses at which pods could obtain the node's cloud credentials, unless the node blocks them.
     token_addresses: ClassVar[Sequence[str]] = ()
     # If False, nodes in an existing network must filter the traffic from other machines in that network themselves.
     filters_private_network: ClassVar[bool] = True
-    # The immutable fields of `existing`. If there are any, `network` can only be widened.
+    # The fields of the `existing` option that cannot change once the cluster exists. If this list is not empty, the CIDR in the
+    # `network` option can only be widened.
     fixed_existing: ClassVar[Sequence[str]] = ()
     # Set if private nodes in an existing network need a bastion, because no firewall rule can select only the public nodes.
     needs_bastion: ClassVar[bool] = False
@@ -57,13 +58,14 @@ class CloudSpec(Provider):
     caution: ClassVar[str] = ""  # a warning that `sloth validate` prints for every spec with a pool at this cloud
     bare_images: ClassVar[str] = ""  # the name prefix of images that lack cloud-init and would ignore the user data
     arm_sizes: ClassVar[str] = ""  # a regular expression that matches the start of arm64 machine type names
-    # Set if locations must be zones: the suffix that turns a region name, which ends with a digit, into a zone name.
+    # Set if every location must be a zone. The value is the suffix that turns a region name into an example zone for the error
+    # hint. A location that ends with a digit is taken to be a region.
     first_zone: ClassVar[str] = ""
     # Each cloud uses a different /16, so that the networks of a multi-cloud cluster do not overlap.
     default_network: ClassVar[str] = "10.200.0.0/16"
     prefixes: ClassVar[tuple[int, int]] = (1, 32)  # the shortest and longest network prefix length that the cloud accepts
-    # Maps `server`, `address`, `volume` and `balancer` to a regular expression that such names must match at this cloud, and to a
-    # description of the rule ("begin with …").
+    # The cloud's naming rules. Maps a kind of resource (`server`, `address`, `volume` or `balancer`) to a regular expression that
+    # its names must match, and to a description of the rule ("begin with …").
     names: ClassVar[Mapping[str, tuple[str, str]]] = {}
 
     def networks(self, spec: ClusterSpec) -> Mapping[str, str]:
@@ -91,7 +93,7 @@ class CloudSpec(Provider):
         return pool.options.get(self.role_field) or None
 
     def node_rights(self, spec: ClusterSpec, pool: PoolSpec) -> Any:
-        """Return the pool's `node_role`, together with any permissions that the cloud's options grant to all nodes."""
+        """Return all cloud permissions of the pool's nodes: the `node_role`, and any that the options grant to all nodes."""
         return self.node_role(pool)
 
     def credential_provider(self, spec: ClusterSpec) -> CredentialProvider | None:
@@ -103,15 +105,18 @@ class CloudSpec(Provider):
         return []
 
     def private_link(self, spec: ClusterSpec) -> PrivateLink | None:
-        """Describe the private interface, if the cloud attaches it while the machine boots."""
+        """Describe a node's private network interface, if the cloud attaches the interface while the machine boots."""
         return None
 
     def has_unfiltered_neighbours(self, spec: ClusterSpec) -> bool:
-        """Whether the nodes share a network that the cloud's firewall does not filter."""
+        """Return whether the nodes are in an existing network whose internal traffic the cloud's firewall does not filter."""
         return bool(self.options(spec).get("existing")) and not self.filters_private_network
 
     def balancer_subnet(self, spec: ClusterSpec) -> str:
-        """Return the CIDR within the unfiltered network that is allowed to reach NodePorts, or "" if there is none."""
+        """Return the load balancers' subnet, which may reach NodePorts although the nodes filter the rest of an existing network.
+
+        Returns "" if there is no such subnet.
+        """
         return ""
 
     def addon_facts(self, spec: ClusterSpec, values: Mapping[str, Any]) -> Mapping[str, str]:
@@ -153,7 +158,7 @@ class CloudSpec(Provider):
         return "" if self.abilities.several_locations else location
 
     def home(self, spec: ClusterSpec) -> str:
-        """Return the region that the options require for all locations, or "" to use the region of the first location."""
+        """Return the region that all of the cluster's locations must be in, or "" to use the region of the first location."""
         return ""
 
     def disks(self, spec: ClusterSpec, existing: Iterable[str] = ()) -> Iterator[tuple[PoolSpec, str, str]]:

@@ -23,4 +23,4 @@ class PinsComponents(Protocol):
         """Return the components with etcd set to the given version, such as `3.6.16`."""
 
     def needs_with(self, version: str, components: Components) -> Sequence[Need]:
-        """Return `needs` for a cluster with these components."""
+        """List the required binaries and images, like `Distribution.needs`, but for the given component versions."""

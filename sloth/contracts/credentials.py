@@ -1,7 +1,7 @@
 """Describes a cloud's credentials and looks them up in the spec's options or in the environment.
 
-The spec selects the login. The environment can supply missing values, but never overrides the spec
-(docs/decisions/0077-one-login.md).
+The spec decides which account and login method are used. The environment can supply missing values, but never overrides the
+spec (docs/decisions/0077-one-login.md).
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ class Credential:
     what: str = ""  # a description, written as a sentence without the final period
     secret: bool = True  # the option is a reference to a secret
     needed: bool = True
-    # The login methods that use this credential, or () for all methods. The first credential that belongs to only one method
-    # identifies that method.
+    # The login methods that use this credential, or () for all methods. A user selects a method by setting the first credential
+    # in the cloud's list that belongs only to that method.
     ways: tuple[str, ...] = ()
     account: bool = False  # whether the value identifies the account, such as a project or subscription
     also: tuple[str, ...] = ()  # alternative environment variables that can contain the value
-    # Set if the value identifies the user or the endpoint. If the environment has a different value, then the credentials in the
-    # environment belong to a different login.
+    # Set if the value identifies the user or the API endpoint. If the spec and the environment disagree on this value, the
+    # credentials in the environment belong to a different login and are not mixed with those of the spec.
     identity: bool = False
     rivals: tuple[str, ...] = ()  # variables that the Pulumi plugin uses in preference to this one
 
@@ -89,7 +89,7 @@ def others(credentials: Sequence[Credential], found: Mapping[str, Any]) -> dict[
 
 
 def list_login_options(credentials: Iterable[Credential], options: Mapping[str, Any]) -> list[str]:
-    """List the options that the spec sets to select a login."""
+    """List the provider options in the spec that determine which credentials are used."""
     return list(dict.fromkeys(each.option for each in credentials if (each.ways or each.secret) and options.get(each.option)))
 
 
@@ -113,7 +113,7 @@ def _choose_ways(credentials: Sequence[Credential], options: Mapping[str, Any]) 
     given = [each for each in credentials if each.ways and options.get(each.option)]
     fitting = [way for way in ways if all(way in each.ways for each in given)] or ways
     signs = {way: _sign_of(credentials, way) for way in fitting}
-    variables = {each.variable for each in credentials}  # a rival in this set identifies its own login method
+    variables = {each.variable for each in credentials}  # these select their own login method, even if listed in `rivals`
     selected = [
         *(way for way, sign in signs.items() if options.get(sign.option)),
         *(way for way, sign in signs.items() if _of_environment(sign) or any(map(os.environ.get, {*sign.rivals} - variables))),
@@ -129,7 +129,7 @@ def _sign_of(credentials: Sequence[Credential], way: str) -> Credential:
 class _Missing:
     credential: Credential
     why: CredentialsError | None = None  # the error from resolving the secret reference
-    is_foreign: bool = False  # the environment has a value, but it belongs to a different login
+    is_foreign: bool = False  # the credentials in the environment belong to a different login than the spec selects
 
 
 @dataclass

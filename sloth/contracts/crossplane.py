@@ -14,7 +14,7 @@ from sloth.model.managed import ManagedPlan
 
 @dataclass(frozen=True)
 class Output:
-    """A placeholder for a value that only the cloud knows. `resource` is the logical name of the resource it belongs to."""
+    """A placeholder for a resource's output, such as its ID, which only the cloud knows. `resource` is the logical name."""
 
     resource: str
 

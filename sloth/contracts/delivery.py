@@ -2,8 +2,8 @@
 
 A binary is downloaded to a temporary file, verified against its pinned SHA-256 checksum and renamed. An image archive is
 downloaded, verified and imported. Verified checksums are recorded in `/var/lib/sloth/artifacts`, so that the next run reads one
-line instead of hashing 80 MB. If the nodes cannot reach a mirror, the steps are uploads instead. A node replaces an upload with a
-direct download where possible (see `sloth.artifacts.node_download`).
+line instead of hashing 80 MB. If the nodes cannot reach a mirror, sloth uploads the files instead. Where possible, a node avoids
+the upload by downloading the file from upstream (see `sloth.artifacts.node_download`).
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ def _image(artifact: Artifact, delivery: Delivery, baked: bool) -> list[Step]:
     archive = f"{FOLDER}/{artifact.name}.tar"
     here = _listed(f"name=={quote(artifact.ref)}")
     have = here if baked else f'[ "$(cat {_stamp(artifact)} 2>/dev/null)" = {artifact.sha256} ] && {here}'
-    if artifact.digest and not baked:  # older node images contain the image but no completion marker for it
+    if artifact.digest and not baked:  # older machine images contain the container image but no recorded checksum
         same = _listed(f"name=={quote(artifact.ref)},target.digest=={quote(artifact.digest)}")
         have = f"{{ {have} || {same}; }}"
     # Pin the image so that the kubelet does not garbage-collect it, because no registry may be available to pull it again.
@@ -89,7 +89,10 @@ def _listed(selector: str) -> str:
 
 
 def mark_delivered(image: Artifact) -> str:
-    """Return a shell command that records a container image's checksum in a machine image, so that nodes can identify it."""
+    """Return a shell command that records a container image as installed, for use while a machine image is built.
+
+    Nodes that boot from the machine image identify the container image by the recorded checksum.
+    """
     return f"mkdir -p {FOLDER} && echo {image.sha256} >{_stamp(image)}"
 
 
@@ -135,7 +138,7 @@ def _stamp(artifact: Artifact) -> str:
 
 
 def describe_wrong_download(artifact: Artifact, server: str) -> str:
-    """Return the error line for a node's download with the wrong checksum, in the format that `delivery_error` parses."""
+    """Return the error line for a file that a node downloaded with the wrong checksum. `delivery_error` parses this line."""
     return f"{_MARK} artifacts/wrong-download {artifact.file} from {server} differs from its pin and was not installed"
 
 

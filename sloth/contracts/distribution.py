@@ -36,7 +36,7 @@ class Distribution(ABC):
 
     name: ClassVar[str]
     packages: ClassVar[Sequence[str]] = ()  # Debian packages that `prepare` installs; cloud machines receive this list at boot
-    # Where CoreDNS takes additional servers from: the `coredns` ConfigMap, `coredns-custom`, or the values of RKE2's chart.
+    # Where additional CoreDNS server blocks go: the `coredns` ConfigMap, `coredns-custom`, or the values of RKE2's chart.
     coredns: ClassVar[Literal["corefile", "custom", "chart"]] = "corefile"
 
     @abstractmethod
@@ -84,7 +84,7 @@ class Distribution(ABC):
 
     @abstractmethod
     def join(self, node: Node, cluster: Cluster, info: JoinInfo) -> Script[None]:
-        """Join this node, or continue an interrupted attempt."""
+        """Join this node to the cluster, or continue an interrupted attempt."""
 
     @abstractmethod
     def settle(self, server: Node, cluster: Cluster) -> Script[None]:
@@ -113,7 +113,7 @@ class Distribution(ABC):
         """Read the administrator's kubeconfig (YAML text) from a control-plane node."""
 
     def host_paths(self, node: Node, cluster: Cluster) -> Sequence[str]:
-        """List the files and directories that a node receives in addition to the `Put` and `Upload` steps of `prepare`.
+        """List the paths that this distribution creates on a node, other than through the `Put` and `Upload` steps of `prepare`.
 
         On an existing host, sloth records the contents of these paths before `prepare`, and keeps those contents when the host
         leaves the cluster. In the standard Kubernetes directories, sloth also keeps the files that the host's owner has added.

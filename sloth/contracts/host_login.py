@@ -36,7 +36,7 @@ BASTION_FIELDS: dict[str, Any] = {
 
 
 def key_fields(options: Mapping[str, Any]) -> dict[str, Any]:
-    """Convert the `key` option to fields of `Login`. If the option is unset, the user's own SSH keys are used."""
+    """Convert the spec's SSH `key` option to arguments for `Login`. If the option is unset, the user's own keys are used."""
     reference = options.get("key") or {}
     if "file" in reference:  # pass the path instead of the content, because the key may need an SSH agent
         return {"key": None, "key_file": reference["file"]}

@@ -12,7 +12,7 @@ Key = TypeVar("Key")
 
 
 def reached(machines: Mapping[Key, Machine]) -> dict[Key, Machine]:
-    """Give each machine without a public address its private address and a jump host.
+    """Make the machines without a public address reachable over SSH, at their private address through a jump host.
 
     The jump host is the first public machine in alphabetical order.
     """

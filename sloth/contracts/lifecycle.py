@@ -29,11 +29,11 @@ class HasEtcd(Protocol):
 class ChoosesEtcd(Protocol):
     """A distribution that runs etcd from a separate image, so that a cluster can keep its etcd version, such as `3.6.8`.
 
-    The probe must report `kube.etcd.image`.
+    The script from `Distribution.probe` must report `kube.etcd.image`.
     """
 
     def move_etcd(self, node: Node, cluster: Cluster, version: str) -> Sequence[Step]:
-        """Restart this node's etcd member with a version from the delivered artifacts, and wait until it is healthy."""
+        """Restart this node's etcd member with a version from the artifacts on the node, and wait until it is healthy."""
 
 
 @runtime_checkable
@@ -78,7 +78,7 @@ class JoinsTogether(Protocol):
 
 @runtime_checkable
 class ScalesDns(Protocol):
-    """A distribution that can start a new cluster's DNS replicas before `settle` runs."""
+    """A distribution that can scale up a new cluster's DNS Deployment early, before `Distribution.settle` runs."""
 
     def scale_dns(self, server: Node, cluster: Cluster) -> Script[None]:
         """Add the DNS replicas that `settle` would add, without waiting for them."""
@@ -101,7 +101,7 @@ class Preloads(Protocol):
     """A distribution that needs some artifacts of the new version on every node before the first node is upgraded."""
 
     def preload(self, node: Node, cluster: Cluster) -> Sequence[Step]:
-        """Copy the artifacts that pods on all nodes need for `cluster.version`, without affecting anything that is running."""
+        """Return steps that deliver the artifacts that pods on all nodes need for `cluster.version`. Nothing is restarted."""
 
 
 @runtime_checkable
@@ -109,7 +109,7 @@ class SettlesUpgrade(Protocol):
     """A distribution whose upgraded nodes can appear healthy in Kubernetes while their components are still restarting."""
 
     def settle_upgrade(self, node: Node, cluster: Cluster) -> Sequence[Step]:
-        """Wait on the node until Kubernetes reports the node's real status, so that the health gate can evaluate it."""
+        """Return steps that wait until Kubernetes reports the node's real status, which the upgrade's health check then reads."""
 
 
 @runtime_checkable
@@ -117,7 +117,7 @@ class BringsComponents(Protocol):
     """A distribution that owns some workloads in kube-system and upgrades them along with Kubernetes."""
 
     def components(self, version: str) -> Mapping[str, Sequence[str]]:
-        """Map each Deployment or DaemonSet to its image versions in this exact release, which are empty if unknown."""
+        """Map each of these Deployments and DaemonSets to its image versions in a release. The list is empty if unknown."""
 
 
 @runtime_checkable
@@ -141,7 +141,10 @@ class Reconfigures(Protocol):
     """A distribution that applies changed settings, such as `spec.kubernetes.apiServer.args`, by restarting the control plane."""
 
     def settings_applied(self, facts: Facts, cluster: Cluster) -> bool:
-        """Return whether the node's facts show that its control plane uses, or is about to use, the prepared settings."""
+        """Return whether a node's control plane uses, or is about to use, the settings that `prepare` wrote.
+
+        `facts` is the result of inspecting the node.
+        """
 
     def apply_settings(self, node: Node, cluster: Cluster) -> Script[None]:
         """Apply the settings to the control plane of a prepared node, and wait until the control plane is healthy."""
@@ -149,7 +152,10 @@ class Reconfigures(Protocol):
 
 @runtime_checkable
 class Hardens(Protocol):
-    """A distribution whose `prepare` and `apply_settings` apply the level in `record.hardening` (see `sloth.model.hardening`)."""
+    """A distribution that supports security hardening (see `sloth.model.hardening`).
+
+    Its `prepare` and `apply_settings` methods must apply the hardening level that the state stores in `record.hardening`.
+    """
 
     def audit_log(self, cluster: Cluster) -> str:
         """Return the path of the API server's audit log on control-plane nodes, or "" if there is no audit log."""
@@ -160,7 +166,7 @@ class EncryptsSecrets(Protocol):
     """A distribution that encrypts Kubernetes Secrets at rest according to `record.encryption` (see `sloth.model.encryption`)."""
 
     def encryption_applied(self, facts: Facts, cluster: Cluster) -> bool:
-        """Return whether the node's facts show that its API server uses the encryption configuration from the state."""
+        """Return whether a node's API server uses the encryption configuration from the state, judging by the node's `facts`."""
 
     def apply_encryption(self, node: Node, cluster: Cluster) -> Script[None]:
         """Apply the encryption configuration to this node's API server, and wait until the API server is healthy."""
@@ -191,10 +197,10 @@ class RotatesSecretKeys(Protocol):
         """
 
     def take_secret_key(self, node: Node, cluster: Cluster) -> Script[None]:
-        """Apply the current rotation stage on this control-plane node, and wait until the node is healthy."""
+        """Apply the current stage of the key rotation on this control-plane node, and wait until the node is healthy."""
 
     def await_secret_key(self, server: Node, cluster: Cluster) -> Script[None]:
-        """Wait until all control-plane nodes have the same keys."""
+        """Wait until all control-plane nodes have the same Secret encryption keys."""
 
 
 @runtime_checkable
@@ -214,7 +220,7 @@ class Restores(Protocol):
     def halt(self, node: Node, cluster: Cluster) -> Script[None]:
         """Stop the control plane on this node and move its data aside, so that the node can be restored or rejoin.
 
-        Afterwards, the probe must report `kube.state=none`. Does nothing on an empty node.
+        Afterwards, the script from `Distribution.probe` must report `kube.state=none`. Does nothing on an empty node.
         """
 
     def restore(self, node: Node, cluster: Cluster, snapshot: str) -> Script[None]:
@@ -231,12 +237,12 @@ class Restores(Protocol):
         """
 
     def revive(self, node: Node, cluster: Cluster) -> Script[None]:
-        """Register a worker that kept running with the restored control plane, which may not know about the worker."""
+        """Reconnect a worker that kept running during a restore. The restored control plane may not know about the worker."""
 
     def scratch_etcd(self, cluster: Cluster) -> tuple[str, str]:
-        """Return two shell scripts for a control-plane node: the first sets `$etcd` to an etcd binary, and the second cleans up.
+        """Return the setup and cleanup shell scripts that provide a standalone etcd binary on a control-plane node.
 
-        The scripts run in the directory `$work`, which is deleted afterwards.
+        The setup script sets `$etcd` to the binary. Both scripts run in the directory `$work`, which is deleted afterwards.
         """
 
 
@@ -261,7 +267,7 @@ class Recognizes(Protocol):
     def belongs(self, node: Node, cluster: Cluster, info: JoinInfo) -> Script[bool]:
         """Check, without changing anything, whether this worker and the control plane that issued `info` trust each other.
 
-        They do not if the CAs or tokens were rotated after the backup.
+        The result is False if the CAs or tokens were rotated after the backup was taken.
         """
 
 
@@ -281,10 +287,10 @@ class RotatesTokens(Protocol):
     """
 
     def new_tokens(self, node: Node, cluster: Cluster, tokens: JoinTokens) -> Script[Secret]:
-        """Create and apply new tokens on the first control-plane node, and return the secret that the other nodes need.
+        """Create and apply new join tokens on the first control-plane node, and return the secret that the other nodes need.
 
         This is safe to repeat.
         """
 
     def take_tokens(self, node: Node, cluster: Cluster, tokens: JoinTokens) -> Script[None]:
-        """Apply the new tokens on one of the other nodes."""
+        """Apply the join tokens that `new_tokens` created, on a node other than the first control-plane node."""

@@ -8,8 +8,8 @@ use:
     token.py        token(cloud, spec), unless the survey returns a certificate
     crossplane.py   optional; see `sloth.contracts.crossplane`
 
-A method marked "Runs as a query" is called inside a Pulumi program that only reads and declares no resources. See
-docs/contributing/write-a-service.md.
+A method marked "Runs as a query" is called inside a read-only Pulumi program. A type token is Pulumi's name for a resource type.
+See docs/contributing/write-a-service.md.
 """
 
 from __future__ import annotations
@@ -44,8 +44,8 @@ class Managed(Distribution):
     pool_type: ClassVar[str]  # type token of a pool's resource, whose logical name is `NodePool.name`
     # Maps a resource property, or a prefix of its path, to the spec field to report when a change would force a replacement.
     fields: ClassVar[Mapping[str, str]] = {}
-    # The name of a pool that is part of the cluster resource. The spec must include this pool. It has no generation number and is
-    # updated in place.
+    # The name of a node pool that is part of the cluster resource, such as the system pool of AKS. The spec must include this
+    # pool. It is always updated in place, so its name lacks the digit that distinguishes other pools from their replacements.
     inner_pool: ClassVar[str] = ""
     pool_fields: ClassVar[Sequence[str]] = ()  # the cloud-specific pool fields that this service supports
     # If False, nodes keep their image until `sloth nodes update`, which requires `find_newer_images`.
@@ -61,7 +61,7 @@ class Managed(Distribution):
     keeps_disks: ClassVar[bool] = True
     drivers: ClassVar[Sequence[str]] = ()  # the CSI drivers that the service runs in addition to the cloud's disk driver
     pools_first: ClassVar[bool] = True  # if False, `down` deletes only the cluster, and the cloud deletes the pools with it
-    included: ClassVar[Sequence[str]] = ()  # catalogue addons whose function is built into the service
+    included: ClassVar[Sequence[str]] = ()  # the bundled addons whose function is built into the service
     # Set if pods with a `system-*-critical` priority class need a ResourceQuota outside kube-system.
     critical_quota: ClassVar[bool] = False
     # The credential files that `token` reads. Maps the variable that points to each file to the default path, or to "".
@@ -72,8 +72,8 @@ class Managed(Distribution):
     sealed: ClassVar[Mapping[str, Sequence[str]]] = {}
     fluid: ClassVar[frozenset[str]] = frozenset()
     tagless: ClassVar[Mapping[str, str]] = {}
-    # Maps a type token to property values that are written to the Pulumi state before a deletion, because an import sets values
-    # that would prevent the deletion.
+    # Maps a type token to property values that sloth writes to the Pulumi state before a deletion. An imported resource can have
+    # values that would prevent the deletion, such as `deletionProtection`.
     deletable: ClassVar[Mapping[str, Mapping[str, Any]]] = {}
     # The `size`, `location` and `count` for a starter pool, if the cloud's example is unsuitable.
     example: ClassVar[Mapping[str, Any]] = {}
@@ -98,11 +98,14 @@ class Managed(Distribution):
         return spec.kubernetes.options.get("support") == "extended"
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
-        """Validate the names, networks and zones against this service's rules. The core rejects what no service supports."""
+        """Validate the spec's names, networks and zones for this service. Rules for all services are checked elsewhere."""
         return ()
 
     def check_change(self, cloud: Cloud, spec: ClusterSpec, seen: SeenCluster | None) -> Sequence[SlothError]:
-        """List the reasons why `up` cannot make this cluster, or a new cluster, match the spec. Called before any change."""
+        """List the reasons why `sloth up` cannot apply the spec to the cluster `seen`, which is None for a new cluster.
+
+        This method is called before any change is made.
+        """
         return ()
 
     def declare(self, cloud: Cloud, plan: ManagedPlan) -> None:
@@ -115,7 +118,10 @@ class Managed(Distribution):
         return seen
 
     def offered(self, cloud: Cloud, spec: ClusterSpec) -> Mapping[str, str]:
-        """Return the available minor versions in the format of `support`, with "" for an unknown date. Runs as a query."""
+        """Map each Kubernetes minor version that the cloud offers to its last day of standard support, or to "" if unknown.
+
+        Runs as a query.
+        """
         ask = getattr(self._part("questions"), "versions", None)
         return dict(ask(cloud, spec) if ask else self.support)
 
@@ -124,7 +130,10 @@ class Managed(Distribution):
         return dict(self._part("questions").find_newer_images(cloud, spec, pools))
 
     def network_problems(self, cloud: Cloud, spec: ClusterSpec) -> list[str]:
-        """List the service's requirements that an existing network fails, after it passed the cloud's checks. Runs as a query."""
+        """List the reasons why this service cannot use the existing network that the spec selects. Runs as a query.
+
+        The network has already passed `Cloud.network_problems`.
+        """
         question = getattr(self._part("questions"), "network_problems", None)
         return list(question(cloud, spec)) if question else []
 
@@ -170,19 +179,22 @@ class Service(Protocol):
         """Describe the parts of the cluster that exist at the cloud."""
 
     def offer(self, wanted: Wanted) -> tuple[Catalogue, Mapping[str, str]]:
-        """Return the available sizes and locations, and the versions from `Managed.offered`."""
+        """Return the machine sizes and locations that the cloud offers, and the Kubernetes versions as in `versions`."""
 
     def prices(self, wanted: Wanted) -> PriceList:
         """Read the monthly machine prices. Does not raise an error if the price list is unavailable."""
 
     def versions(self) -> Mapping[str, str]:
-        """Return the result of `Managed.offered`."""
+        """Map each Kubernetes minor version that the cloud offers to its end of standard support (see `Managed.offered`)."""
 
     def find_newer_images(self, pools: Sequence[str]) -> Mapping[str, str]:
-        """Return the result of `Managed.find_newer_images`."""
+        """Map each of the given pools whose node image is outdated to the newest image (see `Managed.find_newer_images`)."""
 
     def access(self) -> Sequence[str]:
-        """Return `spec.access.api`, with `auto` replaced by this machine's address. Raises ConfigError."""
+        """List the networks that may reach the API: `spec.access.api`, with this machine's address in place of `auto`.
+
+        Raises ConfigError.
+        """
 
     def preview(self, plan: ManagedPlan, going: Collection[str]) -> Sequence[MachineChange]:
         """List the changes that `apply` would make."""
@@ -200,4 +212,4 @@ class Service(Protocol):
         """Describe every resource that `destroy` would delete."""
 
     def destroy(self, keep: Collection[str]) -> Sequence[str]:
-        """Delete everything except the disks whose IDs are in `keep`, and return the `leftovers`."""
+        """Delete the cluster and its resources, except the disks whose IDs are in `keep`, and describe what remains."""

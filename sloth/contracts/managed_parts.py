@@ -61,7 +61,10 @@ def source_problems(spec: ClusterSpec, title: str, most: int) -> Iterator[Config
 
 
 def window_problems(maintenance: MaintenanceSpec, title: str) -> list[ConfigError]:
-    """Check `spec.maintenance` for a service whose windows are a `Recurrence` of at least four hours."""
+    """Validate `spec.maintenance` for a service that schedules its own maintenance windows.
+
+    The cron expression must be convertible to a `Recurrence`, and the window must last at least four hours.
+    """
     try:
         read_recurrence(maintenance.window)
     except ValueError as error:
@@ -86,7 +89,7 @@ def api_sources(plan: ManagedPlan) -> list[str]:
 
 
 def taint_fields(taints: Sequence[str]) -> list[dict[str, str]]:
-    """Convert `key=value:NoSchedule` to `key`, `value` and `effect`, as EKS and GKE write them."""
+    """Split taints such as `key=value:NoSchedule` into the `key`, `value` and `effect` fields that EKS and GKE expect."""
     fields = []
     for taint in taints:
         pair, _, effect = taint.rpartition(":")

@@ -1,4 +1,4 @@
-"""Defines optional distribution capabilities for settings that reach running nodes through the cluster instead of files."""
+"""Defines optional distribution capabilities for kube-proxy, a node's local route to the API, and the settings of workers."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from sloth.model.step import Script, Step
 
 @runtime_checkable
 class HasNodeBalancer(Protocol):
-    """A distribution whose nodes each reach the API through a loopback port, without a Service."""
+    """A distribution whose nodes reach the Kubernetes API through a load balancer on their loopback interface, not a Service."""
 
     def balancer_port(self) -> int:
-        """Return the loopback port that leads to the API."""
+        """Return the loopback port on which each node's load balancer for the Kubernetes API listens."""
 
 
 @runtime_checkable

@@ -1,4 +1,7 @@
-"""Defines how deletions find out who owns the resources at a cloud or managed service. The core implements these protocols."""
+"""Defines the interfaces with which sloth checks who owns a cloud resource, and what is lost with it, before a deletion.
+
+sloth's core implements these protocols for clouds and managed services.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ class KnowsOwners(Protocol):
     """An optional interface for `Machines` and `Service` that deletes only with proof of ownership and reports what it keeps."""
 
     def expect(self, deletion: Deletion) -> None:
-        """Use the ownership evidence in `deletion` for all later calls."""
+        """Decide ownership in later calls with `deletion`, which holds what `sloth down` learned from the cluster and user."""
 
     def owners(self) -> Owners:
         """Group the existing resources by owner. Raises SlothError."""
@@ -26,10 +29,13 @@ class KnowsOwners(Protocol):
 
 @runtime_checkable
 class KnowsOriginals(Protocol):
-    """An optional interface for `Machines` whose resources can be cloned together with their tags."""
+    """An optional interface for `Machines` that lets sloth tell its own resources from clones with the same name and tags."""
 
     def originals(self) -> Originals | None:
-        """List the resources that Pulumi created, or return None if the state needs no update. Raises SlothError."""
+        """List the resources that Pulumi created, so that sloth can save the list in the cluster's state.
+
+        Returns None if the saved list needs no update. Raises SlothError.
+        """
 
 
 @runtime_checkable
@@ -45,4 +51,4 @@ class HasProtections(Protocol):
     """An optional interface for `Machines` at a cloud that supports deletion protection."""
 
     def protected(self, names: Sequence[str]) -> Sequence[Found]:
-        """List the protected resources that are deleted with these nodes. Raises SlothError."""
+        """List the resources with deletion protection that deleting these nodes would remove. Raises SlothError."""

@@ -38,13 +38,16 @@ def together(questions: Sequence[Callable[[], Any]], absent: str = "") -> list[A
 
 
 def answers(questions: Mapping[Key, Callable[[], Any]], absent: str = "") -> dict[Key, Any]:
-    """Run queries in parallel and return their results by key, in order, omitting the results that are absent."""
+    """Run queries in parallel and return their results by key, in order. A query whose error matches `absent` is omitted."""
     found = zip(questions, together([*questions.values()], absent), strict=True)
     return {key: answer for key, answer in found if answer is not None}
 
 
 def _answer(question: Callable[[], Any], absent: str) -> Any:
-    """Run a query in a worker thread. The SDK waits in the thread's own event loop and finds Pulumi in the copied context."""
+    """Run a query in a worker thread, with the event loop that the Pulumi SDK needs to wait for the result.
+
+    The SDK finds its connection to Pulumi in the context variables that `together` has copied.
+    """
     import asyncio
 
     loops: list[asyncio.AbstractEventLoop] = []

@@ -117,9 +117,10 @@ class Admits(Protocol):
     """An optional interface for `Machines` behind a firewall that `spec.access` configures."""
 
     def admit(self, spec: ClusterSpec, cidr: str) -> bool:
-        """Allow `cidr` through the firewall wherever it has replaced `auto` in `spec.access`, and change nothing else.
+        """Open the firewall to `cidr`, the current address of this computer, and change nothing else.
 
-        Return whether `cidr` is allowed.
+        In `spec`, the caller has already replaced `auto` in `spec.access` with `cidr`. Returns whether the firewall allows `cidr`
+        afterwards.
         """
 
 
@@ -141,10 +142,10 @@ class RecallsHosts(Protocol):
 
 @runtime_checkable
 class ChecksSurvey(Protocol):
-    """An optional interface for `Machines` whose survey can miss a machine, for example if its tags were removed."""
+    """An optional interface for `Machines` whose `survey` method can miss a machine, for example if its tags were removed."""
 
     def refuse_unlisted(self) -> None:
-        """Verify that the machines missing from the survey no longer exist. Raises MachinesError."""
+        """Verify that the known nodes that `survey` does not list really have no machine any more. Raises MachinesError."""
 
 
 @runtime_checkable
@@ -154,11 +155,11 @@ class Prepares(Protocol):
     def preflight(
         self, new: Sequence[str], known: Mapping[str, Mapping[str, Any]], inherited: Mapping[str, str]
     ) -> Mapping[str, Mapping[str, Any]]:
-        """Choose a placement for each node in `new`, without changing anything.
+        """Choose the size, location and image (the placement) of each node in `new`, without changing anything.
 
         A placement contains JSON values such as `size`, `location` and `image`. `known` contains the placements of the remaining
-        nodes, and `inherited` contains the locations that successor nodes try first. Raises CredentialsError, or a ConfigError
-        that lists all problems.
+        nodes. `inherited` maps a new node to the location of the node that it replaces, which is tried first. Raises
+        CredentialsError, or a ConfigError that lists all problems.
         """
 
 
@@ -170,7 +171,8 @@ class Provider(ABC):
 
     name: ClassVar[str]
     runs_here: ClassVar[bool] = False  # whether the machines run on the same computer as sloth, and would be lost with it
-    # Set if `machines` reads the files of its `delivery`. All artifacts are then fetched in advance.
+    # Set if `MakesMachines.machines` reads the artifact files in its `delivery` argument. sloth then fetches all artifacts before
+    # it creates the machines.
     reads_artifacts: ClassVar[bool] = True
 
     @abstractmethod
@@ -206,10 +208,10 @@ class MakesMachines(Protocol):
 
 @runtime_checkable
 class WorksAhead(Protocol):
-    """An optional companion to `MakesMachines` for work that can run while the artifacts are still being built from source."""
+    """An optional interface for providers that can do part of their setup while sloth is still building artifacts from source."""
 
     def work_ahead(self) -> None:
-        """Do the work that needs no artifacts, unless it is already done. Raises MachinesError."""
+        """Do the part of the provider's setup that needs no artifacts, unless it is already done. Raises MachinesError."""
 
 
 @runtime_checkable
@@ -243,10 +245,10 @@ class Publishes(Protocol):
 
 
 class DnsProvider(Publishes, Protocol):
-    """A DNS service that is not a cloud."""
+    """A standalone DNS service, outside the cluster's clouds, in which sloth publishes the API's hostname."""
 
     def differs(self, wanted: NamePlan) -> bool:
-        """Return whether `publish` would change the name. Raises the errors that `publish` raises before its first change."""
+        """Return whether `publish` would change a DNS record. Raises the errors that `publish` raises before any change."""
 
 
 @runtime_checkable

@@ -37,7 +37,10 @@ class HasApiServerProgram(Protocol):
     """
 
     def scratch_api_server(self) -> tuple[str, str]:
-        """Return setup and cleanup shell scripts, like `scratch_etcd`. The setup script sets `$server`."""
+        """Return the setup and cleanup shell scripts that provide a standalone kube-apiserver binary.
+
+        The setup script sets `$server` to the binary. The scripts otherwise work like those of `Restores.scratch_etcd`.
+        """
 
 
 @runtime_checkable

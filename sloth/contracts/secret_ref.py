@@ -25,9 +25,9 @@ _supplied: list[Mapping[str, str]] = []  # contains at most one mapping
 
 
 def use_supplied(texts: Mapping[str, str]) -> None:
-    """Resolve all later references from `texts`, whose keys come from `identify`.
+    """Make this process look up all secret references in `texts`, which maps `identify(reference)` to the secret's value.
 
-    This is used on nodes, where the operator's commands and files are not available.
+    This is used when sloth runs on a node, where the operator's commands and files are not available.
     """
     _supplied[:] = [texts]
 
@@ -37,7 +37,7 @@ def identify(ref: Mapping[str, Any]) -> str:
 
 
 def resolve(ref: Mapping[str, Any], *, exact: bool = False) -> Secret:
-    """Return the secret for a reference in one of the `FORMS`. Raises CredentialsError.
+    """Return the secret that a reference such as `{env: NAME}` points to. `FORMS` lists all forms. Raises CredentialsError.
 
     The trailing newline is removed from a single-line value. Unless `exact` is set, an environment variable is stripped of
     surrounding whitespace, and a multi-line value ends with exactly one newline, as key files require.
@@ -64,7 +64,7 @@ def require_present(ref: Mapping[str, Any]) -> None:
 
 
 def next_to_spec(ref: Mapping[str, Any], folder: Path, warn: Callable[[str], None]) -> Mapping[str, Any]:
-    """Make a relative file reference point into `folder`, the directory of the spec.
+    """Resolve the relative path in a `file` or `sops` reference against `folder`, the directory of the spec.
 
     If the file exists only in the current directory, it is still read from there.
     """

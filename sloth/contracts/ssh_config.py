@@ -62,7 +62,7 @@ class HostConfig:
 
     @property
     def address(self) -> str:
-        """Return the real hostname. If the configuration sets no other hostname, the original spelling is kept."""
+        """Return the hostname to connect to. If it differs from `name` only in case, the spelling of `name` is kept."""
         found = self.settings["hostname"][0]
         return self.name if found.lower() == self.name.lower() else found
 
@@ -203,14 +203,17 @@ def _evaluate(destination: Destination) -> HostConfig | ConfigError:
             settings[keyword] = (*settings.get(keyword, ()), value)
     if done.returncode or not {"hostname", "port", "user"} <= settings.keys():
         evidence = done.stderr.decode(errors="replace").strip()
-        if evidence.startswith("No user exists for uid"):  # as in some pods; sloth's own image supplies the user
+        if evidence.startswith("No user exists for uid"):  # happens in some pods, but not with sloth's own image
             return _do_without_ssh(destination, evidence)
         return _unreadable(destination, evidence)
     return HostConfig(destination.name, settings)
 
 
 def _do_without_ssh(destination: Destination, reason: str, hint: str = "") -> HostConfig | ConfigError:
-    """Use ssh's defaults only if the user has no configuration, which could lead to another host."""
+    """Return the default settings when ssh cannot run, or an error if the user has an SSH configuration file.
+
+    Ignoring that file could send the connection to a different host than the user intends.
+    """
     if files := find_files(["~/.ssh/config"]):
         return _unreadable(destination, f"{files[0]} exists, but ssh cannot run: {reason}", hint)
     return default_config(destination)
@@ -225,7 +228,7 @@ def _choose_file() -> list[str]:
 
 
 def _find_account_home() -> str:
-    """Return the home directory that passwd lists, or $HOME for a user that passwd lacks."""
+    """Return the user's home directory from /etc/passwd, or $HOME if the user has no entry there."""
     try:
         return pwd.getpwuid(os.getuid()).pw_dir
     except KeyError:

@@ -49,26 +49,29 @@ class ChangeGuard(Protocol):
         """Return the state backend that a run must save through when it changes the cluster."""
 
     def check(self) -> None:
-        """Stop the run if the responses so far reveal a newer state, or a run on another computer."""
+        """Stop the run if the nodes have reported a newer state than the local one, or an active run on another computer."""
 
     def before_change(self, *, may_be_unchecked: bool = False) -> bool:
-        """Lock the cluster and store the run's ID in the cluster.
+        """Prepare for a change by taking the cluster's lock and storing this run's ID in the cluster.
 
-        With `may_be_unchecked`, return False if the cluster is unreachable.
+        With `may_be_unchecked`, an unreachable cluster makes this method return False instead of raising an error.
         """
 
 
 class LockLender(Protocol):
-    """Lets the autoscaler add nodes while a run that holds the lock waits for pods."""
+    """Temporarily hands the cluster's lock to the autoscaler, so that it can add nodes while this run waits for pods."""
 
-    prepare: Callable[[], None]  # called before each loan, to save what the autoscaler needs to know
+    prepare: Callable[[], None]  # called before the lock is handed over, to save what the autoscaler needs to know
 
     @property
     def record(self) -> Record:
         """Return the newest state, which includes the nodes that the autoscaler has added."""
 
     def lend_while_waiting(self, client: Any, say: Callable[[str], None]) -> AbstractContextManager[None]:
-        """Lend the lock if a pod fits on no node during the block, and take the lock back afterwards. Raises SlothError."""
+        """Hand the lock to the autoscaler if a pod fits on no node during the `with` block, and take it back afterwards.
+
+        Raises SlothError.
+        """
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -115,7 +118,7 @@ class StoredState(State, History, Protocol):
 
     @property
     def exists(self) -> bool:
-        """Return whether a state exists, even a damaged one, or a pointer to a state."""
+        """Return whether the cluster has a stored state, even a damaged one, or a pointer to the location it was moved to."""
 
     @property
     def deleted(self) -> bool:

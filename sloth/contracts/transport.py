@@ -31,7 +31,7 @@ class Session(Protocol):
 
 
 class Transport(Protocol):
-    """Creates sessions."""
+    """Opens connections to nodes."""
 
     def open(self, login: Login) -> Session:
         """Connect and verify the host key. Raises ConnectError."""

@@ -27,7 +27,7 @@ class Adapters:
     emit: Callable[[Event], None]
     api: ApiTransport | None = None  # for phases that talk to the Kubernetes API
     service: Callable[[], Service] | None = None  # only for managed clusters
-    supply: Callable[[Sequence[str], Mapping[str, str]], Mapping[str, Delivery]] | None = None  # see FetchArtifacts
+    supply: Callable[[Sequence[str], Mapping[str, str]], Mapping[str, Delivery]] | None = None  # fetches artifacts
     dns: Callable[[str, Mapping[str, Any]], DnsProvider] | None = None  # creates an octoDNS provider from its name and options
     guard: ChangeGuard | None = None
     lender: LockLender | None = None  # only if the run holds the lock of a cluster with an autoscaled pool

@@ -46,10 +46,11 @@ class ApiRequests:
         return answer
 
     def carry_out(self, order: Api, record: Record, phase: str, emit: Callable[[Event], None]) -> Any:
-        """Run the request's `work` function and return its result. The request is displayed and logged as a step of its node.
+        """Execute a phase's Kubernetes API request by calling its `work` function, and return the result.
 
-        Raises the errors of `work`, UsageError, or Interrupted between two API calls if a stop was requested. In a dry run, a
-        request that waits for a condition returns True, as if the condition had been met.
+        The request is displayed and logged as a step of `order.node`. Raises the errors of `work`, UsageError, or Interrupted
+        between two API calls if a stop was requested. In a dry run, a request that waits for a condition returns True, as if the
+        condition had been met.
         """
         if self._adapters.rehearsing and order.awaits:
             emit(Event(kind="step-finished", phase=phase, node=order.node, title=order.title, changed=True, predicted=True))

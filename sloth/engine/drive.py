@@ -47,11 +47,11 @@ def drive(
     predicted: bool = False,
     dry_run: bool = False,
 ) -> T:
-    """Run the script and return its result.
+    """Run a script, which is a generator of steps, on a node and return the script's result.
 
     Failed steps (StepError), lost connections (ConnectError) and interruptions (Interrupted) are raised inside the script at the
-    `yield`, so the script can clean up with `try/finally`. Steps that are yielded during the cleanup still run. With `predicted`,
-    no step really starts, so only the results are reported.
+    `yield`, so the script can clean up with `try/finally`. Steps that are yielded during the cleanup still run. `predicted` means
+    that a dry run only predicts this node's results, so the steps are neither logged nor reported as started.
     """
     trip = _Trip(session, node, phase, emit, journal, stop or Stop(), predicted)
     advance: Callable[[], Step | list[Step]] = script.__next__
@@ -99,7 +99,7 @@ def _thrower(script: Script[T], error: Exception) -> Callable[[], Step | list[St
 
 @dataclass
 class _Trip:
-    """Sends a script's steps to its node and keeps the state that the round trips share."""
+    """Sends a script's steps to its node, retries failed steps, and tracks changes and interruptions across round trips."""
 
     session: Session
     node: str
@@ -267,7 +267,7 @@ class Sessions:
         self._kept: dict[str, Kept] = {}
 
     def use(self, logins: Iterable[Login]) -> None:
-        """Use these logins from now on, and close any older connections to the same nodes."""
+        """Register the SSH logins for later connections to their nodes, and close any older connections to the same nodes."""
         for login in logins:
             with self._lock:
                 old = self._kept.get(login.node)

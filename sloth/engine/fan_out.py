@@ -74,8 +74,9 @@ class _Crew(Generic[T]):
             threading.Thread(target=copy_context().run, args=(self._member,), name=f"fan-out-{number}", daemon=True).start()
         while True:
             try:
-                # Signal handlers run during this wait, and their exceptions end it. A signal that was delivered to another thread
-                # is noticed at the next poll. This thread holds no results, so an exception cannot lose any.
+                # Wait in short intervals so that Ctrl-C works: a signal handler can raise an exception during the wait, and a
+                # signal that another thread received is handled at the next interval. The workers store their own results, so an
+                # exception here cannot lose any.
                 if self._over.wait(0.5):
                     return self._answers
                 if time.monotonic() > deadline:

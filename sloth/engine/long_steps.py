@@ -1,4 +1,7 @@
-"""Reports the steps that take long. A batch returns its results only at the end, so such a step would otherwise be silent."""
+"""Tells the user which step is still running on a node.
+
+A batch of steps returns its results only at the end, so a slow step would otherwise produce no output.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ _NOTE_INTERVAL = 60  # seconds
 def report_long_steps(
     emit: Callable[[Event], None], *, phase: str, node: str, clock: Callable[[], float] = time.monotonic
 ) -> Iterator[None]:
-    """Emit a note for each minute that a step of one batch has been running."""
+    """Emit a "still running" note once a minute for any slow step that a node runs during the `with` block."""
     running: Step | None = None
     began, reported = 0.0, 0
 

@@ -1,4 +1,4 @@
-"""Finds the differences between a saved plan and the current spec, state, machines and required changes."""
+"""Detects whether a saved plan is outdated, by comparing it with the current spec, state, machines and a fresh plan."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ Survey = Mapping[str, Mapping[str, Mapping[str, Any]]]  # provider -> node -> id
 
 
 def changed_inputs(then: SavedPlan, now: SavedPlan) -> list[str]:
-    """List the changes to the spec, the lock file and the state. These can be detected without any queries."""
+    """List how the spec, `sloth.lock` and the state have changed since a plan was saved, without contacting the cluster."""
     found = [f"spec: {path} {how}" for path, how in _differences(then.spec, now.spec)]
     if then.kubernetes != now.kubernetes:
         found.append(f"Kubernetes: planned {then.kubernetes}, now {now.kubernetes}")
@@ -26,13 +26,14 @@ def changed_inputs(then: SavedPlan, now: SavedPlan) -> list[str]:
         )
     if then.edits is not None:
         found += [f"spec: {path} was applied with another value since" for path in now.edits or () if path not in then.edits]
-    elif then.revision != now.revision:  # only the revision shows whether the plan would undo an edit that has no steps
+    # An older plan does not list its spec edits, so only the state's revision shows that it might undo another run's edit.
+    elif then.revision != now.revision:
         found.append(f"state: planned with revision {then.revision}, now {now.revision}: another run changed it")
     return found
 
 
 def describe_changes(then: SavedPlan, now: SavedPlan) -> list[str]:
-    """Describe all differences between two plans, listing causes before their effects."""
+    """Describe how a fresh plan (`now`) differs from the saved plan (`then`), listing causes before their effects."""
     if then.edits is not None and "managed" not in now.plan:  # the autoscaler may change nodes that the plan does not touch
         touched = _list_touched(then.plan) | _list_touched(now.plan)
         then, now = _keep_nodes(then, touched), _keep_nodes(now, touched)
@@ -50,9 +51,9 @@ def _keep_nodes(saved: SavedPlan, names: Collection[str]) -> SavedPlan:
 
 
 def _list_other_accounts(then: Mapping[str, Any], now: Mapping[str, Any]) -> list[str]:
-    """List the providers whose account has changed.
+    """List the providers whose cloud account has changed since the plan was saved.
 
-    Logins are not compared, because a pipeline may create and apply a plan with different credentials.
+    Credentials are not compared, because a CI pipeline may create and apply a plan with different credentials.
     """
     before, after = (
         {row["provider"]: row["account"] for row in plan.get("accounts", ()) if row["account"]} for plan in (then, now)
@@ -62,9 +63,10 @@ def _list_other_accounts(then: Mapping[str, Any], now: Mapping[str, Any]) -> lis
 
 
 def _list_new_outages(then: Mapping[str, Any], now: Mapping[str, Any]) -> list[str]:
-    """List the lasting outages that the saved plan did not announce.
+    """List the lasting workload outages that the fresh plan predicts but the saved plan did not announce.
 
-    Brief outages are ignored, because pods move all the time. Plans from older versions of sloth make no promise about outages.
+    Brief outages are ignored, because pods move all the time. Plans from older versions of sloth list no outages and are not
+    compared.
     """
     if "outage" not in then or "outage" not in now:
         return []
@@ -78,7 +80,7 @@ def _list_covering(downtime: Downtime) -> list[tuple[str, str]]:
 
 
 def moved_world(then: Survey, now: Survey) -> list[str]:
-    """List the machines that were created, deleted, replaced, started or stopped between two surveys."""
+    """List the machines that were created, deleted, replaced, started or stopped since the plan was saved."""
     return [
         line for provider in sorted({*then, *now}) for line in _machines(provider, then.get(provider, {}), now.get(provider, {}))
     ]
@@ -165,7 +167,7 @@ def _things(plan: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     for change in plan["machines"]:
         machines.add((change["node"], title_of(change["action"], change["kind"], change["name"])))
         why = f" because of {', '.join(change['cause'])}" if change["cause"] else ""
-        # Earlier releases wrote the price into the detail.
+        # Earlier releases appended the price to `detail`. Remove the price so that their plans still compare equal.
         detail = change["detail"].removesuffix(f", {change.get('price', 0):.2f} {change.get('currency')} a month")
         more = f" ({detail})" if detail else ""
         yield f"{change['action']} {change['kind']} {change['name']} at {change['provider']}{more}{why}", ""

@@ -69,7 +69,7 @@ def with_order(
     plan: UpPlan,
     nodes: Plan,
 ) -> UpPlan:
-    """Add the order of node additions and removals to the plan. The dry run stored that order in `nodes`."""
+    """Record in the plan which nodes are removed only after the new nodes are Ready. The dry run stored them in `nodes`."""
     later = nodes.later
     if not later:
         return plan
@@ -84,7 +84,7 @@ def with_addons(plan: UpPlan, addons: Sequence[AddonPlan]) -> UpPlan:
 
 
 def _peers(cluster: Cluster, steps: Iterable[Planned], mesh: str, new: Collection[str]) -> list[str]:
-    """List the existing nodes whose peers will change. The list follows the plan's order, because steps are unordered."""
+    """List the existing nodes whose WireGuard peers will change, in the plan's node order, because `steps` is unordered."""
     busy = {step.node for step in steps if step.phase == mesh}
     return [lease.name for lease in cluster.plan.leases if lease.name in busy and lease.name not in new]
 
@@ -125,7 +125,7 @@ def _summary(cluster: Cluster, machines: Sequence[MachineChange], steps: Iterabl
 
 
 def write_plan(plan: UpPlan) -> dict[str, Any]:
-    """Convert a plan to its JSON."""
+    """Convert a plan to the JSON data that `--output json` prints and plan files store."""
     managed = plan.managed
     optional = {
         "accounts": [asdict(account) for account in plan.accounts],

@@ -19,10 +19,10 @@ _log = logging.getLogger(__name__)
 
 
 class Prefetcher:
-    """Runs an `Api` request in a background thread with its own session.
+    """Runs a Kubernetes API request ahead of time, in a background thread with its own connection.
 
-    The prefetcher displays nothing. If the work produces a failure, note or warning, the result is discarded, so that the later
-    request repeats the work and reports the message.
+    The prefetcher displays nothing. If the request produces a failure, note or warning, its result is discarded, so that the
+    phase that needs the result repeats the request and reports the message.
     """
 
     def __init__(self, order: Api, connect: Connect, check_stop: Callable[[], None]) -> None:

@@ -1,8 +1,9 @@
 """Provides the adapters for a dry run, which read from nodes and providers and predict everything else.
 
-Phases run unchanged in a dry run. On an existing node, one round trip per batch runs the `Ask` steps, the guards of `Do` steps
-and the file checksums. Results that depend on a guess are marked `predicted`. On a node that does not exist yet, an `Ask` step
-that is allowed to fail (`check=False`) is assumed to fail unless it has an `expected` result.
+The code calls a dry run a rehearsal. Phases run unchanged in a dry run. On an existing node, one round trip per batch runs the
+`Ask` steps, the `unless` conditions of `Do` steps and the file checksums. Results that depend on a guess are marked `predicted`.
+On a node that does not exist yet, an `Ask` step that is allowed to fail (`check=False`) is assumed to fail unless it has an
+`expected` result.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ _WOULD_CHANGE = Result(changed=True, predicted=True)
 
 
 class Planned(NamedTuple):
-    """One line of a plan."""
+    """A step that a dry run has checked or predicted. The plan lists the step if `changed` is set."""
 
     phase: str
     node: str
@@ -55,7 +56,7 @@ class Rehearsal:
     warnings: dict[str, list[str]] = field(default_factory=dict)  # by phase
 
     def exists(self, node: str) -> bool:
-        """Whether the node can be reached."""
+        """Return whether the node has a running machine that the dry run can query."""
         return node in self.existing
 
     @property
@@ -63,7 +64,7 @@ class Rehearsal:
         return [line for line in self.planned if line.changed]
 
     def hear(self, event: Event) -> None:
-        """Add an event to the plan. This is called before the event is passed on for display."""
+        """Record the phase, warning or finished step that an event reports. This is called before the event is displayed."""
         if event.kind == "phase-started":
             self.phase = event.phase
         elif event.kind == "warning":
@@ -119,10 +120,12 @@ class RehearsalTransport:
 
     def open(self, login: Login) -> Session:
         """Open a session that changes nothing. Raises ConnectError if an existing node is unreachable."""
-        # A dry run activates no host keys, so a new machine still presents its one-time key.
+        # Keep expecting the node's initial host keys. A dry run installs no permanent host key, so a new machine still presents
+        # the temporary key that it booted with.
         login = replace(login, host_keys=self._host_keys.setdefault(login.node, login.host_keys))
         login = self._with_first_keys(login)
-        # Even read-only steps reveal details of the cluster, and the user has not yet agreed to adopt an unknown machine.
+        # Send nothing to an unknown machine that the user has not yet agreed to adopt. Even read-only steps reveal cluster
+        # details.
         may_ask = self._exists(login.node) and not self._first[login.node].is_stranger
         real = self._real.open(login) if self._real is not None and may_ask else None
         return RehearsalSession(real)
@@ -137,7 +140,7 @@ class RehearsalTransport:
 class RehearsalSession:
     """A dry-run session for a node.
 
-    Results after the first predicted change describe the unchanged node, so they are marked as predicted.
+    A dry run skips the steps that would change the node, so all results after the first such step are marked as predicted.
     """
 
     def __init__(self, real: Session | None) -> None:
@@ -175,7 +178,10 @@ class RehearsalSession:
         return [next(came) if question else None for question in questions]
 
     def _runs_replaced(self, question: Ask) -> bool:
-        """Return whether the query would run the host's own binary in place of a binary that sloth has not installed yet."""
+        """Return whether a read-only step calls a binary that a real run would have installed by now.
+
+        In a dry run, such a step would run the host's own binary of the same name instead.
+        """
         commands = re.findall(rf"(?:^|[;&|(!{{]|\bthen|\bdo)\s*(?:{_PROGRAMS})?(?=([\w-]+) )", question.run, re.MULTILINE)
         return not self._replaced.isdisjoint(commands)
 
@@ -218,7 +224,7 @@ def _question(step: Step) -> Ask | None:
 @runtime_checkable
 class _ComparesNames(Protocol):
     def differs(self, wanted: NamePlan) -> bool:
-        """Whether the provider's zone differs from the published name."""
+        """Return whether the records in the provider's DNS zone differ from `wanted`."""
 
     def added_records(self, published: NamePlan) -> Sequence[MachineChange]:
         """Return the DNS records that others have added under the same name. These records are kept."""
@@ -307,12 +313,12 @@ class RehearsalMachines(Machines):
         return self._real.protected(names) if isinstance(self._real, HasProtections) else ()
 
     def refuse_unlisted(self) -> None:
-        """Refuse what a real run would refuse."""
+        """Raise the same error as a real run if the machine of a known node still exists but is missing from `survey`."""
         if isinstance(self._real, ChecksSurvey):
             self._real.refuse_unlisted()
 
     def destroy(self) -> None:
-        """Record the deletion of everything."""
+        """Record the deletion of all of the cluster's resources at this provider."""
         for thing in self._real.leftovers():
             self._plan("", f"delete {thing}")
 
@@ -328,7 +334,7 @@ class RehearsalMachines(Machines):
         return self._real.balanced() if isinstance(self._real, Balanced) else ""
 
     def expose(self, targets: Sequence[str]) -> None:
-        """Record that ports are opened or closed."""
+        """Record that this machine's ports for the cluster's ingress would be opened or closed."""
         if isinstance(self._real, Exposes) and bool(targets) != bool(self._real.exposed()):
             self._plan("", f"{'open' if targets else 'close'} ports of this machine for the cluster's ingress")
 
@@ -359,7 +365,7 @@ class RehearsalMachines(Machines):
 
 @dataclass(frozen=True)
 class RehearsalDns:
-    """Reads the zone, and only describes changes."""
+    """A dry-run wrapper that reads a DNS provider's zone and records changes without performing them."""
 
     real: DnsProvider
     plan_line: Callable[[str], None]
@@ -421,7 +427,10 @@ class RehearsalService:
         return self._real.preview(plan, going)
 
     def apply(self, plan: ManagedPlan, going: Collection[str]) -> Sequence[str]:
-        """Record the preview in place of earlier previews. Each preview starts from the real state, so it includes them."""
+        """Record the changes that the plan would make at the managed service, and return the names of the changed resources.
+
+        Each preview starts from the real cluster and so includes the changes of earlier previews, which it replaces.
+        """
         self._rehearsal.machines[:] = self.preview(plan, going)
         return [change.name for change in self._rehearsal.machines if change.action != "keep"]
 

@@ -93,7 +93,10 @@ def _code_of_silence(cluster: Cluster) -> str:
 
 
 def _is_change(order: Order) -> bool:
-    """Return whether a request is known to make a change. Changes made by steps are detected by the guard's transport."""
+    """Return whether a request changes the cluster, so that the `ChangeGuard` must take the cluster's lock first.
+
+    Scripts are not covered here, because the guard wraps the transport and detects the steps that change a node.
+    """
     if isinstance(order, (Api, AtService)):
         return order.changes
     return isinstance(order, DestroyMachines) or (isinstance(order, DeleteMachines) and bool(order.names))
@@ -123,7 +126,7 @@ class _Run:
         self._api_requests.close()
 
     def note_stop(self) -> None:
-        """Explain the effect of the first Ctrl-C."""
+        """Tell the user, after the first Ctrl-C, which steps the run is waiting for and how to stop at once."""
         awaited = [f"{node}: {step.title}" for node, step in sorted(self._awaited.items())] or [self._title]
         self._emit("warning", f"stopping after the current steps ({name_some(awaited)}); press Ctrl-C again to stop at once")
 
@@ -179,7 +182,7 @@ class _Run:
             self._adapters.stop.check()
         self._busy = self._busy or not isinstance(order, (Say, UseLogins, ChoosePlacements, ListOriginals, Prefetch))
         if _is_change(order):
-            # The service may have nothing to change.
+            # A request to a managed service may turn out to change nothing, so the guard need not insist on the lock yet.
             self._begin_change(BeginChange(may_be_unchecked=isinstance(order, AtService)))
         return handler(self, order)
 
@@ -229,7 +232,7 @@ class _Run:
         self._api_requests.prefetch(order.order, self._record)
 
     def _at_service(self, order: AtService) -> Any:
-        assert self._adapters.service  # noqa: S101  only flows of managed clusters order this
+        assert self._adapters.service  # noqa: S101  only the phases of managed clusters send this request
         service, journal = self._adapters.service(), self._adapters.journal
         if not order.changes:
             return order.work(service)
@@ -293,7 +296,7 @@ class _Run:
         return machines, refused
 
     def _supply(self, order: FetchArtifacts) -> Any:
-        assert self._adapters.supply  # noqa: S101  a run without it has no delivery that can grow
+        assert self._adapters.supply  # noqa: S101  a run without this adapter never requests more artifacts
         return self._adapters.supply(order.architectures, order.etcd)
 
     def _make(self, order: MakeMachines) -> tuple[Any, ...]:

@@ -39,7 +39,7 @@ _CGROUP, _LOADAVG = "/sys/fs/cgroup", "/proc/loadavg"
 _HEAD = re.compile(rb"sloth-batch ([0-9a-f]{32}) \d+\n")
 _HEARTBEAT = re.compile(rb"[0-9a-f]{32} b (\d+)\n\Z")
 _KUBELET_UNITS = "kubelet k3s k3s-agent rke2-server rke2-agent"
-_MAX_RESTARTS = 10  # of the kubelet, during one step that depends on the kubelet
+_MAX_RESTARTS = 10  # a step that depends on the kubelet fails after this many kubelet restarts
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*\Z")
 
 
@@ -160,7 +160,7 @@ def parse(steps: Sequence[Step], stdout: bytes) -> list[Result]:
 
 
 def find_running(steps: Sequence[Step], output: bytes) -> Step | None:
-    """Return the running step if this piece of the shell's output ends with a heartbeat."""
+    """Return the step that the node is running, if `output` ends with one of the heartbeat lines that batch.sh prints."""
     beat = _HEARTBEAT.search(output[-64:])
     return steps[int(beat[1]) - 1] if beat and 0 < int(beat[1]) <= len(steps) else None
 
@@ -171,7 +171,7 @@ def failed(step: Step, result: Result) -> bool:
 
 
 def _needs_kubelet(step: Step) -> bool:
-    """Return whether a step waits for Kubernetes on its node. Exactly these steps use `kube-why` as their diagnosis."""
+    """Return whether a step waits for Kubernetes on its node. Only such steps run the `kube-why` script after a timeout."""
     return isinstance(step, (Do, Wait)) and WHY in step.diagnose
 
 
@@ -293,7 +293,7 @@ def _put(number: int, step: Put, tick: float) -> str:
 
 
 def _todo(step: Put) -> str:
-    """Return the path of the marker file that exists next to the step's file until the `then` command has run."""
+    """Return the path of the marker file which shows that a `Put` step has written its file but not yet run `then`."""
     return f"{step.path.rpartition('/')[0]}/.sloth-then-{_short(step.path)}"
 
 

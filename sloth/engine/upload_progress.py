@@ -19,7 +19,7 @@ _PAUSE_SHARE = 0.05  # The pause grows with the elapsed time, because each event
 def report_uploads(
     emit: Callable[[Event], None], *, phase: str, node: str, clock: Callable[[], float] = time.monotonic
 ) -> Iterator[None]:
-    """Emit the progress of one batch's uploads. Uploads that take less than a second emit nothing."""
+    """Emit progress events for the uploads to a node during the `with` block. Uploads shorter than a second emit nothing."""
     reporter = ByteReporter(emit, Event(kind="progress", phase=phase, node=node, title=UPLOAD), clock)
     token = upload_observer.set(reporter.observe)
     try:

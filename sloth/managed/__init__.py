@@ -1,1 +1,1 @@
-"""Supports managed clusters (EKS, GKE and AKS), which have their own layout in the state and some phases of their own."""
+"""Contains the phases and the saved data that are specific to managed clusters (EKS, GKE and AKS)."""

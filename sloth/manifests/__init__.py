@@ -1,1 +1,1 @@
-"""Loads manifests as named texts from files, directories, stdin, URLs, kustomizations and Helm charts."""
+"""Loads the text of Kubernetes manifests from files, directories, stdin, URLs, kustomizations and Helm charts."""

@@ -1,1 +1,1 @@
-"""Parses an English sentence into a request. The grammar has no knowledge of clusters."""
+"""Parses a user's English sentence into a structured request for the assistant. The grammar has no knowledge of clusters."""

@@ -1,1 +1,4 @@
-"""The write-ahead log of the databases of the template `postgres`. See docs/decisions/0102-write-ahead-log.md."""
+"""Manages the write-ahead log (WAL) archives that allow point-in-time recovery of `use: postgres` databases.
+
+See docs/decisions/0102-write-ahead-log.md.
+"""

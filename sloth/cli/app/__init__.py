@@ -1,1 +1,4 @@
-"""Implements `sloth app`, which manages a `use: app` entry as a unit by building on `addons`, `status` and `kube`."""
+"""Implements `sloth app`, which deploys and manages an application (an entry with `use: app` in `spec.addons`).
+
+The commands build on `sloth addons`, `sloth status` and `sloth kube`.
+"""

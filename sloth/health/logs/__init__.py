@@ -1,1 +1,1 @@
-"""Reads failures from the logs of programs, for the health of applications and for the assistant."""
+"""Finds errors and failed requests in container logs, for the health checks of applications and for the assistant."""

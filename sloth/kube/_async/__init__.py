@@ -1,1 +1,4 @@
-"""The async client, and everything that it does with a cluster. `make sync` writes the sync half, `sloth.kube._sync`, from it."""
+"""Contains the async client and all of its operations on a cluster.
+
+`make sync` generates the package `sloth.kube._sync` from the asynchronous code.
+"""

@@ -1,4 +1,4 @@
-"""Determines from the live objects what a change would destroy. Every part of sloth that writes to a cluster uses this.
+"""Determines what a change to live Kubernetes objects would destroy. All code that writes to a cluster uses these rules.
 
     losses = client.run(find_losses("delete", live))
 

@@ -1,1 +1,1 @@
-"""Implements `sloth autoscaler`, the provider from which the Kubernetes cluster-autoscaler requests nodes."""
+"""Implements `sloth autoscaler`, the service that the Kubernetes cluster-autoscaler calls to add and remove nodes."""

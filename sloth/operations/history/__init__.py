@@ -1,1 +1,1 @@
-"""Reads the history that nodes keep."""
+"""Reads the resource usage history that each node records, for the web UI's graphs and the assistant's analyses."""

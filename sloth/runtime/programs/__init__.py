@@ -1,1 +1,1 @@
-"""Runs other programs against a cluster, for `sloth kube with`."""
+"""Runs external programs, such as kubectl and helm, with access to a cluster, for `sloth kube with`."""

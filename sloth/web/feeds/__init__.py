@@ -1,4 +1,4 @@
-"""Registers the feeds of /api/live by name."""
+"""Registers the feeds, which are the named streams of live updates that a browser can subscribe to at /api/live."""
 
 from __future__ import annotations
 

@@ -1,1 +1,4 @@
-"""Authenticates users of the web UI with owner tickets, local accounts or OpenID Connect, and programs with API tokens."""
+"""Authenticates users of the web UI, and programs that have an API token.
+
+A user logs in with the one-time link that `sloth ui` opens, a local account, or OpenID Connect.
+"""

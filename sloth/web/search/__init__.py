@@ -1,1 +1,1 @@
-"""Searches objects and kinds by name, limited to what the user is allowed to list."""
+"""Searches Kubernetes objects and kinds by name for the web UI, limited to what the user is allowed to list."""

@@ -1,1 +1,1 @@
-"""Implements live tables, including the cells for each kind and the informers that keep the `rows` feed up to date."""
+"""Implements the web UI's live tables of Kubernetes objects: the cells for each kind, and the informers that update the rows."""

@@ -1,1 +1,4 @@
-"""Reads the objects of a backup with a real etcd and API server (docs/decisions/0073-one-namespace.md)."""
+"""Reads the Kubernetes objects in a backup by starting a temporary etcd and API server on its snapshot.
+
+See docs/decisions/0073-one-namespace.md.
+"""

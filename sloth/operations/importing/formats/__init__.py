@@ -1,1 +1,4 @@
-"""Contains an importer for each supported tool. Each tool is tied to one provider, so these modules may refer to it by name."""
+"""Contains an importer for the configuration format of each supported tool, such as eksctl or kind.
+
+Each tool implies one sloth provider, so these modules are allowed to refer to that provider by name.
+"""
