@@ -39,9 +39,9 @@ def preview_addons(cluster: Cluster, before: Cluster, fetcher: Fetcher, warn: Ca
 
 
 def _predict_own(plan: AddonPlan, addon: Chosen, cluster: Cluster, fetcher: Fetcher, action: str) -> AddonPlan:
-    """Predict a bundled addon's objects.
+    """Predict the Kubernetes objects of an addon that is bundled with sloth.
 
-    They depend only on the spec, lock file and sloth version, whose digests a plan saves.
+    The objects depend only on the spec, the lock file and the sloth version, and a saved plan already records those inputs.
     """
     with suppress(ConfigError):  # the addon's images are unknown until the hosts have been queried
         plan = replace(plan, objects=_changes(addon.objects(cluster.delivery), action))
@@ -79,7 +79,10 @@ def _changes(objects: Sequence[Object], action: str) -> tuple[ObjectChange, ...]
 
 
 def _slow_digest(texts: Sequence[str], cluster: Cluster) -> str:
-    """Hash secrets with scrypt, like passphrases, so that guessing is expensive. A new cluster has no key for a keyed hash."""
+    """Hash secrets for a plan, using scrypt so that guessing a secret from its digest is expensive.
+
+    A keyed hash is not possible, because a new cluster has no key yet.
+    """
     if not texts:
         return ""
     salt = cluster.spec.name.encode()

@@ -26,7 +26,10 @@ if TYPE_CHECKING:
 
 
 def settle_volumes(context: RunContext, before: Record, runs: Sequence[Cluster]) -> Aftermath:
-    """Restore the PVCs that were lost, or found to be lost, during these batches from their backups."""
+    """Restore from backups the PVCs whose volumes this run has lost or has found to be lost.
+
+    `runs` contains the cluster as each batch of node changes left it.
+    """
     last = runs[-1]
     kept = frozenset[str]().union(*(run.kept_volumes for run in runs))
     lost = [*last.lost_volumes, *lost_earlier(context, before, {volume.name for volume in last.lost_volumes} | kept)]
@@ -71,7 +74,7 @@ class Aftermath:
 
     lost: Sequence[VolumeView] = ()
     results: Sequence[ClaimResult] = ()
-    in_doubt: Collection[str] = ()  # volumes that may have a backup that `lost` does not show
+    in_doubt: Collection[str] = ()  # names of the lost volumes that may have a backup although none was found
 
     @property
     def without_data(self) -> list[VolumeView]:
@@ -115,7 +118,10 @@ def restore_lost(context: RunContext, lost: Sequence[Volume]) -> Aftermath:
 
 
 def with_advice(outcome: Outcome, after: Aftermath, usual: str) -> Outcome:
-    """Add the lost volumes and a suggested next command to an outcome. The command is `usual` unless the volumes need another."""
+    """Add the lost volumes and a suggested next command to a command's output.
+
+    `usual` is the command to suggest if no volume was lost or restored.
+    """
     if not (after.lost or after.results):
         return replace(outcome, text=f"{outcome.text}\nnext: {usual}") if usual else outcome
     lines = []

@@ -1,4 +1,4 @@
-"""Supports the autoscaling notes in plans and in the `up` prompt: who receives the cloud's token, and the cost at `max`."""
+"""Prepares the notes on autoscaling for a plan or prompt: the credentials that nodes receive, and the pools that changed."""
 
 from __future__ import annotations
 

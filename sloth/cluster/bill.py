@@ -1,4 +1,4 @@
-"""Estimates a plan's cost from the placements of its nodes. For managed clusters, see `sloth.managed.prices`."""
+"""Estimates a plan's cost from the size and location of each node. For managed clusters, see `sloth.managed.prices`."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def _expect_placement(cloud: Cloud, spec: ClusterSpec, pool: str, location: str)
 
 
 def _with_price(cloud: Cloud, spec: ClusterSpec, placement: Placement) -> Placement:
-    """Add the current price to a placement that has no saved price."""
+    """Add the cloud's current price to a machine's placement (its size and location) if no price was saved."""
     if "price" in placement or "size" not in placement or placement.get("spot"):
         return placement
     size, location = placement["size"], placement["location"]

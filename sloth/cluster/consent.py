@@ -39,10 +39,11 @@ class Consent:
 def ask_once(
     context: RunContext, loss: Loss, question: str = "", *, yes: bool, allowed: bool, outages: Outages | None = None
 ) -> frozenset[str]:
-    """Refuse, confirm or print these losses, and limit the rest of the run to them.
+    """Get the user's consent to the listed data loss, and forbid any other loss for the rest of the run.
 
-    `question` is any other text that needs confirmation. `allowed` is true if the command has `--allow-data-loss`. `outages` are
-    included in the prompt, or printed as warnings if there is no prompt.
+    Depending on the flags, the losses are refused, shown in a prompt, or printed as a warning. `question` is any other text that
+    needs confirmation. `allowed` is true if the command has `--allow-data-loss`. `outages` are included in the prompt, or printed
+    as warnings if there is no prompt.
 
     Returns the run's `shown_losses`, which the context passes to every cluster that it builds from now on. Raises KubernetesError
     or UsageError.

@@ -189,7 +189,11 @@ def _delete(context: RunContext, flow: list[Phase], lost: Sequence[Volume]) -> N
 
 
 def _forget(context: RunContext, accounts: Accounts, *, force: bool, backups: bool, network_stays: bool) -> None:
-    """Delete the state, unless repeating the command would then match by name and delete another cluster with the same name."""
+    """Delete the cluster's state after `down`, or reduce the state to proof of ownership if a network remains.
+
+    The whole state is kept if another cluster has the same name, because repeating `down --force` without a state would match
+    resources by name and delete that cluster.
+    """
     if force and not accounts.by_name and accounts.namesakes():
         context.warn("the state was kept, because another cluster has this name; `sloth down` without --force drops the state")
     else:
@@ -299,10 +303,10 @@ def _has_record(context: RunContext) -> bool:
 
 
 def _accounts(context: RunContext, clouds: list[Cloud], *, force: bool, keep_addresses: bool) -> Accounts:
-    """Collect the adapters of the clouds.
+    """Collect the cloud accounts in which `down` will delete resources.
 
-    `force` matches resources by name only if there is no state, because the flag has other meanings when a state exists.
-    Raises UsageError if the user wants to keep addresses, but the addresses are not kept yet.
+    `force` matches resources by name only if there is no state, because the flag has other meanings when a state exists. Raises
+    UsageError if `--keep-addresses` is given but the pools' `keepAddresses` setting is missing or has not been applied.
     """
     adapters = [(cloud, context.service if context.is_managed else context.machines(cloud.name)) for cloud in clouds]
     able = [(cloud, adapter) for cloud, adapter in adapters if isinstance(adapter, KnowsOwners)]

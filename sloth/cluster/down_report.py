@@ -55,7 +55,7 @@ class Accounts:
         return found
 
     def list_released_addresses(self) -> list[str]:
-        """Describe the kept addresses that are released with the cluster."""
+        """Describe the IP addresses that `keepAddresses` has preserved so far, but that are released with the cluster."""
         return [line for _, account in self.clouds for line in account.owners().released_addresses]
 
     def list_unkept_addresses(self) -> list[str]:

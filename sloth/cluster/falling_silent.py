@@ -74,7 +74,10 @@ def run_past_silence(context: RunContext, phases: Sequence[Phase], cluster: Clus
 
 
 def _find_fallen(failure: SlothError | ManyErrors, phase: Phase, cluster: Cluster) -> dict[str, Exception]:
-    """Return the errors by node if unreachable nodes were the only failure and the run may continue, or else an empty dict."""
+    """Map each node that became unreachable to its error, if the run can continue without those nodes.
+
+    The result is empty if anything else failed, or if the phase changes one node at a time.
+    """
     errors = flat([failure])
     names = {node.name for node in cluster.answering}
     if not isinstance(phase, _PARALLEL) or not all(is_silence(error) and error.where in names for error in errors):
@@ -83,7 +86,10 @@ def _find_fallen(failure: SlothError | ManyErrors, phase: Phase, cluster: Cluste
 
 
 def _is_scaled(start: Cluster, record: Record) -> bool:
-    """Return whether the autoscaler has added nodes during a loan of the lock. The old plan would drop them from the state."""
+    """Return whether the autoscaler added nodes while this run had lent it the cluster's lock.
+
+    The run cannot be retried in that case, because its original plan would drop those nodes from the state.
+    """
     known = {lease.name for lease in (*start.record.leases, *start.plan.leases)}
     return any(lease.name not in known for lease in record.leases)
 

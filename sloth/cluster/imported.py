@@ -1,7 +1,7 @@
-"""Compares an imported state that has no run history with its cluster, for `up --trust-import`, `down` and restores.
+"""Checks whether an imported state still matches its cluster, for `up --trust-import`, `down` and restores.
 
-Such a state was exported by an earlier release. `sloth.phases.unfinished` refuses other changes until the state is trusted or has
-been brought up to date.
+The check is needed for a state that an earlier release exported, because such a state has no run history to compare.
+`sloth.phases.unfinished` refuses other changes until the state is trusted or has been brought up to date.
 """
 
 from __future__ import annotations
@@ -143,9 +143,10 @@ def accept_import(options: Options, replacing: Collection[str]) -> None:
 
 
 def _require_current(options: Options, loaded: Loaded, record: Record, replacing: Collection[str]) -> None:
-    """Refuse an imported state that has gaps, or that cannot be checked because the control plane is unreachable.
+    """Refuse an imported state that lacks nodes, keys or an upgrade that the running cluster has.
 
-    An unchecked state is refused too, because `up` might reach the control plane a moment later.
+    The state is also refused if the control plane is unreachable, because `up` might reach the control plane a moment later and
+    apply a state that was never checked.
     """
     found = _refuse_gaps(options, loaded, replacing)
     has_pools = {lease.pool for lease in record.leases} <= {pool.name for pool in loaded.spec.pools}
@@ -214,7 +215,7 @@ def _drop_mark(options: Options, cluster: str) -> None:
 
 
 def _list_unknown_copies(options: Options, loaded: Loaded, record: Record) -> list[str]:
-    """Warn about copies that `--keep-volumes` made after the export, because each may be the only copy of its volume."""
+    """Return a warning for each volume copy that `--keep-volumes` made after the export, as it may be the only copy."""
     with suppress(SlothError):
         place = place_of(options, loaded.spec)
         known = {kept.copy.file for kept in kept_volumes(record)}

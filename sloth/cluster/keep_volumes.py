@@ -93,9 +93,10 @@ def store_copies(context: RunContext, volumes: Sequence[Volume]) -> None:
 
 
 def _must_reuse(context: RunContext, earlier: KeptVolume, place: Place, absent: Collection[str]) -> bool:
-    """Return whether the earlier copy is the only complete data, because the node is new or has been partly cleaned.
+    """Return whether a volume's copy from an interrupted run must be reused instead of copying the volume again.
 
-    Raises SlothError if that copy is damaged.
+    That copy is the only complete data if the node has already been recreated or partly cleaned. Raises SlothError if the copy is
+    needed but damaged.
     """
     name = earlier.copy.node
     node = context.record.node(name)
@@ -209,7 +210,7 @@ class _InstallPackers:
     title: str = "Install the programs for copies"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        # Install jq too, because whether the job must run on this node is known only after the drain.
+        # Install jq too, because it is known only after the drain whether the copy job, which needs jq, must run on this node.
         scripts = {node.name: once([install_packers(), install_jq()]) for node in cluster.nodes if node.name in self.names}
         yield Each(title=self.title, scripts=scripts)
         return cluster

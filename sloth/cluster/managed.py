@@ -47,7 +47,10 @@ def phases(context: RunContext, to_replace: Collection[str], agree: Agree, *list
 
 
 class _KeepSpec:
-    """A phase that saves the spec on every attempt until the cluster exists, for `down --cluster` after an interruption."""
+    """A phase that saves the spec in the state for as long as the managed cluster does not exist.
+
+    `down --cluster` needs the saved spec to clean up after an interrupted creation.
+    """
 
     title = "Save the spec"
 

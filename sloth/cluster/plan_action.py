@@ -1,4 +1,4 @@
-"""Previews `up`: the work of `sloth plan`."""
+"""Implements `sloth plan`, which shows what `sloth up` would change."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def show_plan(
     summary: Path | None = None,
     or_validate: bool = False,
 ) -> Outcome:
-    """Run the flow of `up` with rehearsing adapters and show the changes. Raises SlothError."""
+    """Perform a dry run of `up`, and show the changes that it would make. Raises SlothError."""
     with write_summary(summary, "plan") as page:
         if out:
             check_target(out)
@@ -56,7 +56,7 @@ def show_plan(
             options.user.warn(text)
         if out and options.empty_targets:
             options.user.warn("an empty value stops `sloth up` from applying this plan with the same options")
-        # The terminal names untested addons only until they are applied, but programs always get that warning.
+        # The terminal warns about an untested addon only until it is applied, but machine-readable output always has the warning.
         warnings = [found.new_overlays, *check_addons(found.cluster.spec, found.cluster.record, PLAN)]
         warnings = list(dict.fromkeys(filter(None, [*warnings, *options.user.list_warnings()])))
         if summary:
@@ -70,7 +70,7 @@ def show_plan(
 
 
 def _warn_of_stand_in(found: Rehearsed) -> list[str]:
-    """Return the warning for a new cluster of a distribution that tests know only as a stand-in."""
+    """Return a warning if the plan creates a K3s or RKE2 cluster, because sloth is tested only with imitations of those."""
     name = found.loaded.spec.kubernetes.distribution
     is_new = not found.revision or not any(found.world.values())
     if not is_new or not isinstance(registry.distribution(name), K3sFamily):

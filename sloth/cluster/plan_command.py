@@ -1,4 +1,4 @@
-"""`sloth plan`: preview `sloth up`."""
+"""Defines the `sloth plan` command, which previews `sloth up`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ OrValidate = Annotated[bool, typer.Option("--or-validate", help="Without usable 
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the command."""
 
     @verb(app, "plan", output=PlanOutput, adapt=adapt)
     def plan(

@@ -1,7 +1,7 @@
-"""Plan files: written by `sloth plan --out`, compared with a new plan by `sloth up FILE`.
+"""Reads and writes the plan files that `sloth plan --out` saves and `sloth up FILE` applies.
 
-`up` never executes the file: it plans again and continues only if the result is the same. So the digest detects damage and edits,
-and a forged file can only be refused.
+`up` never executes the file. It plans again, and continues only if the new plan matches the saved plan. The file's digest
+therefore only has to detect damage and edits, and a forged file can at worst make `up` refuse to run.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ def check_target(path: Path) -> None:
 
 
 def save(path: Path, plan: SavedPlan) -> str:
-    """Write the file atomically, mode 0600; return its digest. Raises StateError."""
+    """Write the plan file atomically with mode 0600, and return its digest. Raises StateError."""
     content = {"kind": KIND, "format": FORMAT, **{field.name: getattr(plan, field.name) for field in fields(plan)}}
     digest = _digest(content)
     text = json.dumps({"digest": digest, **content}, indent=1, ensure_ascii=False)
@@ -134,13 +134,13 @@ def _unreadable(path: Path, why: str) -> ConfigError:
 
 
 def _digest(content: Mapping[str, Any]) -> str:
-    """Digest of the content in canonical form: key order and white space do not matter."""
+    """Hash a plan's content in a canonical form, so that key order and white space do not matter."""
     text = json.dumps(content, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
     return "sha256:" + hashlib.sha256(text.encode("utf-8", "surrogatepass")).hexdigest()
 
 
 def masked(value: Any) -> Any:
-    """The value as JSON with masked secrets."""
+    """Return a JSON-compatible copy of the value in which all secrets are masked."""
     if isinstance(value, Mapping):
         return {str(key): masked(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
@@ -149,12 +149,12 @@ def masked(value: Any) -> Any:
 
 
 def spec_digests(raw: Mapping[str, Any]) -> dict[str, str]:
-    """Path -> digest of each value in a spec, to name changes without storing values."""
+    """Map the path of each value in a spec to its digest, so that a plan can name changed settings without storing values."""
     return {path: _digest_value(path, value) for path, _, value in _leaves(raw)}
 
 
 def add_new_defaults(plan: SavedPlan, loaded: Loaded) -> SavedPlan:
-    """Complete the spec of another build's plan with the defaults that only this one fills in. They are not the user's edits."""
+    """Adjust a plan that another build of sloth saved, so that changed defaults are not reported as edits of the spec."""
     if plan.build == digest_build():
         return plan
     digests = spec_digests(loaded.raw)
@@ -165,12 +165,12 @@ def add_new_defaults(plan: SavedPlan, loaded: Loaded) -> SavedPlan:
     }
     kept = {path: digest for path, digest in plan.spec.items() if path in digests or not _is_former_default(path, digest)}
     if _EMPTY_SSH in digests and not any(path.startswith(_EMPTY_SSH) for path in kept):
-        kept[_EMPTY_SSH] = digests[_EMPTY_SSH]  # a section without values is a value itself
+        kept[_EMPTY_SSH] = digests[_EMPTY_SSH]  # an empty section has its own digest, like a value
     return replace(plan, spec={**defaults, **kept})
 
 
 def _is_former_default(path: str, digest: str) -> bool:
-    """Whether an earlier release filled in this value, which is now left to the user's ssh_config."""
+    """Return whether this value is an SSH default that earlier releases filled in, and that now comes from ssh_config."""
     return any(re.fullmatch(pattern, path) and digest == _digest_value(path, value) for pattern, value in _FORMER_DEFAULTS)
 
 
@@ -180,7 +180,7 @@ def _digest_value(path: str, value: Any) -> str:
 
 @cache
 def digest_build() -> str:
-    """Hash this sloth's Python files."""
+    """Hash sloth's own Python files, to tell whether a plan was saved by the same build."""
     digest = hashlib.sha256()
     for file in sorted(Path(__file__).parents[1].rglob("*.py")):
         digest.update(file.read_bytes())
@@ -188,7 +188,7 @@ def digest_build() -> str:
 
 
 def _leaves(value: Any, path: str = "", keys: Keys = ()) -> Iterator[tuple[str, Keys, Any]]:
-    """Yield each plain value, with its path for people and the keys that lead to it."""
+    """Yield the readable path, the keys and the value of each leaf in a nested document."""
     if isinstance(value, Mapping) and value:
         for key, item in value.items():
             yield from _leaves(item, f"{path}.{key}" if path else str(key), (*keys, key))

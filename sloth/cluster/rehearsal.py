@@ -1,4 +1,4 @@
-"""Rehearses `sloth up`, for `sloth plan` and for commands that must know its changes in advance."""
+"""Performs a dry run of `sloth up`, for `sloth plan` and for commands that must know the changes in advance."""
 
 from __future__ import annotations
 
@@ -57,30 +57,30 @@ if TYPE_CHECKING:
     from sloth.config.load import Loaded
     from sloth.manifests.external_addon import ExternalAddons
 
-World = Mapping[str, Mapping[str, Mapping[str, Any]]]  # provider -> node -> id and whether it runs
+World = Mapping[str, Mapping[str, Mapping[str, Any]]]  # provider -> node -> the machine's ID and whether it is running
 
-_SHOWN = 18  # lines of what moved; the panel shows 20
+_SHOWN = 18  # how many differences the error for an outdated plan lists; the error panel shows 20 lines
 
 
 @dataclass(frozen=True, kw_only=True)
 class Rehearsed:
-    """Inputs and results of a rehearsal."""
+    """The inputs and results of a dry run of `up`."""
 
     loaded: Loaded
     document: Mapping[str, Any]  # the spec as `up` would record it
-    revision: int  # of the record; 0 = there is none
-    version: str  # Kubernetes
+    revision: int  # the state's revision, or 0 if there is no state
+    version: str  # the Kubernetes version
     plan: UpPlan
     world: World
     cluster: Cluster  # as the run would leave it
-    fetcher: ExternalAddons  # has the sources of addons as they were read
-    new_overlays: str = ""  # a sentence about overlays that the cluster was last applied without
-    saved: SavedPlan | None = None  # the plan that it has confirmed
-    seal_renderings: Callable[[], str] = str  # returns those of its charts for a plan file
+    fetcher: ExternalAddons  # holds the addon sources that the dry run read
+    new_overlays: str = ""  # a warning about spec overlays that were not used when the spec was last applied
+    saved: SavedPlan | None = None  # the saved plan that this dry run has confirmed
+    seal_renderings: Callable[[], str] = str  # returns the rendered Helm charts, encrypted for a plan file
 
     @property
     def edits(self) -> list[str]:
-        """The paths at which the spec differs from the applied one."""
+        """List the paths of the settings that differ from the applied spec."""
         return list_edited_settings(self.cluster.record.document, self.document)
 
     def as_saved(self) -> SavedPlan:
@@ -89,9 +89,10 @@ class Rehearsed:
 
 
 def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = (), *, repeating: SavedPlan | None = None) -> Rehearsed:
-    """Run the flow of `up` with rehearsing adapters, without changes and without the lock. Raises SlothError.
+    """Run the phases of `up` as a dry run, which changes nothing and does not take the lock. Raises SlothError.
 
-    When `repeating` a saved plan, the run uses that plan's renderings of charts, and does without the secrets that it lacked.
+    `repeating` is a saved plan that is being verified. The dry run then reuses that plan's rendered Helm charts, and skips the
+    secrets that were not read for that plan.
     """
     if targets:
         refuse_managed(loaded.spec, NO_TARGET)
@@ -135,7 +136,7 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = (), *, r
 
 
 def _warn_of_side_effects(context: RunContext, loaded: Loaded, cluster: Cluster, after: Record) -> None:
-    """Warn of what `up` would do, or leave undone, without a step that shows it."""
+    """Warn about the effects of `up` that no step of the plan shows, and about spec values that `up` will not apply."""
     for text in describe_undone(find_undone(context.options, loaded, cluster.record)):
         context.warn(text)
     for name, kept in after.deployed_images.items():
@@ -145,7 +146,7 @@ def _warn_of_side_effects(context: RunContext, loaded: Loaded, cluster: Cluster,
 
 
 def _rehearse_managed(context: RunContext) -> tuple[Cluster, Cluster, UpPlan]:
-    """Return the cluster before and after the run, and its plan."""
+    """Perform the dry run for a managed cluster, and return the cluster before and after the run, and the plan."""
     losses: list[str] = []
     cluster = context.cluster()
     after, plan = _run_phases(context, managed.phases(context, (), lambda nodes, _: losses.extend(nodes)), cluster)
@@ -153,7 +154,7 @@ def _rehearse_managed(context: RunContext) -> tuple[Cluster, Cluster, UpPlan]:
 
 
 def _rehearse_turns(context: RunContext, request: Request) -> tuple[Cluster, Cluster, UpPlan]:
-    """Return the cluster before and after the first turn, and the plan of all turns."""
+    """Simulate the first batch of node changes, and return the cluster before and after it, and the plan for all batches."""
     change = plan_change(context, request, Consent(yes=True))
     first, *later = change.turns
     cluster = replace(context.cluster(as_recorded=True), plan=first.plan)
@@ -189,7 +190,7 @@ def _run_phases(
     rehearsal.leaving = cluster.plan.leaving
     include_leaving_hosts(context, cluster.plan.later)
     after = context.run(order, replace(cluster, lose_volumes=True, confirm=lambda _: None, shown_losses=None, shows_bill=True))
-    context.record = cluster.record  # without what the rehearsal predicted
+    context.record = cluster.record  # discard the changes that the dry run made to the state in memory
     if targets:
         refuse_spread([(x.phase, x.node, x.title) for x in rehearsal.changes], cluster, targets)
     predict_turns(rehearsal, later)
@@ -198,12 +199,12 @@ def _run_phases(
 
 
 def _describe_machines(machines: Iterable[Machine]) -> dict[str, Any]:
-    """Return what must be unchanged when a saved plan is applied."""
+    """Return each machine's ID and whether it is running. Both must be unchanged when a saved plan is applied."""
     return {machine.name: {"id": machine.id, "running": machine.running} for machine in machines}
 
 
 def saved(loaded: Loaded, *, revision: int, version: str, plan: UpPlan | None = None, world: World | None = None) -> SavedPlan:
-    """The current plan with all its inputs."""
+    """Build the contents of a plan file, which are the plan and the inputs that it depends on."""
     from sloth.artifacts.lock import lock_digest
     from sloth.cluster.plan_file import digest_build, masked, spec_digests
     from sloth.runtime.lock_file import lock_path
@@ -223,7 +224,10 @@ def saved(loaded: Loaded, *, revision: int, version: str, plan: UpPlan | None = 
 
 
 def still_true(then: SavedPlan, options: Options, loaded: Loaded) -> Rehearsed:
-    """Plan again and compare, unless nothing is left to do. Raises StateError `plan/moved` with all differences."""
+    """Check that a saved plan is still valid by planning again, and return the new dry run.
+
+    Raises the StateError `plan/moved` with all differences, unless the new plan has nothing left to do.
+    """
     from sloth.cluster.plan_file import add_new_defaults
     from sloth.runtime.kept_version import version_of
     from sloth.runtime.spec import state_of
@@ -238,7 +242,7 @@ def still_true(then: SavedPlan, options: Options, loaded: Loaded) -> Rehearsed:
         if not inputs:
             raise
         raise has_moved([*inputs, f"cannot inspect machines and nodes: {error}"], then) from error
-    if not (again.plan.has_changes or again.plan.addons or again.edits):  # as after its first run, or a colleague's
+    if not (again.plan.has_changes or again.plan.addons or again.edits):  # someone may have applied the plan already
         return replace(again, saved=then)
     found = describe_changes(then, again.as_saved())
     external = {each.name for each in loaded.spec.addons if each.external}
@@ -249,13 +253,13 @@ def still_true(then: SavedPlan, options: Options, loaded: Loaded) -> Rehearsed:
 
 
 def same_revision(checked: Rehearsed, record: Record) -> None:
-    """Last comparison, under the lock: another run since `still_true` has changed the revision. Raises StateError."""
+    """Raise StateError if another run has changed the state since `still_true` verified the plan. Call this under the lock."""
     if checked.saved and record.revision != checked.revision:
         raise has_moved([f"state: planned with revision {checked.revision}, now {record.revision}"], checked.saved)
 
 
 def has_moved(found: Sequence[str], then: SavedPlan) -> StateError:
-    """The error for an outdated plan."""
+    """Build the error for a saved plan that is outdated, listing the differences in `found`."""
     from sloth.cluster.plan_file import digest_build
 
     count = pluralize(len(found), "difference")

@@ -24,7 +24,8 @@ from sloth.phases.server import api_order
 if TYPE_CHECKING:
     from sloth.kube import Client
 
-# kubernetes/cloud-provider, service/helpers/helper.go; aws-load-balancer-controller, pkg/service/model_builder.go
+# The finalizers of Services that have a load balancer. Sources: kubernetes/cloud-provider, service/helpers/helper.go, and
+# aws-load-balancer-controller, pkg/service/model_builder.go.
 _BALANCED = ("service.kubernetes.io/load-balancer-cleanup", "service.k8s.aws/resources")
 _KEEPS_BALANCER = ("-loadbalancer-disown", "-loadbalancer-preserve")  # annotations at DigitalOcean and Linode
 _GATEWAYS = "gateways.gateway.networking.k8s.io"

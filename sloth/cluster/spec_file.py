@@ -28,7 +28,8 @@ def read_draft() -> dict[str, bytes]:
 def write_back(texts: Mapping[str, bytes], before: Mapping[str, bytes]) -> None:
     """Replace each file atomically, preserving its mode and any symlink. `before` contains the expected current contents.
 
-    Raises ConfigError, and changes nothing, if a file was modified in the meantime or cannot be written.
+    Raises ConfigError if a file was modified in the meantime or cannot be written. That file is left unchanged, but the files
+    before it have already been replaced.
     """
     for name, text in texts.items():
         path = Path(name).resolve()

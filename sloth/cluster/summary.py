@@ -1,6 +1,6 @@
-"""Markdown for `--summary FILE`, suitable for a job's summary page.
+"""Builds the Markdown for `--summary FILE`, which is meant for the summary page of a CI job.
 
-Texts from specs, clouds and nodes are escaped, so that they cannot become links, images or HTML.
+Text from specs, clouds and nodes is escaped, so that it cannot become links, images or HTML.
 """
 
 from __future__ import annotations
@@ -20,25 +20,25 @@ from sloth.model.up_plan import UpPlan
 from sloth.model.words import name_some, pluralize, printable
 from sloth.terminal.json_view import errors_of
 
-_ROWS = 200  # of one table; job pages have a limit of 1 MiB
+_ROWS = 200  # the maximum number of rows in a table, because CI job summaries are limited to 1 MiB
 _FAILURES = 20
-_EVIDENCE = 20  # lines
+_EVIDENCE = 20  # how many lines of an error's detail are shown
 _MARKUP = re.compile(r"([\\`*_\[\]{}|~#!])")
 
 
 def page_text(verb: str, cluster: str, lines: Sequence[str], *, ok: bool, took: str, is_risky: bool = False) -> str:
-    """The whole page: a heading with the outcome, the content, the duration."""
+    """Build the whole summary, which has a heading with the outcome, the given lines, and the duration."""
     name = f" {plain(cluster)}" if cluster else ""
     outcome = "❌" if not ok else "⚠️" if is_risky else "✅"
     return "\n".join([f"### {outcome} sloth {verb}{name}", "", *lines, "", f"{took}", "", ""])
 
 
 def plan_lines(data: UpPlan, warnings: Sequence[str] = ()) -> list[str]:
-    """The plan as the terminal shows it."""
+    """Render the plan as the terminal shows it, in a code block that is followed by the warnings."""
     screen = StringIO()
     show_plan(data, Console(file=screen, color_system=None, force_terminal=False, highlight=False), up="")
     lines = printable(redact(screen.getvalue()), lines=True).splitlines()
-    if len(lines) > _ROWS:  # deletions come first, outages and losses last
+    if len(lines) > _ROWS:  # cut the middle, because deletions come first, and outages and losses come last
         lines[_ROWS // 2 : -_ROWS // 2] = [f"… {len(lines) - _ROWS} more lines, which the log has"]
     return [*fenced(lines), *warning_lines(warnings)]
 
@@ -49,7 +49,7 @@ def warning_lines(warnings: Sequence[str]) -> list[str]:
 
 
 def up_lines(data: dict[str, Any], nodes: Sequence[dict[str, str]], silent: Container[str] = ()) -> list[str]:
-    """Completed changes, and the current nodes."""
+    """Build the summary of `up`, which lists the completed changes and the current nodes."""
     addons = [f"addon {each['name']}" for each in data.get("addons", ())]
     changed = set(data["changed"])
     count = pluralize(sum(row["node"] not in silent for row in nodes), "node")
@@ -70,7 +70,7 @@ def up_lines(data: dict[str, Any], nodes: Sequence[dict[str, str]], silent: Cont
 
 
 def volume_lines(after: Aftermath) -> list[str]:
-    """Restored claims, lost volumes, and the commands for those."""
+    """Build the tables of restored PVCs and lost volumes, and the commands that restore or reset the lost volumes."""
     restored = [(plain(str(result)),) for result in after.results if result.is_restored]
     lost = [(plain(str(view.volume)),) for view in after.without_data]
     lines = ["", *_table(("restored",), restored)] if restored else []
@@ -81,14 +81,14 @@ def volume_lines(after: Aftermath) -> list[str]:
 
 
 def down_lines(data: dict[str, Any]) -> list[str]:
-    """Deleted resources."""
+    """Build the summary of `down`, which lists the deleted resources."""
     lines = [f"{len(data['deleted'])} deleted, {len(data['left'])} left.", ""]
     things = [*data["deleted"], *(f"the data of {volume['title']}" for volume in data.get("volumes", ()))]
     return lines + _table(("deleted",), [(plain(thing),) for thing in things])
 
 
 def failure_lines(error: SlothError | ManyErrors, log_path: str = "") -> list[str]:
-    """Each error with its evidence and the next command."""
+    """Describe each error with its evidence and the suggested next command."""
     failures = errors_of(error)
     lines: list[str] = []
     for each in failures[:_FAILURES]:
@@ -103,13 +103,13 @@ def failure_lines(error: SlothError | ManyErrors, log_path: str = "") -> list[st
 
 
 def plain(text: str) -> str:
-    """Escape text for Markdown, on one line, also in a table cell."""
+    """Escape text for Markdown and put it on one line, so that it is also safe in a table cell."""
     one = " ".join(redact(text).split())
     return _MARKUP.sub(r"\\\1", one.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;"))
 
 
 def code(text: str) -> str:
-    """Text as inline code, whatever backticks it contains."""
+    """Format text as inline code, even if the text contains backticks."""
     one = " ".join(redact(text).split()) or " "
     fence = "`" * (max((len(run) for run in re.findall("`+", one)), default=0) + 1)
     pad = " " if one.startswith("`") or one.endswith("`") else ""
@@ -117,7 +117,7 @@ def code(text: str) -> str:
 
 
 def fenced(lines: Iterable[str]) -> list[str]:
-    """A code block that its content cannot end."""
+    """Wrap lines in a code block whose fence is longer than any run of backticks in the lines."""
     body = list(lines)
     longest = max((len(run) for line in body for run in re.findall("`+", line)), default=0)
     fence = "`" * max(3, longest + 1)

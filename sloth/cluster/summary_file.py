@@ -1,4 +1,4 @@
-"""`--summary FILE`: appends the result or error of a command as Markdown."""
+"""Implements `--summary FILE`, which appends a command's result or error to a file as Markdown."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from sloth.errors import CaughtUp, ManyErrors, SlothError, UsageError
 
 @dataclass
 class Page:
-    """Content of the summary. The command fills it in."""
+    """The content of the summary, which the command fills in as it runs."""
 
     cluster: str = ""
     lines: Sequence[str] = field(default_factory=tuple)
-    failure: SlothError | ManyErrors | None = None  # of a command that has a result all the same
+    failure: SlothError | ManyErrors | None = None  # an error to report although the command returned a result
     is_risky: bool = False  # the plan loses data, or may be meant for another cluster
 
 
@@ -35,7 +35,7 @@ def write_summary(path: Path | None, verb: str) -> Iterator[Page]:
     _append(path, "")
     try:
         yield page
-    except CaughtUp:  # the command starts again
+    except CaughtUp:  # the command restarts with a newer state, and writes its summary then
         raise
     except (Exception, KeyboardInterrupt) as error:
         failure = as_failure(error)

@@ -62,7 +62,7 @@ def bring_up(
         if remove_first:
             refuse_managed(loaded.spec, NO_REMOVE_FIRST)
         change = partial(_change, options, loaded, request, consent, plan)
-        result, refusal = retry_while_locked(options, change)  # here, so that the summary does not report each attempt
+        result, refusal = retry_while_locked(options, change)  # retry inside the summary, which then reports only one attempt
         if summary:  # import only when needed, because the table code is slow to load
             from sloth.cluster.summary import up_lines, volume_lines
 
@@ -75,7 +75,7 @@ def bring_up(
 def _change(
     options: Options, loaded: Loaded, request: Request, consent: Consent, plan: Path | None
 ) -> tuple[Result, SlothError | None]:
-    """Run the change, and return the result along with any failure of a site or load balancer. Raises SlothError."""
+    """Run the change, and return the result along with the error if the cloud refused the load balancer. Raises SlothError."""
     if loaded.spec.state and (record := peek_record(options, loaded.spec.name)):
         # Check this first, so that a second spec cannot move the state.
         settle_place(options, loaded, record, changes=options.dry_run is None)

@@ -81,7 +81,10 @@ def _version(node: Node, cluster: Cluster, servers: list[str]) -> str:
 
 
 def newer_members(cluster: Cluster) -> dict[str, str]:
-    """Map control-plane nodes to their release if it bundles etcd and is newer than the release that they would receive."""
+    """Find the control-plane nodes whose etcd would be downgraded, and map each node to the release that it runs.
+
+    This happens if the node's release bundles etcd and is newer than the release that the node would receive.
+    """
     found = {}
     for node in cluster.control_plane:
         facts = cluster.fact(node.name)

@@ -67,7 +67,7 @@ class Loss:
             "These volumes of pools are deleted with their nodes, with all that is on them": self.pool_volumes,
             "The data of these volumes is lost": self.volumes,
             kept: self.kept,
-            # Word a move differently from a loss, because consent to a line covers any loss with the same text.
+            # A move must not read like a loss, because the user's consent to a line covers any loss with the same text.
             _MOVING: [f"{volume.title} from {volume.nodes[0]}" for volume in self.moving],
         }
         for title, volumes in parts.items():
@@ -208,7 +208,10 @@ def with_pool_volumes(loss: Loss, record: Record, names: Collection[str]) -> Los
 
 
 def announce_strays(context: RunContext, loss: Loss) -> list[Volume]:
-    """Warn about the stray directories that will be deleted, and return them. The guard before each drain reports volumes."""
+    """Warn about the stray directories (data that no volume uses) that will be deleted, and return them.
+
+    Real volumes are reported later, by the check that runs before each drain.
+    """
     refuse_unseen(loss.strays, context.options.shown_losses)
     for folder in loss.strays:
         context.warn(f"data will be lost: {folder}")

@@ -1,4 +1,8 @@
-"""Keeps the autoscaled node that the sites' DNS records name, when an edit of the spec makes sloth recommend another address."""
+"""Prevents the autoscaler from deleting a node that the user's DNS records may still point to.
+
+sloth recommends an address for the DNS records of the cluster's websites. When an edit of the spec changes that address, the node
+with the old address must stay until the user has updated the records.
+"""
 
 from __future__ import annotations
 
@@ -60,6 +64,6 @@ class _KeepNode:
         return cluster
 
     def _annotate(self, client: Client, _say: object) -> bool:
-        # Without a reason, the annotation counts as the user's, which the autoscaler's server never removes.
+        # Clear the `KEPT` annotation, so that sloth's autoscaler treats the protection as set by the user and never removes it.
         client.patch("nodes", self.name, {"metadata": {"annotations": {SCALE_DOWN_DISABLED: "true", KEPT: None}}})
         return True

@@ -62,7 +62,7 @@ def cancel_removals(context: RunContext, loaded: Loaded, names: Sequence[str]) -
     """
     before = context.record
     if counts := _count_with(loaded, before, names):
-        with suppress(ConfigError, UsageError):  # if the edit fails, the result lists the node that the spec has no room for
+        with suppress(ConfigError, UsageError):  # if the edit fails, the caller learns that `up` will still remove the node
             change = edit(loaded, counts)
             write_edit(context, change)
             loaded = change.loaded
@@ -73,7 +73,10 @@ def cancel_removals(context: RunContext, loaded: Loaded, names: Sequence[str]) -
 
 
 def _count_with(loaded: Loaded, record: Record, names: Sequence[str]) -> dict[str, int]:
-    """Return the pool counts that include these nodes again. Pools whose count was edited since the removal are skipped."""
+    """Return the `count` that each pool needs in the spec to keep these nodes.
+
+    A pool is skipped if the user has edited its count since the removal was requested.
+    """
     goal = record.goal or Goal()
     kept = Counter(lease.pool for lease in record.leases if lease.name in names and lease.name in goal.remove)
     edited = [pool for pool in loaded.spec.pools if kept[pool.name] and goal.counts.get(pool.name) == pool.count]

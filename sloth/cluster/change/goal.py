@@ -26,7 +26,7 @@ def is_repeated(record: Record, command: str) -> bool:
 
 
 def drop_done(request: Request, record: Record) -> Request:
-    """Remove the nodes from a request whose machines were already deleted by an earlier run of the same command."""
+    """Return the request without the nodes that an earlier, interrupted run of the same command has already deleted."""
     if record.goal is None or request.is_scaling or not is_repeated(record, request.command):
         return request
     old = {lease.name for lease in record.leases}.difference(record.goal.add)

@@ -69,7 +69,7 @@ def _find_ready(context: RunContext, wanted: Record, request: Request, consent: 
         if error.code != "kubernetes/no-server" or not (begun or request.finishes_goal):
             raise
         summary = error.summary
-    # Start the other machines here, because the usual advice is to run `up`, which would fail at this same point.
+    # No control-plane node responds. Start the remaining machines here, because advising `up` would lead to this same error.
     if not consent.yes:
         confirm(context.options.user, f"{summary}. The other machines and their firewalls are brought up first. Continue?")
     cluster = context.cluster(as_recorded=True)

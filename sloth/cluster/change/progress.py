@@ -41,7 +41,10 @@ def save_goal(context: RunContext, request: Request) -> None:
 
 
 def record_applied(context: RunContext, request: Request) -> None:
-    """Record the spec as applied. If only the `--target` nodes received it, the spec stays in the goal, as after a failed run."""
+    """Save the spec in the state as the applied spec.
+
+    If `--target` left some nodes without the edits, the spec stays pending in the goal instead, as it does after a failed run.
+    """
     if request.targets and _has_edits_left(context):
         pin_images(context.loaded, context.record)
         context.save(with_edits(context, with_applied_labels(context.record, context.loaded), is_in_spec))

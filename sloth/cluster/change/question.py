@@ -17,12 +17,12 @@ from sloth.runtime.sync.older_spec import announce_undone
 
 
 def require_consent(context: RunContext, change: Change, review: Review, consent: Consent) -> None:
-    """Ask the user to confirm whatever `consent` does not cover, and limit the run to the losses in the review.
+    """Ask the user to confirm the parts of the change that `consent` does not already cover.
 
-    Raises UsageError or KubernetesError.
+    Afterwards, the run may lose only the data that the review lists. Raises UsageError or KubernetesError.
     """
     request = change.request
-    # Otherwise this was already announced before the first repair, or the run is unattended.
+    # A repair without a list of problems skips these notes, because an earlier repair printed them or nobody is watching.
     if request.repairs or not request.is_repair:
         _announce_more(context, change)
         announce_node_data(context, change.going)
@@ -34,7 +34,7 @@ def require_consent(context: RunContext, change: Change, review: Review, consent
     loss = review.loss
     if consent.covers_addons and not change.going and review.compared is None:
         if not question or request.is_repair:
-            return  # only addons can lose data here, and the phase that compares them asks for itself
+            return  # only addons can lose data here, and the phase that compares the addons shows its own prompt
         compared = compare_addons(context, request.silent)
         loss = replace(loss, addons=compared.losses if compared else {})
     ask_once(context, loss, question, yes=consent.yes, allowed=consent.allows_data_loss, outages=review.outages)

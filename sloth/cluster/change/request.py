@@ -13,13 +13,13 @@ from sloth.model.phase import Phase
 from sloth.phases.tools import Tools
 
 UP = "up"
-# `default` adds the new node first if the node names allow that, and always at a cloud.
+# Whether a new node joins before the old node leaves. With `default`, it does at a cloud, and elsewhere if the names differ.
 Order = Literal["default", "add-first", "remove-first", "keep-volumes"]
 
 
 @dataclass(frozen=True, kw_only=True)
 class Request:
-    """The part of the pending change that a single command asks for. The default values describe `sloth up`."""
+    """The node additions, removals and replacements that one command asks for. The default values describe a plain `sloth up`."""
 
     command: str = UP  # the subcommand and its targets, used to recognize a repeated command
     add: Sequence[Lease] = ()  # nodes to add beyond the counts in the spec

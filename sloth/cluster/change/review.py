@@ -35,7 +35,7 @@ class Review:
 
     loss: Loss
     outages: Outages | None = None  # None if no node removal needs confirmation
-    compared: Compared | None = None  # the addon comparison, unless a later phase performs it
+    compared: Compared | None = None  # the differences between the spec's addons and the cluster; None if not compared yet
 
 
 @dataclass(frozen=True)
@@ -125,7 +125,7 @@ def _guard_cloud_protections(context: RunContext, change: Change) -> None:
 
 def _guard_disk_sizes(context: RunContext, change: Change) -> None:
     names = [lease.name for lease in change.turns[-1].plan.leases if lease.name in change.replaced]
-    if names and not change.request.is_repair:  # a repair does not give up a working server
+    if names and not change.request.is_repair:  # the check protects working servers, which a repair does not delete
         context.run([CheckSizes(names)], context.cluster(as_recorded=True))
 
 
@@ -189,7 +189,10 @@ def list_steps(context: RunContext, change: Change) -> list[NodeStep]:
 
 
 def _has_work_before_addons(context: RunContext, change: Change) -> bool:
-    """Return whether the run is known to change a running cluster with addons before it would compare them."""
+    """Return whether the addons must be compared now, because the run would change the cluster before its own comparison.
+
+    This applies to a running cluster with addons if the spec was edited, or if nodes are added or removed.
+    """
     cluster = context.cluster(as_recorded=True)
     is_edited = context.record.document != dict(context.loaded.raw)
     has_addons = context.record.kubeconfig is not None and bool(chosen(cluster.spec, cluster.version))

@@ -1,4 +1,4 @@
-"""Implements the path from a command to its phases, which every change of nodes follows."""
+"""Implements the steps that every command goes through to add, remove or replace nodes."""
 
 from __future__ import annotations
 
@@ -55,7 +55,11 @@ def change_nodes(context: RunContext, request: Request, consent: Consent) -> Res
 
 
 def _change_managed(context: RunContext, request: Request, consent: Consent) -> Result:
-    """Change a managed cluster's nodes through its cloud service. The layout in the state tracks the added and removed pools."""
+    """Change a managed cluster's nodes through its cloud service.
+
+    The state tracks the added and removed pools in the managed cluster's layout, so the goal is saved only for an edit of the
+    spec.
+    """
     from sloth.cluster.managed import run_up
 
     if request.edit:

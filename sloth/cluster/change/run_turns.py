@@ -87,7 +87,7 @@ def _list_last_checks(context: RunContext, request: Request, review: Review, con
 
 
 def _require_complete(last: Cluster, turn: Turn) -> None:
-    """Raise the errors of the unreachable nodes if the previous batch left work that depends on those nodes."""
+    """Stop before the next batch if unreachable nodes kept the previous batch from finishing, by raising those nodes' errors."""
     record = last.record
     recorded = {lease.name for lease in record.leases}
     new = [name for name in record.goal.add if name in recorded] if record.goal else []

@@ -40,7 +40,11 @@ class Turn:
 
 
 def list_due(record: Record, request: Request) -> list[str]:
-    """List the nodes that this run replaces: the requested nodes, replacements that have started, and for `up` all others."""
+    """List the nodes that this run replaces.
+
+    These are the nodes that the request names and the nodes whose replacement has started. A plain `up` also performs all other
+    pending replacements.
+    """
     pending = record.goal.replace if record.goal and not request.targets else ()
     if request.is_repair and record.goal:  # only the original command verifies the volume copies
         pending = tuple(name for name in pending if name not in record.goal.keep_volumes)
@@ -63,7 +67,10 @@ def plan_turns(spec: ClusterSpec, record: Record, request: Request, ready: Colle
 
 
 def plan_scaling(record: Record, request: Request) -> Turn:
-    """Plan a single batch with only the request's nodes. The rest of the pending change is left to its own commands."""
+    """Plan the single batch of an autoscaling request, which adds and removes only the requested nodes.
+
+    Any other pending change is left to the command that started it.
+    """
     nodes = Plan(
         leases=tuple(lease for lease in record.leases if lease.name not in request.remove),
         add=tuple(lease.name for lease in request.add),
@@ -144,7 +151,10 @@ class _Planner:
 
 
 def _plan_repair(spec: ClusterSpec, record: Record) -> Plan:
-    """Plan a repair, which keeps the nodes in the state, adds the nodes that the goal awaits, and finishes started removals."""
+    """Plan the nodes for a repair, which follows the state instead of the spec.
+
+    The plan keeps the recorded nodes, creates the nodes that the pending change has yet to add, and finishes started removals.
+    """
     goal = record.goal or Goal()
     swapped = {lease for lease in record.leases if record.node(lease.name).successors or lease.name in goal.idle_spares}
     dropped = swapped.intersection(list_leaving(spec, record)) if swapped else set()

@@ -1,1 +1,1 @@
-"""The one way to get a claim back from a backup: docs/decisions/0072-claims-come-back.md."""
+"""Restores PVCs from backups. All commands use this package to do so (see docs/decisions/0072-claims-come-back.md)."""

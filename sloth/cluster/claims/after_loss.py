@@ -1,4 +1,4 @@
-"""The end of `up` and `recover`: claims whose node has left get their newest good copy."""
+"""Restores the PVCs of removed or lost nodes from their newest usable backups, at the end of `up` and `recover`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ if TYPE_CHECKING:
 
 
 def restore_noted_claims(context: RunContext) -> list[ClaimResult]:
-    """Restore the claims that this run, or an interrupted one, has noted. A failure is a warning; the next run tries again."""
+    """Restore the PVCs that this run, or an interrupted run, has marked as lost in the state.
+
+    A failure only causes a warning, and the next run tries again.
+    """
     if context.rehearsal or not list_loss_notes(context.record):
         return []
     try:
@@ -27,7 +30,10 @@ def restore_noted_claims(context: RunContext) -> list[ClaimResult]:
 
 
 def mark_kept_folders(context: RunContext) -> None:
-    """Write the marks again that went with the machines of `nodes replace --keep-volumes`. A failure is a warning."""
+    """Record on the new machines which PVC owns each restored directory, after `nodes replace --keep-volumes`.
+
+    The earlier records were deleted with the old machines. A failure only causes a warning.
+    """
     from sloth.phases.claims.marks import RenewMarks
     from sloth.phases.looks import connect_phases
 
@@ -56,7 +62,7 @@ def _restore(context: RunContext) -> list[ClaimResult]:
         volume = view.volume
         if volume.name not in noted or not volume.bound:
             continue
-        # A host that was taken out and has not joined again is given up, whether or not it answers.
+        # A host that was removed and has not rejoined counts as lost, even if it is reachable.
         has_left = not context.record.node(volume.nodes[0]).joined
         if view.lacks_data or (view.state == "unknown" and has_left):
             wanted[volume.name] = Wanted(volume.claim, leaves_silent_node=has_left)

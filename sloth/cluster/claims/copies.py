@@ -45,13 +45,13 @@ class Choice:
 
     stored: StoredCopy
     notes: tuple[str, ...] = ()
-    replay: Replay | None = None  # of a database's WAL
+    replay: Replay | None = None  # the WAL to replay on top of the backup, for a database
     is_database: bool = False
-    rewind: Rewind | None = None  # set if a database does not get its newest writes
+    rewind: Rewind | None = None  # set if a database is restored to an earlier point than its newest writes
 
     @property
     def taken(self) -> int:
-        """Unix seconds of the restored data."""
+        """Return the point in time that the data is restored to, in Unix seconds."""
         return int(self.replay.target) if self.replay else self.stored.copy.taken
 
     def describe(self, claim: str, action: Action, volume: Volume, notes: Sequence[str] = ()) -> ClaimResult:
@@ -75,19 +75,22 @@ class Choice:
 
 @dataclass(frozen=True)
 class Copies:
-    """Backups at one place, newest first, and their keys."""
+    """The backups in one backup location that PVCs can be restored from, newest first, and the keys that decrypt them."""
 
     place: Place
     rows: Sequence[Row]
     keys: Sequence[Keys]
     named: str = ""  # the backup that the user chose
-    follows_logs: bool = False  # databases get their newest writes
+    follows_logs: bool = False  # whether databases replay their WAL up to the newest write by default
     moment: float | None = None  # the value of `--at`, which overrides `follows_logs`
-    rewinds: Mapping[str, Rewind] = field(default_factory=dict)  # by PVC
-    search: Search | None = None  # if `rows` are only some of the backups, it finds the others
+    rewinds: Mapping[str, Rewind] = field(default_factory=dict)  # for each database's PVC, its last restore to an earlier point
+    search: Search | None = None  # finds further backups on demand, if `rows` does not contain all of them
 
     def over_present_data(self) -> Copies:
-        """Replay no WAL by default, because whoever replaces existing data wants to undo writes."""
+        """Return these backups with WAL replay off by default, for a restore that overwrites existing data.
+
+        A user who overwrites existing data wants to undo writes, and replaying the WAL would repeat those writes.
+        """
         return replace(self, follows_logs=False)
 
     def find_manifest(self, backup: str) -> Manifest | None:
@@ -95,16 +98,22 @@ class Copies:
         return next((row.contents for row in rows if row.name == backup), None)
 
     def until(self, backup: str) -> Copies:
-        """Keep that backup and older ones: newer data may not fit its objects, or be what the user wants to undo."""
+        """Limit the choice to the given backup and older backups.
+
+        Newer data may not match the Kubernetes objects in the given backup, or may be what the user wants to undo.
+        """
         chosen = next(row for row in self.rows if row.name == backup)
         return replace(self, rows=[chosen, *(row for row in self.rows if row.taken < chosen.taken)], named=backup)
 
     def list_good(self) -> list[BackupCopy]:
-        """List the copies that can be restored."""
+        """List the volume backups that can be restored."""
         return [BackupCopy(stored.manifest.name, stored.copy) for row in self.rows for stored in self._list_usable(row)]
 
     def choose(self, volume: Volume, unreadable: Sequence[tuple[str, str]] = ()) -> Choice:
-        """Choose the backup and the WAL to restore. `unreadable` lists files that just failed, and why. Raises SlothError."""
+        """Choose the backup and the WAL from which to restore a volume. Raises SlothError.
+
+        `unreadable` lists the backup files that this run has failed to read, each with its error message.
+        """
         if self.moment is not None:
             # An explicit `--at` also reaches writes that an earlier restore has undone.
             choice = self._choose_at(replace(volume, undone=""), unreadable, self.moment)
@@ -120,7 +129,7 @@ class Copies:
         return replace(choice, is_database=True, rewind=rewind)
 
     def _choose_by_default(self, newest: Choice, volume: Volume, unreadable: Sequence[tuple[str, str]]) -> tuple[Choice, bool]:
-        """Choose for a database without `--at`, and tell whether the choice has its newest writes."""
+        """Choose a database's backup and WAL when `--at` is not given. Also return whether the choice has the newest writes."""
         copy, rewind = newest.stored.copy, self.rewinds.get(volume.id)
         command = f"sloth volumes restore {copy.id} --at latest"
         if self.follows_logs and rewind and rewind.has_undone(newest.stored):
@@ -141,7 +150,7 @@ class Copies:
         return replace(newest, notes=(*newest.notes, *notes)), self.follows_logs
 
     def _choose_at(self, volume: Volume, unreadable: Sequence[tuple[str, str]], target: float) -> Choice:
-        """Choose for a recovery target. A refusal names the nearest recoverable times."""
+        """Choose the backup and WAL that reach a recovery target. If none do, the error names the nearest recoverable times."""
         try:
             return self._choose_latest(volume, unreadable) if target == LATEST else self._choose_base(volume, unreadable, target)
         except UsageError as error:
@@ -156,7 +165,10 @@ class Copies:
             raise
 
     def _choose_latest(self, volume: Volume, unreadable: Sequence[tuple[str, str]]) -> Choice:
-        """Choose the newest data. The newest backup has no WAL if the server was down or a hook made it."""
+        """Choose the most recent data, which is either a base backup with all its WAL, or a newer backup without WAL.
+
+        A backup has no WAL if the database server was down, or if a backup hook made the backup.
+        """
         replayed = self._choose_base(volume, unreadable, LATEST)
         newest = self._choose_copy(volume, unreadable)
         if replayed.taken >= newest.taken:
@@ -194,7 +206,7 @@ class Copies:
                 if problem:
                     damage.append(f"{row.name} is damaged: {problem}")
                 elif stored in self._list_usable(row):
-                    self._require_key(stored)  # already in the plan
+                    self._require_key(stored)  # fail as early as the plan if the key is missing
                     flaws = [f"{row.name} is {row.state}: {'; '.join(row.reasons)}"] if row.reasons else []
                     return Choice(stored, (*damage, *flaws, *stored.notes, *self._describe_others(stored, volume)))
         if moment is not None and not damage:
@@ -203,7 +215,7 @@ class Copies:
         raise self._explain_lack(volume, damage)
 
     def annotate(self, choice: Choice, volume: Volume) -> dict[str, str]:
-        """Return the annotations of a PersistentVolume that gets this copy. Raises StateError."""
+        """Return the annotations that record on a PersistentVolume which backup it was restored from. Raises StateError."""
         backup, source = choice.stored.manifest.name, choice.stored.copy.volume
         notes = {FILLED_FROM: backup} | ({CONTINUES: source} if source != volume.name else {})
         if self.named or (choice.replay and choice.replay.stops_early):
@@ -218,7 +230,10 @@ class Copies:
     def use(
         self, context: RunContext, volume: Volume, work: Callable[[Choice, DecryptedCopy], Generator[Order, Any, T]]
     ) -> Generator[Order, Any, T]:
-        """Run `work` with the newest sound copy. `put_back` finds damage before it changes anything. Raises SlothError."""
+        """Run `work` with the newest intact backup of the volume, trying the next backup if one is damaged. Raises SlothError.
+
+        Retrying is safe, because `put_back` detects damage before it changes anything.
+        """
         unreadable: list[tuple[str, str]] = []
         while True:
             choice = self.choose(volume, unreadable)
@@ -230,9 +245,9 @@ class Copies:
             except DamagedBatch as error:
                 unreadable.append((error.file, error.summary))
             except KubernetesError as error:
-                if error.code != "backup/damaged":  # a place that is down, or a full disk, is no reason for older data
+                if error.code != "backup/damaged":  # an unreachable backup location or a full disk is no reason to use older data
                     raise
-                # A damaged base is downloaded once, not again for each of its differences.
+                # Blame the damaged file itself, so that a bad full backup is not downloaded again for each differential backup.
                 failed = next((file for file in _list_files(stored) if file in self.place.seen.damaged), stored.copy.file)
                 unreadable.append((failed, error.summary))
 
@@ -240,7 +255,10 @@ class Copies:
         return require_private_key(self.keys, stored.manifest.sealed_for, f"open {stored.manifest.name}")
 
     def _describe_others(self, chosen: StoredCopy, volume: Volume) -> list[str]:
-        """Name copies that the user may want instead, but none of a loss that is repaired or accepted."""
+        """Return notes about other backups of the volume that the user may prefer to the chosen backup.
+
+        A backup is not suggested if the data loss that it would undo has already been repaired, or accepted by the user.
+        """
         rows = [row for row in self.rows if row.name > volume.loss_accepted]
         lines = describe_fuller_copy(chosen, rows, of_former=not volume.continues)
         if chosen.copy.volume != volume.name and (volume.nodes or volume.created) and not volume.continues:
@@ -267,7 +285,7 @@ def _list_files(stored: StoredCopy) -> list[str]:
 
 
 def search_copies(place: Place, record: Record, names: Sequence[str]) -> Copies:
-    """Like `read_copies`, but read only the backups that matter to these claims or volumes."""
+    """Like `read_copies`, but read only the backups that are needed to restore the named PVCs or volumes."""
     search = search_catalogue(place, record.cluster, record)
     for name in names:
         search.find_copy(stand_in_for(name))
@@ -278,14 +296,17 @@ def search_copies(place: Place, record: Record, names: Sequence[str]) -> Copies:
 
 
 def read_copies(context: RunContext, until: str = "") -> Copies:
-    """Read the cluster's backups. Those that a wrong clock dated in the future come last. Raises SlothError."""
+    """Read the cluster's backups, newest first. Backups that a wrong clock dated in the future come last. Raises SlothError."""
     spec = context.loaded.spec
     copies = read_copies_at(place_of(context.options, spec), spec.name, context, until)
     return copies.until(until) if until else replace(copies, follows_logs=True)
 
 
 def read_copies_at(place: Place, cluster: str, context: RunContext, chosen: str) -> Copies:
-    """Like `read_copies`, for all backups of that cluster at that place. Unless one is `chosen`, the newest must be certain."""
+    """Read all backups of the given cluster from the given backup location.
+
+    Unless `chosen` names a backup, this fails if it is unclear which backup is the newest.
+    """
     record = context.record
     search = search_catalogue(place, cluster, record, named=chosen, follows=True)
     rows = search.read_all()
@@ -295,7 +316,10 @@ def read_copies_at(place: Place, cluster: str, context: RunContext, chosen: str)
 
 
 def read_one_backup(context: RunContext, backup: str, *, allowed: bool) -> Copies:
-    """Read the copies of this backup. `allowed`: also if it may be false. Raises SlothError."""
+    """Read the volume backups that the named backup contains. Raises SlothError.
+
+    With `allowed`, the backup is accepted even if it may be forged, because a replaced key signed it.
+    """
     spec = context.loaded.spec
     place = place_of(context.options, spec)
     row = find_row(place, spec.name, context.record, backup)
@@ -309,5 +333,8 @@ def read_one_backup(context: RunContext, backup: str, *, allowed: bool) -> Copie
 
 
 def estimate_room(copy: VolumeCopy) -> int:
-    """Return the bytes that its files take on a disk. Earlier releases noted only the packed size."""
+    """Estimate how many bytes a volume backup needs on disk once it is unpacked.
+
+    Earlier releases recorded only the compressed size, which is then doubled.
+    """
     return max(part.unpacked for part in copy.parts) or 2 * copy.size

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from sloth.runtime.context import RunContext
 
 Say = Callable[[str], None]
-_MAX_SILENCE = 900.0  # seconds without progress; the pod itself waits ten minutes for a batch
+_MAX_SILENCE = 900.0  # seconds without progress; the pod itself waits up to ten minutes for a WAL batch
 _MAX_STUCK = 180.0  # seconds in a state such as ImagePullBackOff
 _MAX_RESTARTS = 2
 _PROGRESS = re.compile(r"sloth: (replaying WAL batch \d+ of \d+)")
@@ -40,7 +40,10 @@ _ENDED_EARLY = re.compile(r"sloth: the WAL is damaged or incomplete; (?:restore 
 
 
 def finish_databases(context: RunContext, results: Sequence[ClaimResult], *, waits: bool = True) -> list[SlothError]:
-    """Finish the databases among these results, and return the errors instead of raising them. Raises Interrupted."""
+    """Complete the restore of the databases among these results and, with `waits`, wait until they accept connections.
+
+    Errors are returned instead of raised. Raises Interrupted.
+    """
     phase = _FinishDatabases([result for result in results if result.is_database and result.is_restored], waits)
     if not phase.databases:
         return []
@@ -84,14 +87,20 @@ class _FinishDatabases:
 
 
 def _look_up_own(client: Client, kind: str, claim: str) -> Object | None:
-    """Return the object of the template `postgres` that has the name of the database's PVC."""
+    """Return the object of this kind that the `postgres` template created for a database, or None if there is none.
+
+    The object has the same name as the database's PVC.
+    """
     namespace, _, name = claim.partition("/")
     (found,) = client.look_up([(client.resource(kind), namespace, name)])
     return found if found and (found["metadata"].get("labels") or {}).get(DATABASE) == name else None
 
 
 def _update_scripts(result: ClaimResult, client: Client, say: Say) -> bool:
-    """Replace the scripts of sloth 0.4.0, which refuse to start on compressed WAL. A restored backup may bring them back."""
+    """Update a database's scripts if they come from sloth 0.4.0, because those scripts refuse to start on compressed WAL.
+
+    Restoring an old backup can bring the old scripts back.
+    """
     scripts = _look_up_own(client, "configmaps", result.claim)
     if scripts is None or set(scripts.get("data") or ()) != {"start", "wal"}:
         return False
@@ -102,7 +111,7 @@ def _update_scripts(result: ClaimResult, client: Client, say: Say) -> bool:
 
 
 def _await_database(result: ClaimResult, client: Client, say: Say) -> KubernetesError | None:
-    """Wait for as long as the database makes progress. Returns an error if it crashes or stalls."""
+    """Wait until the database accepts connections, for as long as it makes progress. Return an error if it crashes or stalls."""
     claim = result.claim
     namespace, _, name = claim.partition("/")
     server = _look_up_own(client, "statefulsets", claim)
@@ -153,7 +162,10 @@ def _explain_failure(result: ClaimResult, log: str) -> KubernetesError:
 
 
 def _accepts_connections(client: Client, namespace: str, name: str) -> bool:
-    """Ask the server itself: after a restore of etcd, the status of a pod can still be that of the backup."""
+    """Return whether PostgreSQL accepts connections, according to `pg_isready`.
+
+    The pod's status is not enough, because after a restore of etcd it can still be the status from the backup.
+    """
     with suppress(SlothError):
         return client.exec(f"{name}-0", ["pg_isready", "--quiet"], namespace).code == 0
     return False

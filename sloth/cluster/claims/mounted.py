@@ -1,4 +1,7 @@
-"""Restores claims that are no folder of a node, such as those on cloud disks, Longhorn and NFS, through a pod's mount."""
+"""Restores PVCs on storage such as cloud disks, Longhorn and NFS, by mounting each PVC in a pod.
+
+Unlike a local volume, such a PVC has no directory on a node that sloth could write to directly.
+"""
 
 from __future__ import annotations
 
@@ -30,30 +33,34 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Work = Generator[Order, Any, T]
-_HELD_BY = "sloth.dev/backup-hold"  # the label of hold.sh
-_BEFORE_ANY_CHANGE = ("backup/damaged", "node/disk-full", "volumes/not-read")  # errors of `put_back`
+_HELD_BY = "sloth.dev/backup-hold"  # the label that hold.sh puts on the workloads that it stops
+_BEFORE_ANY_CHANGE = ("backup/damaged", "node/disk-full", "volumes/not-read")  # `put_back` raises these before it writes
 _STILL_STOPPED = "workloads stay stopped, because their data may be incomplete; to finish, run the same command again"
 
 
 @dataclass(kw_only=True)
 class MountedClaims:
-    """The claims of one namespace share a stop, so that a database does not start with its data restored but not its log."""
+    """Restores PVCs through a pod's mount, and keeps their workloads stopped while the data is replaced.
+
+    The workloads of all restored PVCs in a namespace are started together, so that a database does not start with its data
+    restored but not its WAL. A token identifies each such group of stopped workloads.
+    """
 
     context: RunContext
     copies: Copies
     cluster: Cluster
     objects: Objects
     placement: Placement
-    claims: Sequence[str]  # all of this run
+    claims: Sequence[str]  # all PVCs that this run restores
     plan_only: bool
-    stops: dict[str, bool] = field(default_factory=dict)  # token -> whether data may have changed during it
+    stops: dict[str, bool] = field(default_factory=dict)  # token of stopped workloads -> whether their data may have changed
 
     @cached_property
     def _mounter(self) -> Mounter:
         return Mounter(self.cluster, self.context.tools.distribution)
 
     def handles(self, wanted: Wanted, view: VolumeView | None) -> bool:
-        """Tell whether the claim's volume is reached through a mount; for a claim without one, whether it was."""
+        """Return whether the PVC must be restored through a mount. For a PVC without a volume, its backups decide."""
         item = None if wanted.source else self.objects.volume_of(wanted.claim)
         if item:
             return not has_folder(item["spec"])
@@ -63,7 +70,7 @@ class MountedClaims:
         return any(found.copy.mounted and found.copy.is_of(source) for found in self.copies.list_good())
 
     def restore(self, wanted: Wanted, view: VolumeView | None) -> Work[ClaimResult]:
-        """Raises SlothError. `start_workloads` must follow."""
+        """Restore one PVC. The caller must call `start_workloads` afterwards. Raises SlothError."""
         item = None if wanted.source else self.objects.volume_of(wanted.claim)
         volume = _read(item, wanted.claim) if item else stand_in_for(wanted.source or wanted.claim)
         if wanted.path:
@@ -74,7 +81,7 @@ class MountedClaims:
             work = partial(self._fill, volume)
         else:
             return ClaimResult(claim=wanted.claim, action="kept", volume=volume.name, mounted=True)
-        # A claim that is to be overwritten has a volume, and only its view can tell that this is lost.
+        # A PVC that is overwritten always has a PersistentVolume, so only `view` shows whether its data is lost.
         is_lost = bool(view and view.state == "lost")
         has_data = bool(self.objects.volume_of(wanted.source) if wanted.source else item and wanted.overwrite and not is_lost)
         copies = self.copies.over_present_data() if has_data or wanted.path else self.copies
@@ -92,7 +99,7 @@ class MountedClaims:
             raise
 
     def start_workloads(self, results: Sequence[ClaimResult]) -> Work[None]:
-        """End each stop whose claims have either all their copies, or all their earlier data. Raises SlothError."""
+        """Start the stopped workloads again, unless a failure may have left their PVCs partly restored. Raises SlothError."""
         failed = {self._name_stop(result.claim) for result in results if result.error}
         for token, has_changed in self.stops.items():
             if has_changed and token in failed:
@@ -118,7 +125,7 @@ class MountedClaims:
             if error.code in _BEFORE_ANY_CHANGE:
                 self.stops[token] = had_changed
             if error.code == "node/disk-full":
-                # Only a run with the same claims ends their stop.
+                # Only a restore of the same set of PVCs starts the stopped workloads again.
                 claims = " ".join(each for each in self.claims if self._name_stop(each) == token) if had_changed else volume.claim
                 error.hint = f"sloth volumes restore {claims} --backup {result.backup} --new-volume"
             raise
@@ -132,7 +139,7 @@ class MountedClaims:
         result = _describe(volume, "replaced", choice)
         if archive is None:
             return result
-        token = f"path-{name_token([volume.claim])}"  # with this, a pod of the application will do
+        token = f"path-{name_token([volume.claim])}"  # without the `restore-` prefix, the application's own pod may be used
 
         def unpack() -> Work[str]:
             node, pod = yield from self._mounter.open(token, volume.claim)
@@ -163,7 +170,7 @@ class MountedClaims:
         return _describe(volume, action, choice, new.notes)
 
     def _fill_scratch(self, token: str, claim: str, new: NewVolume, archive: DecryptedCopy) -> Work[Volume]:
-        """Create the volume where the claim's pods can run, and unpack the copy there."""
+        """Provision the scratch PVC's volume where the real PVC's pods can run, and unpack the backup into the volume."""
         yield self._order(f"order a volume for claim {claim}", new.create_scratch)
         node, pod = yield from self._mounter.open(
             token, f"{new.namespace}/{new.scratch}", nodes=self.placement.list_fitting(claim)
@@ -172,7 +179,7 @@ class MountedClaims:
         self.placement.other_volumes = {**self.placement.other_volumes, claim: item["spec"]}
         self.placement.homes.pop(claim, None)
         volume = _read(item, claim)
-        # The default class may be one of folders.
+        # The default storage class may provision plain directories on a node, whose path is already known.
         folder = volume.path or (yield from self._mounter.find_folder(claim, node, pod, volume.name))
         yield from put_back(archive, replace(archive.copy, claim=claim, node=node, path=folder), inside=True)
         return volume
@@ -195,7 +202,7 @@ class MountedClaims:
 
 
 def refuse_new_volume(claim: str) -> None:
-    """Raise UsageError."""
+    """Raise the UsageError for using `--new-volume` on a PVC that is not restored through a mount."""
     summary = f"--new-volume is for PVCs on cloud disks, Longhorn or NFS, and {claim} is none"
     raise UsageError("usage/not-together", summary, hint=f"sloth volumes restore {claim} --dry-run")
 
@@ -211,6 +218,9 @@ def _describe(volume: Volume, action: Action, choice: Choice, notes: Sequence[st
 
 
 def _finish(volume: Volume, annotations: dict[str, str], client: Client, _say: object) -> bool:
-    """Note the copy on the volume, and restart pods that run despite the stop. Returns whether there were any."""
+    """Record the backup in the volume's annotations, and restart any pods that started during the restore.
+
+    Returns whether there were such pods.
+    """
     client.patch("persistentvolumes", volume.name, {"metadata": {"annotations": annotations}})
     return restart_pods(volume, client)

@@ -1,4 +1,4 @@
-"""Has a control-plane node mount claims and stop their workloads, with the programs that backups use."""
+"""Mounts PVCs and stops their workloads for a restore, by running the backup scripts on a control-plane node."""
 
 from __future__ import annotations
 
@@ -25,13 +25,16 @@ _FAILED = "failed"
 
 
 def name_token(claims: Collection[str]) -> str:
-    """Name the stop and the pods of a restore of these claims. The same command finds them again."""
+    """Return the token that labels the stopped workloads and the helper pods of a restore of these PVCs.
+
+    The token depends only on the PVC names, so repeating an interrupted command finds the same workloads and pods.
+    """
     return f"restore-{hashlib.sha256(' '.join(sorted(claims)).encode()).hexdigest()[:16]}"
 
 
 @dataclass
 class Mounter:
-    """Calls `hold.sh` and `mount_claim.sh`. Its methods raise SlothError."""
+    """Stops and starts workloads with `hold.sh`, and mounts PVCs with `mount_claim.sh`. Its methods raise SlothError."""
 
     cluster: Cluster
     distribution: Distribution
@@ -53,7 +56,7 @@ class Mounter:
     def open(
         self, token: str, claim: str, *, nodes: Sequence[str] = (), seconds: int = _MOUNT_SECONDS
     ) -> Generator[Order, Any, tuple[str, str]]:
-        """Return the node and the UID of a pod with the claim. A new pod runs on one of `nodes`, if any are named."""
+        """Mount the PVC in a pod, and return the pod's node and UID. If `nodes` is given, a new pod runs on one of them."""
         settings = ["env", f"MOUNT_NODES={' '.join(nodes)}", f"MOUNT_SECONDS={seconds}"]
         said = yield from self._try(f"mount claim {claim}", join([*settings, *self._call_mount("open", token, claim)]))
         if said[-1] == _FAILED:
@@ -64,7 +67,7 @@ class Mounter:
         return node, pod
 
     def find_folder(self, claim: str, node: str, pod: str, volume: str) -> Generator[Order, Any, str]:
-        """Return the mount point of the volume in that pod."""
+        """Return the path on the node at which the volume is mounted for the given pod."""
         command = join(["sh", "-c", fill("find_mount.sh"), "find-mount", pod, volume])
         said = yield from self._try(f"find the mount of claim {claim}", command, node)
         if said[-1] == _FAILED:
@@ -79,7 +82,7 @@ class Mounter:
         return ["sh", "-c", mount_program(kubectl_of(self.distribution)), "mount", *words]
 
     def _try(self, title: str, command: str, node: str = "") -> Generator[Order, Any, list[str]]:
-        """Return the lines that it prints. After a failure, the last two are its reason and `_FAILED`."""
+        """Run a command that may fail, and return its output lines. A failure ends them with its reason and `_FAILED`."""
         said = yield from self._run(title, f"{command} 2>&1 || echo {_FAILED}", node)
         return ["", *said.splitlines()]
 

@@ -1,7 +1,7 @@
-"""Gives a folder on a node a PersistentVolume and a claim.
+"""Creates a PersistentVolume and a PVC for a directory on a node.
 
-The claim comes last, so no pod sees the folder before it is filled. The volume's name follows from the request, so the same
-command finishes an interrupted run.
+The PVC is created last, so that no pod sees the directory before it has its data. The volume's name is derived from the request,
+so repeating the command finishes an interrupted run.
 """
 
 from __future__ import annotations
@@ -27,13 +27,13 @@ from sloth.phases.server import api_servers
 Object = Mapping[str, Any]
 _LABEL = r"[a-z0-9](?:[-a-z0-9]*[a-z0-9])?"
 _CLAIM = re.compile(rf"{_LABEL}/(?=.{{1,253}}$){_LABEL}(?:\.{_LABEL})*")
-_PROVISIONER = "sloth.dev/volumes"  # so that backups and `--keep-volumes` copy it
+_PROVISIONER = "sloth.dev/volumes"  # makes backups and `--keep-volumes` include the volume
 INHERITED = ("accessModes", "resources", "storageClassName")
 _BINDING = ("pv.kubernetes.io/", "volume.kubernetes.io/", "volume.beta.kubernetes.io/storage-provisioner")  # annotations
 
 
 def require_claim_name(claim: str) -> None:
-    """Raise UsageError unless it is a valid NAMESPACE/NAME."""
+    """Raise UsageError unless `claim` is a valid PVC name of the form NAMESPACE/NAME."""
     if not _CLAIM.fullmatch(claim):
         raise UsageError(
             "volumes/claim-name",
@@ -44,7 +44,7 @@ def require_claim_name(claim: str) -> None:
 
 
 def require_namespace(client: Client, claim: str, *, is_lost: bool) -> None:
-    """Raise UsageError unless the claim's namespace exists. `is_lost`: a backup has it."""
+    """Raise UsageError unless the PVC's namespace exists. With `is_lost`, the hint is to restore the namespace from a backup."""
     namespace = claim.partition("/")[0]
     if not client.look_up([(client.resource("namespaces"), "", namespace)])[0]:
         hint = f"sloth backup restore --namespace {namespace}" if is_lost else f"sloth kube create namespace {namespace}"
@@ -52,18 +52,18 @@ def require_namespace(client: Client, claim: str, *, is_lost: bool) -> None:
 
 
 def refuse_taken_name(claim: str) -> None:
-    """Raise UsageError."""
+    """Raise the UsageError for a new PVC whose name is already in use."""
     summary = f"PVC {claim} exists already: nothing was changed"
     raise UsageError("volumes/claim-name", summary, detail="choose another name", hint="sloth volumes list")
 
 
 def name_volume(claim: str, source: str) -> str:
-    """Name the PersistentVolume that gives this claim the data of that source."""
+    """Derive a stable PersistentVolume name from the PVC's name and the source of its data."""
     return f"pvc-{uuid.uuid5(uuid.NAMESPACE_URL, f'{claim} {source}')}"
 
 
 def unbind(claim: Object) -> dict[str, Any]:
-    """Return the claim as its author wrote it, without a source of data."""
+    """Return a PVC's manifest without its binding to a volume and without its data source, so that it can be created again."""
     meta = {key: value for key, value in claim["metadata"].items() if key in ("name", "namespace", "labels", "ownerReferences")}
     notes = {key: value for key, value in claim["metadata"].get("annotations", {}).items() if not key.startswith(_BINDING)}
     spec = {key: value for key, value in claim["spec"].items() if key not in ("volumeName", "dataSource", "dataSourceRef")}
@@ -72,22 +72,22 @@ def unbind(claim: Object) -> dict[str, Any]:
 
 @dataclass(frozen=True, kw_only=True)
 class CreateClaim:
-    """Check that the claim can be created, `fill` the folder, and create volume and claim."""
+    """A phase that checks that the PVC can be created, calls `fill` to write the data, and creates the volume and the PVC."""
 
     claim: str
     volume: str
     node: str
     path: str
-    source: str = "a stray folder"  # of the data
-    like: str = ""  # the claim whose class, size and access modes it gets, if that exists
-    manifest: Object | None = None  # the claim as a backup has it
-    former_volume: Object | None = None  # likewise; the new one gets its provisioner and its reclaim policy
-    takes_unbound: bool = False  # a claim of that name may exist, if it has no volume
+    source: str = "a stray folder"  # where the data comes from, for the volume's annotations
+    like: str = ""  # another PVC whose class, size and access modes are copied, if that PVC exists
+    manifest: Object | None = None  # the PVC's manifest from a backup
+    former_volume: Object | None = None  # the PersistentVolume from a backup, whose provisioner and reclaim policy are copied
+    takes_unbound: bool = False  # whether an existing PVC with this name is used if it has no volume yet
     fill: Callable[[], Generator[Order, Any, object]] | None = None
     title: str = "Create the claim"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises SlothError."""
+        """Create the PersistentVolume and the PVC. Raises SlothError."""
         servers = api_servers(cluster)
         order = partial(Api, node=servers[0].name, servers=servers)
         yield order(title=f"check claim {self.claim}", work=self._check, changes=False)
@@ -103,7 +103,7 @@ class CreateClaim:
         if self._find_unbound(client):
             return
         require_namespace(client, self.claim, is_lost=self.takes_unbound)
-        client.create(self._build_claim(client, 1), dry_run=True)  # a full quota
+        client.create(self._build_claim(client, 1), dry_run=True)  # detects problems such as an exhausted quota
 
     def _find_unbound(self, client: Client) -> Object | None:
         """Return the claim if it exists and waits for this volume. Raises UsageError if the name is taken."""
@@ -119,20 +119,24 @@ class CreateClaim:
         existing = self._find_unbound(client)
         claim = existing or self._build_claim(client, gibibytes)
         if client.look_up([(client.resource("persistentvolumes"), "", self.volume)])[0]:
-            # It may still be reserved for a deleted claim of this name.
+            # The existing volume may still be reserved for a deleted PVC with the same name.
             owner = {"uid": claim["metadata"].get("uid"), "resourceVersion": None}
             client.patch("persistentvolumes", self.volume, {"spec": {"claimRef": owner}})
         else:
             client.create(self._build_volume(claim))
         if existing is None:
             client.create(dict(claim))
-        else:  # at once, so that no provisioner is asked for an empty one
+        else:  # bind the PVC immediately, so that no provisioner creates an empty volume for it
             meta = existing["metadata"]
             client.patch("persistentvolumeclaims", meta["name"], {"spec": {"volumeName": self.volume}}, meta["namespace"])
         return True
 
     def _build_claim(self, client: Client, gibibytes: int) -> dict[str, Any]:
-        """Owners are never inherited, nor the labels of another claim: whatever manages that one would delete this one."""
+        """Build the manifest of the new PVC.
+
+        Owner references are never copied, and neither are the labels of a different PVC, because the tool that manages the
+        original PVC would then delete the new PVC.
+        """
         namespace, _, name = self.claim.partition("/")
         meta: dict[str, Any] = {"namespace": namespace, "name": name}
         spec: dict[str, Any] = {
@@ -165,7 +169,7 @@ class CreateClaim:
 
 
 def read_class(claim: Object) -> str | None:
-    """Return a claim's storage class. As in Kubernetes, the former annotation wins."""
+    """Return a PVC's storage class. As in Kubernetes, the deprecated beta annotation overrides `storageClassName`."""
     notes = claim["metadata"].get("annotations") or {}
     found: str | None = notes.get("volume.beta.kubernetes.io/storage-class", claim["spec"].get("storageClassName"))
     return found

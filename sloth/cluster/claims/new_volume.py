@@ -1,6 +1,6 @@
-"""Gives a claim a new volume of its storage class.
+"""Provisions a new volume for a PVC that is being restored, using the PVC's storage class.
 
-The volume is filled under a scratch claim and then handed over, so no application sees it without all of its data.
+The volume is filled through a temporary scratch PVC and only then bound to the real PVC, so no application sees partial data.
 """
 
 from __future__ import annotations
@@ -20,19 +20,19 @@ from sloth.kube import Client
 from sloth.model.volume import Volume, VolumeCopy
 from sloth.phases.claim_pods import delete_claim, ignoring, refuse_unmanaged
 
-_HANDOVER = "sloth.dev/handover"  # on a filled volume, until its claim has it: what an interrupted run needs to go on
+_HANDOVER = "sloth.dev/handover"  # annotates a filled volume until it is bound, so that an interrupted run can resume
 _DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
-_ROOM = 2.5  # times the data: a later restore unpacks beside it
+_ROOM = 2.5  # volume size as a multiple of the data size, because a later restore unpacks next to the existing data
 
 
 @dataclass(frozen=True)
 class NewVolume:
-    """The steps in the API. Each can be repeated, and raises SlothError."""
+    """The Kubernetes API calls that give a PVC a new volume. Each method is safe to repeat, and raises SlothError."""
 
-    claim: Object  # as it is to be created
+    claim: Object  # the manifest of the PVC to create
     scratch: str  # the name of the scratch claim
     notes: tuple[str, ...] = ()
-    filled: str = ""  # the volume that an interrupted run has filled with the same copy
+    filled: str = ""  # the volume that an interrupted run has already filled from the same backup
 
     @property
     def namespace(self) -> str:
@@ -51,12 +51,13 @@ class NewVolume:
         return client.get("persistentvolumes", scratch["spec"]["volumeName"])
 
     def hand_over(self, volume: str, file: str, annotations: Mapping[str, str], client: Client, _say: object = None) -> bool:
-        """Bind the filled volume to the claim. A volume that the claim had is retained."""
+        """Bind the filled volume to the real PVC. The PVC's previous volume is kept, with the reclaim policy `Retain`."""
         name = self.claim["metadata"]["name"]
         present = find_claim(client, f"{self.namespace}/{name}")
         if present is None or present["spec"].get("volumeName") != volume:
             note = json.dumps({"claim": self.claim, "scratch": self.scratch, "file": file})
-            # Without a uid, it is reserved for that name: no provisioner deletes it, and a StatefulSet's new claim gets it.
+            # A `claimRef` without a UID reserves the volume by PVC name. No provisioner then deletes the volume, and a PVC that a
+            # StatefulSet recreates is bound to it.
             reserved = {"claimRef": {"name": name, "uid": None, "resourceVersion": None}}
             meta = {"annotations": {**annotations, _HANDOVER: note}}
             client.patch("persistentvolumes", volume, {"metadata": meta, "spec": reserved})
@@ -70,24 +71,24 @@ class NewVolume:
             delete_claim(client, former, present["metadata"])
         with ignoring(409):
             client.create({**self.claim, "spec": {**self.claim["spec"], "volumeName": volume}})
-        # The server refuses this if the claim has got another volume meanwhile.
+        # The API server rejects this patch if the PVC was bound to another volume in the meantime.
         client.patch("persistentvolumeclaims", name, {"spec": {"volumeName": volume}}, self.namespace)
         client.patch("persistentvolumes", volume, {"metadata": {"annotations": {_HANDOVER: None}}})
         return True
 
 
 def plan_new_volume(wanted: Wanted, copy: VolumeCopy, client: Client, _say: object = None) -> NewVolume:
-    """Decide what the claim looks like, and check that it can get a volume. Changes nothing. Raises SlothError."""
+    """Build the PVC's manifest, and check that a storage class can provision its volume. Changes nothing. Raises SlothError."""
     begun = _find_handover(client, wanted.claim, copy.file)
     if begun:
         return begun
     present = find_claim(client, wanted.claim)
     if present and wanted.source:
         refuse_taken_name(wanted.claim)
-    if not wanted.manifest:  # the restore of a namespace plans before that exists
+    if not wanted.manifest:  # a namespace restore makes its plan before it creates the namespace
         require_namespace(client, wanted.claim, is_lost=not wanted.source)
     claim, notes = _describe_claim(client, wanted, copy, present)
-    claim["spec"].pop("selector", None)  # no provisioner serves a claim with one
+    claim["spec"].pop("selector", None)  # provisioners do not create volumes for PVCs with a selector
     storage_class = _choose_class(client, wanted.claim, read_class(claim))
     claim["spec"]["storageClassName"] = storage_class
     size = claim["spec"]["resources"]["requests"]["storage"]
@@ -111,7 +112,7 @@ def _find_handover(client: Client, claim: str, file: str) -> NewVolume | None:
 
 
 def _describe_claim(client: Client, wanted: Wanted, copy: VolumeCopy, present: Object | None) -> tuple[dict[str, Any], list[str]]:
-    """Return the claim to create, and a note if its settings are not known."""
+    """Return the manifest of the PVC to create, and a note for the user if its class and size had to be guessed."""
     known = present or wanted.manifest
     if known:
         return unbind(known), []
@@ -127,7 +128,10 @@ def _describe_claim(client: Client, wanted: Wanted, copy: VolumeCopy, present: O
 
 
 def _choose_class(client: Client, claim: str, name: str | None) -> str:
-    """Return that class, or for None the default one. Raises KubernetesError unless it creates volumes."""
+    """Return the named storage class, or the default class if `name` is None.
+
+    Raises KubernetesError if the class does not exist or has no provisioner.
+    """
     newest_first = sorted(client.each("storageclasses"), key=lambda item: item["metadata"]["creationTimestamp"], reverse=True)
     for item in newest_first:
         meta = item["metadata"]

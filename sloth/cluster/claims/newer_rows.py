@@ -1,4 +1,4 @@
-"""Says where a restore leaves a database with rows that are newer than the files beside it."""
+"""Warns when a restore leaves a database with newer data than the restored files in the same namespace."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from sloth.model.words import format_age
 
 
 def describe_newer_rows(results: Sequence[ClaimResult], copies: Copies) -> dict[str, list[str]]:
-    """Map each restored claim with files to a sentence for each database of its namespace that is ahead of it."""
+    """Map each restored PVC that holds files to a warning for each database in its namespace that has newer data."""
     restored = {result.claim: result for result in results if result.is_restored}
     manifests = [copies.find_manifest(backup) for backup in sorted({result.backup for result in restored.values()})]
     stored = [copy for manifest in manifests if manifest for copy in manifest.volumes]
@@ -33,6 +33,6 @@ def describe_newer_rows(results: Sequence[ClaimResult], copies: Copies) -> dict[
 
 
 def with_newer_rows(results: Sequence[ClaimResult], copies: Copies) -> list[ClaimResult]:
-    """Add those sentences to the notes of the results."""
+    """Add the warnings from `describe_newer_rows` to the notes of the results."""
     notes = describe_newer_rows(results, copies)
     return [replace(result, notes=(*result.notes, *notes.get(result.claim, ()))) for result in results]

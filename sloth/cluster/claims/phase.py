@@ -1,4 +1,7 @@
-"""Phase: decide for each claim how it gets its data back, and do it. A folder is filled before any volume points to it."""
+"""Defines the phase that chooses how to restore each PVC, and then restores it.
+
+A new directory always receives its data before any PersistentVolume points to it.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +49,7 @@ Work = Generator[Order, Any, T]
 
 @dataclass
 class RestoreClaims:
-    """Fill `results`, in the order of `wanted`."""
+    """A phase that restores the `wanted` PVCs, and appends the result for each PVC to `results` in the same order."""
 
     context: RunContext
     copies: Copies
@@ -58,7 +61,7 @@ class RestoreClaims:
     title: str = "Restore volumes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises SlothError if the API does not answer."""
+        """Restore the PVCs, recording each failure in that PVC's result. Raises SlothError if the API does not respond."""
         if not self.plan_only:
             cluster = yield from drop_outdated_exchanges(cluster)
         begun = [note for note in list_loss_notes(cluster.record) if note.successor]
@@ -84,7 +87,7 @@ class RestoreClaims:
 
 
 class _Restorer:
-    """One look at the cluster, and the restores that are based on it."""
+    """Restores PVCs one at a time, based on a single reading of the cluster's volumes and objects."""
 
     def __init__(
         self, request: RestoreClaims, cluster: Cluster, found: ViewVolumes, objects: Objects, begun: Sequence[LossNote]
@@ -107,7 +110,7 @@ class _Restorer:
         )
 
     def restore(self, wanted: Wanted) -> Work[ClaimResult]:
-        """Raises SlothError."""
+        """Restore one PVC, either through a mount or in a directory on a node. Raises SlothError."""
         view = self._find_view(wanted)
         if self.mounted.handles(wanted, view):
             return (yield from self.mounted.restore(wanted, view))
@@ -149,7 +152,7 @@ class _Restorer:
         return (yield from self._leave_node(wanted, view))
 
     def _restore_path(self, wanted: Wanted, view: VolumeView | None) -> Work[ClaimResult]:
-        """Bring back one file or folder. The pods go on running."""
+        """Restore a single file or directory in a volume, without restarting the pods."""
         if view is None:
             raise UsageError("volumes/not-found", f"no local volume found for {wanted.claim}", hint="sloth volumes list")
         refuse_waiting([view])
@@ -178,14 +181,20 @@ class _Restorer:
     def _with_copy(
         self, volume: Volume, work: Callable[[Choice, DecryptedCopy | None], Work[ClaimResult]], *, has_data: bool
     ) -> Work[ClaimResult]:
-        """In a plan, `work` gets no archive, and stops before its first change."""
+        """Choose a backup of the volume, and call `work` to restore it.
+
+        With `plan_only`, `work` receives None instead of the archive, and must return before its first change.
+        """
         copies = self.request.copies.over_present_data() if has_data else self.request.copies
         if self.request.plan_only:
             return (yield from work(copies.choose(volume), None))
         return (yield from copies.use(self.request.context, volume, work))
 
     def _fill(self, wanted: Wanted, view: VolumeView, choice: Choice, archive: DecryptedCopy | None) -> Work[ClaimResult]:
-        """Running pods keep the folder that was moved aside, so only their successors write to the restored one."""
+        """Restore a volume at its current path on its current node, and restart its pods.
+
+        Running pods keep using the old directory after it is moved aside, so only the new pods write to the restored directory.
+        """
         volume = view.volume
         result = describe_restore(wanted.claim, "filled" if view.state in ("lost", "empty") else "replaced", choice, volume)
         waits = view.state == "lost" and volume.needs_path
@@ -200,7 +209,11 @@ class _Restorer:
         return replace(result, aside=aside)
 
     def _move(self, wanted: Wanted, view: VolumeView, choice: Choice, archive: DecryptedCopy | None) -> Work[ClaimResult]:
-        """The folder gets another name, so that the old one is a stray folder if its host ever returns."""
+        """Restore a volume on another node, because its own node is gone or unreachable.
+
+        The new directory gets a different name, so that if the old host ever returns, the old directory counts as a stray
+        directory that no volume uses.
+        """
         old = view.volume
         [left] = old.nodes
         if view.has_machine and old.bound:
@@ -230,8 +243,8 @@ class _Restorer:
     def _create(self, wanted: Wanted, choice: Choice, archive: DecryptedCopy | None) -> Work[ClaimResult]:
         copy = choice.stored.copy
         name = self._name_new_volume(wanted, copy.file)
-        reserved = next((view for view in self.views if view.volume.name == name), None)  # by an interrupted run
-        # The claim's author can write any `volumeName`, also that of another claim's folder.
+        reserved = next((view for view in self.views if view.volume.name == name), None)  # left by an interrupted run
+        # A PVC's author can set `volumeName` to the name of another PVC's directory, so that value must not become the path.
         is_authors = name == self.objects.claims.get(wanted.claim, {}).get("spec", {}).get("volumeName")
         path = str(
             PurePosixPath(copy.path).with_name(name_volume(wanted.claim, name) if is_authors and not wanted.source else name)
@@ -241,7 +254,7 @@ class _Restorer:
             raise _explain_silence(reserved.volume)
         if reserved:
             node, notes = reserved.volume.nodes[0], list[str]()
-        else:  # beside the source, so that one pod can mount both
+        else:  # prefer the source volume's node, so that one pod can mount both volumes
             preferred = [view.volume.nodes[0] for view in earlier] or [copy.node]
             node, notes = yield from self._place(wanted.claim, path, choice, preferred)
         if not wanted.source:
@@ -266,7 +279,10 @@ class _Restorer:
         return result
 
     def _name_new_volume(self, wanted: Wanted, file: str) -> str:
-        """Take the name that the claim waits for, or else one that no other claim has had: a provisioner may be deleting that."""
+        """Choose the name of the new PersistentVolume, which is the PVC's `volumeName` if that is set.
+
+        Otherwise, skip the names of volumes that belong to another PVC, because a provisioner may be deleting those volumes.
+        """
         claim = self.objects.claims.get(wanted.claim, {})
         if not wanted.source and claim.get("spec", {}).get("volumeName"):
             return str(claim["spec"]["volumeName"])
@@ -276,7 +292,7 @@ class _Restorer:
         return next(name for name in names if owners.get(name) in own)
 
     def _place(self, claim: str, path: str, choice: Choice, preferred: Sequence[str] = ()) -> Work[tuple[str, list[str]]]:
-        """Choose a node with room for the claim, and for those that must follow it."""
+        """Choose a node with enough disk space for the PVC, and for the other PVCs to restore that the same pods use."""
         size = estimate_room(choice.stored.copy) + (choice.replay.working_size if choice.replay else 0)
         asked = {each.claim for each in self.request.wanted}
         following = asked.intersection(self.placement.list_siblings(claim)) - set(self.placement.homes)
@@ -302,7 +318,7 @@ class _Restorer:
         return api_order(title, None, self.cluster, work, changes=changes)
 
     def _find_view(self, wanted: Wanted) -> VolumeView | None:
-        """Return the view of the claim's volume. One that is only reserved for a claim of that name does not count."""
+        """Return the PVC's local volume with its status. A volume that is only reserved for a PVC with this name is ignored."""
         if wanted.source:
             return None
         named = [view for view in self.views if view.volume.is_among([wanted.claim]) and not view.volume.is_stray]
@@ -311,7 +327,7 @@ class _Restorer:
         return next((view for view in named if view.waiting or view.volume.name == own), None)
 
     def _find_begun_move(self, wanted: Wanted) -> ClaimResult | None:
-        """Describe the move that an interrupted run has left to this one."""
+        """Return the PVC's result if an interrupted run had already begun to move it to another node, or else None."""
         for note in self.begun:
             successor = json.loads(note.successor)
             volume = read_volume(successor)
@@ -342,13 +358,19 @@ class _Restorer:
 
 
 def _is_labelled_database(wanted: Wanted, objects: Objects) -> bool:
-    """Recognize a database by its PVC. Without a schedule, its backups have no WAL archive to tell."""
+    """Return whether the PVC's labels mark it as a database.
+
+    The backups cannot always show this, because a cluster without a backup schedule has no WAL archive.
+    """
     claim = objects.claims.get(wanted.source or wanted.claim) or wanted.manifest
     return claim is not None and DATABASE_LABEL in (claim["metadata"].get("labels") or {}).items()
 
 
 def _mark_if_continuing(volume: Volume, choice: Choice) -> Work[None]:
-    """Mark a folder with the data of another volume. A restore finds the folders of the same volume by their names."""
+    """Record on the node which PVC owns a directory, if the directory holds data that came from another volume.
+
+    Other directories need no such record, because a restore recognizes a volume's own directories by their names.
+    """
     if volume.bound and (volume.continues or choice.stored.copy.volume != volume.name):
         yield from mark_folder(volume.nodes[0], volume.path, volume.claim)
 
@@ -368,7 +390,10 @@ def _check_pods(volume: Volume, waits: bool, client: Client, _say: object) -> No
 
 
 def _finish_in_place(volume: Volume, annotations: dict[str, str], waits: bool, client: Client, _say: object) -> bool:
-    """Pods that wait for the folder are restarted too: the kubelet tries their mount only every two minutes."""
+    """Record the backup in the volume's annotations, and restart the volume's pods.
+
+    Pods that are waiting for the directory are restarted too, because the kubelet retries a mount only every two minutes.
+    """
     client.patch("persistentvolumes", volume.name, {"metadata": {"annotations": annotations}})
     restart_pods(volume, client, but_pending=waits)
     return True

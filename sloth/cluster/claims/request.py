@@ -1,4 +1,4 @@
-"""Which claim is to get its data back, and what became of it."""
+"""Defines the request to restore a PVC, and the result of that request."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ from sloth.model.volume import Volume
 from sloth.model.words import format_age, format_moment, format_size
 
 Object = Mapping[str, Any]
-# created: it had no volume. moved: its node is gone. filled: its folder was missing or empty. replaced: its data is set aside.
+# What a restore did with a PVC. `created`: the PVC had no volume. `moved`: the PVC's node is gone, or the PVC got a new volume.
+# `filled`: the PVC's directory was missing or empty. `replaced`: the PVC's previous data was moved aside.
 Action = Literal["created", "moved", "filled", "replaced", "kept", "failed"]
 
 
@@ -22,46 +23,46 @@ class Wanted:
     """A request to restore the data of one PVC from a backup, with the options for that restore."""
 
     claim: str  # `namespace/name`, or the name of a volume without a claim
-    manifest: Object | None = None  # the claim as a backup has it, for one that does not exist
-    volume: Object | None = None  # its PersistentVolume, likewise
-    source: str = ""  # another claim, whose copy this new one gets
-    overwrite: bool = False  # data that it has is set aside
-    leaves_silent_node: bool = False  # it may move away from a node that neither answers nor is Ready
-    path: str = ""  # only this file or folder, from the top of the volume
-    new_volume: bool = False  # it leaves its driver's volume, which is retained, for a new one
+    manifest: Object | None = None  # the PVC's manifest from a backup, used if the PVC does not exist
+    volume: Object | None = None  # the manifest of the PVC's PersistentVolume from the same backup
+    source: str = ""  # another PVC, whose backup is restored into this new PVC
+    overwrite: bool = False  # whether to restore over existing data, which is moved aside
+    leaves_silent_node: bool = False  # whether the PVC may move off a node that is unreachable and not Ready
+    path: str = ""  # restore only this file or directory, relative to the volume's root
+    new_volume: bool = False  # whether to provision a new volume, and retain the storage driver's current volume
 
 
 @dataclass(frozen=True, kw_only=True)
 class ClaimResult:
-    """What was done for one claim, or in a plan, what would be."""
+    """The result of restoring one PVC or, in a plan, the expected result."""
 
     claim: str
     action: Action
     backup: str = ""
-    taken: int = 0  # Unix seconds
-    size: int = 0  # bytes of the stored copy
+    taken: int = 0  # the time of the restored data, in Unix seconds
+    size: int = 0  # the size of the stored backup, in bytes
     node: str = ""
     path: str = ""
     volume: str = ""  # the name of its PersistentVolume
-    capacity: str = ""  # of that, as Kubernetes writes it
-    aside: str = ""  # where its earlier data has been moved to
-    notes: tuple[str, ...] = ()  # for whoever relies on the data
-    mounted: bool = False  # through a pod's mount: it has no node or path, and `aside` is within the volume
+    capacity: str = ""  # the PersistentVolume's capacity, as a Kubernetes quantity
+    aside: str = ""  # the directory that the previous data was moved to
+    notes: tuple[str, ...] = ()  # remarks for the user about the restored data
+    mounted: bool = False  # if restored through a pod's mount, `node` and `path` are empty and `aside` is inside the volume
     error: SlothError | None = None
-    is_database: bool = False  # it may belong to the template `postgres`
+    is_database: bool = False  # whether the PVC holds a database, which may come from the `postgres` template
     has_wal: bool = False  # the database must replay WAL before it starts
     wal_since: int = 0  # Unix seconds of the earliest recovery target for its base backup
-    wal_problem: str = ""  # says that a missing or damaged batch ends that replay
-    rewind: Rewind | None = None  # set if the database does not get its newest writes
+    wal_problem: str = ""  # a message if a missing or damaged WAL batch ends the replay early
+    rewind: Rewind | None = None  # set if the database is restored to an earlier point than its newest writes
 
     @property
     def age(self) -> int:
-        """Seconds since the copy was taken."""
+        """Return the age of the restored data in seconds."""
         return max(0, int(time.time()) - self.taken) if self.taken else 0
 
     @property
     def problem(self) -> str:
-        """Why it has no data; "" if it has."""
+        """Return the reason why the restore failed, or "" if it did not fail."""
         return self.error.summary if self.error else ""
 
     @property
@@ -69,7 +70,7 @@ class ClaimResult:
         return self.action not in ("kept", "failed")
 
     def as_volume(self) -> Volume:
-        """Return the volume as it is afterwards."""
+        """Return the PVC's volume as it is after the restore."""
         claim = self.claim if "/" in self.claim else ""
         nodes = (self.node,) if self.node else ()
         return Volume(
@@ -87,7 +88,7 @@ class ClaimResult:
         return f"{title}{where}: data of {when} ({format_age(self.age)} old, {format_size(self.size)}), from {self.backup}"
 
     def as_dict(self) -> dict[str, Any]:
-        """The JSON form, with the age in seconds and the size in bytes."""
+        """Return the result for JSON output, with the age in seconds and the size in bytes."""
         return {
             "claim": self.claim,
             "action": self.action,

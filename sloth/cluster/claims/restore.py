@@ -1,4 +1,4 @@
-"""Gives claims the data of their newest good copy, on a living node and under their own names."""
+"""Restores PVCs under their own names from their newest usable backups, onto nodes that are reachable."""
 
 from __future__ import annotations
 
@@ -26,15 +26,17 @@ def restore_claims(
     overwrite: bool = False,
     any_node: bool = False,
 ) -> list[ClaimResult]:
-    """Return a result for each claim; one that fails stops no other. Raises SlothError if the API does not answer.
+    """Restore the PVCs, and return a result for each. A PVC that fails does not stop the others.
 
-    `workloads`: objects that the cluster does not have yet, whose pods will use the claims. `overwrite`: as in `Wanted`, for all.
-    `any_node`: place data also where its pods cannot run.
+    `workloads` are objects that do not exist in the cluster yet, but whose pods will use the PVCs. `overwrite` sets
+    `Wanted.overwrite` for all PVCs. `any_node` allows placing data on a node where the PVC's pods cannot run.
+
+    Raises SlothError if the API does not respond.
     """
     if not wanted:
         return []
     wanted = [replace(each, overwrite=True) if overwrite else each for each in wanted]
     phase = RestoreClaims(context, copies, wanted, workloads=workloads, plan_only=plan_only, any_node=any_node)
     context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))
-    is_partial = any(each.path or each.source for each in wanted)  # the application's files stay as they are
+    is_partial = any(each.path or each.source for each in wanted)  # the application's files are not rolled back as a whole
     return phase.results if is_partial else with_newer_rows(phase.results, copies)

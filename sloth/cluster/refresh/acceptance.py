@@ -30,7 +30,10 @@ _PATIENCE = 15.0  # seconds
 
 
 def accept_node(context: RunContext, found: Comparison, name: str, stated_key: str) -> Record:
-    """Return the state with this node's current details. Raises a StateError that suggests a fix, or another SlothError."""
+    """Verify the identity of a node's machine, and return the state with the node's current keys and addresses.
+
+    Raises a StateError that suggests a fix, or another SlothError.
+    """
     lease = _find_lease(found, name)
     machine = _find_machine(found, name)
     node = node_of(lease, machine, found.cluster.spec)
@@ -142,9 +145,10 @@ def _with_node(record: Record, lease: Lease, known: NodeRecord) -> Record:
 
 
 def _free_addresses_of(accepted: Lease, record: Record, spec: ClusterSpec) -> Record:
-    """Reassign the addresses of new nodes that a refused run allocated in conflict with the accepted node.
+    """Give new addresses to any nodes that have not joined and whose addresses conflict with the accepted node.
 
-    This is safe because those nodes are not in the mesh yet.
+    A refused run may have allocated those addresses from the outdated state. Changing them is safe, because the nodes are not in
+    the mesh yet.
     """
     addresses = free_mesh_addresses(spec.mesh.cidr, (lease.mesh_address for lease in record.leases))
     pods = free_pod_cidrs(spec.network.pods, (lease.pod_cidr for lease in record.leases))

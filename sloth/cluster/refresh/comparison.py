@@ -32,7 +32,7 @@ from sloth.runtime.context import RunContext
 
 @runtime_checkable
 class Adopts(Protocol):
-    """An interface for `Machines` that keep their own provider state, which is as outdated as the cluster's state."""
+    """An interface for machine providers that keep their own record of resources, which a refresh must update too."""
 
     def list_unproven(self) -> Sequence[Machine]:
         """List the machines that have the cluster's ID but that the survey omits because they may be clones."""
@@ -46,13 +46,13 @@ class Adopts(Protocol):
 
 @dataclass(frozen=True, kw_only=True)
 class Comparison:
-    """The cluster as its witnesses and providers describe it."""
+    """The running cluster as its known control-plane nodes (the witnesses) and its providers report it."""
 
     cluster: Cluster
     view: View
     witnesses: Sequence[str]
     peers: Mapping[str, Peer | None]  # None if the witnesses disagree
-    machines: Mapping[str, Sequence[Machine]]  # for each node, the cluster's own machines, or else the unproven machines
+    machines: Mapping[str, Sequence[Machine]]  # by node: the machines proven to be ours, or else possible clones
     secret_keys: encryption.Encryption | None  # set if the API servers have keys that the state lacks
 
     @property

@@ -56,7 +56,10 @@ def render_spec(document: Document, texts: Mapping[str, bytes]) -> dict[str, byt
 
 
 def _pass_on_hosts(pool: Document, imported: Document, edited: Document) -> Document:
-    """Transfer the machine details that the user entered for hosts that have since left to the hosts that have since joined."""
+    """Carry the user's edits of a host's address, port or host key over to the host that replaced it in the pool.
+
+    Edited hosts that have left since the export are paired, in order, with the hosts that have joined since.
+    """
     old, own = (_find_hosts(document, pool["name"]) for document in (imported, edited))
     hosts = {host["name"]: host for host in pool["hosts"]}
     moved = [name for name in own if name not in hosts and any(own[name].get(key) != old[name].get(key) for key in _MACHINE)]

@@ -40,7 +40,7 @@ _IN_ARCHIVE = "state-copy/"
 
 @dataclass(frozen=True, kw_only=True)
 class Takeover:
-    """An update that is newer than this computer's state or imported files."""
+    """A pending update of this computer's state or imported files, taken from the cluster or from a backup."""
 
     source: str  # a backup's name, or "the cluster"
     record: Record
@@ -120,7 +120,7 @@ def _is_behind_backup(options: Options, loaded: Loaded, record: Record, backup: 
 
 
 def _choose_newer(options: Options, loaded: Loaded, record: Record, note: ImportNote | None, backup: str) -> Manifest | None:
-    """Return the backup's manifest if it shows a state that is not reflected in the local state or the imported files."""
+    """Return the backup's manifest if the backup has a newer state than the local state or the imported files, or else None."""
     if not keyring(record):
         return None
     known = full_history(record)
