@@ -1,4 +1,4 @@
 """Contains the phases that workflows are built from, one per module.
 
-A phase is a generator that yields requests to the runner.
+A phase's `run` method is a generator. It yields requests, such as scripts to run on nodes, and the runner carries them out.
 """

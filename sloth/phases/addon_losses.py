@@ -24,10 +24,13 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class ListAddonLosses:
-    """A phase that compares the addons with the cluster. `Addons` reuses the result if nothing has changed in between."""
+    """A phase that finds the data that addon changes would destroy, by comparing the addons with the cluster.
+
+    The `Addons` phase reuses the comparison if nothing has changed in between.
+    """
 
     fetcher: Fetcher
-    # Raises an error to refuse the losses, or returns the run's `shown_losses`.
+    # Called with the data that would be lost. It raises an error to refuse, or returns the value for `Cluster.shown_losses`.
     agree: Callable[[AddonLosses], frozenset[str] | None] | None = None
     only: Collection[str] = ()  # the addons to compare; empty means all
     reach: Sequence[Phase] = ()  # phases that connect to the API, if earlier phases have not

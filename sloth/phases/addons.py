@@ -43,7 +43,7 @@ class Addons:
     insist: bool = False  # fail unless the addons become ready; otherwise a slow addon only causes a note
     title: str = "Addons"
     wait: bool = True  # if False, only create the addons' objects
-    may_need_nodes: bool = True  # False while the run has not finished the nodes
+    may_need_nodes: bool = True  # False if later phases still have to finish setting up the nodes
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Install or update the addons.
@@ -75,7 +75,7 @@ class Addons:
         wanted = yield from self._skip_rolled_back(wanted, found, cluster)
         for name, comparison in found.items():
             losses = [loss.text for loss in comparison.plan.losses if loss.needs]
-            if losses and not cluster.confirm:  # a repair or a change of nodes must not stop halfway for this
+            if losses and not cluster.confirm:  # a repair or a change of nodes must not stop halfway to ask for consent
                 heading = f"{name} is left as it is, because its change needs consent: sloth addons plan {name}"
                 yield Say(text="\n".join([heading, *losses]), warning=True)
                 wanted = [addon for addon in wanted if addon.name != name]
@@ -102,7 +102,7 @@ class Addons:
     def _skip_rolled_back(
         self, wanted: list[Chosen], found: Mapping[str, Comparison], cluster: Cluster
     ) -> Generator[Order, Any, list[Chosen]]:
-        """Warn about the addons whose rollback this run must preserve, and return the other addons."""
+        """Return the addons to install, omitting those whose rollback this run must not undo. Warn about each omitted addon."""
         if cluster.confirm:
             return wanted
         names = _find_rolled_back(wanted, found, cluster)
@@ -142,7 +142,10 @@ class PrefetchAddons:
 
 @dataclass(frozen=True)
 class DomainOwners:
-    """A phase that updates the policy for domains after addons have changed. It also protects the tenants of earlier releases."""
+    """A phase that updates the admission policy that keeps a namespace from routing another namespace's domains.
+
+    The phase runs after the addons have changed. It also protects the tenants that an earlier release of sloth created.
+    """
 
     is_part_of_up: bool = False
     title: str = "Domain owners"
@@ -159,7 +162,7 @@ class DomainOwners:
         order = partial(api_order, server=server, cluster=cluster)
         if is_new:
             is_needed = any(app.domains for app in list_applications(cluster.spec))
-        else:  # a request that may write takes the cluster's lock
+        else:  # check with a read-only request first, because a request that may write takes the cluster's lock
             is_needed = yield order("read the owners of domains", work=lambda api, _: bool(list_outdated(api)), changes=False)
         if is_needed:
             yield order("record the owner of each domain", work=lambda api, _: enforce_owners(api), awaits=is_new)
@@ -172,7 +175,10 @@ def addon_phases(seal: Seal | None, fetcher: Fetcher) -> list[Phase]:
 
 
 def _with_image(addon: Chosen, image: str) -> Chosen:
-    """Return an application with the image that the cluster keeps. The state misses the deploys that only had a kubeconfig."""
+    """Return the application addon with `image`, the image that stays deployed in the cluster.
+
+    The state may have an older image, because a deploy from a computer that has only a kubeconfig does not update the state.
+    """
     if image in ("", addon.spec.values.get("image")):
         return addon
     return replace(addon, spec=addon.spec.with_image(image), release=replace(addon.release, version=name_image_version(image)))
@@ -209,7 +215,10 @@ def order_comparison(wanted: Iterable[Chosen], server: Node | None, cluster: Clu
 
 
 def digest_key(record: Record) -> str:
-    """Return the key for digests that are visible to people without access to Secrets. It is the same on every computer."""
+    """Return the secret key for hashing values whose digests are visible to people without access to Secrets.
+
+    The key comes from the state, so every computer calculates the same digests.
+    """
     return record.mesh_seed.reveal() if record.mesh_seed else ""
 
 
@@ -222,7 +231,7 @@ def had_api(server: Node | None, cluster: Cluster) -> bool:
 def _find_rolled_back(wanted: Iterable[Chosen], found: Mapping[str, Comparison], cluster: Cluster) -> list[str]:
     """List the rolled-back addons whose rollback would be undone by applying the spec."""
     if cluster.control_plane and all(node.name in cluster.fresh for node in cluster.control_plane):
-        return []  # the cluster with those rollbacks no longer exists, although its state does
+        return []  # the control plane is new, so the rollbacks in the state belong to a cluster that no longer exists
     names = [addon.name for addon in wanted if addon.name in cluster.record.rolled_back_addons]
     return [name for name in names if name not in found or found[name].plan.changes]
 

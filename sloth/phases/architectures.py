@@ -1,4 +1,7 @@
-"""Fetches the artifacts for the nodes' CPU architectures and saves the architectures. Phases call these once they know them."""
+"""Fetches the binaries and images for the nodes' CPU architectures, and saves each node's architecture in the state.
+
+Phases call these functions as soon as the architectures are known.
+"""
 
 from __future__ import annotations
 

@@ -37,7 +37,7 @@ def update_keys(cluster: Cluster, distribution: Distribution, names: Collection[
 
 
 def publish_replaced(server: Node, cluster: Cluster, distribution: Distribution) -> Generator[Order, Any, list[Exception]]:
-    """List the replaced keys in etcd, where `backup.sh` checks whether its own key was revoked. Return any failures.
+    """Write the list of replaced backup keys to etcd, where `backup.sh` checks whether its key was revoked. Return any failures.
 
     Publishing the current key instead would not work, because a restore would bring back an older entry and stop all backups.
     """
@@ -118,7 +118,10 @@ def update_program(node: Node, cluster: Cluster, distribution: Distribution) -> 
 
 
 def program_steps(node: Node, cluster: Cluster, distribution: Distribution) -> list[Step]:
-    """Return the steps that let a control-plane node create backups. Run `update_key` first, because they also write the key."""
+    """Return the steps that let a control-plane node create backups.
+
+    Run `update_key` first, because these steps write the state's backup key even if the node has a newer one.
+    """
     saves = require_backups(distribution)
     keys = keys_of(cluster.record)
     assert keys is not None  # noqa: S101  BackupKeys comes first

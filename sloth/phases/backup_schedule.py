@@ -61,13 +61,13 @@ class BackupSchedule:
 
     distribution: Distribution
     find_sending: Callable[[], Sending | None]  # raises SlothError
-    uninspected: bool = False  # no completion markers were read, so visit every node that may be involved
+    uninspected: bool = False  # set if the nodes were not inspected, so every node that may need a change is visited
     title: str = "Schedule backups"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         backup = cluster.spec.backup
         sending = (yield from self._find_sending()) if backup.schedule else None
-        # Otherwise a node would create the key during its first backup, and would have the only copy.
+        # Create the backup key now. Otherwise a node would create the key during its first backup, and would have the only copy.
         if sending or cluster.spec.maintenance:
             cluster = yield from BackupKeys(make_keys).run(cluster)
         steps = {node.name: self._plan(node, cluster, sending) for node in cluster.answering}
@@ -140,7 +140,7 @@ class BackupSchedule:
 
     def _plan_removal(self, node: Node, cluster: Cluster) -> list[Step]:
         fact = cluster.fact(node.name)
-        if fact.stamped(STAMP, ""):  # only a node that `--target` skips matches every completion marker
+        if fact.stamped(STAMP, ""):  # true only for a node that `--target` skips, whose facts match any digest
             return []
         # Earlier releases installed the timer without a completion marker.
         has_timer = bool(installed_schedule(cluster.record)[0]) or self.uninspected

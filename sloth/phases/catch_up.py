@@ -1,6 +1,7 @@
 """Applies the changes that nodes missed while they were unreachable, as recorded in the state. These phases are part of `up`.
 
-A marker is deleted only after its work is done, and all work is idempotent, so the next run resumes an interrupted run.
+The state has a marker for each change that a node missed. A marker is deleted only after the change is applied, and every change
+is safe to repeat, so the next run resumes an interrupted run.
 """
 
 from __future__ import annotations
@@ -39,7 +40,10 @@ class AdmitReturned:
     title: str = "Admit returned nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Move outdated etcd data aside so that the node joins as a new member, and generate any mesh keys that are due."""
+        """Move a returning node's outdated etcd data aside, so that the node joins etcd as a new member.
+
+        A node that missed a rotation of the mesh keys also generates a new mesh key.
+        """
         stale = _find_behind(cluster, missed.ETCD_DATA)
         cluster = yield from _reset(self.distribution, stale, cluster)
         cluster = yield from _forget(cluster, stale, [missed.ETCD_DATA])
@@ -79,7 +83,10 @@ class CatchUp:
         return cluster
 
     def _rejoin(self, workers: Sequence[Node], cluster: Cluster) -> PhaseRun:
-        """Register the workers again, which stops the pods that are not in the restored data. Untrusted workers are reset."""
+        """Rejoin the workers that missed a restore, which stops their pods that are not in the restored data.
+
+        A worker that the restored control plane does not trust is reset instead, and a later phase joins it again.
+        """
         if not workers:
             return cluster
         distribution = self.tools.distribution
@@ -98,7 +105,7 @@ class CatchUp:
     def _upgrade(self, workers: Sequence[Node], cluster: Cluster) -> PhaseRun:
         """Upgrade the workers one at a time.
 
-        Failing workloads do not block the upgrade, because it is unknown how many failed while the node was away.
+        Failing workloads do not block the upgrade, because sloth does not know how many were failing before the node returned.
         """
         distribution = self.tools.distribution
         for node in workers:

@@ -90,7 +90,7 @@ class CleanHosts:
         scripts = {node.name: _clean(self.distribution, node, cluster, answers[node.name]) for node in nodes}
         outcomes = yield Each(title=self.title, scripts=scripts, gather=True)
         cleaned = [host for host in outcomes.values() if isinstance(host, CleanedHost)]
-        # These hosts are no longer reachable, so a repeated `down` must not wait for them.
+        # Hosts that were reached through the mesh are unreachable once cleaned, so a repeated `down` must not wait for them.
         gone = [host.name for host in cleaned if answers[host.name].through]
         if gone:
             cluster = replace(cluster, record=(yield UpdateRecord(change=partial(_note_cleaned, gone))))
@@ -131,7 +131,7 @@ def _list_hosts(cluster: Cluster) -> list[Node]:
 
 
 def _note_cleaned(names: Sequence[str], record: Record) -> Record:
-    """Mark these hosts as cleaned. The marker lasts until `remember` saves the host again, which `up` does first."""
+    """Mark these hosts as cleaned in the state. The next `up` clears the mark early, when `remember` saves the host again."""
     return record.with_nodes({name: {"host": {**record.node(name).host, "cleaned": True}} for name in names})
 
 
@@ -195,7 +195,7 @@ def _uninstall_later() -> Do:
 
 
 def _find_volume_folders(name: str, cluster: Cluster) -> list[str]:
-    """List the directories that the cluster provisioned on the node and that were either copied or announced as lost."""
+    """List the node's volume directories that can be deleted, because their data was copied or its loss was announced."""
     copied = [kept.copy.as_volume() for kept in kept_volumes(cluster.record) if kept.copy.volume in cluster.kept_volumes]
     copied += [note.as_volume() for note in list_move_notes(cluster.record)]
     return select_own_folders(name, [*cluster.lost_volumes, *copied])
@@ -205,8 +205,8 @@ def select_own_folders(name: str, volumes: Sequence[Volume]) -> list[str]:
     """List the directories of these volumes that cleaning the host is allowed to delete."""
     going = [volume for volume in volumes if volume.can_be_copied and volume.has_folder_on(name)]
     provisioned = {volume.path for volume in going if not volume.is_stray}
-    # A stray directory may belong to another cluster on the same disk, unless a restore set it aside from one of this cluster's
-    # volumes.
+    # A directory without a PersistentVolume may belong to another cluster on the same disk. Delete it only if it holds older data
+    # that a restore renamed from one of this cluster's volumes.
     return [volume.path for volume in going if volume.path in provisioned or volume.path.rpartition(".before-")[0] in provisioned]
 
 
@@ -304,7 +304,10 @@ def recall_machine(lease: Lease, record: Record) -> Machine:
 
 
 def recall_only_server(record: Record, surveyed: Collection[str]) -> dict[str, Machine]:
-    """Return the only control-plane host by name if the survey lacks it, because the spec already names its successor."""
+    """Return the machine of the only control-plane node, keyed by node name, if that host is missing from `surveyed`.
+
+    The provider lists only the hosts in the spec, and the spec may already name the host's replacement instead.
+    """
     servers = [lease for lease in record.leases if lease.role == "control-plane" and record.node(lease.name).joined]
     hosts = [lease for lease in servers if not lease.ordinal and record.node(lease.name).host and lease.name not in surveyed]
     return {lease.name: recall_machine(lease, record) for lease in hosts if len(servers) == 1}

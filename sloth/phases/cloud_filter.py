@@ -1,4 +1,8 @@
-"""Decides which nodes need sloth's packet filter. It is never removed, because a machine keeps its network and identity."""
+"""Installs sloth's packet filter on the cloud machines that need one.
+
+A machine needs the filter if it has a cloud identity, or if the cloud does not filter the traffic from its neighbours. The filter
+is never removed, because a machine keeps its network and identity.
+"""
 
 from __future__ import annotations
 

@@ -63,7 +63,7 @@ class Connect:
     login_for: LoginFor
     rotate: bool = True
     title: str = "Connect"
-    is_reopened: bool = False  # whether the firewalls were just applied, as is always the case with `rotate`
+    is_reopened: bool = False  # whether the cloud firewalls were just updated; `rotate` implies this
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Log in. On machines with a one-time key, also generate, save, activate and verify the host keys."""
@@ -96,7 +96,7 @@ class Connect:
 
 
 def _settle_users(cluster: Cluster) -> PhaseRun:
-    """Save which of its two candidate users each new host accepted, and return the updated cluster."""
+    """For new hosts that have two possible SSH user names, save the name that worked. Return the updated cluster."""
     undecided = [node for node in cluster.nodes if node.machine.other_user and not cluster.record.node(node.name).was_reached]
     if not undecided:
         return cluster
@@ -118,7 +118,7 @@ def _ask_user() -> Script[str]:
 
 def _make(node: Node, cluster: Cluster) -> Script[tuple[str, ...]]:
     """Return the host's new public keys, generating them if necessary."""
-    # Do this early, because private nodes may only be reachable through this node.
+    # Configure the private address now, because nodes without a public address may be reachable only through this node.
     yield from ensure_private_address(node, cluster.spec)
     expected = "\n".join(f"{kind} predicted" for kind in _TYPES.values())
     results = yield from run_steps(

@@ -85,7 +85,7 @@ def missing_members(cluster: Cluster, nodes: Sequence[Node]) -> list[Node]:
 
 
 def remember_members(cluster: Cluster, nodes: Sequence[Node]) -> PhaseRun:
-    """Mark the nodes that have joined in the state, because an interrupted run may have joined them without saving that."""
+    """Mark in the state the nodes that report having joined, because an interrupted run may not have saved their join."""
     members = [node.name for node in nodes if cluster.fact(node.name).get("kube.state") == "joined"]
     unknown = [name for name in members if not cluster.record.node(name).joined]
     return replace(cluster, record=(yield _keep_joined(unknown))) if unknown else cluster
@@ -102,7 +102,7 @@ def _keep_joined(names: Sequence[str]) -> UpdateRecord:
 
 
 def evict_predecessor(distribution: Distribution, server: Node, node: Node, cluster: Cluster) -> PhaseRun:
-    """Remove the cluster member of an earlier machine with the same name, whose disk is gone."""
+    """Remove a node's old entry from Kubernetes and etcd if the node had joined before but no longer has its data."""
     lost = cluster.record.node(node.name).joined and cluster.fact(node.name).get("kube.state") == "none"
     if lost:
         if node.is_control_plane:

@@ -1,6 +1,6 @@
 """Prevents new machines from receiving an SSH key that has been replaced.
 
-A state cannot tell that it is an outdated copy, so its key is tested against the existing machines.
+Nothing in a state file shows that the file is an outdated copy, so its SSH key is tested against the existing machines.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ def ensure_current_key(
         # No node can join until these servers accept the key. A new key would lock every exported state out of them.
         return record
     if list_unfit_clouds([lease for lease in record.leases if record.node(lease.name).was_reached]):
-        return record  # such a cluster refuses every key rotation
+        return record  # the key cannot have been replaced, because one of the cluster's clouds does not support rotation
     yield Say(text=_FRESH_KEY, warning=True)
     private, public = make_key(f"sloth-{cluster.spec.name}")
     away = [name for name in holders if name not in new]

@@ -79,7 +79,10 @@ def _estimate_image(image: Artifact) -> float:
 
 
 def _estimate_file(file: Artifact) -> float:
-    """Estimate a file's size on disk. An image bundle is compressed as a whole, so both of containerd's copies are larger."""
+    """Estimate the disk space that a binary or an image bundle needs.
+
+    A bundle is compressed as a whole, so containerd's two copies of its layers are each larger than the file.
+    """
     return file.size * (1 + 2 * UNPACKED_RATIO) if _IMPORT_FOLDER in file.path else file.size
 
 

@@ -85,7 +85,10 @@ def _is_chosen(cluster: Cluster, provider: str, known: NamePlan) -> bool:
 
 
 def _withdraw(cluster: Cluster, provider: str, known: NamePlan) -> PhaseRun:
-    """Delete a DNS name. If its provider is no longer in the spec, a failure is only a warning, as the provider may be gone."""
+    """Delete a DNS name.
+
+    If the name's provider is no longer in the spec, a failure is only a warning, because that provider may be gone.
+    """
     chosen, options = _is_chosen(cluster, provider, known), None
     if is_octodns(provider):
         options = cluster.spec.network.dns.options if chosen else cluster.record.providers[provider][_MEMORY]["options"]

@@ -90,7 +90,10 @@ def _drain_or_ask(
 
 
 def with_kubeconfig(order: Api, distribution: Distribution, cluster: Cluster) -> Generator[Order, Any, Api]:
-    """Give the request its first server's kubeconfig if the state has none, as happens during a restore onto new machines."""
+    """Return the API request with a kubeconfig from its first control-plane node, if the state has no kubeconfig.
+
+    The state has none during a restore onto new machines.
+    """
     if cluster.record.kubeconfig is not None:
         return order
     server = order.servers[0]
@@ -169,7 +172,10 @@ def _wait_for_storage(nodes: Mapping[str, Rules], then: str, client: Client, say
 
 
 def _hold(client: Client, name: str, why: str) -> None:
-    """Cordon the node and record the reason. An existing cordon is not taken over, because this operation would later lift it."""
+    """Cordon the node, and annotate it with the reason.
+
+    A node that is already cordoned is left alone, because sloth would otherwise uncordon it at the end of the operation.
+    """
     spec = client.get("nodes", name).get("spec") or {}
     if not spec.get("unschedulable"):
         client.maintenance.hold(name, why)

@@ -66,8 +66,8 @@ class RenewDueCertificates:
     def _renew(self, node: Node, cluster: Cluster) -> PhaseRun:
         if node.is_control_plane:
             yield from guard_restart(self.distribution, cluster, other_server(node, cluster), node, then="sloth up")
-        # If the run is killed, the services may keep using the old certificates although the files are new. Only this marker
-        # would reveal that.
+        # Mark the renewal as pending in the state first. If the run is killed, the services may keep using the old certificates
+        # although the files are new, and only this marker tells the next run to repeat the renewal.
         record = yield UpdateRecord(change=lambda record: with_missed(record, [node.name], CERTIFICATES))
         cluster = yield from RenewCertificates(self.distribution).renew([node], replace(cluster, record=record))
         if node.is_control_plane:

@@ -1,7 +1,7 @@
 """Manages the encryption of Secrets at rest. One phase saves the configuration in the state, and another applies it.
 
-Each stage is saved before any node receives it, and is applied only once every API server runs with the previous stage. This lets
-the next run resume after an interruption.
+A key rotation has several stages. Each stage is saved in the state before any node receives it, and is applied only once every
+API server runs with the previous stage. This lets the next run resume after an interruption.
 """
 
 from __future__ import annotations

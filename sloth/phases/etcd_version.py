@@ -19,7 +19,10 @@ from sloth.versions.data import version_data
 
 
 def follow_members(cluster: Cluster) -> PhaseRun:
-    """Fetch the newest etcd version that the inspected members run. The target of an upgrade never gets an older version."""
+    """Fetch the image of the newest etcd version that the inspected control-plane nodes run.
+
+    For the Kubernetes version that an upgrade moves to, an etcd image that is even newer is kept.
+    """
     installed = installed_etcd(cluster)
     if not installed:
         return cluster
@@ -46,7 +49,8 @@ def record_etcd(cluster: Cluster) -> PhaseRun:
     components = cluster.delivery.components
     if not components:
         return cluster
-    # Leave a state from an earlier release unchanged as long as its implied versions are correct.
+    # A state from an earlier release has no component versions. Leave it unchanged as long as the versions that sloth assumes for
+    # such a state are correct.
     implied = version_data().unrecorded.get(cluster.spec.kubernetes.distribution, {}).get(minor_text(cluster.version))
     if components == cluster.record.components.get(cluster.version, implied):
         return cluster

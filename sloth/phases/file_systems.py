@@ -20,7 +20,8 @@ from sloth.phases.disk_space import forget_free_space
 
 _DISK_TIME = 20  # how many seconds a node may take to see the new size
 _TIMEOUT = 1800.0  # seconds, because ext4 writes metadata for all of the new space
-# Advice keyed by the first word that grow.sh prints. After any other word, sloth stops tracking the disk.
+# grow.sh prints a keyword if it could not grow a file system. For these keywords, sloth shows the advice and tries again in the
+# next run. For any other keyword, sloth stops tracking the disk.
 _NEXT = {
     "small": "sloth nodes reboot {node}, then sloth up",
     "unmounted": "mount it, then sloth up",

@@ -84,10 +84,13 @@ def _keep(cluster: Cluster, level: str, *, switching: bool) -> PhaseRun:
 
 
 def _is_new(cluster: Cluster) -> bool:
-    """Return whether no node has ever joined. Other files on a host prove nothing, as they may be from an earlier cluster."""
+    """Return whether the cluster is new, which means that no node has ever joined.
+
+    Kubernetes files on a host do not count as a join, because they may be from an earlier cluster.
+    """
     if unfinished_restore(cluster.record):
         return not has_data(cluster)
-    # `joined` is sloth's own marker on a node, and is written just before the state is updated.
+    # Also ask the nodes, because a node gets its `joined` marker just before the join is saved in the state.
     return not cluster.record.founded and working_server(cluster) is None
 
 

@@ -68,12 +68,14 @@ class HealthProbe:
     distribution: Distribution
     now: Callable[[], float] = field(default=time.time, repr=False)
     title: str = "Check nodes"
-    # Skip the lists if the API server does not respond immediately, because each list would retry for many seconds.
+    # If True, list Kubernetes objects only if the API server responds at once, because each list would retry for many seconds.
     impatient: bool = False
-    api: bool = True  # If False, skip all lists, because an API server without etcd makes each list time out.
+    # If False, list no Kubernetes objects, because an API server without etcd makes each list time out.
+    api: bool = True
     more: str = ""  # a shell script that prints additional facts
     first: str = ""  # a shell script that runs before all queries
-    # If this node can list the objects, no other node does, because the lists are most of the cost of an idle maintenance run.
+    # The only node that lists Kubernetes objects, or "" for all control-plane nodes. If this node fails, all of them are asked.
+    # One node is preferred because the lists are most of the cost of an idle maintenance run.
     lister: str = field(default_factory=own_node)
     patience: float | None = None  # seconds after which the phase continues without the nodes that have not responded
 
@@ -103,7 +105,7 @@ class HealthProbe:
         return replace(cluster, facts=facts)
 
     def _ask(self, node: Node, cluster: Cluster) -> Script[Facts]:
-        # A node that is shut out would report outdated data.
+        # Do not query etcd or the API on a node that still has etcd data from before a restore, because the data is outdated.
         asks = {} if is_shut_out(cluster.record, node.name) else self._questions(node, cluster)
         if self.first:
             asks = {"first": _ask("announce the probe", self.first), **asks}

@@ -17,7 +17,7 @@ from sloth.model.words import name_some
 from sloth.node_setup.text import HOSTING
 from sloth.phases.new_host import Verdict
 
-_MOST_NAMES = 64  # the most names that one node resolves, all at once; the mesh test catches the rest
+_MOST_NAMES = 64  # the limit on DNS names that one node looks up in parallel; the mesh test covers the rest
 
 
 def addresses_question(node: Node, cluster: Cluster) -> str:

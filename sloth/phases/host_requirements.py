@@ -1,4 +1,7 @@
-"""Checks what every node needs. Pure functions. `new_host.py` has the rest for new ones, and names unknown facts."""
+"""Checks a node's facts against the requirements that apply to every node. All functions are pure.
+
+`new_host.py` has the additional checks for hosts that have not joined, and warns about facts that could not be read.
+"""
 
 from __future__ import annotations
 
@@ -17,12 +20,14 @@ from sloth.node_setup.pod_dns import RELAY_PORT
 # TCP ports that Kubernetes listens on (kubernetes.io, "Ports and Protocols"), and those of the API balancer and the DNS relay.
 _EVERY = (6444, RELAY_PORT, 10248, 10249, 10250, 10256)
 PORTS = {"worker": _EVERY, "control-plane": (2379, 2380, 2381, 6443, *_EVERY, 10257, 10259)}
-# Who may hold them: what a run that was cut off has left behind. Names as `ss` shows them, at most 15 characters.
+# Processes that may already listen on those ports, because an interrupted run of sloth can leave them running. The names are as
+# `ss` shows them, with at most 15 characters.
 _OWN = {
     "etcd", "haproxy", "kube-apiserver", "kube-controller", "kube-proxy", "kube-scheduler", "kubelet", "wireguard-go",
     "k3s", "k3s-server", "k3s-agent", "rke2", "containerd", "pod-dns",
 }  # fmt: skip
-# Firewalls of hosts -> what lets in a port, and an interface; then what makes it count.
+# For each host firewall: the command that opens a port, the command that trusts an interface, and any command that activates the
+# changes.
 _OPENING = {
     "ufw": ("ufw allow {}", "ufw allow in on {}"),
     "firewalld": (
@@ -43,14 +48,14 @@ def list_ports(node: Node, needs: HostNeeds) -> list[int]:
 def problems(node: Node, facts: Facts) -> list[SlothError]:
     """List the reasons why sloth cannot work on this host.
 
-    A member needs only root access. Its other problems must not stop the work on the cluster, least of all a repair, so work
-    that needs disk space or a correct clock checks the affected nodes itself.
+    A node that has joined needs only root access. Its other problems must not stop work on the cluster, especially a repair.
+    Operations that need disk space or a correct clock therefore check the affected nodes themselves.
     """
     return [*_root(node, facts), *([] if _is_member(facts) else _list_unmet(node, facts))]
 
 
 def list_member_warnings(node: Node, facts: Facts) -> list[str]:
-    """Describe the requirements that a member no longer meets."""
+    """Describe the requirements that a joined node no longer meets."""
     return [problem.summary for problem in _list_unmet(node, facts)] if _is_member(facts) else []
 
 
@@ -63,7 +68,7 @@ def _list_unmet(node: Node, facts: Facts) -> list[SlothError]:
 
 
 def list_firewall_warnings(cluster: Cluster) -> list[str]:
-    """Say what will pass the firewalls that drop forwarded traffic."""
+    """Return warnings about which outside traffic can reach pods and Services on hosts that have their own firewall."""
     published = "host ports (such as Traefik's 80 and 443), NodePorts and load balancers pass the host's firewall"
     limits = {
         "dropped": "other traffic from outside the cluster to pods and ClusterIPs is dropped after `sloth up`",
@@ -97,7 +102,7 @@ def _system(node: Node, facts: Facts) -> Iterator[SlothError]:
     system, _, version = facts.get("os").partition(" ")
     if not system:
         return
-    number = float(version) if version.replace(".", "", 1).isdigit() else float("inf")  # testing has no number
+    number = float(version) if version.replace(".", "", 1).isdigit() else float("inf")  # Debian testing has no version number
     if system in OLDEST_SYSTEMS and number >= OLDEST_SYSTEMS[system] and facts.get("arch", "amd64") in ARCHITECTURES:
         return
     yield StepError(
@@ -131,7 +136,7 @@ def _wireguard(node: Node, facts: Facts) -> Iterator[SlothError]:
 
 def _firewall(node: Node, facts: Facts) -> Iterator[SlothError]:
     name = next((name for name in _OPENING if facts.get(f"firewall.{name}")), "")
-    if not name or _is_member(facts):  # a member works, by whatever rules
+    if not name or _is_member(facts):  # a joined node already works with its firewall rules
         return
     shut = facts.get(f"firewall.{name}").split()
     port, interface, *end = _OPENING[name]

@@ -35,7 +35,8 @@ from sloth.phases.server import server_of
 from sloth.phases.stamp import FOLDER, digest, with_stamp
 from sloth.phases.tools import Tools
 
-# Unlike other completion markers, this one exists during the work, because it also shows that the host has entries to undo.
+# Marks the host setup as unfinished. Other completion markers are removed while their work runs, but this one must remain,
+# because it also shows that the host has setup entries to undo.
 _BEGIN = Do(title=f"begin {STAMP}", run=f"mkdir -p -m 0700 {FOLDER} && echo {UNFINISHED} >{FOLDER}/{STAMP}")
 
 
@@ -56,7 +57,7 @@ class SetUpNewHosts:
     """A phase that sets up the hosts that have not joined yet, except for the commands that run after joining."""
 
     tools: Tools
-    recorded: bool = False  # whether references resolve to the values saved by the last `up`
+    recorded: bool = False  # whether secret references resolve to the values that the last `up` saved
     title: str = "Set up new hosts"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -87,7 +88,7 @@ class SetUpMembers:
     """A phase that runs the final commands on nodes that have just joined, and updates the other nodes to match the spec."""
 
     tools: Tools
-    recorded: bool = False  # whether references resolve to the values saved by the last `up`
+    recorded: bool = False  # whether secret references resolve to the values that the last `up` saved
     title: str = "Host set-up"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -134,7 +135,10 @@ class SetUpMembers:
         return replace(cluster, changed=cluster.changed | {name})
 
     def _reboot(self, node: Node, cluster: Cluster) -> PhaseRun:
-        """Reboot a node. With fewer than three control-plane nodes, an outage is accepted, but all of them must be healthy."""
+        """Reboot a joined node.
+
+        With fewer than three control-plane nodes, an API outage is accepted, but the other etcd members must be healthy.
+        """
         distribution = self.tools.distribution
         if node.is_control_plane:
             yield from guard_restart(distribution, cluster, server_of(cluster, avoid=(node.name,)), node, then="sloth up")
@@ -159,7 +163,7 @@ def entries_of(node: Node, cluster: Cluster, *, recorded: bool = False) -> list[
 
 
 def compare(entries: Sequence[Entry]) -> Script[Comparison]:
-    """Compare the host with its entries in one round trip.
+    """Find the setup entries that a host lacks, and those that it has but the spec no longer lists, in one round trip.
 
     The host itself is queried, because a completion marker cannot reflect a removed package or the result of `unless`.
     """

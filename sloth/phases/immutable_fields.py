@@ -34,9 +34,9 @@ _UNREADABLE = "the API servers could not read the existing Secrets"
 
 def refuse_changes(record: Record, wanted: Mapping[str, Any], distribution: Distribution, command: Command) -> None:
     """Compare the spec with the spec in the state. Raises ConfigError `plan/field-fixed` if an immutable field differs."""
-    if record.leases and isinstance(distribution, Managed):  # A managed service's `down` would not find these machines.
+    if record.leases and isinstance(distribution, Managed):  # `down` for a managed cluster would not find the existing machines
         raise _fixed(DISTRIBUTION, _value(record.document, DISTRIBUTION), distribution.name, _FIXED[DISTRIBUTION], record.cluster)
-    if command.applies_spec:  # machines exist before Kubernetes is first started
+    if command.applies_spec:  # check this even before Kubernetes first starts, because machines may already exist
         _refuse_moved_network(record, wanted)
     if not record.founded or not command.needs_distribution:
         return
@@ -110,7 +110,10 @@ def _refuse_other_subnet(record: Record, wanted: Mapping[str, Any], provider: st
 
 
 def change_warnings(record: Record, wanted: Mapping[str, Any], distribution: Distribution) -> list[str]:
-    """Return the distribution's warnings (`x-change` in its schema) for its own fields that change on a running cluster."""
+    """Return a warning for each changed distribution setting whose schema has an `x-change` text for the new value.
+
+    There are no warnings until the cluster has been created.
+    """
     found = []
     for name, schema in distribution.options_schema().get("properties", {}).items():
         before, now = (_value(document, f"spec.kubernetes.{name}") for document in (record.document, wanted))
@@ -121,7 +124,10 @@ def change_warnings(record: Record, wanted: Mapping[str, Any], distribution: Dis
 
 
 def refuse_switched_encryption(cluster: Cluster) -> None:
-    """Compare the spec with the servers' actual encryption, which is not in the state. Raises ConfigError `plan/field-fixed`."""
+    """Raise ConfigError `plan/field-fixed` if the spec turns the encryption of Secrets on or off on a running cluster.
+
+    The spec is compared with what the control-plane nodes report, because the state does not have this setting.
+    """
     asked = cluster.spec.kubernetes.encryption
     seen = {cluster.fact(node.name).get("kube.secrets") for node in cluster.control_plane}
     if ("plain" if asked else "encrypted") in seen:

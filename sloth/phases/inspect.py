@@ -1,4 +1,4 @@
-"""Phase: read all facts of every node in one round trip, and stop if a host does not meet the requirements."""
+"""Reads the facts of every node in one round trip, and stops the run if a host does not meet the requirements."""
 
 from __future__ import annotations
 
@@ -43,10 +43,11 @@ from sloth.phases.unknown_keys import refuse_unknown_keys
 
 @dataclass(frozen=True)
 class Inspect:
-    """One round trip per node. A node that does not answer is an error, unless a field says otherwise.
+    """A phase that collects each node's facts in one round trip, and checks them. By default, an unreachable node is an error.
 
-    With `skips_silent` it enters `Cluster.silent`, where that is safe: every later phase must then keep to `Cluster.answering`.
-    With `lenient`, for commands that diagnose, it does so in any case, and nothing is an error.
+    With `skips_silent`, the run continues without the unreachable nodes if that is safe. Those nodes are listed in
+    `Cluster.silent`, and every later phase must work only on `Cluster.answering`. With `lenient`, which is for diagnostic
+    commands, the run always continues, and every problem is only a warning.
     """
 
     distribution: Distribution
@@ -54,8 +55,9 @@ class Inspect:
     now: Callable[[], float] = field(default=time.time, repr=False)
     title: str = "Inspect nodes"
     skips_silent: bool = False
-    if_silent: Callable[[Cluster], PhaseRun] | None = None  # decides whether that is safe, in place of the usual rule
-    replaces_data: bool = False  # the run moves the cluster's data aside, with the keys of its Secrets
+    # Decides whether the run can continue without the unreachable nodes. The default is `go_on_without_silent`.
+    if_silent: Callable[[Cluster], PhaseRun] | None = None
+    replaces_data: bool = False  # set if a restore replaces the cluster's data and encryption keys, so unknown keys do not matter
     reads_certificates: bool = False
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -87,14 +89,14 @@ class Inspect:
             refuse_unknown_keys(cluster)
         if self.skips_silent:
             cluster = yield from (self.if_silent or partial(go_on_without_silent, self.distribution))(cluster)
-            # The command's ending names those that stay.
+            # Do not warn about the unreachable nodes that stay in the cluster, because the command reports them when it ends.
             silent = [error for error in silent if all(error is not cluster.silent[name] for name in cluster.silent_staying)]
         for error in (*silent, *failed, *found):
             yield Say(text=NodeTrouble(error.summary if isinstance(error, SlothError) else error), warning=True)
-        # Machines that a plan only predicts get what their provider expects.
+        # In a dry run, a machine that does not exist yet reports no architecture, and keeps the one that its provider expects.
         seen = [name for name in cluster.facts if facts[name].get("arch") or not cluster.delivery.by_architecture]
         cluster = yield from ensure_artifacts(with_mtu(cluster), seen)
-        if not self.lenient:  # before the first change of a new host; `Prepare` checks members
+        if not self.lenient:  # check new hosts before anything changes on them; `Prepare` checks the joined nodes
             require_disk_space([node for node in cluster.answering if not cluster.record.node(node.name).joined], cluster)
         return cluster
 
@@ -110,7 +112,10 @@ class Inspect:
 
 
 def _hangs(error: Exception) -> bool:
-    """The inspection only reads, and takes seconds: a node that lets it time out hangs."""
+    """Return whether the error means that the node is unreachable or hung.
+
+    A timeout counts, because the inspection only reads and normally takes seconds.
+    """
     return is_silence(error) or (isinstance(error, SlothError) and error.code == "step/timed-out")
 
 
@@ -126,8 +131,9 @@ def _text() -> str:
 
 
 def question(node: Node, cluster: Cluster, probe: str, more: str = "") -> str:
-    """Shell text that prints `key=value` lines. Only reads. `more` = additional text of that kind, run before the clock is
-    read.
+    """Build the read-only shell script that prints a node's facts as `key=value` lines.
+
+    `more` is a script that prints additional facts. It runs before the node's clock is read.
     """
     more = disk_question(cluster) + virtual_ip_question(node, cluster) + addresses_question(node, cluster) + more
     more = maintenance_question(cluster) + OUTDATED_QUESTION + more
@@ -145,6 +151,6 @@ def question(node: Node, cluster: Cluster, probe: str, more: str = "") -> str:
 
 
 def parse(result: Result, now: float) -> Facts:
-    """Empty for a node that does not exist yet."""
+    """Parse the output of the inspection script into facts. The facts are empty for a node that does not exist yet."""
     text = f"{result.out}\nssh.through={result.through}" if result.through else result.out
     return Facts.parse(text, asked_at=now, predicted=result.predicted)

@@ -1,4 +1,7 @@
-"""Records on existing hosts what the mesh and the preparation are about to change, so that `down` can undo exactly that."""
+"""Records on each existing host what sloth is about to change there, so that `down` can undo exactly those changes.
+
+This record is called the host's inventory. It covers the mesh setup and the preparation for Kubernetes.
+"""
 
 from __future__ import annotations
 

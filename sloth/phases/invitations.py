@@ -1,7 +1,8 @@
 """Finds the invited hosts that have connected, and closes their invitations once they are in the mesh.
 
-The entry node decides who has used an invitation, and the state decides which invitations are valid. Only `nodes invite` opens an
-invitation, so replacing the entry node cannot revive a used one. See docs/decisions/0065-invitations.md.
+An invitation lets a host without a reachable address connect to an existing node, which is called the entry node. The entry node
+decides who has used an invitation, and the state decides which invitations are valid. Only `nodes invite` opens an invitation, so
+replacing the entry node cannot revive a used one. See docs/decisions/0065-invitations.md.
 """
 
 from __future__ import annotations
@@ -86,7 +87,10 @@ class ReadCalls:
 
 @dataclass(frozen=True)
 class CloseInvitations:
-    """A phase that closes the invitations. It runs last in `up`, because the sessions to adopted hosts use their tunnels."""
+    """A phase that closes the invitations of hosts that are now in the mesh or have been removed.
+
+    It runs last in `up`, because the SSH sessions to newly added hosts still use the invitations' tunnels.
+    """
 
     title: str = "Close invitations"
 
@@ -133,7 +137,10 @@ def set_state(cluster: Cluster, invitation: Invitation, state: State) -> PhaseRu
 
 
 def tell_entries(cluster: Cluster, answering: Collection[str], adopted: Collection[Invitation] = ()) -> PhaseRun:
-    """Close the cancelled, removed and given adopted invitations on the reachable entry nodes, and drop them from the state."""
+    """Close finished invitations on the reachable entry nodes, and drop them from the state.
+
+    An invitation is finished if it was cancelled, its host was removed, or it is listed in `adopted`.
+    """
     closed = [each for each in cluster.record.invitations if each in adopted or each.state in ("cancelled", "removed")]
     told = [each for each in closed if each.entry in answering]
     if told:
@@ -192,7 +199,10 @@ def _describe_wait(invitation: Invitation, offers: Offers | None, record: Record
 
 
 def _pin(cluster: Cluster, invitation: Invitation, call: Call) -> PhaseRun:
-    """Save the connecting host's key, unless the node is expected to have another key. SSH later proves that the host has it."""
+    """Save the SSH host key that an invited host reported, or cancel the invitation if a different key is expected.
+
+    The SSH login later proves that the host really has the key.
+    """
     name = invitation.node
     said = f"{name} has called from {call.origin} with the SSH host key {call.fingerprint}"
     expected = invitation.fingerprints

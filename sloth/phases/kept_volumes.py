@@ -79,7 +79,7 @@ class KeptVolumes:
             yield from put_back(copies.open(kept), copy)
         # StateError is not caught, because a full disk or an unavailable backup location is no reason to give up data.
         except KubernetesError as error:
-            # True only in a dry run; a real run has not listed this loss.
+            # This condition holds only in a dry run. A real run must fail, because it did not announce this loss beforehand.
             if cluster.lose_volumes and cluster.shown_losses is None:
                 yield Say(text=f"data is lost: {error.summary}", warning=True)
                 return False
@@ -89,7 +89,7 @@ class KeptVolumes:
 
 
 def missing_copy(kept: KeptVolume, cause: KubernetesError) -> KubernetesError:
-    """Return the error for a waiting copy that cannot be read."""
+    """Return the error for a volume copy that should be restored but cannot be read."""
     copy = kept.copy
     give_up = join(["sloth", "volumes", "reset", copy.id, "--allow-data-loss"])
     return KubernetesError(
@@ -109,7 +109,10 @@ def refuse_waiting(views: Sequence[VolumeView]) -> None:
 
 
 def _finish(copy: VolumeCopy, record: Record) -> Record:
-    """Remove a copy from the state. After a node's last copy, clear its `leaving` mark, as a restore may have taken it back."""
+    """Remove a volume copy from the state.
+
+    After a node's last copy, the node's `leaving` mark is cleared too, because a restore may have put the node back in service.
+    """
     record = without_kept_volume(record, copy.volume)
     record = with_strays(record, [copy.as_volume()])
     if any(kept.copy.node == copy.node for kept in kept_volumes(record)):

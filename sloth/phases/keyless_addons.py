@@ -1,4 +1,4 @@
-"""Keeps a cloud controller addon from giving up its key while the machines in its pool do not have a cloud identity yet."""
+"""Postpones switching an addon from an API key to its machines' cloud identity, until the machines have that identity."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def hold_back_keyless(wanted: Sequence[Chosen], cluster: Cluster, *, insist: boo
 
 
 def has_identity(addon: Chosen, cluster: Cluster) -> bool:
-    """Return whether `hold_back_keyless` would let the addon through."""
+    """Return whether all machines in the addon's pool have the cloud identity that it needs. True if the addon needs none."""
     return not _find_nodes_without_identity(addon, cluster)
 
 

@@ -1,4 +1,4 @@
-"""Phases: read the administrator's kubeconfig and save it in the record, named after the cluster."""
+"""Reads the administrator's kubeconfig from a node, renames its entries after the cluster, and saves it in the state."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ API_PORT = 6443
 
 @dataclass(frozen=True)
 class Kubeconfig:
-    """Save the kubeconfig with the API's address as seen from this machine."""
+    """A phase that saves the kubeconfig in the state, with the address at which this computer reaches the API."""
 
     distribution: Distribution
     title: str = "Kubeconfig"
@@ -39,7 +39,8 @@ class Kubeconfig:
         address = virtual_ip.address if virtual_ip else server.machine.address
         endpoint = _by_name(cluster, balanced) or f"{cluster.spec.kubernetes.hostname or bracketed(address)}:{API_PORT}"
         kept = cluster.record.kubeconfig
-        # The API's certificates may still lack the new name, or no node holds the new address.
+        # Keep the old address while a change is postponed, because the API's certificates may still lack the new name, or no node
+        # may hold the new virtual IP yet.
         is_early = is_waiting(cluster, NEW_SETTINGS) or is_waiting(cluster, NEW_VIRTUAL_IP)
         if kept and is_early and not balanced and (virtual_ip or cluster.spec.kubernetes.hostname):
             return replace(cluster, endpoint=read_endpoint(kept.reveal()))
@@ -55,13 +56,13 @@ class Kubeconfig:
 
 @dataclass(frozen=True)
 class ReadKubeconfig:
-    """Update the administrator's certificate in the recorded kubeconfig; keep the address."""
+    """A phase that updates the administrator's certificate in the saved kubeconfig, and keeps the API's address."""
 
     distribution: Distribution
     title: str = "Kubeconfig"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Does nothing without a recorded kubeconfig: `up` reads it."""
+        """Read the kubeconfig again. If the state has no kubeconfig yet, do nothing and leave the first read to `up`."""
         kept, server = cluster.record.kubeconfig, working_server(cluster)
         endpoint = read_endpoint(kept.reveal()) if kept else ""
         if server is None or not endpoint:
@@ -74,20 +75,26 @@ class ReadKubeconfig:
 
 
 def _by_name(cluster: Cluster, balancer: str) -> str:
-    """Replace a balancer's address by the name that sloth has pointed at it, which outlives the balancer."""
+    """Replace the load balancer's address with the DNS name that sloth has pointed at it, if there is such a name.
+
+    The name is preferred because it stays valid if the load balancer is recreated.
+    """
     address, _, port = balancer.rpartition(":")
     name = published_names(cluster).get(cluster.spec.network.dns.provider)
     return f"{name.host}:{port}" if name and address.strip("[]") in name.targets else balancer
 
 
 def read_endpoint(kubeconfig: str) -> str:
-    """`host:port` of the first server in it."""
+    """Return the `host:port` of the first server in the kubeconfig, or "" if there is none."""
     words = kubeconfig.split()
     return next((word.removeprefix("https://") for word in words if word.startswith("https://")), "")
 
 
 def _tls_name(cluster: Cluster, endpoint: str) -> str:
-    """Return the name that clients must verify at a cloud's balancer, whose address is in no certificate; else ""."""
+    """Return the kubeconfig's `tls-server-name`, or "" if none is needed.
+
+    The name is needed behind a cloud's load balancer, whose address is not in the API server's certificate.
+    """
     if cluster.spec.kubernetes.load_balancer != "provider":
         return ""
     host = endpoint.rpartition(":")[0].strip("[]")
@@ -97,12 +104,12 @@ def _tls_name(cluster: Cluster, endpoint: str) -> str:
 
 
 def named(kubeconfig: Secret, name: str, endpoint: str, tls_name: str = "") -> Secret:
-    """The kubeconfig with one cluster, user (`NAME-admin`) and context, named after the cluster, at `endpoint`."""
+    """Return a kubeconfig for `endpoint` that has one cluster and context called `name`, and one user called `NAME-admin`."""
     import yaml
 
     document = yaml.safe_load(kubeconfig.reveal()) or {}
     if not document.get("clusters") or not document.get("users"):
-        return kubeconfig  # a rehearsal's empty answer
+        return kubeconfig  # a dry run returns an empty kubeconfig
     cluster = {**document["clusters"][0]["cluster"], "server": f"https://{endpoint}"}
     if tls_name:
         cluster["tls-server-name"] = tls_name

@@ -43,7 +43,7 @@ class Leases:
             record = replace(record, mesh_seed=self.make_seed())
         if not record.founded and not any(node.mesh_public_key for node in record.nodes.values()):
             record = replace(record, mesh_interface=OWN.interface, kube_proxy_mode=_choose_kube_proxy_mode(cluster))
-            # Only for a new cluster, because a reserve would kill pods on a full node.
+            # Reserve memory for the system only in a new cluster, because adding the reserve to a full node would kill pods.
             record = replace(record, reserves_memory=True)
             record = replace(record, evicts_for_memory=needs_of(cluster.spec.kubernetes.distribution).lacks_memory_eviction)
         record = with_identity(record, self.make_seed)
@@ -55,7 +55,10 @@ class Leases:
 
 
 def _with_removals(record: Record, plan: Plan) -> Record:
-    """Mark the nodes that leave now. A node that waits for successors is not marked, so that undoing the spec edit keeps it."""
+    """Mark in the state the nodes that the plan removes now.
+
+    A node that waits for its replacements to join is not marked yet, so the user can still keep it by undoing the spec edit.
+    """
     changes: dict[str, dict[str, object]] = {
         lease.name: {"successors": ()} for lease in plan.leases if record.node(lease.name).successors
     }

@@ -15,9 +15,9 @@ from sloth.model.step import Ask, Script, run_step
 
 
 def warn_of_dead_pairs(cluster: Cluster, links: Sequence[Link]) -> Generator[Order, Any, None]:
-    """Warn about the pairs whose addresses give them no route, unless a test shows that they can connect.
+    """Warn about pairs of a local and a linked node whose addresses offer no route, unless a test shows that they connect.
 
-    Other failing pairs are not reported, because they may just be waiting for the other cluster's `up`.
+    Other failing pairs are not reported, because they may start working once `up` has run for the other cluster.
     """
     doubts = {link.name: _list_doubtful_pairs(cluster, link) for link in links}
     nodes = {node for pairs in doubts.values() for node, _ in pairs if not cluster.fact(node).is_untouched}

@@ -36,7 +36,10 @@ STAMP = "guests"  # a node with this completion marker, valid or not, may have l
 
 @dataclass(frozen=True)
 class ReadLinks:
-    """A phase that reads the linked clusters. It runs before machines are created, as a cluster's ranges cannot change later."""
+    """A phase that reads the clusters that the spec links to.
+
+    It runs before machines are created, because overlapping address ranges cannot be changed afterwards.
+    """
 
     read: Callable[[LinkSpec], LinkedCluster | None]  # returns None if the cluster does not exist
     title: str = "Linked clusters"
@@ -128,7 +131,10 @@ def _stamped(node: Node, steps: list[Step]) -> list[Step]:
 
 @dataclass(frozen=True)
 class LinkNames:
-    """A phase that serves the names of linked Services. A removed link stays in the state until its names are deleted."""
+    """A phase that configures CoreDNS to resolve the Services of linked clusters.
+
+    A link that was removed from the spec stays in the state until its DNS names are deleted.
+    """
 
     distribution: Distribution
     title: str = "Names of linked Services"
@@ -154,7 +160,7 @@ class LinkNames:
 def write_blocks(target: DnsObject, blocks: str, client: Client, say: Callable[[str], None]) -> bool:
     """Write the server blocks to the CoreDNS object, and return whether the object changed.
 
-    CoreDNS reloads by itself, and keeps its old configuration if necessary.
+    CoreDNS reloads the configuration by itself, and keeps the old configuration if the new one is invalid.
     """
     namespace = "kube-system"
     found = client.list(target.kind, namespace, fields=f"metadata.name={target.name}")

@@ -64,7 +64,10 @@ class LoadedImages:
         return cluster
 
     def _marks(self, ctr: str, new: bool) -> Script[Marks | None]:
-        """List a node's loaded images, or return None if containerd does not respond. A plan lists a new node's images once."""
+        """List a node's loaded images, or return None if containerd does not respond.
+
+        A dry run assumes that a new node responds only in the pass before the join, so the plan shows each import only once.
+        """
         expected = "REF" if new and not self.joined else ""
         result = yield from run_step(Ask(title="list images", run=f"{ctr} images ls", check=False, expected=expected))
         return read_marks(result.out) if result.ok else None

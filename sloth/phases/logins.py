@@ -27,9 +27,10 @@ def accepted_host_keys(known: NodeRecord) -> tuple[str, ...]:
 
 
 def recall_host_keys(login: Login, name: str, record: Record) -> tuple[str, ...]:
-    """Return the login's host keys together with the key that the spec used to have.
+    """Return the SSH host keys to accept for a host that has left the spec, including the key that the spec used to give.
 
-    known_hosts may be outdated, or may describe a different machine on port 22 of the same address.
+    The login's own keys are not enough, because known_hosts may be outdated, or may describe a different machine on port 22 of
+    the same address.
     """
     known = record.node(name).host
     if not known["hostKey"]:
@@ -65,7 +66,7 @@ class Logins:
         return replace(login, host_keys=accepted_host_keys(record.node(node.name)) or login.host_keys)
 
     def add_relays(self, login: Login, node: Node) -> Login:
-        """Add the routes through other nodes, if this node is in the mesh or is waiting to be adopted."""
+        """Add routes through other nodes to the login, if the node is in the mesh or has connected with an invitation."""
         if _admits_round(node, self._cluster.record):
             return login
         if waiting := find_waiting_way(self._cluster, node.name):

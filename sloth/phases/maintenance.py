@@ -69,7 +69,8 @@ class CheckMaintenance:
         if not has_sloth_on_nodes(cluster.spec):
             return cluster
         self.installer.name_release(AMD64, OLDEST_PYTHON)  # raises for plugins and SDKs that nodes cannot install
-        # A colleague who has no state learns only from the inspection that the hosts already form a cluster.
+        # Check the secrets only once it is known whether nodes already have them. On a computer without the state, only the
+        # inspection reveals that existing hosts already form a cluster.
         has_hosts = any(pool.hosts for pool in cluster.spec.pools if pool.role == "control-plane")
         if not self.installer.rehearses and (cluster.facts or not (cluster.record.round_key or has_hosts)):
             for name, content in self.installer.read_secrets(cluster.record).items():

@@ -46,8 +46,10 @@ from sloth.phases.stamp import digest, with_stamp
 from sloth.phases.tailnet import join_tailnet, leave_tailnet
 
 STAMP = "mesh"
-_ROUNDS = 3  # the mesh is tested for all pairs, again with the MTUs of direct paths, and again with those of relayed paths
-# Maps a node to its group's peer changes, or to its own steps if it has already listed its peers.
+# The maximum number of mesh tests. The test is repeated after lowering the MTUs of direct paths, and then of relayed paths.
+_ROUNDS = 3
+# Maps a node to the steps that update its peers, if the node was queried. Otherwise, the value holds the changes that were
+# derived from another node with the same mesh configuration.
 _Known = Mapping[str, PeerChanges | list[Step]]
 
 
@@ -165,7 +167,10 @@ def _matters(cluster: Cluster, matters: Callable[[tuple[str, str]], bool], pair:
 
 
 def _leave_private_ways(cluster: Cluster, nodes: Sequence[Node], view: MeshView) -> Generator[Order, Any, None]:
-    """Move pairs off their private routes. Both ends must have their new files first, or a watcher would move the pair back."""
+    """Switch pairs of nodes from private addresses that the mesh no longer uses to their other addresses.
+
+    Both nodes must have their new peer files first, or the service that watches the mesh would switch the pair back.
+    """
     steps = {node.name: leave_private_ways(node, view, cluster.fact(node.name)) for node in nodes}
     scripts = {name: once(step) for name, step in steps.items() if step}
     if scripts:
@@ -173,7 +178,11 @@ def _leave_private_ways(cluster: Cluster, nodes: Sequence[Node], view: MeshView)
 
 
 def _find_known_changes(cluster: Cluster, nodes: Sequence[Node], view: MeshView) -> Generator[Order, Any, _Known]:
-    """Group the nodes that last saw the same mesh view, query one node per group, and derive the changes for the others."""
+    """Determine how the nodes' peer files must change, without querying every node.
+
+    Nodes that last received the same mesh configuration form a group. One node per group is queried, and the changes for the
+    others are derived from its response.
+    """
     notes = {node.name: cluster.fact(node.name).get("mesh.inputs") for node in nodes}
     groups = {group.nodes[0].name: group for group in group_outdated(view, notes) if len(group.nodes) > 1}
     groups = {name: group for name, group in groups.items() if not is_mesh_current(group.nodes[0], view, cluster.fact(name))}
@@ -287,7 +296,7 @@ def _compare_peers(node: Node, view: MeshView, files: str, changes: PeerChanges 
     """Return the steps that correct the node's peers. `files` is the node's `mesh.files` fact."""
     if not files:
         return all_peers(lambda: peer_files(node, view), view.layout)
-    # Query the node again, so that the new marker does not vouch for a file that was edited after the inspection.
+    # Query the node again, so that a file that was edited after the inspection is not recorded as up to date.
     doubtful = changes.doubtful if changes else ()
     result = yield from run_step(read_peers(view.layout, unless=files if changes else "", only=doubtful))
     have = parse_peers(result.out)

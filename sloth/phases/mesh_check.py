@@ -36,7 +36,10 @@ Matters = Callable[[tuple[str, str]], bool]
 def check(
     cluster: Cluster, nodes: Sequence[Node], view: MeshView, grown: Collection[str], matters: Matters
 ) -> Generator[Order, Any, Reports]:
-    """Test the new and the suspect pairs of `nodes`. `grown` lists the nodes that just got a new peer."""
+    """Test the pairs of `nodes` that are new, or that failed during the inspection.
+
+    `grown` lists the nodes that just got a new peer.
+    """
     names = frozenset(node.name for node in view.nodes)
     answering = names - cluster.silent.keys()
     scripts = {}

@@ -34,7 +34,8 @@ def find_trusted_changes(cluster: Cluster, view: MeshView) -> dict[str, list[Ste
 def _is_outdated(fact: Facts, steps: list[Step]) -> bool:
     """Return whether the node's trusted network settings need an update.
 
-    A node outside `--target` does not start trusting a network, but its list of neighbours is updated, just like its peers.
+    A node that `--target` skips does not start trusting a network. If it already trusts one, its list of trusted neighbours is
+    still updated, just as its WireGuard peers are.
     """
     if fact.get("mesh.trusted") != "running":
         return not fact.is_untouched

@@ -1,6 +1,9 @@
-"""Judges whether a host that has not joined can run the distribution. Pure functions; `new_host.sh` asks.
+"""Checks whether a host that has not joined yet can run the Kubernetes distribution.
 
-Members are not judged: they work, and a refusal would block the commands that repair their cluster.
+All functions are pure. The facts come from `new_host.sh`.
+
+Nodes that have joined are not checked, because they already work, and a refusal would block the commands that repair their
+cluster.
 """
 
 from __future__ import annotations
@@ -18,7 +21,8 @@ from sloth.model.host_needs import MIN_FREE_DISK, HostNeeds, needs_of
 from sloth.model.node import Node
 from sloth.node_setup.nodes import kubelet_settings
 
-_MIN_KERNEL = (5, 13)  # for kube-proxy's nftables mode (Kubernetes' pkg/util/kernel/constants.go), and the filter of links
+# Needed by kube-proxy's nftables mode (Kubernetes' pkg/util/kernel/constants.go), and by the packet filter for linked clusters.
+_MIN_KERNEL = (5, 13)
 _CONTROLLERS = ("cpu", "cpuset", "memory", "pids")  # kubernetes/system-validators, validators/types_unix.go
 _MODULES = ("overlay", "br_netfilter", "veth", "nf_tables", "nf_conntrack", "nf_nat", "xt_comment")
 _PROGRAM_FOLDERS = ("/usr/local/bin", "/usr/local/sbin", "/usr/local/lib/sloth")
@@ -30,7 +34,8 @@ _REMOTE = {"nfs", "nfs4", "cifs", "smb3", "9p", "ceph", "fuse.sshfs", "fuse.glus
 # The upper layer of overlayfs needs extended attributes, whiteouts and d_type, which ZFS has had since 2.2.
 _NO_UPPER_LAYER = {"overlay", "ecryptfs", "fuseblk", *_REMOTE}
 _MIN_ZFS = (2, 2)
-# Fact, or the part before its first dot -> the pattern of a readable value, and what goes unchecked without one.
+# Maps a fact's name, up to its first dot, to the pattern of a valid value and to a description. If the value does not match,
+# sloth warns that it could not check what the description names.
 _READABLE = {
     "os": (r".+", "the operating system"),
     "kernel": (r"\d+\.\d+.*", "the kernel's version"),
@@ -46,12 +51,12 @@ _READABLE = {
     "zfs": (r"\d+\.\d+.*", "the version of ZFS"),
 }
 
-_Findings = Iterator[SlothError | str]  # a text is a warning
+_Findings = Iterator[SlothError | str]  # an error blocks the host, and a string is a warning
 
 
 @dataclass(frozen=True)
 class Verdict:
-    """Why a host cannot join, and what else its owner should know."""
+    """The result of checking a host: the problems that keep it from joining, and the warnings for its owner."""
 
     problems: tuple[SlothError, ...] = ()
     warnings: tuple[str, ...] = ()
@@ -86,7 +91,7 @@ def new_host_question(node: Node, cluster: Cluster) -> str:
     needs = needs_of(cluster.spec.kubernetes.distribution)
     folders = " ".join(dict.fromkeys([*_list_folders(node, needs), needs.image_folder, needs.image_folder_beside_docker]))
     modules = " ".join(_MODULES)
-    if node.machine.profile.shared_kernel:  # the provider of containers sets up and checks both
+    if node.machine.profile.shared_kernel:  # for containers, the provider sets up and checks directories and modules
         folders = modules = ""
     return _read_script().replace("@MODULES@", modules).replace("@FOLDERS@", folders)
 
@@ -103,7 +108,7 @@ def judge_new_host(node: Node, facts: Facts, cluster: Cluster, *, is_set_up: boo
         found = [_put_off(finding, node) for finding in found]
     problems = tuple(finding for finding in found if isinstance(finding, SlothError))
     warnings = tuple(f"{node.name}: {finding}" for finding in found if isinstance(finding, str))
-    if cluster.record.node(node.name).joined:  # a restore resets members, and must not stop halfway
+    if cluster.record.node(node.name).joined:  # a restore resets joined nodes, and must not stop halfway, so only warn
         return Verdict(warnings=(*(problem.summary for problem in problems), *warnings))
     return Verdict(problems, warnings)
 
@@ -121,7 +126,8 @@ def _check_size(host: _Host) -> _Findings:
     memory = 0 if "Mem" in profile.ignore_preflight else _parse_amount(host.facts.get("memory"))
     role = host.node.role
     subject = f"a {role} node of {host.cluster.spec.kubernetes.distribution}"
-    enforced = HostNeeds() if profile.shared_kernel else host.needs  # containers are for trials
+    # Containers are only for trying sloth, so they have no minimum size.
+    enforced = HostNeeds() if profile.shared_kernel else host.needs
     if shortfall := enforced.minimum(role).describe_shortfall(cpus, memory):
         yield host.refuse("node/too-small", f"has {shortfall} that {subject} needs", "use a larger machine", "'nproc; free -m'")
     elif shortfall := host.needs.advised(role).describe_shortfall(cpus, memory):
@@ -181,13 +187,13 @@ def _check_system(host: _Host) -> _Findings:
 
 
 def _list_folders(node: Node, needs: HostNeeds) -> list[str]:
-    """List the folders that a node writes to, besides that of images."""
+    """List the directories that a node writes to, except the directory for container images."""
     etcd = [needs.etcd_folder] if node.is_control_plane else []
     return [*_PROGRAM_FOLDERS, *needs.program_folders, *_DATA_FOLDERS, *etcd]
 
 
 def _check_folders(host: _Host) -> _Findings:
-    unfit: dict[tuple[str, str], list[str]] = {}  # mount point and its fault -> folders
+    unfit: dict[tuple[str, str], list[str]] = {}  # (mount point, problem) -> the affected directories
     for folder in (*_list_folders(host.node, host.needs), host.image_folder):
         fields = host.facts.get(f"mount.{folder}").split(" ")
         if len(fields) != 4:
@@ -212,7 +218,7 @@ def _check_folders(host: _Host) -> _Findings:
 
 
 def _find_mount_fault(host: _Host, folder: str, kind: str, options: list[str]) -> str:
-    """Say why a file system cannot hold that folder; "" if it can."""
+    """Return the reason why the file system cannot hold the directory, or "" if it can."""
     if "ro" in options:
         return "it is read-only"
     if kind in _WITHOUT_OWNERS:

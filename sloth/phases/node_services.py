@@ -25,7 +25,10 @@ from sloth.phases.silence import wait_for_servers
 
 @dataclass(frozen=True)
 class WorkerSettings:
-    """A phase that restarts the workers whose fetched settings differ from the control plane's. Their pods keep running."""
+    """A phase that restarts the workers whose settings, which they fetch from the control plane, are outdated.
+
+    The workers' pods keep running.
+    """
 
     distribution: Distribution
     title: str = "Worker settings"
@@ -51,7 +54,8 @@ class KubeProxy:
 
     distribution: Distribution
     title: str = "kube-proxy"
-    removes: bool = False  # true for the later of this phase's two positions in the workflow
+    # The workflow runs this phase twice: first to install or update kube-proxy, and later, with `removes`, to remove it.
+    removes: bool = False
     restored: bool = False  # the cluster's objects come from a backup, whose spec may have had the field
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -65,8 +69,8 @@ class KubeProxy:
             differs = yield from self._differs(server, cluster)
             return cluster.with_waiting("the change of kube-proxy", cluster.silent_members) if differs else cluster
         if self.restored and (yield from self._differs(server, cluster)):
-            # This cannot wait for `up`, because the backup's mode may not work on these hosts, and its NodePorts may be open to
-            # other networks.
+            # Update kube-proxy during the restore instead of in the next `up`, because the backup's proxy mode may not work on
+            # these hosts, and its NodePorts may be open to other networks.
             yield Say(text="the backup's kube-proxy differs, and gets the settings of spec.network.kubeProxy", warning=True)
         if self.removes and cluster.spec.network.cni == "cilium":
             yield Each(title=self.title, scripts={server.name: once([_until_cilium_runs(kubectl_of(self.distribution))])})

@@ -1,4 +1,4 @@
-"""Keeps the nodes in `Plan.later` in service while their successors join, and removes them afterwards.
+"""Keeps the nodes that are being replaced (`Plan.later`) in service while the new nodes join, and removes them afterwards.
 
 See docs/decisions/0066-add-then-remove.md for the reasons.
 """
@@ -32,7 +32,8 @@ from sloth.phases.successors import require_successors
 from sloth.phases.tools import Tools
 from sloth.phases.unknown_keys import refuse_unknown_keys
 
-# These facts are dropped, because they would prepare the node again from a pool that may no longer be in the spec.
+# An old node's facts with these prefixes are dropped. They report drift, which would make sloth prepare the node again from a
+# pool that may no longer be in the spec.
 _REPAIRED = ("unit.", "drift.")
 
 
@@ -103,7 +104,8 @@ def _ask(text: str, now: Callable[[], float]) -> Script[Facts]:
 def _works(node: Node, answer: Facts | Exception) -> bool:
     """Return whether an old node is worth keeping in service.
 
-    A worker serves its pods even without SSH, but an etcd member that cannot learn about a new member would block that member.
+    A worker serves its pods even if SSH fails. A control-plane node must be reachable, because an etcd member that does not get
+    the new member as a mesh peer would block the new member's join.
     """
     if isinstance(answer, Exception):
         return not node.is_control_plane

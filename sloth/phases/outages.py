@@ -34,7 +34,10 @@ class PredictOutages:
 
 
 def predict(cluster: Cluster, steps: Sequence[NodeStep]) -> Generator[Order, Any, Outages]:
-    """Read the cluster once and simulate the steps. A failure is returned in the result, so that it cannot block a repair."""
+    """Predict which workloads the steps take down, by reading the cluster once and simulating the steps.
+
+    If the cluster cannot be read, the error is returned in the result instead of being raised, so that it cannot block a repair.
+    """
     if not any(isinstance(step, Leave) and step.nodes for step in steps):
         return Outages()
     off = cluster.stopped | {node.name for node in cluster.nodes if not node.machine.running}

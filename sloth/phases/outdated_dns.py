@@ -1,4 +1,4 @@
-"""Restarts the cluster's DNS servers once after nodes of a release up to 0.4.0 have received the DNS relay."""
+"""Restarts CoreDNS once, after sloth has added its DNS relay to nodes that sloth 0.4.0 or earlier set up."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class RestartOutdatedDns:
         server = working_server(cluster)
         if not names or server is None:
             return cluster
-        # The running pods still resolve names, so they are kept if a firewall would cut their successors off.
+        # Test the relay first. If a firewall would keep new pods from reaching it, the running pods, which still work, are kept.
         yield Each(title=self.title, scripts={name: once([PROBE_RELAY]) for name in names})
         yield Say(text="CoreDNS restarts once, so that it follows the hosts' resolvers")
         rollout = f"{kubectl_of(self.distribution)} rollout restart deployment -n kube-system -l k8s-app=kube-dns"

@@ -12,7 +12,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Machine
 from sloth.model.phase import Say
 
-# An edited spec cannot be told apart from a spec that is older than its machines, so no hint suggests replacing them.
+# The hints never suggest replacing a machine, because sloth cannot tell a deliberate edit from an outdated spec file.
 _EXPLAIN = "sloth explain plan/machine-fixed"
 _CHOICE = "to keep a machine and its data, write what it has into the spec"
 

@@ -41,8 +41,8 @@ def plan(spec: ClusterSpec, record: Record, *, awaited: Collection[str] = ()) ->
     """Compare the nodes in the spec with the nodes in the state. Raises a ConfigError that lists all problems.
 
     A node whose removal has started is removed even if the spec contains it again, and its number is freed afterwards. New nodes
-    first take the names that data belongs to: the names of nodes with kept volumes, the `awaited` names, and the names in the
-    goal.
+    first take the reserved names: those of nodes with kept volumes, the `awaited` names, and the names that an unfinished command
+    has saved in `record.goal`.
     """
     planned = _plan_nodes(spec, record, awaited)
     kept = [node.lease for node in planned if node.lease]

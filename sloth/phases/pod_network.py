@@ -21,7 +21,10 @@ _MISSING = (
 
 @dataclass(frozen=True)
 class PodNetwork:
-    """A phase that installs the pod network. The kubeconfig is already saved, so users can install or debug it themselves."""
+    """A phase that installs the pod network.
+
+    The kubeconfig is saved before this phase, so that users can install or debug the pod network themselves if the phase fails.
+    """
 
     tools: Tools
     title: str = "Pod network"

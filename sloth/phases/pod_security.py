@@ -22,7 +22,10 @@ REFUSED = "Pod Security will refuse new pods of"
 
 @dataclass(frozen=True)
 class NameRefusedWorkloads:
-    """A phase that warns after a restore, which brings back the old namespace labels but not the old hardening level."""
+    """A phase that warns, after a restore, about workloads whose new pods Pod Security would reject.
+
+    A restore brings back the old namespace labels, but not the old hardening level.
+    """
 
     title: str = "Pod Security"
 

@@ -1,4 +1,7 @@
-"""Lists pool volumes, which are deleted with their nodes, and finds the data that pods store on nodes without a PVC."""
+"""Lists the extra disks that a pool gives its nodes ("pool volumes"), and the data that pods store on nodes without a PVC.
+
+Pool volumes are deleted with their nodes.
+"""
 
 from __future__ import annotations
 

@@ -41,7 +41,8 @@ class Prepare:
 
     distribution: Distribution
     title: str = "Prepare hosts"
-    # Set if `ControlPlane` follows. If the nodes start together, that phase prepares the others while the first node starts.
+    # Set if the `ControlPlane` phase follows. If all nodes can start together, only the first control-plane node is prepared
+    # here, and `ControlPlane` prepares the others while that node starts.
     founder_first: bool = False
     before_restore: bool = False  # set if a restore follows, which restarts all nodes
 

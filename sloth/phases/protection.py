@@ -20,7 +20,7 @@ class CheckProtections:
     title: str = "Check deletion protections"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Run `guard_protected`, and raise its errors."""
+        """Raise UsageError if a node has a protected resource, or MachinesError if a cloud does not report its protections."""
         yield from guard_protected(self.names, cluster)
         return cluster
 

@@ -59,7 +59,8 @@ def guard_pause(
     if stopping:
         verdict = check_pause(members, stopping)
         is_only_small = tally(members).voting < SPARE and all(member.healthy for member in members)
-        if is_only_small and not (verdict.allowed or accept):  # if a member has failed, only the flag can override the refusal
+        # Prompt only if all members are healthy. If a member has failed, only `--accept-outage` overrides the refusal.
+        if is_only_small and not (verdict.allowed or accept):
             question = f"The API is down until {', '.join(names)} is back. Continue?"
             if cluster.ask_waiver(Waiver("--accept-outage", question)):
                 return stopping
@@ -72,9 +73,9 @@ def guard_restart(
 ) -> Generator[Order, Any, None]:
     """Report the quorum, and raise `etcd/quorum` unless etcd keeps its quorum while the node `stopping` restarts.
 
-    If `stopping` is None, the current quorum is checked. With one or two members, all members must be healthy, and the API is
-    down during the restart. No data is at risk, because the member returns with all its data. `then` is the command to run once
-    the other members are back.
+    If `stopping` is None, the current quorum is checked. With one or two voting members, every other voting member must be
+    healthy, and the API is down during the restart. No data is at risk, because the member returns with all its data. `then` is
+    the command to run once the other members are back.
     """
     if not isinstance(distribution, HasEtcd):
         return

@@ -152,7 +152,10 @@ def _allow_silence(script: Script[str]) -> Script[str | ConnectError]:
 
 
 def wait_until_back(distribution: Distribution, node: Node, boot: str, time: str) -> list[Step]:
-    """Return the steps with which a server waits until the node, rebooted at `time` by its own clock, is healthy again."""
+    """Return the steps that wait, on a control-plane node, until a rebooted node is healthy again.
+
+    `boot` is the node's new boot ID, and `time` is the time of the reboot according to the node's clock.
+    """
     kubectl = kubectl_of(distribution)
     steps: list[Step] = [wait_api(kubectl, 180.0)]
     if node.is_control_plane and isinstance(distribution, HasEtcd):
@@ -165,7 +168,10 @@ def wait_until_back(distribution: Distribution, node: Node, boot: str, time: str
 
 
 def begin_reboot(delay: int = 1) -> Script[tuple[str, str]]:
-    """Schedule a reboot in `delay` seconds, so that the response still arrives. Return the node's prior boot ID and time."""
+    """Schedule a reboot, and return the node's boot ID and time from before the reboot.
+
+    The reboot starts after `delay` seconds, so that the node can still send its response.
+    """
     questions: list[Step] = [Ask(title="read the boot id", run=READ_BOOT), Ask(title="read the clock", run="date -u +%FT%TZ")]
     boot, time = (result.out for result in (yield from run_steps(questions)))
     # A batch is sent again if its connection is lost, and by then the node may already have rebooted.

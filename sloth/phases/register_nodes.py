@@ -1,4 +1,4 @@
-"""Registers members again whose Node object was deleted."""
+"""Registers joined nodes with Kubernetes again if their Node object was deleted."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from sloth.model.step import Do, once
 
 @dataclass(frozen=True)
 class RegisterNodes:
-    """A phase that restarts the kubelets of such members. `ClusterServices` must follow, to restore labels and taints."""
+    """A phase that restarts the kubelet of each joined node that has no Node object, so that the node registers again.
+
+    `ClusterServices` must follow, to restore the node's labels and taints.
+    """
 
     title: str = "Register nodes"
 

@@ -63,7 +63,7 @@ class RemoveNodes:
         """Remove these nodes in this order. Raises KubernetesError."""
         names = [lease.name for lease in leases]
         yield from guard_protected(names, cluster)
-        if any(cluster.record.node(name).successors for name in names):  # `Leases` has marked the others
+        if any(cluster.record.node(name).successors for name in names):  # `Leases` marks only nodes without successors
             cluster = replace(cluster, record=(yield UpdateRecord(change=partial(mark_leaving, names=names))))
         for done, lease in enumerate(leases):
             server = working_server(_without(cluster, names)) or next(iter(self.joined), None)
@@ -115,7 +115,7 @@ class RemoveNodes:
     def _guard_volumes(
         self, server: Node, names: Sequence[str], cluster: Cluster, *, is_first: bool
     ) -> Generator[Order, Any, tuple[Cluster, MovePlan]]:
-        """Plan the volume moves, and guard the volumes that cannot move.
+        """Plan the volume moves, and refuse to continue if a volume cannot move and its loss was not accepted.
 
         This runs before each drain, because a node may have received a volume since the last check.
         """

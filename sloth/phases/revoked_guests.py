@@ -1,4 +1,4 @@
-"""Tracks the clients and links that were removed from the spec while a node was unreachable, until that node revokes them."""
+"""Tracks the mesh clients and linked clusters that an unreachable node still lets in although the spec has removed them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Allows a control-plane node through the firewall to a server that the node creates, which is not in the mesh yet."""
+"""Opens the cloud firewall so that sloth, when it runs on a control-plane node, can log in to the machines that it creates.
+
+A new machine is not in the mesh yet, so the login has to pass the firewall.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,10 @@ from sloth.model.phase import PhaseRun, Say, UpdateRecord
 
 @dataclass(frozen=True)
 class AdmitOwnNode:
-    """A phase that saves this node's addresses in the state, so that the next firewall change from any computer includes them."""
+    """A phase that saves the addresses of the node on which sloth runs as allowed SSH sources.
+
+    The addresses are saved in the state, so that the next firewall update from any computer includes them.
+    """
 
     provider: str
     title: str = "Admit the control plane"

@@ -21,7 +21,7 @@ class CommandResult:
     """The command's result on one node."""
 
     node: str
-    exit: int  # the command's exit status, or the error's if the command could not run
+    exit: int  # the command's exit status, or the exit code of `error` if that is set
     out: str = ""
     err: str = ""
     error: SlothError | None = None  # set if the command could not run or timed out

@@ -132,7 +132,7 @@ def require_running(cluster: Cluster, names: Collection[str]) -> list[Node]:
 
 
 def working_server(cluster: Cluster) -> Node | None:
-    """Return a joined control-plane node that stays in the cluster, or None. Nodes whose etcd and API are up are preferred."""
+    """Return a control-plane node that reports having joined, or None. Nodes whose etcd and API are up are preferred."""
     members = [node for node in cluster.control_plane if cluster.fact(node.name).get("kube.state") == "joined"]
     return min(members, key=lambda node: _down(cluster, node), default=None)
 

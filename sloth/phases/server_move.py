@@ -1,6 +1,6 @@
-"""Holds the rules of a move, in which a cluster's only control-plane node hands its work to new control-plane nodes.
+"""Provides the checks and messages for moving a cluster from its only control-plane node to new control-plane nodes.
 
-A move is a pool swap: the new server joins etcd, the volumes are migrated, and the old server leaves. See
+A move replaces the control-plane pool: the new node joins etcd, the volumes are migrated, and the old node leaves. See
 docs/decisions/0066-add-then-remove.md.
 """
 

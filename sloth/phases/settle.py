@@ -21,7 +21,10 @@ STAMP = "settle"
 
 @dataclass(frozen=True)
 class ClusterServices:
-    """A phase that settles the cluster. It is skipped if the run changed nothing and every node was Ready and settled."""
+    """A phase that updates the nodes' labels and taints and the cluster services, and waits until every node is Ready.
+
+    The phase is skipped if the run changed nothing, every node was Ready, and the phase's completion marker is up to date.
+    """
 
     distribution: Distribution
     title: str = "Cluster services"
@@ -51,7 +54,7 @@ def wanted(cluster: Cluster) -> Do:
     alone = [] if has_workers(cluster) else ["no workers"]  # control-plane nodes then run pods and receive load balancer traffic
     schedulable = [pool.name for pool in cluster.spec.pools if pool.schedulable]
     network = sorted(cilium_values(cluster).items())  # included so that the pod network changes before the addons that rely on it
-    # Include the unreachable nodes, so that the cluster is settled again after they return.
+    # Include the unreachable nodes, so that the phase runs again after they return.
     text = json.dumps([cluster.version, nodes, *alone, *schedulable, *network, *sorted(cluster.silent)], sort_keys=True)
     return Do(title="settled", run=f": {digest_text(text)}")
 

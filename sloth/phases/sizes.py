@@ -1,6 +1,7 @@
 """Tracks server and disk sizes for the `Machines` phase.
 
-A larger disk size is saved in the state before the cloud applies it. Sizes on which the cloud and the spec agree are saved too.
+A larger disk size is saved in the state before the cloud applies it. If a machine was resized at the cloud and the spec has the
+same size, that size is saved too.
 """
 
 from __future__ import annotations
@@ -38,7 +39,10 @@ class CheckSizes:
 
 @dataclass
 class ReadPlacement:
-    """A read-only phase that stores in `placement` what a node's placement will be after `follow_sizes`."""
+    """A read-only phase that reads a node's placement with its current machine and disk sizes, and stores it in `placement`.
+
+    The result is what `follow_sizes` would save in the state.
+    """
 
     lease: Lease
     placement: Mapping[str, Any] = field(default_factory=dict)

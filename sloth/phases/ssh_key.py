@@ -26,7 +26,10 @@ _HOME = '[ -z "${SUDO_USER:-}" ] || HOME=$(getent passwd "$SUDO_USER" | cut -d: 
 
 
 def shut_out_old_keys(nodes: Sequence[Node], cluster: Cluster, login_for: LoginFor) -> PhaseRun:
-    """Remove every replaced SSH key from these nodes. At all times, the key that the state has for a node can log in to it."""
+    """Remove every replaced SSH key from these nodes.
+
+    The steps are ordered so that the state always has a working key for each node, even if the run is interrupted.
+    """
     if not nodes:
         return cluster
     record, names = cluster.record, [node.name for node in nodes]
@@ -92,7 +95,10 @@ def with_next_key(record: Record, away: list[str]) -> Record:
 
 
 def with_rotation_ended(record: Record, away: list[str]) -> Record:
-    """End the key rotation. A node may have become unreachable after an interruption, while it still has both keys."""
+    """Mark the SSH key rotation as finished, and record that the nodes in `away` may still accept the old key.
+
+    A node may have become unreachable after an interruption, while it still had both keys.
+    """
     return replace(_with_notes(record, away), ssh_old_public="")
 
 

@@ -56,7 +56,7 @@ def digest(steps: Sequence[Step]) -> str:
 
 
 def is_stamped(fact: Facts, name: str, steps: Sequence[Step]) -> bool:
-    """Return whether the node has finished the stage with these steps. The digest is skipped if the node has no stamp."""
+    """Return whether the node has finished the stage with these steps. The digest is calculated only if the node has a stamp."""
     if not fact.get(f"stamp.{name}"):
         return fact.is_untouched
     return fact.stamped(name, digest(steps))

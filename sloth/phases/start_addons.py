@@ -22,7 +22,10 @@ class StartAddons:
     title: str = "Start addons"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Start the addons, but only in a new cluster that uses the `mesh` pod network, since no other is installed yet."""
+        """Start the addons, but only in a new cluster that uses the `mesh` pod network.
+
+        Any other pod network is not installed yet at this point, so the addons' pods could not start.
+        """
         spec, tools = cluster.spec, self.tools
         new = all(node.name in cluster.fresh for node in cluster.control_plane) and not cluster.record.addons
         if not new or spec.network.cni != "mesh":

@@ -20,7 +20,10 @@ _PAUSE = 2.0  # seconds
 
 
 def require_successors(new: Collection[str], old: Collection[str], client: Client, say: Callable[[str], None]) -> None:
-    """Wait for the DaemonSets on the `new` nodes, and check the disks of the `old` nodes. Raises KubernetesError or ApiError."""
+    """Wait until the `new` nodes can take over the pods of the `old` nodes. Raises KubernetesError or ApiError.
+
+    The DaemonSets must be ready on the new nodes, and each disk in use must still have a node in its zone.
+    """
     wait_for_daemons(new, old, client, say)
     require_zones([Leave(nodes=tuple(old), wipes=True)], client)  # a fallback may have placed a successor in another zone
 

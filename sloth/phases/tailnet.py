@@ -95,7 +95,10 @@ def is_on_tailnet(cluster: Cluster) -> bool:
 
 
 def find_drift(node: Node, cluster: Cluster) -> str:
-    """Describe any drift on the node apart from the files of `host.setup`, or return "" if there is none."""
+    """Describe how the node's Tailscale login, routes, rules or peers have drifted, or return "" if they have not.
+
+    The files that `host.setup` writes are not checked here.
+    """
     fact = cluster.fact(node.name)
     if not _is_joined(fact, "on"):
         return "its login, routes or rules differ from the spec"

@@ -41,4 +41,4 @@ class Tools:
     transfers: TransferView = UNSEEN
     seal: Seal | None = None  # encrypts the Secrets in addon histories; None disables the histories
     installer: Installer | None = None  # None if sloth is neither installed on the nodes nor requested there
-    reach: Sequence[Phase] = ()  # phases that reach the API without nodes, replacing the login phases
+    reach: Sequence[Phase] = ()  # if set, these phases connect to the API directly and replace the SSH login phases

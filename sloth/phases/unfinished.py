@@ -1,7 +1,8 @@
 """Finds the unfinished operations in the state, and decides whether a command must wait for them.
 
-`run_context` passes every command through this gate. `backup restore` and `down` never wait, so no state is a dead end. An
-imported state without a run history counts as unfinished until it has been brought up to date, or until the user trusts it.
+`run_context` calls `pass_gate` for every command. `backup restore` and `down` never wait, so every cluster can at least be
+restored or deleted. An imported state without a run history counts as unfinished until it has been brought up to date, or until
+the user trusts it.
 """
 
 from __future__ import annotations
@@ -65,7 +66,10 @@ def explain_unchecked_import(record: Record) -> StateError:
 
 
 def find_blocker(spec: ClusterSpec, record: Record, gate: Gate, *, replacing: Collection[str] = ()) -> Unfinished | None:
-    """Return the operation to finish first if a command must wait. The command that finishes it can pass the gate."""
+    """Return the unfinished operation that must be finished before the command can run, or None if the command can run now.
+
+    The first of all unfinished operations is returned, because the command that finishes that operation is never blocked.
+    """
     if not gate.waits_for:
         return None
     unfinished = [found for found in find_unfinished(spec, record) if not (found.nodes and found.nodes.issubset(replacing))]
@@ -81,7 +85,8 @@ def find_unfinished(spec: ClusterSpec, record: Record) -> Iterator[Unfinished]:
         yield Unfinished(Kind.RESTORE, error)
     if replacement := find_replacement(spec, record):
         yield replacement
-    # Otherwise the token key rotation waits for those rotations, so they must not wait for it.
+    # The rotation of the service account key waits for unfinished rotations of the CAs and the join tokens. While one of those is
+    # unfinished, the key rotation must not block it in turn.
     is_next = not (record.authorities or record.join_tokens)
     is_sealed = record.service_account_key and isinstance(registry.distribution(spec.kubernetes.distribution), SealsTokenKeys)
     token_key = Kind.SEALED_TOKEN_KEY if is_next and is_sealed else Kind.TOKEN_KEY

@@ -50,7 +50,11 @@ class UnpinImages:
 
 
 def _list_held_images(cluster: Cluster) -> set[str]:
-    """List the images of installed addons that differ from the lock file, such as addons that were only removed from the spec."""
+    """List the images that must stay pinned because an installed addon may still use them.
+
+    These are the addons whose installed version differs from the lock file, such as an addon that was removed from the spec but
+    not from the cluster.
+    """
     record = cluster.record
     locked = {each.name: each.release.version for each in chosen(cluster.spec, cluster.version, strict=False)}
     names = [name for name, version in record.addons.items() if locked.get(name) != version or name in record.rolled_back_addons]
@@ -101,6 +105,6 @@ def _remove_archives(facts: Facts, cluster: Cluster, held: Collection[str]) -> l
         note = quote(f"{FOLDER}/{name}.binary")
         if name not in held:
             steps.append(Do(title=f"remove {path}", run=f"rm -f {quote(path)} {note}"))
-        elif proof != "noted":  # the new completion marker no longer lists the archive
+        elif proof != "noted":  # leave a note that sloth delivered the archive, which the new completion marker does not list
             steps.append(Do(title=f"note {path}", run=f"mkdir -p {FOLDER} && touch {note}"))
     return steps

@@ -12,7 +12,8 @@ from sloth.phases.prepare import STAMP, managed_paths, with_notes
 from sloth.phases.stamp import with_stamp
 
 HOLDS = "upgrade"  # the `sloth.dev/cordoned` annotation of a node that an upgrade has cordoned and will uncordon
-# The key in `record.upgrade` for the nodes of the last batch, which lose that annotation if they are uncordoned early.
+# The key in `record.upgrade` that lists the nodes of the most recent batch. The `sloth.dev/cordoned` annotation cannot identify
+# those nodes, because they lose it if they are uncordoned early.
 BEGUN = "begun"
 
 

@@ -28,7 +28,10 @@ _PLACING_SECONDS = 5  # a StatefulSet creates a replacement only after the old p
 
 @dataclass(frozen=True)
 class Vacate:
-    """A drain function for `drain_order`. `tell` also receives the messages about the Jobs that the drain terminates."""
+    """A drain function for `drain_order` that evicts only the pods that fit on other nodes.
+
+    `tell` receives a copy of each message about a Job that the drain terminates.
+    """
 
     reboots: bool = False
     tell: Callable[[str], None] | None = None

@@ -44,7 +44,7 @@ def read_facts(cluster: Cluster) -> dict[str, VirtualIpFacts]:
 
 
 def is_installed(cluster: Cluster) -> bool:
-    """Whether the spec has a virtual IP, and some node is set up for it."""
+    """Return whether the spec has a virtual IP, and at least one node is already set up for that address."""
     wanted = cluster.spec.kubernetes.virtual_ip
     return wanted is not None and any(facts.installed == wanted.address for facts in read_facts(cluster).values())
 

@@ -1,8 +1,8 @@
 """Replaces a PersistentVolume with a new one of the same name, because a volume's node and directory are immutable.
 
-The PVC is never deleted, so no StatefulSet can create an empty PVC in its place. While the volume is missing, no pod that uses
-the PVC is scheduled. In the meantime, the replacement volume is stored in the state, because someone who can edit the PVC must
-not be able to choose a directory on the host.
+This module calls such a replacement an exchange. The PVC is never deleted, so no StatefulSet can create an empty PVC in its
+place. While the volume is missing, no pod that uses the PVC is scheduled. In the meantime, the new volume's manifest is kept in
+the state instead of on the PVC, because someone who can edit the PVC must not be able to choose a directory on the host.
 """
 
 from __future__ import annotations
@@ -33,10 +33,11 @@ SELECTED_NODE = "volume.kubernetes.io/selected-node"  # an annotation on a PVC
 
 @dataclass(frozen=True)
 class HoldVolumes:
-    """A phase that marks the PVCs of nodes that rejoin with new disks for a restore, and keeps their pods from starting.
+    """A phase that keeps pods from starting on empty volumes when a node rejoins with a new disk.
 
-    The pods are held until the restore. The kubelet waits for the directory of a `local` volume, but creates an empty directory
-    for most `hostPath` volumes.
+    The phase records the node's PVCs as lost, so that their backups are restored, and the pods wait until then. The kubelet waits
+    for the directory of a `local` volume, but creates an empty directory for most `hostPath` volumes, so those PersistentVolumes
+    are replaced.
     """
 
     distribution: Distribution
@@ -76,7 +77,10 @@ def exchange_volume(
 
 
 def drop_outdated_exchanges(cluster: Cluster) -> PhaseRun:
-    """Drop each exchange that never started and whose node is Ready, because its pods may have written new data since."""
+    """Cancel each pending PersistentVolume replacement that has not deleted the old volume yet, if the volume's node is Ready.
+
+    Pods on that node may have written new data since the replacement was planned.
+    """
     for note in list_loss_notes(cluster.record):
         title = f"look at the volume of {note.as_volume().title}"
         if note.successor and (yield api_order(title, None, cluster, partial(_take_back_if_ready, note))):

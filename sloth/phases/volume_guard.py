@@ -133,7 +133,8 @@ def find_volumes(
     going = (yield from _pool_disks(names, cluster)) if disks else []
     others = [node for node in cluster.control_plane if node.name != server.name and cluster.record.node(node.name).joined]
     of_pools = list_pool_volumes(cluster.record, names) if disks else {}
-    # A move looks as if it took everything along, so the `hostPath` data on the server's root disk counts too.
+    # When the only control-plane node is replaced, users expect all its data to move along, so the `hostPath` data on its root
+    # disk is reported too.
     moving = cluster.record.only_server if disks and cluster.record.only_server in names else ""
     work = partial(_list, [lease.name for lease in cluster.record.leases], going, of_pools, moving=moving, patient=patient)
     order = Api(title="list volumes", node=server.name, servers=(server, *others), work=work, changes=False)

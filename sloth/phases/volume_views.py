@@ -39,7 +39,10 @@ class OnDisks:
 
 @dataclass
 class ViewVolumes:
-    """A read-only phase that fills `views` with all volumes, stray directories and waiting copies."""
+    """A read-only phase that describes all volume data in `views`.
+
+    The views cover the volumes, the directories that no volume refers to, and the copies that are waiting to be restored.
+    """
 
     backups: Sequence[BackupCopy] = ()
     views: list[VolumeView] = field(default_factory=list)
@@ -88,7 +91,10 @@ def look_at_disks(
 
 
 def find_left_behind(cluster: Cluster, names: Collection[str], volumes: Sequence[Volume]) -> Generator[Order, Any, list[Volume]]:
-    """Find the data that pods with roaming volumes have left on these nodes, which the API does not know about."""
+    """Find the data that pods left on these nodes when they moved to another node. The API does not know about this data.
+
+    This affects manually created volumes that match several nodes, because each node that ran the pods has its own directory.
+    """
     roaming = {volume.name: volume for volume in volumes if volume.roams and not volume.disposable}
     if not roaming or not names:
         return []
@@ -143,7 +149,10 @@ def _list(recorded: Collection[str], client: Client, _say: object) -> tuple[list
 
 
 def _without_volume(disk: Disk, volumes: Sequence[Volume]) -> list[PurePosixPath]:
-    """List the directories that no volume on any node refers to, since nodes may share a disk and reach it through a symlink."""
+    """List the directories on the disk that no volume refers to.
+
+    The volumes of all nodes count, because nodes may share a disk and may reach it through a symlink.
+    """
     paths = [PurePosixPath(volume.path) for volume in volumes if volume.path]
     used = {folder for path in paths for folder in (path, *path.parents)}
     unique_names = {path.name for path in paths if _NAMED_BY_UID.match(path.name)}
@@ -151,7 +160,10 @@ def _without_volume(disk: Disk, volumes: Sequence[Volume]) -> list[PurePosixPath
 
 
 def _was_volume(folder: PurePosixPath, freely_named: Collection[PurePosixPath], *, shared: bool) -> bool:
-    """Return whether a directory contains a volume's data. Other directories on a `shared` host belong to its owner and stay."""
+    """Return whether a directory without a PersistentVolume appears to hold a former volume's data.
+
+    The test is stricter on an existing (`shared`) host, where other directories belong to the host's owner and are kept.
+    """
     if folder.suffix == ".unpacking" or folder.name == "lost+found":
         return False
     if re.search(SET_ASIDE, folder.name) or _NAMED_BY_UID.match(folder.name):

@@ -1,4 +1,7 @@
-"""Checks a change's zones, both for disks that are in use (see `sloth.analytics.zones`) and for etcd's quorum."""
+"""Checks that a change of nodes leaves a node in the zone of each disk in use, and does not put etcd's quorum in one zone.
+
+See `sloth.analytics.zones` for the disks.
+"""
 
 from __future__ import annotations
 

@@ -83,15 +83,15 @@ def hand_over(moves: Sequence[Move], source: Node, view: TransferView, cluster: 
             raise
         yield from _stop(transfers)
     moved = {move.volume.name for move in moves}
-    # An earlier guard counted these volumes as lost, because it found no receiving node.
+    # An earlier check for data loss may have counted these volumes as lost, because it found no receiving node.
     lost = tuple(volume for volume in cluster.lost_volumes if volume.name not in moved)
     return replace(cluster, lost_volumes=lost, moved_volumes=(*cluster.moved_volumes, *moves))
 
 
 def settle_moves(cluster: Cluster) -> PhaseRun:
-    """Finish the PersistentVolume exchanges that an interrupted migration started.
+    """Finish replacing the PersistentVolumes that an interrupted migration had already started to delete.
 
-    The other moves are abandoned, because pods may have written to the old directories since then.
+    The migration of every other volume is abandoned, because pods may have written to its old directory since the copy.
     """
     moved = {(note.volume, note.node, note.path) for note in list_move_notes(cluster.record)}
     for note in list_loss_notes(cluster.record):

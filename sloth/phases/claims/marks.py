@@ -1,6 +1,9 @@
-"""Records on each node which PVC uses each of its directories, for restores that have neither the API nor a recent state.
+"""Keeps a file on each node that says which PVC uses each volume directory.
 
-A mark mirrors the `CONTINUES` annotation. Each mark is a line of the form `TIME CLAIM PATH`, and the last line for a path wins.
+A restore reads the file if it has neither the Kubernetes API nor a recent state.
+
+Each line of the file is called a mark and has the form `TIME CLAIM PATH`. The last line for a path wins. The marks mirror the
+`sloth.dev/continues` annotation, which a restore puts on a PersistentVolume that received another volume's data.
 """
 
 from __future__ import annotations
@@ -48,7 +51,10 @@ def read_marks(disk: Disk) -> dict[str, Mark]:
 
 @dataclass(frozen=True)
 class RenewMarks:
-    """A phase that updates the marks to match the PersistentVolumes, after a restore or on a new machine."""
+    """A phase that updates each node's list of PVC directories from the PersistentVolumes.
+
+    The list needs an update after a restore and on a new machine.
+    """
 
     title: str = "Note the folders of claims"
 

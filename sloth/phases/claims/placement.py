@@ -30,7 +30,7 @@ _DISK_SIGNALS = ("nodefs.available", "imagefs.available")
 
 @dataclass(frozen=True)
 class Room:
-    """The space, in bytes, on the disk where a node would store the volume's directory."""
+    """The free and total space, in bytes, of the disk on which a node would store a volume's directory."""
 
     free: int
     total: int
@@ -52,7 +52,7 @@ def read_room(answer: object, node: str, cluster: Cluster) -> Room | None:
 
 @dataclass
 class Placement:
-    """The facts that determine where pods can run. Each PVC that is placed is added to `homes`."""
+    """Chooses the node for each PVC from the given nodes, pods and volumes. `homes` holds the PVCs that are already placed."""
 
     nodes: Mapping[str, Object]  # the Node objects of the nodes that can receive data
     users: Sequence[User]

@@ -55,10 +55,10 @@ class MovePlan:
     moves: list[Move] = field(default_factory=list)
     obstacles: dict[str, str] = field(default_factory=dict)  # Maps the name of each volume that cannot move to an explanation.
     sources: Mapping[str, Node] = field(default_factory=dict)
-    set_aside: list[Volume] = field(default_factory=list)  # directories that earlier restores set aside from the moving volumes
+    set_aside: list[Volume] = field(default_factory=list)  # the moving volumes' older data, which restores renamed
 
     def list_left(self, volumes: Sequence[Volume]) -> list[Volume]:
-        """List the given volumes, and the directories that were set aside from them, that will not move."""
+        """List the data that stays behind: those of `volumes` and of the directories in `set_aside` that have no planned move."""
         moving = {move.volume.name for move in self.moves}
         return [
             volume for volume in {each.name: each for each in (*self.set_aside, *volumes)}.values() if volume.name not in moving
@@ -72,7 +72,7 @@ class MovePlan:
 
 @dataclass
 class PlanMoves:
-    """A phase that plans the volume moves for running these plans in sequence, and stores them in `result`."""
+    """A phase that plans the volume moves that are needed if `plans` run one after another, and stores the moves in `result`."""
 
     volumes: Sequence[Volume]
     plans: Sequence[Plan]
@@ -183,7 +183,11 @@ def _measure(volumes: Sequence[Volume], objects: Objects, plan: MovePlan) -> Gen
 
 
 def _place_set_aside(volume: Volume, objects: Objects, chooser: _Chooser, plan: MovePlan) -> Generator[Order, Any, None]:
-    """Plan moves for the directories that restores set aside from a moving volume, unless a PVC has adopted them."""
+    """Plan to move a volume's older data along with the volume.
+
+    A restore keeps the data that it replaces in a renamed ("set-aside") directory. Such a directory is skipped here if a
+    PersistentVolume now uses it.
+    """
     if volume.name in plan.obstacles:
         return
     step = ask_for_set_aside(volume.path)
@@ -196,8 +200,8 @@ def _place_set_aside(volume: Volume, objects: Objects, chooser: _Chooser, plan: 
 
 def _check_unready(volume: Volume, objects: Objects, peers: Sequence[Node], plan: MovePlan) -> Generator[Order, Any, None]:
     """Refuse to move the volume of a node that is not Ready, unless none of its pods are running and the mesh works."""
-    # A drain cannot stop these pods. A pod sandbox also counts, because a kubelet that has lost the API keeps restarting the
-    # containers.
+    # A drain cannot stop the pods of a node that is not Ready. A pod counts as running even if only its sandbox exists, because a
+    # kubelet that has lost the API keeps restarting the containers.
     [name] = volume.nodes
     users = ask_for_users(volume.path, [pod["metadata"]["uid"] for pod in _list_pods(volume, objects)])
     pings = " || ".join(f"ping -n -q -c 1 -w 3 {peer.mesh_address}" for peer in peers[:3])
@@ -284,7 +288,7 @@ class _Chooser:
                 self._promised[receiver, self._disks[move].total] += move.size
 
     def place_beside(self, owner: Volume, folder: Volume, size: int, plan: MovePlan) -> None:
-        """Make a set-aside directory follow each move of the volume that it came from."""
+        """Plan to move `folder`, which holds older data of the volume `owner`, to each node that the volume moves to."""
         plan.set_aside.append(folder)
         for move in [move for move in plan.moves if move.volume.name == owner.name]:
             disk = self._disks[move]
@@ -352,7 +356,7 @@ class _Chooser:
 
 
 def _list_preferred(departure: Departure, nodes: Mapping[str, Object], origin: Object) -> list[str]:
-    """List the preferred receivers, which are the successors or else the workers.
+    """List the nodes that should preferably receive a volume: the new nodes that replace the leaving ones, or else the workers.
 
     Where possible, the list is narrowed to nodes in the original node's zone that are not about to be replaced.
     """

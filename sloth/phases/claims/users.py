@@ -18,7 +18,7 @@ Object = Mapping[str, Any]
 
 @dataclass(frozen=True, kw_only=True)
 class User:
-    """A pod or a pod template."""
+    """A pod or a pod template, with the PVCs that it uses and the fields that decide where it can be scheduled."""
 
     title: str
     namespace: str

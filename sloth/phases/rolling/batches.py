@@ -67,7 +67,7 @@ class Pool:
     name: str
     limit: int  # how many nodes may be unavailable for any reason
     away: tuple[str, ...] = ()  # nodes that are already unavailable for reasons other than this upgrade
-    alone: bool = False  # a batch may contain only one node from all pools with this flag
+    alone: bool = False  # a batch may contain at most one node in total from the pools that have this flag
 
     @property
     def room(self) -> int:

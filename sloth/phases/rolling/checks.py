@@ -15,7 +15,9 @@ from sloth.phases.rolling.overview import Budget, Overview
 def check_nodes(
     seen: Overview, names: Mapping[str, str], silent: Sequence[str], unit: str, waiting: Sequence[str] = ()
 ) -> list[Finding]:
-    """Check that the nodes in the state are Ready. `names` and `silent` come from the functions of the same names.
+    """Check that the nodes in the state are Ready.
+
+    The arguments `names` and `silent` are the results of this module's functions `names` and `silent`.
 
     Unreachable nodes that are listed in `waiting` are handled after they return, so they do not block the operation.
     """
@@ -43,7 +45,9 @@ def check_nodes(
 
 
 def check_budgets(budgets: Sequence[Budget], idle: Collection[str] = ()) -> list[Finding]:
-    """Report the disruption budgets that would delay a drain. Only a budget that nothing will lift blocks the operation.
+    """Report the disruption budgets that would delay a drain.
+
+    A budget blocks the operation only if it never allows an eviction and no operator manages it.
 
     The budgets in `idle` are skipped, because their pods are not evicted.
     """

@@ -34,7 +34,7 @@ class Turn:
     resume: str  # the command that resumes the operation after a failure
     workloads: Wait  # the step that waits until the workloads have recovered
     version: str = ""  # the version that the kubelets must run afterwards; "" accepts any
-    tell: Callable[[str], None] | None = None  # as in `Pace`
+    tell: Callable[[str], None] | None = None  # receives the messages about Jobs that a drain terminates
 
     def guard(self, part: PhaseRun, cluster: Cluster, names: Sequence[str]) -> PhaseRun:
         """Run `part` for these nodes. After any failure, the nodes that are Ready are uncordoned."""
