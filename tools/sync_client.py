@@ -30,7 +30,7 @@ NAMES = (
     (r"\baclos(e|ing)\b", r"clos\1"),
     (r"\b__a(enter|exit|iter|next)__\b", r"__\1__"),
     (r"\ba(next|iter)\(", r"\1("),
-    (r"\bthe async client\b", "the sync client"),
+    (r"\b([Tt]he) async client\b", r"\1 sync client"),
     (r"\basync (def|with|for)\b", r"\1"),
     (r"\bawait ", ""),
     (r"\bAwaitable\[(.+?)\]\]", r"\1]"),

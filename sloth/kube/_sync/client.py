@@ -1,5 +1,5 @@
 # Written by `make sync` from sloth/kube/_async/client.py: change that file.
-"""The async client: every verb of the API, and kubectl's verbs for workloads, nodes and logs.
+"""The sync client: every verb of the API, and kubectl's verbs for workloads, nodes and logs.
 
     from sloth.kube import Client
 
