@@ -24,6 +24,9 @@ from sloth.runtime.context import RunContext
 from sloth.runtime.second_spec import guard_protection
 from sloth.runtime.sync.older_spec import describe_undone, find_undone, select_below
 
+_PLACEMENT = ("size", "location")
+_MACHINE = ("provider", "image", *_PLACEMENT)
+
 
 def with_outgrown_server(context: RunContext, request: Request) -> Request:
     """Extend a plain `up` with a move, if the spec was edited to a size or location that the only server does not have.
@@ -40,7 +43,7 @@ def with_outgrown_server(context: RunContext, request: Request) -> Request:
     is_successor = record.goal is not None and server.name in record.goal.add
     if not (is_kept and record.is_at_cloud(server.name) and record.node(server.name).joined) or is_successor:
         return request
-    wanted, applied = _read_choices(context.loaded.raw, server), _read_choices(record.document, server)
+    wanted, applied = (_read_choices(document, server.pool, _PLACEMENT) for document in (context.loaded.raw, record.document))
     edited = [field for field in wanted if wanted[field] and applied.get(field, wanted[field]) != wanted[field]]
     if not edited:
         return request
@@ -78,12 +81,14 @@ def _can_keep_address(server: Lease, applied: Mapping[str, Any]) -> bool:
     return isinstance(cloud, Cloud) and cloud.address_rules().adopts
 
 
-def _read_choices(document: Mapping[str, Any], server: Lease) -> dict[str, tuple[str, ...]]:
-    """Return the sizes and locations that a spec allows for the server's pool, or nothing if the spec lacks that pool."""
+def _read_choices(document: Mapping[str, Any], name: str, fields: Sequence[str]) -> dict[str, tuple[str, ...]]:
+    """Return the values that a spec allows for these fields of a pool, or nothing if the spec lacks that pool."""
     spec = document.get("spec", {})
-    defaults = spec.get("providers", {}).get(server.provider) or {}
-    pools = [pool for pool in spec.get("pools", ()) if pool["name"] == server.pool]
-    return {field: words(pool.get(field) or defaults.get(field)) for pool in pools for field in ("size", "location")}
+    for pool in spec.get("pools", ()):
+        if pool["name"] == name:
+            defaults = spec.get("providers", {}).get(pool.get("provider")) or {}
+            return {field: words(pool.get(field) or defaults.get(field)) for field in fields}
+    return {}
 
 
 def check_move(context: RunContext, turns: Sequence[Turn]) -> None:
@@ -127,6 +132,23 @@ def require_intent(context: RunContext, request: Request, turns: Sequence[Turn],
         if undone := describe_undone(find_undone(context.options, context.loaded, context.record, scope)):
             advice = "Get the newer files, as with `git pull`. If you want the move, omit --yes or apply a saved plan."
             raise explain_blocked(name, "the spec may be out of date", "sloth plan", "\n".join([*undone, advice]))
+        _refuse_mere_rename(context, name)
+
+
+def _refuse_mere_rename(context: RunContext, name: str) -> None:
+    """Raise ConfigError if a cloud server would be deleted in exchange for one identical server, which suggests a typo."""
+    record = context.record
+    [old] = [lease.pool for lease in record.leases if lease.name == name]
+    pools = [pool for pool in context.loaded.spec.pools if pool.role == "control-plane" and pool.count]
+    if not record.is_at_cloud(name) or [pool.count for pool in pools] != [1] or pools[0].name == old:
+        return
+    new = pools[0].name
+    if _read_choices(context.loaded.raw, new, _MACHINE) == _read_choices(record.document, old, _MACHINE):
+        detail = (
+            f"The move would delete {name} and change the server's IP address.\n"
+            f"If the name is a mistake, change it back to {old}. If you want the move, omit --yes or apply a saved plan."
+        )
+        raise explain_blocked(name, f"the pool {old} is now named {new}, but describes the same machine", "sloth plan", detail)
 
 
 def with_move_notice(context: RunContext, turns: Sequence[Turn], outages: Outages) -> Outages:

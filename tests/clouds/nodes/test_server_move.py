@@ -41,6 +41,14 @@ def test_the_new_server_is_created_before_the_old_one_is_deleted(small_shop, fie
     assert_moved(small_shop, server)
 
 
+def test_a_mistyped_pool_name_does_not_move_the_server(small_shop):
+    edit_server(small_shop, name="contorl", labels={"team": "shop"})
+    error = small_shop.refusal("up --yes --allow-data-loss")
+    assert (error["code"], small_shop.changes) == ("plan/move-blocked", [])
+    assert "change it back to control" in error["detail"]
+    assert "the only server moves" in small_shop.run(error["hint"].removeprefix("sloth ")).text
+
+
 @pytest.mark.timeout(0)  # each run has its own limit
 def test_a_killed_move_creates_one_server(small_shop):
     fields, server = MOVES["size"]
@@ -93,8 +101,9 @@ def test_a_server_that_was_resized_in_the_console_stays(small_shop, options):
 
 def test_the_old_server_stays_if_the_cloud_has_no_room(small_shop):
     small_shop.fake.faults.quota = 2
-    edit_server(small_shop, name="main")
-    assert "--remove-first" not in small_shop.refusal("up --yes")["hint"]
-    edit_server(small_shop, name="control")
+    edit_server(small_shop, name="main", size="cx23")
+    error = small_shop.refusal("up --yes")
+    assert error["code"] != "plan/move-blocked" and "--remove-first" not in error["hint"]
+    edit_server(small_shop, name="control", size="cx33")
     small_shop.run("up --yes")
     assert not small_shop.changes
