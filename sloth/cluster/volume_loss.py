@@ -113,7 +113,7 @@ def include_leaving_hosts(context: RunContext, names: Collection[str]) -> None:
 
 
 def with_copies(context: RunContext, loss: Loss) -> Loss:
-    """Add the available backups of the lost PVCs to the loss."""
+    """Return a copy of `loss` that records which of the affected PVCs can be restored from a backup."""
     claims = [volume for volume in loss.volumes if volume.bound and volume.can_be_copied]
     sources = Sources(machines=(), backups=find_backup_copies(context) if claims else ())
     return replace(loss, copied=[view for view in map(sources.view, claims) if view.backup])

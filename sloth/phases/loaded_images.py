@@ -66,7 +66,8 @@ class LoadedImages:
     def _marks(self, ctr: str, new: bool) -> Script[Marks | None]:
         """List a node's loaded images, or return None if containerd does not respond.
 
-        A dry run assumes that a new node responds only in the pass before the join, so the plan shows each import only once.
+        This phase runs before and after the nodes join. A dry run pretends that containerd on a new node responds only the first
+        time, so that the plan shows each import once.
         """
         expected = "REF" if new and not self.joined else ""
         result = yield from run_step(Ask(title="list images", run=f"{ctr} images ls", check=False, expected=expected))

@@ -157,7 +157,7 @@ def _report_metrics(distribution: Distribution, node: Node, cluster: Cluster) ->
 
 
 def _has_monitoring(cluster: Cluster) -> bool:
-    """Return whether the monitoring addon is enabled or installed. An addon that left the spec stays until it is removed."""
+    """Return whether the monitoring addon is enabled or installed. Deleting an addon from the spec does not uninstall it."""
     return node_metrics.ADDON in {*cluster.record.addons, *(each.name for each in cluster.spec.addons if each.enabled)}
 
 

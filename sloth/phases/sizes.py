@@ -103,7 +103,7 @@ def _list_pool_sizes(cluster: Cluster, provider: str) -> dict[str, PoolSizes]:
 
 
 def _group(resized: ByProvider, attribute: str) -> dict[str, list[str]]:
-    """Group the nodes by the messages in the given attribute of their results."""
+    """Map each message to the nodes that it concerns. `attribute` names the list of messages in a node's resize result."""
     nodes: dict[str, list[str]] = {}
     for results in resized.values():
         for name, result in results.items():
