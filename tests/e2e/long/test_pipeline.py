@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import secrets
 import shutil
 import subprocess
 
@@ -11,6 +12,7 @@ import pytest
 from sloth.files.paths import cache_dir
 from sloth.ssh.keys import new_pair
 from tests.assistant.forges import serve_gitea
+from tests.e2e.cluster import Bed
 from tests.e2e.long.gitea_runner import Runner
 from tests.installed import ROOT, install_wheel
 from tests.ordinary.lab import ordinary_lab
@@ -38,6 +40,14 @@ def run(script, folder, env):
     done = subprocess.run(["bash", "-ec", script], cwd=folder, env=env, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
+
+
+@pytest.fixture
+def bed(tmp_path_factory):
+    """Give each test its own cluster, because the tests create a Git repository in the cluster's directory."""
+    made = Bed(tmp_path_factory.mktemp("cluster"), f"t{secrets.token_hex(3)}")
+    yield made
+    made.destroy()
 
 
 @pytest.fixture
