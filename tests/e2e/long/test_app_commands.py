@@ -76,7 +76,8 @@ def read_images(site):
     items = json.loads(site.lab.kubectl("get", "deployments,cronjobs", "--namespace=git", "--output=json"))["items"]
     pods = [item["spec"].get("jobTemplate", item)["spec"]["template"]["spec"] for item in items]
     assert len(pods) == 3
-    return {container["image"] for pod in pods for container in (*pod["initContainers"], *pod["containers"])}
+    containers = [container for pod in pods for container in (*pod["initContainers"], *pod["containers"])]
+    return {container["image"] for container in containers if container["name"] != "await-services"}
 
 
 def query(site, sql):
