@@ -106,7 +106,7 @@ def test_our_own_commands_exist_with_their_options(text):
     ]
     assert set(options) - {"--x"} <= known
     try:
-        command.make_context("", [word for word in words if word != "--help"])
+        command.make_context("", [word for word in words if word != "--help"], help_option_names=[])
     except UsageError as error:  # also for what is filled in and no number here
         assert not re.search(r"extra argument.*\(.*\b[a-z]{2,}\b.*\)", error.format_message()), "a sentence, not a command"
 

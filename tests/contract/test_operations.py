@@ -55,7 +55,8 @@ def parse():
         while words and words[0] in getattr(command, "commands", ()):
             command = command.commands[words.pop(0)]
         assert not hasattr(command, "commands")
-        values = command.make_context("sloth", words).params.values()
+        # Click caches a command's help option. Without the root's context, later tests would find only `--help`, and no `-h`.
+        values = command.make_context("sloth", words, help_option_names=[]).params.values()
         return {option for parameter in command.params for option in parameter.opts}, flatten(values)
 
     return read

@@ -22,6 +22,7 @@ from tests.suites import ROOT
 from tests.unit.backup.material import keys, pack_command
 from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
+from tests.unpacking import require_packers
 
 COVERS = ("sloth/backup/wal", "sloth/cluster/claims/newer_rows.py", "addons/postgres", "docs/reference/backup-databases.md")
 
@@ -412,6 +413,7 @@ def test_recipe_of_the_reference_brings_the_newest_writes(shop, database, stack,
 
 def test_shipping_is_no_change_of_a_stopped_databases_files(tmp_path):
     """Such a change would fail the move of its volume."""
+    require_packers()
     (tmp_path / "volume/.sloth-backup-wal").mkdir(parents=True)
     (tmp_path / "volume/rows").touch()
     (tmp_path / "zstd").write_text(f'#!/bin/sh\ntouch {tmp_path}/volume/.sloth-backup-wal/$$; exec {shutil.which("zstd")} "$@"\n')
