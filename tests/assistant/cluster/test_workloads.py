@@ -33,7 +33,9 @@ def solve(bed, task, recordings):
             bed.kubectl("-n", task.name, *task.then)
         code, kind, name = task.cause.split()
         # A log, a status and an event arrive separately, so an early answer may have only the symptom.
-        causes = ask_until_named(bed, task.question, proved=bool(task.works), interim={"log-errors", "crash"} - {code})
+        # A container that has crashed only once, and runs again, is reported as restarted.
+        interim = {"log-errors", "restarted", "crash"} - {code}
+        causes = ask_until_named(bed, task.question, proved=bool(task.works), interim=interim)
         if recordings is not None:
             recordings[task.name] = recorded.record(bed, task.name)
         subjects = (f"{kind} {task.name}/{name}", f"{kind} {name}")
