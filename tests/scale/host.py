@@ -51,6 +51,8 @@ class Host(FakeHost):
 
     def _answer(self, step: Step) -> Result:
         text = command(step)
+        if text == "true":  # only the login is tested
+            return Result()
         for sign, handler in _HANDLERS.items():
             if sign in text:
                 return Result(out=handler(self, text) or "")

@@ -10,7 +10,7 @@ from sloth.node_setup.kubectl.watch import watch_until
 from tests.scale.lab import COMMANDS, start_lab
 
 SMALL, LARGE = 5, 60  # the latter has more nodes than the driver has open files, and than a node pings
-ROUND_TRIPS = {**dict.fromkeys(COMMANDS, 1), "nodes add": 4}  # to a worker
+ROUND_TRIPS = {**dict.fromkeys(COMMANDS, 1), "nodes add": 5}  # to a worker, including the test of the SSH key
 
 
 @pytest.fixture(scope="module")
