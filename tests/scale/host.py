@@ -11,6 +11,7 @@ import sys
 import time
 from collections.abc import Iterator
 from dataclasses import replace
+from pathlib import Path
 
 from sloth import registry
 from sloth.health import mesh
@@ -22,6 +23,7 @@ from sloth.testing import FakeHost
 from sloth.testing.transport import Unexpected, command
 from tests.mirrored import newest
 from tests.scale.api import Api
+from tests.unit.app import toy_state
 from tests.unit.health import views
 
 SERVERS = (1, 2, 3)
@@ -33,8 +35,10 @@ _CERTIFICATE = views.certificate((time.time() - views.NOW) / 86400 + 300)
 class Host(FakeHost):
     """A change that has no handler succeeds; a question that has none is an error."""
 
-    def __init__(self, name: str, api: Api, host_key: str) -> None:
+    def __init__(self, name: str, api: Api, host_key: str, directory: Path) -> None:
         super().__init__(name)
+        directory.mkdir(parents=True)
+        self.directory = directory  # for the state replica
         self.api = api
         self.host_key = host_key
         self.is_server = name.startswith("cp-")
@@ -53,6 +57,8 @@ class Host(FakeHost):
         text = command(step)
         if text == "true":  # only the login is tested
             return Result()
+        if text.startswith("actions="):
+            return toy_state.answer(self, step)
         for sign, handler in _HANDLERS.items():
             if sign in text:
                 return Result(out=handler(self, text) or "")
@@ -124,6 +130,7 @@ def _join(host: Host, _text: str) -> None:
 
 def _stamp(host: Host, text: str) -> None:
     digest = re.findall(r"echo (\w+)", text)[0]
+    host.write(f"{STAMPS}/{text.rpartition('/')[2]}", digest)
     host.facts[f"stamp.{text.rpartition('/')[2]}"] = f"{digest} ok"
 
 

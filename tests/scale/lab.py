@@ -19,13 +19,14 @@ from pathlib import Path
 
 import asyncssh
 
-from sloth.model.step import Result
+from sloth.model.step import Feed, Result
 from sloth.ssh.keys import new_pair
 from tests.fleet.simulator import OPTIONS
 from tests.kube.real import MINORS
 from tests.scale.api import Api
-from tests.scale.batch import read_steps, write_answer
+from tests.scale.batch import is_complete, read_script, read_steps, write_batch, write_beginning, write_ending
 from tests.scale.host import SERVERS, Host
+from tests.unit.app import toy_state
 
 SLOTH = (sys.executable, "-m", "tests.scale.driver")
 COMMANDS = {
@@ -111,18 +112,30 @@ class Lab:
             process.exit(1)
             return
         if name not in self.hosts:
-            self.hosts[name] = Host(name, self.api, self._key.public)
-        program = (await process.stdin.read()).decode(errors="replace")
-        try:
-            results = await asyncio.to_thread(self.hosts[name].run, read_steps(program))
-        except Exception:
-            traceback.print_exc()
-            results = [Result(exit=99, err=traceback.format_exc())]
-        answer = write_answer(program, results).encode()
+            self.hosts[name] = Host(name, self.api, self._key.public, self.folder / "hosts" / name)
+        received = b""
+        while not is_complete(received) and (piece := await process.stdin.read(1 << 20)):
+            received += piece
+        program = received.decode(errors="replace")
+        process.stdout.write(write_beginning(program).encode())
+        data = await process.stdin.read()
+        answer = write_ending(program, await asyncio.to_thread(_run_program, self.hosts[name], program, data)).encode()
         self._traffic.round_trips[name] += 1
-        self._traffic.bytes[name] += len(program) + len(answer)
+        self._traffic.bytes[name] += len(program) + len(data) + len(answer)
         process.stdout.write(answer)
         process.exit(0)
+
+
+def _run_program(host: Host, program: str, data: bytes) -> Result:
+    """Run a batch of steps, or a single script with its input."""
+    if "sloth-batch " not in program:
+        return toy_state.answer(host, Feed(title="", run=read_script(program), data=data))
+    try:
+        results = host.run(read_steps(program))
+    except Exception:
+        traceback.print_exc()
+        results = [Result(exit=99, err=traceback.format_exc())]
+    return Result(out=write_batch(program, results))
 
 
 @contextmanager

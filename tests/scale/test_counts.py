@@ -8,6 +8,7 @@ from sloth.health.mesh import SAMPLE
 from sloth.kube import Client
 from sloth.node_setup.kubectl.watch import watch_until
 from tests.scale.lab import COMMANDS, start_lab
+from tests.unit.app.toy_state import folder_of
 
 SMALL, LARGE = 5, 60  # the latter has more nodes than the driver has open files, and than a node pings
 ROUND_TRIPS = {**dict.fromkeys(COMMANDS, 1), "nodes add": 5}  # to a worker, including the test of the SSH key
@@ -59,6 +60,12 @@ def test_the_api_server_is_asked_no_more_in_a_large_cluster(runs, name):
 def test_the_result_fits_a_screen(runs, name):
     _, text = runs[name, LARGE]
     assert len(text.splitlines()) <= 40, text
+
+
+@pytest.mark.usefixtures("runs")
+def test_each_control_plane_node_stores_the_state(lab):
+    replicas = {name for name, host in lab.hosts.items() if (folder_of(host) / "state").exists()}
+    assert replicas == {"cp-1", "cp-2", "cp-3"}
 
 
 @pytest.mark.usefixtures("runs")
