@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import asyncssh
 
@@ -60,6 +61,19 @@ class Traffic:
     requests: list[str] = field(default_factory=list)
 
 
+class _ApiTunnel(asyncssh.SSHServer):
+    """Forwards every connection that sloth opens through a host to the API server."""
+
+    def __init__(self, api: Api) -> None:
+        self._port = urlsplit(api.server.connection.server).port
+
+    def connection_made(self, connection):
+        self._connection = connection
+
+    def connection_requested(self, *_addresses):
+        return self._connection.forward_connection("127.0.0.1", self._port)
+
+
 class Lab:
     """The hosts, and the folder in which sloth runs."""
 
@@ -98,6 +112,7 @@ class Lab:
             0,
             server_host_keys=[asyncssh.import_private_key(self._key.private.reveal())],
             authorized_client_keys=asyncssh.import_authorized_keys(self._key.public),
+            server_factory=lambda: _ApiTunnel(self.api),
             process_factory=self._serve,
             encoding=None,
             **OPTIONS,

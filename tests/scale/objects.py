@@ -38,7 +38,7 @@ def make_pod(name: str, namespace: str, node: str, owner: tuple[str, str]) -> Ob
     """Return a ready pod of about 5 kB. `owner` is a kind and a name."""
     image = "registry.example.org/team/service:1.2.3"
     env = [{"name": f"VARIABLE_{number}", "value": f"the value of variable {number}"} for number in range(20)]
-    reference = {"apiVersion": "apps/v1", "kind": owner[0], "name": owner[1], "uid": _digest(owner[1])[:32]}
+    reference = {"apiVersion": "apps/v1", "kind": owner[0], "name": owner[1], "uid": _digest(owner[1])[:32], "controller": True}
     conditions = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
     running = {"name": "app", "image": image, "ready": True, "state": {"running": {"startedAt": _THEN}}}
     return {

@@ -62,6 +62,11 @@ def test_the_result_fits_a_screen(runs, name):
     assert len(text.splitlines()) <= 40, text
 
 
+def test_the_outage_is_predicted_through_the_ssh_tunnel(runs):
+    _, text = runs["upgrade plan", LARGE]
+    assert "the outage is unknown" not in text
+
+
 @pytest.mark.usefixtures("runs")
 def test_each_control_plane_node_stores_the_state(lab):
     replicas = {name for name, host in lab.hosts.items() if (folder_of(host) / "state").exists()}
