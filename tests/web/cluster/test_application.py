@@ -1,23 +1,17 @@
 """Daily tasks with an application on one real node. Each task starts on the overview, and takes at most four clicks."""
 
-import os
 import re
 import secrets
-import shutil
-import tempfile
 from contextlib import contextmanager
-from pathlib import Path
 
 import pytest
 from playwright.sync_api import expect
 
-from sloth.files.paths import cache_dir
 from tests.e2e.cluster import Bed, curl, eventually
 from tests.e2e.long.addons.images import Image
 from tests.e2e.postgres_image import write_official_archive
-from tests.home.mirror import fill_mirror
-from tests.mirrored import mirror
 from tests.web.chromium import check_screen
+from tests.web.cluster.site_mirror import use_site_mirror
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(3600)]  # the first run builds the programs
 SLOW = 400_000  # milliseconds, for runs
@@ -58,23 +52,15 @@ def write_image(folder, tag):
 @contextmanager
 def start_shop(folder):
     made = Bed(folder, f"t{secrets.token_hex(3)}")
-    # The image of Traefik is not upstream's, so it must not get into this machine's mirror.
-    with tempfile.TemporaryDirectory(prefix="site-", dir=cache_dir()) as scratch:
-        artifacts = shutil.copytree(mirror(), Path(scratch) / "mirror", copy_function=os.link)
-        fill_mirror(artifacts, [], ("cert-manager", "traefik"))
-        made.env["SLOTH_CACHE_DIR"] = f"{scratch}/cache"
-        source = f"  artifacts: {{source: mirror, mirror: {artifacts}}}\n"
-        try:
-            made.write(workers=0, extra=f"{source}  addons: [traefik]\n")
-            made.up()
-            made.sloth("images", "load", str(write_official_archive(folder)))
-            for tag in ("1", "2"):
-                made.sloth("images", "load", str(write_image(folder, tag)))
-            made.write(workers=0, extra=source + ENTRY)
-            made.up()
-            yield made
-        finally:
-            made.destroy()
+    with use_site_mirror(made) as source:
+        made.write(workers=0, extra=f"{source}  addons: [traefik]\n")
+        made.up()
+        made.sloth("images", "load", str(write_official_archive(folder)))
+        for tag in ("1", "2"):
+            made.sloth("images", "load", str(write_image(folder, tag)))
+        made.write(workers=0, extra=source + ENTRY)
+        made.up()
+        yield made
 
 
 @pytest.fixture

@@ -14,6 +14,7 @@ from tests import tools
 from tests.e2e.cluster import Bed, eventually
 from tests.e2e.postgres_image import write_official_archive
 from tests.web.chromium import check_screen
+from tests.web.cluster.site_mirror import use_site_mirror
 from tests.web.history import read_lines
 
 pytestmark = pytest.mark.timeout(1500)
@@ -55,16 +56,14 @@ def bed(tmp_path_factory, backups):
     start.write_text(START)
     write_image(image, "shop.test/shop:1", {"start": start}, entrypoint=["/start"], base=[tools.debian_layer("busybox-static")])
     mount = f"      mounts: [{{hostPath: {backups}, nodePath: {backups}}}]\n"
-    try:
+    with use_site_mirror(made) as source:
         for extra in ("", SPEC.format(folder=backups)):
-            made.write(workers=0, extra=extra)
+            made.write(workers=0, extra=source + extra)
             made.spec.write_text(made.spec.read_text() + mount)
             made.up()
             if not extra:
                 made.sloth("images", "load", str(image), str(write_official_archive(made.folder)))
         yield made
-    finally:
-        made.destroy()
 
 
 def visit(bed, path, times=1):

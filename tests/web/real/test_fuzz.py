@@ -111,6 +111,8 @@ def fuzz(target, session, operation, name):
     send()
 
 
+# The server runs in this process, so its threads may use `random` while Hypothesis draws an example.
+@pytest.mark.filterwarnings("ignore:Do not use the `random` module inside strategies")
 def test_generated_requests_cause_no_500(target):
     schema = schemathesis.openapi.from_dict({key: value for key, value in target.api.items() if key != "security"})
     with requests.Session() as session:
