@@ -12,7 +12,7 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -20,12 +20,13 @@ from sloth.errors import Interrupted, SlothError, StateError, UsageError
 from sloth.files.paths import data_dir
 from sloth.kube import Client, Connection
 from sloth.kube.wire import Object, Request
-from sloth.kube.workloads.drain_rules import Rules
 from sloth.model.event import Event, Kind
 from sloth.model.user import CONFIRMED
+from sloth.phases import drain
 from sloth.testing.demo.shop import MACHINES, NEXT_VERSION
 
 _STEP_SECONDS = 0.8
+_DRAIN_RULES = replace(drain.rules(drain.SECONDS), again=2)
 _SERVERS = [machine.name for machine in MACHINES if machine.role == "control-plane"]
 _WORKERS = [machine.name for machine in MACHINES if machine.role != "control-plane"]
 _SNAPSHOT = ("take a snapshot of etcd", "add the cluster's keys", "encrypt the archive", "copy it off the node")
@@ -81,7 +82,7 @@ def _upgrade_node(client: Client, name: str) -> None:
         _pretend(name, "check the quorum of etcd", "upgrade etcd and the API server")
     else:
         with _step(name, "drain"):
-            client.maintenance.drain_many([name], Rules(again=2), lambda text: _emit("note", node=name, title=text))
+            client.maintenance.drain_many([name], _DRAIN_RULES, lambda text: _emit("note", node=name, title=text))
     with _step(name, f"start kubelet {NEXT_VERSION}"):
         client.patch("nodes", name, {"status": {"nodeInfo": {"kubeletVersion": NEXT_VERSION}}}, subresource="status")
         client.patch("nodes", name, {"spec": {"unschedulable": None}})
