@@ -55,6 +55,7 @@ def test_log_of_the_sick_container_stays_open_in_another_cluster(site, client, k
     kube_logs.write(kube.state, name, "meanwhile")
     dock.get_by_role("button", name=f"Logs {name} test").click()
     expect(log).to_contain_text("meanwhile")
+    page.get_by_role("button", name="Objects").click()
     page.get_by_role("link", name="Pods", exact=True).click()
     page.get_by_role("link", name=name, exact=True).click()
     expect(page.locator("main header").first).to_contain_text(OTHER)

@@ -111,6 +111,7 @@ def test_user_who_may_list_one_namespace_gets_there(site, kube, client, page, mo
     page.get_by_placeholder("Type a namespace").fill("kube-public")
     page.keyboard.press("Enter")
     expect(page.get_by_role("link", name="mine")).to_be_visible()
+    page.wait_for_function("() => localStorage.getItem('namespace test') === 'kube-public'")  # stored after the rows are drawn
     page.goto(f"{site.url}/clusters/test/objects/configmaps")
     expect(page.get_by_role("link", name="mine")).to_be_visible()
     assert page.url.endswith("?namespace=kube-public")
