@@ -264,7 +264,8 @@ def test_refusals_change_nothing(shop, back_up, restore, run, world, monkeypatch
     monkeypatch.setattr(action, "TERMINATION", 0.1)
     restore(error="backup/namespace-terminating")
     run("backup restore --namespace kube-system --yes", "backup/system-namespace")
-    for flags in ("--namespace ''", "--overwrite", "-n a -n b", "-n a --survivor cp-1"):
+    run("backup restore --namespace '' --yes", "usage/command-line")
+    for flags in ("--overwrite", "-n a -n b", "-n a --survivor cp-1"):
         run(f"backup restore {flags} --yes", "usage/not-together")
     run("backup show --namespace a", "usage/not-together")
     world.spec.write_text(world.spec.read_text().replace("protect: false", "protect: true"))

@@ -3,6 +3,7 @@
 import base64
 import json
 import shlex
+import shutil
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
@@ -105,6 +106,7 @@ def test_merge_keeps_the_administrator(server, cluster, sloth):
 
 
 def test_nothing_is_issued_without_the_audit_log(cluster, admin, envelope):
+    shutil.rmtree(cluster.directory / "data/audit")
     (cluster.directory / "data/audit").write_text("no folder")
     code, document = envelope("kubeconfig", "--user", "unlogged")
     assert (code, document["errors"][0]["code"]) == (16, "kube/audit-not-written")

@@ -37,7 +37,7 @@
 - reason: They only start a command of this table, or make a plan that waits for `approve`.
   commands: [ui, suggest, forecast, scan]
   routes: [start_run, confirm_run, continue_run, stop_run, stream_answer, plan_for_finding, plan_new_cluster, plan_spec_edit,
-    plan_fix, preview_question]
+    plan_fix, preview_question, plan_application_restore, plan_application_settings]
   tools: [propose_operation, propose_pool, why, report, scan]
 - reason: It runs only fixed commands that read.
   tools: [probe]
@@ -61,13 +61,16 @@
   modules: [cluster/release, fleet/plans/nodes, managed/nodes, operations/autoscaler/phase_keep, operations/volumes/reset,
     operations/nodes/phase_cordon, operations/nodes/update/kured, cluster/claims/new_claim, cluster/claims/phase,
     cluster/claims/mounted, cluster/claims/new_volume, catalogue/longhorn/leaving, phases/claim_pods, phases/drain, phases/volume_exchange,
-    cluster/claims/databases, operations/volumes/database_copy, phases/vacate]
+    cluster/claims/databases, operations/volumes/database_copy, phases/vacate,
+    cluster/change/address_node, operations/autoscaler/phase_annotate]
 - reason: It deletes only an application's own Job, by its uid. See tests/kube/addons/test_app.py.
   modules: [applications/migration]
 - reason: They write only an application's own workloads, journal and credentials. See tests/kube/addons/test_app_access.py.
   commands: [app deploy, app rollback, app restart, app grant, app revoke, app list, app logs, app run, app exec, app psql]
   modules: [applications/build, applications/credentials, applications/images, applications/journal, applications/stopping,
     applications/switch, cli/app/one_off, cli/app/pods, fleet/plans/applications]
+- reason: They write only the Pod Security level of an application's namespace, and the admission policy for the owners of domains.
+  modules: [applications/addon, applications/namespace_level, applications/owners]
 - reason: It adds and removes only the finalizer of the user's own controller.
   modules: [fleet/controller]
 - reason: It writes one ConfigMap of sloth's own. See tests/managed/flows/test_old_state.py.

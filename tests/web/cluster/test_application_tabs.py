@@ -5,6 +5,7 @@ import secrets
 import tempfile
 import time
 from datetime import datetime
+from urllib.parse import urlsplit
 
 import pytest
 from playwright.sync_api import expect
@@ -95,7 +96,7 @@ def test_variable_restores_and_requests(bed, ui, page):
     entry = ui.start()
     page.goto(entry)
     page.wait_for_load_state("networkidle")
-    origin = entry.split("#")[0].rstrip("/")
+    origin = f"http://{urlsplit(entry).netloc}"
     address = f"/clusters/{bed.name}/applications/shop"
 
     def read(route):
