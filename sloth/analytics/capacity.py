@@ -18,7 +18,7 @@ _MOST_TRIED = 12  # nodes of a pool whose loss is simulated: the fullest
 
 @dataclass(frozen=True, kw_only=True)
 class Stranded:
-    """A pod that does not come back. `needs_room`: another node could take it."""
+    """A pod that is not rescheduled. `needs_room` means that another node could run the pod."""
 
     pod: str
     why: str
@@ -27,7 +27,7 @@ class Stranded:
 
 @dataclass(frozen=True, kw_only=True)
 class Outage:
-    """A workload that loses all its ready pods. `returns`: at least one of them finds another node."""
+    """A workload that loses all ready pods. `returns` means that at least one pod can start on another node."""
 
     kind: str
     namespace: str
@@ -37,9 +37,10 @@ class Outage:
 
 @dataclass(frozen=True, kw_only=True)
 class Failure:
-    """`moved` pods find another node. `budgets` fall below their minimum. `volumes` are claims that no other node can reach.
+    """The predicted effects of a node failure.
 
-    `members` of etcd are the control-plane nodes; none are known of a managed cluster.
+    `moved` pods start on another node, `budgets` fall below their minimum, and `volumes` are PVCs that no other node can reach.
+    `members` refers to etcd on the control-plane nodes, and is unknown for a managed cluster.
     """
 
     nodes: list[str]
@@ -59,7 +60,7 @@ class Failure:
 
 @dataclass(frozen=True, kw_only=True)
 class Room:
-    """So many fit on a node; `limit` is what stops the next."""
+    """The number of additional pods that fit on a node. `limit` names what prevents another pod."""
 
     node: str
     count: int
@@ -68,7 +69,7 @@ class Room:
 
 @dataclass(frozen=True, kw_only=True)
 class Fit:
-    """`quota` names the ResourceQuota that allows fewer than the nodes take, if one does."""
+    """The number of additional pods that fit. If a ResourceQuota is the tighter limit, `quota` names that quota."""
 
     count: int
     nodes: list[Room]

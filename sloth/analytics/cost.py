@@ -17,7 +17,10 @@ _RESOURCES = ("cpu", "memory")
 
 @dataclass(frozen=True, kw_only=True)
 class CostLine:
-    """`cpu` in cores, `memory` in bytes. `monthly` by currency; empty if no price is known. `partial`: some of it has none."""
+    """One line of the cost report. `cpu` is in cores, and `memory` is in bytes.
+
+    `monthly` is the price by currency, and is empty if no price is known. `partial` means that some prices are missing.
+    """
 
     name: str
     idle: bool

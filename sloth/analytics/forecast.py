@@ -27,9 +27,12 @@ Days = dict[int, float]  # by day, 0 for the last 24 hours and negative before
 
 @dataclass(frozen=True, kw_only=True)
 class Forecast:
-    """`state`: `filling` has days until the limit, `full` is there, `steady` is not within 90 days, `unknown` cannot be said.
+    """A forecast of when a resource reaches its limit.
 
-    `hours` is set for a runaway: the time until the limit, at the pace of the last hours.
+    `state` is `filling` if the days until the limit are estimated, `full` at the limit, `steady` if the limit is more than 90
+    days away, or `unknown`.
+
+    For runaway growth, `hours` is the time until the limit at the rate of the last few hours.
     """
 
     state: Literal["filling", "full", "steady", "unknown"]

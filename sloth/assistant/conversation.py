@@ -33,7 +33,7 @@ _AS_PULL_REQUEST = re.compile(r"\b(?:as|in|via|by|with) (?:an? )?(?:(?:pull|merg
 
 @dataclass
 class Memory:
-    """What a conversation remembers: what `it` is, the last question that sloth answered itself, and the model's messages."""
+    """The context of a conversation: the current subject, the last question that the rules answered, and the model's messages."""
 
     subject: str = ""
     question: str = ""

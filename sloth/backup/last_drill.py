@@ -13,7 +13,7 @@ DrillOutcome = Literal["passed", "partial", "failed"]
 
 @dataclass(frozen=True, kw_only=True)
 class LastDrill:
-    """Times are Unix seconds."""
+    """The result of the last restore drill. Times are in Unix seconds."""
 
     name: str  # of the backup
     taken: int  # when the backup was made

@@ -48,7 +48,7 @@ _NODE_REASONS = ("NodeReady", "NodeNotReady", "NodeSchedulable", "NodeNotSchedul
 
 @dataclass(frozen=True)
 class Reference:
-    """An object; `kind` as in `deployments.apps`."""
+    """A reference to an object. `kind` has the form `deployments.apps`."""
 
     kind: str
     namespace: str
@@ -57,7 +57,7 @@ class Reference:
 
 @dataclass(frozen=True, kw_only=True)
 class Change:
-    """`run` is the id of a run, `plan` the digest of a plan, `revision` the number of a rollout."""
+    """An entry of the timeline. `run` is a run's ID, `plan` is a plan's digest, and `revision` is a rollout's number."""
 
     at: datetime
     source: Literal["audit", "run", "journal", "rollout", "event"]

@@ -30,7 +30,7 @@ _CHANGES = {"A": "new", "D": "deleted"}
 
 @dataclass(frozen=True, kw_only=True)
 class Proposal:
-    """`state` is `preview`, `created`, `updated` or `unchanged`. A preview has no `url`, `number` and `commit`."""
+    """A pull request. `state` is `preview`, `created`, `updated` or `unchanged`. A preview has no `url`, `number` or `commit`."""
 
     cluster: str
     repository: str

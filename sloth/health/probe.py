@@ -49,7 +49,7 @@ def describe_check(finding: Finding) -> Check:
 
 @dataclass(frozen=True, kw_only=True)
 class ProbedNode:
-    """A node of the record. CPU is in cores, sizes are in bytes; the disk is the fullest one. Null is unknown."""
+    """A node in the state. CPU is in cores, sizes are in bytes, and `disk` describes the fullest disk. Null means unknown."""
 
     name: str
     role: str
@@ -70,7 +70,7 @@ class ProbedNode:
 
 @dataclass(frozen=True, kw_only=True)
 class Link:
-    """A pair of nodes in the mesh. Null is unknown."""
+    """The connection between two nodes in the mesh. Null means unknown."""
 
     nodes: tuple[str, str]
     answers: bool | None
@@ -81,7 +81,7 @@ class Link:
 
 @dataclass(frozen=True, kw_only=True)
 class Quorum:
-    """etcd's voting members. `spare`: how many more may fail; negative without a quorum."""
+    """The voting members of etcd. `spare` is the number of further members that may fail, and is negative without a quorum."""
 
     members: int
     spare: int
@@ -90,7 +90,10 @@ class Quorum:
 
 @dataclass(frozen=True, kw_only=True)
 class Probe:
-    """What the nodes said over SSH. `at` is in Unix seconds, `backup_age` in seconds; `risks` do not count for `severity`."""
+    """The results of the checks over SSH.
+
+    `at` is in Unix seconds, and `backup_age` in seconds. `risks` do not affect `severity`.
+    """
 
     at: float
     severity: str

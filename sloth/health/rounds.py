@@ -25,7 +25,7 @@ _OVERDUE = 3600  # seconds
 
 @dataclass(frozen=True, kw_only=True)
 class Rounds:
-    """The last round of `sloth maintain` and the start of the next window, in Unix seconds; null if there is none."""
+    """The time of the last maintenance run and the start of the next window, in Unix seconds, or null."""
 
     last_round: int | None
     by: str

@@ -10,7 +10,10 @@ Layer = Literal["machines", "mesh", "host", "kubernetes", "addons", "manifests"]
 
 @dataclass(frozen=True, kw_only=True)
 class Drifted:
-    """`what` is what `sloth up`, or for manifests `sloth reconcile`, would do about it; `detail` is the difference, if known."""
+    """A difference between the cluster and the spec, or the manifests in Git.
+
+    `what` is the fix that `sloth up` or `sloth reconcile` would apply, and `detail` is the difference, if known.
+    """
 
     layer: Layer
     node: str  # "" = the whole cluster

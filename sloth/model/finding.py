@@ -16,7 +16,7 @@ _LONGEST = 500
 class Evidence:
     """A quoted fact. Texts of `log` and `env` may hold secrets.
 
-    `source` is where it was read: `event`, `status`, `spec`, `log`, `env`, `node`; `effect` is what follows from a cause.
+    `source` is `event`, `status`, `spec`, `log`, `env` or `node`, or `effect` for a consequence of the cause.
     """
 
     source: str

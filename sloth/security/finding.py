@@ -14,7 +14,7 @@ STATUSES: tuple[Status, ...] = ("fail", "not-checked", "manual", "pass", "not-ap
 
 @dataclass(frozen=True, kw_only=True)
 class ScanFinding:
-    """One weakness. Exceptions name it by `check` and `subject`, which stay the same from scan to scan."""
+    """A security finding. Exceptions refer to `check` and `subject`, which are stable between scans."""
 
     check: str  # `cis/1.2.5`, `rbac/cluster-admin`
     severity: Severity
@@ -28,7 +28,7 @@ class ScanFinding:
 
 @dataclass(frozen=True)
 class NotChecked:
-    """Something that the scan says nothing about. `failed`: it was asked and gave no answer; else there was nobody to ask."""
+    """An area that the scan did not check. `failed` is true if the check failed, and false if there was nothing to query."""
 
     area: str  # the first part of the checks concerned
     why: str
@@ -37,7 +37,7 @@ class NotChecked:
 
 @dataclass(frozen=True, kw_only=True)
 class ControlResult:
-    """One control of the CIS benchmark on all nodes that it is about."""
+    """The result of one CIS control on all nodes to which the control applies."""
 
     number: str
     title: str

@@ -32,11 +32,11 @@ _FIGURE = re.compile(r"(?<![\w./-])\d{1,15}(?:\.\d+)?")
 
 
 class Acceptance(BaseModel):
-    """Who has accepted a warning, and why."""
+    """The acceptance of a warning, with the author and the reason."""
 
     reason: str
     by: str
-    until: date = Field(description="Its last day, in UTC.")
+    until: date = Field(description="The last day of the acceptance, in UTC.")
     figures: list[float] = Field(description="The figures in the warning when it was accepted.")
 
 

@@ -21,13 +21,13 @@ _WITH_LOGS = ("pods", "deployments.apps", "statefulsets.apps", "daemonsets.apps"
 
 
 class ButtonPlan(BaseModel):
-    """What a button would do."""
+    """The plan for an action in the web UI."""
 
     plan: Plan
-    losses: list[Loss] = Field(description="Those of the plan's risks that destroy something.")
-    warnings: list[str] = Field(description="What the cluster said of the dry run.")
-    confirm: str = Field(description="The name that the page makes a person type first; empty for ordinary changes.")
-    container: str = Field(default="", description="The name of the debug container that it adds.")
+    losses: list[Loss] = Field(description="The plan's risks that destroy something.")
+    warnings: list[str] = Field(description="The API server's warnings from the dry run.")
+    confirm: str = Field(description="The name that the user must type to confirm. Empty for ordinary changes.")
+    container: str = Field(default="", description="The name of the debug container that the action adds.")
 
 
 async def plan_button(scope: Scope, mend: Mend) -> ButtonPlan:

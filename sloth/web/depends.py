@@ -109,7 +109,7 @@ class Page(BaseModel, Generic[T]):
 
     items: list[T]
     token: str = Field(
-        default="", serialization_alias="continue", description="Pass it as `continue` for the rest; empty at the end."
+        default="", serialization_alias="continue", description="Pass as `continue` to get the next page. Empty on the last page."
     )
 
 

@@ -56,7 +56,7 @@ class Refusal(errors.UsageError):
 
 
 class Problem(BaseModel):
-    """One error. `sloth explain CODE` says more about it."""
+    """An error. `sloth explain CODE` prints the explanation."""
 
     code: str
     summary: str
@@ -67,7 +67,7 @@ class Problem(BaseModel):
 
 
 class Failure(BaseModel):
-    """The body of every answer with a status of 400 or more."""
+    """The body of every response with a status of 400 or more."""
 
     apiVersion: str
     kind: str

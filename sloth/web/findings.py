@@ -23,28 +23,28 @@ class DatedEvidence(BaseModel):
 
     source: str
     text: str
-    age: int | None = Field(description="Seconds, where that is known.")
+    age: int | None = Field(description="The age in seconds, if known.")
 
 
 class Mention(BaseModel):
-    """What a finding names. `about` is null if it is no object, such as etcd."""
+    """The subject of a finding. `about` is null if the subject is not a Kubernetes object, such as etcd."""
 
     subject: str
     about: Reference | None
 
 
 class ShownFinding(Mention):
-    """A cause with the fields that `ask` gives it. All texts are plain."""
+    """A cause that `ask` has diagnosed. All fields contain plain text."""
 
     code: str
     severity: str
     summary: str
-    doubt: str = Field(description="Why it is only possible; empty if it is proved.")
+    doubt: str = Field(description="Why the cause is uncertain. Empty if the cause is proved.")
     evidence: list[DatedEvidence]
     affects: list[Mention] = Field(description=f"At most {_MOST_AFFECTED}.")
     advice: str
     guess: str = Field(description="A fix that may be right.")
-    mend: str = Field(description="The title of its fix.")
+    mend: str = Field(description="The title of the fix.")
     plan: str = Field(description="The digest of the fix's plan, if somebody has asked for one.")
     no_plan: str = Field(description="Why the fix could not be planned.")
 

@@ -87,7 +87,7 @@ def _name_route(scope: Scope) -> str:
 
 @router.get("/metrics", response_class=PlainTextResponse)
 async def get_metrics(request: Request) -> Response:
-    """The server's own figures, in Prometheus' text format. They name no cluster, user or object."""
+    """Return the server's own metrics in Prometheus text format. The metrics name no cluster, user or object."""
     metrics: Metrics = request.app.state.metrics
     metrics.informers.set(len(request.state.tables))
     metrics.watches.set(request.state.watches.total())

@@ -13,10 +13,11 @@ from sloth.web.depends import DEFAULT_LIMIT, LARGEST_LIMIT
 from sloth.web.feeds import FEEDS
 from sloth.web.routes import PRIVATE, PUBLIC
 
-_ABOUT = f"""The API that the page of `sloth ui` uses. Send a token as `Authorization: Bearer TOKEN`; browsers use a cookie.
+_ABOUT = f"""This is the API behind `sloth ui`. Send a token as `Authorization: Bearer TOKEN`. Browsers use a cookie.
 
-A list returns `items` and `continue`. It takes `limit` ({DEFAULT_LIMIT} by default, {LARGEST_LIMIT} at most) and, for the
-next page, `continue`. A response with a status of 400 or more is a `Failure`, with the command line's code and hint."""
+A route that returns a list responds with `items` and `continue`. Set the page size with `limit` ({DEFAULT_LIMIT} by default,
+{LARGEST_LIMIT} at most), and pass `continue` to get the next page. A response with a status of 400 or more is a `Failure`, with
+the same error code and hint as on the command line."""
 
 
 class Api(FastAPI):

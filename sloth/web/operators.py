@@ -25,11 +25,11 @@ _RBAC = tuple(f"{each}.rbac.authorization.k8s.io" for each in ("clusterroles", "
 class Definition(BaseModel):
     """A CustomResourceDefinition."""
 
-    name: str = Field(description="Also the `kind` in addresses.")
+    name: str = Field(description="Also used as `kind` in URLs.")
     group: str
     kind: str
     namespaced: bool
-    versions: list[str] = Field(description="Those that are served.")
+    versions: list[str] = Field(description="The served versions.")
     tone: Tone
     state: str
 
@@ -46,12 +46,12 @@ class Controller(BaseModel):
 
 
 class Operator(BaseModel):
-    """The custom kinds of one API group, and the workloads that probably look after them."""
+    """The custom kinds of one API group, and the workloads that probably manage these kinds."""
 
     group: str
     definitions: list[Definition]
     controllers: list[Controller]
-    unread: list[str] = Field(description="Kinds that you may not list, so that `controllers` may lack some.")
+    unread: list[str] = Field(description="Kinds that you may not list, so `controllers` may be incomplete.")
 
 
 def summarize_definition(item: Object) -> Definition:

@@ -28,7 +28,7 @@ _UNFOLDED = 2**30
 
 
 class PlannedObject(BaseModel):
-    """What becomes of one object. For a deletion, `fields` are those that have changed since it was created."""
+    """The planned change to one object. For a deletion, `fields` lists the fields that have changed since the creation."""
 
     action: Action
     group: str
@@ -38,27 +38,27 @@ class PlannedObject(BaseModel):
     fields: list[FieldChange]
     yaml: str = Field(description="An object that is created or deleted, without a Secret's values.")
     note: str
-    losses: list[Loss] = Field(description="What this destroys.")
+    losses: list[Loss] = Field(description="What the change destroys.")
 
 
 class EntryChange(BaseModel):
-    """The same change for the entry of an application, which outlasts a deploy."""
+    """The equivalent change to the application's entry in the spec, which survives a deploy."""
 
     application: str
     settings: SettingsChange = Field(description="The body for `POST …/applications/NAME/settings`.")
 
 
 class Plan(BaseModel):
-    """What the cluster's dry run says of a change."""
+    """The result of a server-side dry run of a change."""
 
-    digest: str = Field(description="Names the plan, also in the audit log.")
-    cluster: str = Field(description="The name of the cluster that it changes.")
+    digest: str = Field(description="Identifies the plan, also in the audit log.")
+    cluster: str = Field(description="The name of the cluster that the plan changes.")
     objects: list[PlannedObject]
-    force_reason: str = Field(description="If not empty: why the plan is applied only with `force`.")
+    force_reason: str = Field(description="Why the plan requires `force`. Otherwise empty.")
     warnings: list[str]
-    confirm: str = Field(default="", description="The name that the page makes a person type first; empty for ordinary changes.")
-    change: str = Field(default="", description="After it was applied: its id for undo, if something changed.")
-    entry: EntryChange | None = Field(default=None, description="If only variables or resources of an application change.")
+    confirm: str = Field(default="", description="The name that the user must type to confirm. Empty for ordinary changes.")
+    change: str = Field(default="", description="The ID for an undo, once the plan has changed something.")
+    entry: EntryChange | None = Field(default=None, description="Set if only an application's variables or resources change.")
 
 
 class Planner:

@@ -19,10 +19,10 @@ MOST_TRIED = 8  # namespaces; each costs a review for every kind
 
 
 class Reach(BaseModel):
-    """What a page needs in order to offer only what you may open."""
+    """The limits of your permissions, so that the web UI offers only pages that you may open."""
 
-    namespace: str = Field(description="Where to start. Empty if you may list all pods, or no namespace of yours is known.")
-    denied: list[str] = Field(description="Those of `kinds` that you may list in none of your namespaces.")
+    namespace: str = Field(description="The initial namespace. Empty if you may list all pods, or none is known.")
+    denied: list[str] = Field(description="The requested `kinds` that you may not list in any of your namespaces.")
 
 
 async def list_own_namespaces(clusters: ClusterManager, scope: Scope) -> list[str]:

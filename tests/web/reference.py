@@ -2,8 +2,8 @@
 
 HEAD = """# HTTP API
 
-Generated from `/api/openapi.json` by `pytest tests/web/api/test_openapi.py --update-golden`. A running server shows the same at
-`/api/docs`; the [guide](api-access.md) has examples."""
+Generated from `/api/openapi.json` by `pytest tests/web/api/test_openapi.py --update-golden`. A running server shows the same
+reference at `/api/docs`. For examples, see [Using the HTTP API](api-access.md)."""
 PAGING = ("limit", "continue")
 
 

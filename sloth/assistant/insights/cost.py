@@ -13,7 +13,7 @@ from sloth.model.words import name_some
 
 @dataclass(frozen=True, kw_only=True)
 class CostReport(Cost):
-    """Machines only: no disks, traffic, load balancers or tax. `notes` say what has no price, and why."""
+    """The cost of the machines, excluding disks, traffic, load balancers and tax. `notes` explain missing prices."""
 
     notes: list[str]
 

@@ -23,7 +23,10 @@ _MOST_PLANNED = 5  # without being asked for
 
 @dataclass(frozen=True, kw_only=True)
 class Chart:
-    """`times` in Unix seconds. `limit` is where it is full, or what is usual for an anomaly; 0 for none."""
+    """A chart, with `times` in Unix seconds.
+
+    `limit` is the capacity, the usual level for an anomaly, or 0 if there is no limit.
+    """
 
     unit: Unit
     times: list[float]
@@ -33,9 +36,9 @@ class Chart:
 
 @dataclass(frozen=True, kw_only=True)
 class Outlook:
-    """The forecast of one series. `what`: `disk`, `inodes`, `memory`, `pods`, `etcd` or `claim`.
+    """The forecast for one series. `what` is `disk`, `inodes`, `memory`, `pods`, `etcd` or `claim`.
 
-    A claim has NAMESPACE/NAME in `claim`, and no node. `urgent`: it may be full within a week.
+    For a PVC, `claim` is NAMESPACE/NAME and `node` is empty. `urgent` means that the resource may be full within a week.
     """
 
     node: str
@@ -50,7 +53,7 @@ class Outlook:
 
 @dataclass(frozen=True, kw_only=True)
 class Finding:
-    """`id` stays the same while the finding does. `remedy` is the title of its plan; `command` is what to type besides."""
+    """A finding of a report, with a stable `id`. `remedy` is the title of the plan, and `command` is a further command to run."""
 
     id: str
     rule: str
@@ -69,7 +72,10 @@ class Finding:
 
 @dataclass(kw_only=True)
 class Report:
-    """The most urgent finding first. `notes` say what could not be judged, and why. `sources` are those of the history."""
+    """A report, with the most urgent finding first.
+
+    `notes` explain what could not be judged, and `sources` names the history's sources.
+    """
 
     summary: str = ""
     findings: list[Finding] = field(default_factory=list)

@@ -18,7 +18,11 @@ _WITH_PODS = ("deployments.apps", "statefulsets.apps", "daemonsets.apps", "cronj
 
 @dataclass(frozen=True, kw_only=True)
 class Question:
-    """`without` is for `failure`: nodes, zones or regions. `pod` is for `fit`: `shop/web`, or `cpu=500m,memory=1Gi`."""
+    """A request for a report.
+
+    For `failure`, `without` lists nodes, zones or regions. For `fit`, `pod` is a workload such as `shop/web`, or requests such as
+    `cpu=500m,memory=1Gi`.
+    """
 
     report: Literal["forecast", "anomalies", "suggestions", "failure", "fit"]
     without: list[str] = field(default_factory=list)

@@ -14,14 +14,14 @@ from sloth.kube.wire import Object
 
 @dataclass(frozen=True, kw_only=True)
 class FieldChange:
-    """One field with both values as text; empty where there is none. A Secret's values are `***`."""
+    """A field's old and new value as text. A missing value is empty, and a Secret's values are `***`."""
 
     path: str
     before: str
     after: str
-    owners: list[str] = field(metadata={"description": "The other field managers that set it. They may set it again."})
+    owners: list[str] = field(metadata={"description": "The other managers of this field, which may set the field again."})
     changed_since: bool = field(
-        metadata={"description": "Somebody changed it after the edit began, or after the change that is undone."}
+        metadata={"description": "Whether the field changed after the edit began, or after the change to undo."}
     )
 
 

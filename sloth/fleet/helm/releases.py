@@ -60,7 +60,7 @@ class Document(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True, kw_only=True)
 class HelmRevision:
-    """One revision, without its values. `addon` names the addon of sloth that wrote it."""
+    """A Helm revision, without the values. `addon` names the sloth addon that created the revision."""
 
     namespace: str
     name: str

@@ -9,7 +9,10 @@ SHORT = 4  # the characters of a digest that a person types
 
 @dataclass(frozen=True, kw_only=True)
 class Plan:
-    """`lines` name every outcome: `Deployment shop/web: spec.replicas 3 → 5`. `risks` say what is lost or interrupted."""
+    """A planned change that waits for approval.
+
+    `lines` lists each change, such as `Deployment shop/web: spec.replicas 3 → 5`, and `risks` lists losses and outages.
+    """
 
     digest: str
     cluster: str

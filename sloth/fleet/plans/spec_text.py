@@ -27,7 +27,7 @@ _SHOWN = 10  # changed fields
 
 @dataclass(frozen=True)
 class FileText:
-    """One file of a spec, with placeholders for its secrets. An edit names the `version` that it began with."""
+    """One file of a spec, with placeholders for secrets. An edit must name the `version` on which it is based."""
 
     file: str
     version: str

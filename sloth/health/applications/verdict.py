@@ -15,7 +15,7 @@ _PLAIN_WORDS = {Severity.HEALTHY: "Runs", Severity.UNKNOWN: "Could not be checke
 
 @dataclass(frozen=True, kw_only=True)
 class Fault:
-    """One cause, with its effects. `hint` is the command that shows the cause, and `about` is the object whose page does."""
+    """A cause and its effects. The command in `hint` and the page of the object in `about` show the cause."""
 
     code: str
     severity: str
@@ -28,7 +28,7 @@ class Fault:
 
 @dataclass(frozen=True, kw_only=True)
 class Verdict:
-    """The health of an application's site, workers, jobs and database. `words` are short, as in `Responds with 200`."""
+    """The health of an application's site, workers, jobs and database. `words` is a summary such as `Responds with 200`."""
 
     name: str
     namespace: str

@@ -23,7 +23,7 @@ class Link:
 
 @dataclass(frozen=True)
 class Fact:
-    """A name with its values. With a `resource`, they are names of objects of that kind."""
+    """A name and its values. If `resource` is set, the values are names of objects of that kind."""
 
     name: str
     values: Sequence[str]
@@ -32,9 +32,9 @@ class Fact:
 
 @dataclass(frozen=True)
 class Block:
-    """One of: `facts`, the `rows` of a table with its head, the `lines` of a tree, or inner `blocks`.
+    """A section of a description, with either `facts`, the `rows` of a table and its header, the `lines` of a tree, or `blocks`.
 
-    `field` names the object's field, if the block shows just that.
+    If the section shows a single field of the object, `field` names that field.
     """
 
     title: str = ""

@@ -34,7 +34,7 @@ class Write:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Loss:
-    """Something that a change destroys. Kind, namespace and name are those of the object that suffers it."""
+    """Something that a change destroys. `kind`, `namespace` and `name` identify the affected object."""
 
     code: Code
     kind: str

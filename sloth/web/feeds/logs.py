@@ -14,11 +14,11 @@ _PAUSE = 0.05  # seconds, in which lines gather
 
 
 async def follow_logs(request: FeedRequest) -> Frames:
-    """The logs of a pod, or of a workload's pods. Takes `cluster`, `kind`, `name` and `namespace`.
+    """Stream the logs of a pod, or of a workload's pods. Takes `cluster`, `kind`, `name` and `namespace`.
 
-    Optional are `container`, `process`, `previous`, `follow`, `filter`, `tail`, `since`, `start` and `end`; `colours` keeps the
-    codes for those. A frame has `lines`, each with source, time and text, and the number of logs that stay `unread` while
-    following.
+    The options are `container`, `process`, `previous`, `follow`, `filter`, `tail`, `since`, `start`, `end`, and `colours`, which
+    keeps colour codes. A frame contains `lines`, each with a source, time and text. While following, `unread` counts the logs
+    that are not being read.
     """
     message, query = request.parse(TargetMessage), request.parse(LogQuery)
     async with request.open_client(message.cluster) as client:

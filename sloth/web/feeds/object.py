@@ -25,10 +25,10 @@ WHILE_SICK, WHILE_HEALTHY, _SHORTEST = 2.0, 5.0, 0.25
 
 
 async def follow_object(request: FeedRequest) -> Frames:
-    """One object, live. Takes `cluster`, `kind`, `name` and `namespace`.
+    """Watch one object. Takes `cluster`, `kind`, `name` and `namespace`.
 
-    A frame has `summary` when that has changed, or `gone` while the object does not exist. The first one with a summary also
-    has the `actions` that you may take.
+    A frame contains `summary` if the summary has changed, or `gone` while the object does not exist. The first frame with a
+    summary also lists the `actions` that you may perform.
     """
     message = request.parse(TargetMessage)
     async with open_scope(request.server.clusters, message.cluster, request.caller.actor) as scope:

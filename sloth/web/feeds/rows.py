@@ -26,13 +26,13 @@ class _Wanted(msgspec.Struct):
 
 
 async def follow_rows(request: FeedRequest) -> Frames:
-    """A live table. Takes `cluster`, `kind`, `namespace` (default `*`), and the selectors `labels` and `fields`.
+    """Watch a table of objects. Takes `cluster`, `kind`, `namespace` (default `*`), and the selectors `labels` and `fields`.
 
-    A frame has only what changed. `kind` names the kind. `columns` starts the table again; each has `title`, `form` and `at`,
-    the position of its cell in a row. `add` has new rows: name, namespace, tone, state, labels, time of creation, then the
-    kind's own cells. `change` has new cells by `namespace/name` and position, and `gone` has the keys of deleted rows.
-    `state` says whether the list is still `loading`, is `polled` because it cannot be watched, or is out of date: `lost` is
-    then the error.
+    A frame contains only the changes. `kind` names the kind. `columns` resets the table, and gives each column's `title`, `form`
+    and `at`, which is the position of the cell in a row. `add` contains new rows: name, namespace, tone, state, labels, creation
+    time, and then the kind's own cells. `change` contains changed cells by `namespace/name` and position, and `gone` contains the
+    keys of deleted rows. `state` says whether the list is still `loading`, or is `polled` because the kind cannot be watched. If
+    the list is outdated, `lost` contains the error.
     """
     wanted = request.parse(_Wanted)
     cluster = await request.server.clusters.find(wanted.cluster)

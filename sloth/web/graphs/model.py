@@ -12,17 +12,17 @@ Values = list[float | None]
 
 
 class Line(BaseModel):
-    """A value for each of the times; null where it is not known."""
+    """A line in a chart, with a value for each time. Null means unknown."""
 
     name: str
     role: Literal["used", "partial", "request", "limit", "capacity"] = Field(
-        default="used", description="`partial`: the sum of the other nodes, at the times at which some are missing."
+        default="used", description="`partial` is the total of the remaining nodes while some nodes are missing."
     )
     values: Values
 
 
 class Chart(BaseModel):
-    """Lines of one unit."""
+    """A chart whose lines share a unit."""
 
     title: str
     unit: Unit
@@ -30,7 +30,7 @@ class Chart(BaseModel):
 
 
 class Gap(BaseModel):
-    """The first and the last time at which samples are missing, and whose."""
+    """A period with missing samples. `text` says whose samples are missing."""
 
     start: float
     end: float
@@ -38,7 +38,7 @@ class Gap(BaseModel):
 
 
 class Mark(BaseModel):
-    """Something that happened at a time."""
+    """An event that is marked in a chart."""
 
     at: float
     kind: Literal["rollout", "restart"]
@@ -46,17 +46,15 @@ class Mark(BaseModel):
 
 
 class Graphs(BaseModel):
-    """Charts over the same times."""
+    """Charts that share a time axis."""
 
-    span: Span = Field(description="`live` also if there is no history for you; the first note then says why.")
+    span: Span = Field(description="Falls back to `live` if no history is available. The first note says why.")
     times: list[float] = Field(default=[], description="Unix seconds.")
     charts: list[Chart] = []
     gaps: list[Gap] = []
     marks: list[Mark] = []
     notes: list[str] = []
-    covers: str = Field(
-        default="", description="Which nodes the sums of the past include, in words; empty unless one was removed."
-    )
+    covers: str = Field(default="", description="Says which nodes the past totals include. Empty unless a node was removed.")
 
 
 class NoHistory(Exception):

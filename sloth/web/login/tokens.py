@@ -30,7 +30,7 @@ class Token(BaseModel):
 
 
 class NewToken(Token):
-    """Send `token` as `Authorization: Bearer …`. It is not shown again."""
+    """A new token, which is shown only once. Send `token` as `Authorization: Bearer …`."""
 
     token: str
 

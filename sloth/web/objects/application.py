@@ -34,13 +34,13 @@ class ApplicationPart(BaseModel):
     """A workload of an application."""
 
     role: str = Field(description="`web`, `worker`, `job` or `database`.")
-    process: str = Field(description="Its name for `sloth app logs --process`.")
+    process: str = Field(description="The name to pass to `sloth app logs --process`.")
     resource: str
     name: str
     tone: Tone
-    state: str = Field(description="Its ready pods, or its schedule.")
+    state: str = Field(description="The number of ready pods, or the schedule of a job.")
     replicas: int | None = Field(description="Null for a job.")
-    image: str = Field(description="Without the digest to which a tag is pinned.")
+    image: str = Field(description="The image, without the pinned digest.")
 
 
 class ApplicationVersion(BaseModel):
@@ -53,7 +53,7 @@ class ApplicationVersion(BaseModel):
 
 
 class RunningApplication(BaseModel):
-    """An entry of the spec that uses `app`, as it runs."""
+    """The running state of an entry in the spec that uses `app`."""
 
     name: str
     namespace: str
@@ -61,10 +61,12 @@ class RunningApplication(BaseModel):
     version: str = Field(description="The tag of the site's image.")
     deployed: datetime | None = Field(description="The end of the last complete deploy, if it is known.")
     parts: list[ApplicationPart]
-    claims: list[str] = Field(description="Its own data, as NAMESPACE/NAME for `sloth volumes restore`.")
-    shared_claims: list[str] = Field(description="The data of a database that is another entry of the spec.")
-    unread: list[str] = Field(description="What you may not list.")
-    verdict: Verdict | None = Field(default=None, description="As in `sloth status`. Only below /applications.")
+    claims: list[str] = Field(description="The application's PVCs, as NAMESPACE/NAME for `sloth volumes restore`.")
+    shared_claims: list[str] = Field(description="The PVCs of a database that is a separate entry in the spec.")
+    unread: list[str] = Field(description="Kinds that you may not list.")
+    verdict: Verdict | None = Field(
+        default=None, description="The health, as in `sloth status`. Set only by the routes below /applications."
+    )
     no_verdict: str = Field(default="", description="Why there is no verdict; empty while the first check runs.")
 
 

@@ -41,12 +41,14 @@ class Cause(BaseModel):
     """One reason why an object is not healthy."""
 
     title: str
-    detail: str = Field(default="", description="What Kubernetes says.")
+    detail: str = Field(default="", description="The message from Kubernetes.")
     pods: list[str] = Field(default=[], description="The pods that have this problem.")
     container: str = ""
     previous: bool = Field(default=False, description="Whether `log` is of the container's previous run.")
     log: list[str] = Field(default=[], description="The last lines before the container ended.")
-    finding: ShownFinding | None = Field(default=None, description="What `ask` says. Null for what is under way or unread.")
+    finding: ShownFinding | None = Field(
+        default=None, description="The diagnosis of `ask`. Null if the cause is in progress or unread."
+    )
 
 
 @dataclass(frozen=True)

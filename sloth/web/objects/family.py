@@ -24,11 +24,14 @@ Reference = tuple[str, str]  # kind with its version, and name
 
 
 class Relative(BaseModel):
-    """An object in the picture. Column 0 has the object itself, lower ones what owns it or leads to it."""
+    """An object in the diagram.
+
+    Column 0 holds the object itself, and lower columns hold the objects that own it or lead to it.
+    """
 
     id: str
     kind: str
-    resource: str = Field(description="Its kind as in paths. Empty if there is nothing to link to.")
+    resource: str = Field(description="The kind as used in URLs. Empty if there is nothing to link to.")
     namespace: str
     name: str
     tone: Tone
@@ -37,7 +40,7 @@ class Relative(BaseModel):
 
 
 class Relation(BaseModel):
-    """Read as: source, verb, target."""
+    """A relation between two objects, which reads as "source verb target"."""
 
     source: str
     verb: str
@@ -45,7 +48,7 @@ class Relation(BaseModel):
 
 
 class Family(BaseModel):
-    """`left_out` says in sentences what is not shown."""
+    """The objects that are related to an object. `left_out` explains what is not shown."""
 
     relatives: list[Relative]
     relations: list[Relation]

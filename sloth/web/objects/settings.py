@@ -26,12 +26,12 @@ class ProcessSettings(BaseModel):
     """The settings of the site, which all processes share, or those of a worker."""
 
     worker: str
-    variables: list[Variable] = Field(description="For a worker, only those that differ from the site's.")
+    variables: list[Variable] = Field(description="For a worker, only the variables that differ from the site's.")
     resources: dict[Resource, str]
 
 
 class ApplicationSettings(BaseModel):
-    """What the form for variables and memory shows. It has no value of a Secret."""
+    """An application's variables and resources. The values of Secrets are omitted."""
 
     processes: list[ProcessSettings] = Field(description="The site comes first.")
     secret_names: list[str] | None = Field(description="From `envFile` and `secrets`; null if you may not get the Secret.")

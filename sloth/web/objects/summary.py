@@ -29,17 +29,17 @@ class Summary(BaseModel):
     """An object's state."""
 
     object: Object = Field(description="Without `managedFields` and a Secret's values.")
-    resource: str = Field(description="Its kind as in paths: `deployments.apps`.")
+    resource: str = Field(description="The kind as used in URLs, such as `deployments.apps`.")
     tone: Tone
     state: str = Field(description="A few words, such as `CrashLoopBackOff`. Empty for kinds without a state.")
     code: str = Field(description="The state for programs, such as `rolling-out`; may be empty.")
-    condition_tones: list[Tone] = Field(description="Of the entries of `status.conditions` that have a type.")
+    condition_tones: list[Tone] = Field(description="The tone of each entry in `status.conditions` that has a type.")
     causes: list[Cause]
-    not_checked: list[str] = Field(default=[], description="Checks that were due, and were refused or failed.")
-    basis: str = Field(default="", description="What `healthy` rests on, or why its health is not known.")
-    checking: bool = Field(default=False, description="Whether `causes` are still being looked for. Only in the feed.")
-    application: str = Field(default="", description="The entry of the spec whose site, worker or job it is.")
-    verdict: Verdict | None = Field(default=None, description="On the application to which it belongs. Needs `get health`.")
+    not_checked: list[str] = Field(default=[], description="Checks that were refused or failed.")
+    basis: str = Field(default="", description="The evidence for `healthy`, or why the health is unknown.")
+    checking: bool = Field(default=False, description="Whether the search for `causes` is still running. Set only in the feed.")
+    application: str = Field(default="", description="The entry in the spec to which this site, worker or job belongs.")
+    verdict: Verdict | None = Field(default=None, description="The health of the object's application. Requires `get health`.")
     events: list[Object] | None = Field(description=f"The newest {MOST_EVENTS}; null if you may not list events.")
 
 

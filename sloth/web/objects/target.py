@@ -23,7 +23,7 @@ MANIFEST_BODY: dict[str, Any] = {
 
 Kind = Annotated[str, Path(max_length=512, description="As kubectl takes it: `pods`, `deploy`, `deployments.apps`.")]
 Namespace = Annotated[str, Query(max_length=253, description="Default: the namespace of the cluster's context.")]
-DryRun = Annotated[bool, Query(description="Let the cluster check the change without keeping it.")]
+DryRun = Annotated[bool, Query(description="Validate the change on the API server without storing it.")]
 
 
 @dataclass(frozen=True)

@@ -29,32 +29,32 @@ _NODE_METRICS = Resource("metrics.k8s.io", "v1beta1", "nodes", "NodeMetrics", Fa
 
 
 class PodChoice(BaseModel):
-    """The pods of an object, as the feed `rows` takes them."""
+    """Selects an object's pods, with the parameters of the feed `rows`."""
 
     namespace: str
     labels: str = ""
     fields: str = ""
-    names: list[str] | None = Field(default=None, description="Only these, where no selector can say it.")
+    names: list[str] | None = Field(default=None, description="The pods' names, if no selector can select the pods.")
 
 
 class Consumption(BaseModel):
-    """Cores or bytes of the pods that have not ended."""
+    """The cores or bytes of the pods that have not terminated."""
 
-    used: float | None = Field(description="Null if it is not measured, or you may not read it.")
+    used: float | None = Field(description="Null if the usage is not measured, or you may not read the usage.")
     requested: float
-    limit: float | None = Field(description="Null if a container has none. Of a node: what it has for pods.")
+    limit: float | None = Field(description="Null if a container has no limit. For a node, the allocatable amount.")
 
 
 class Totals(BaseModel):
     """Sums over the pods of an object."""
 
-    choice: PodChoice | None = Field(description="Null if it can have no pods, or you may not list them.")
-    left_out: str = Field(description="What the sums lack, as a sentence; else empty.")
-    pods: int = Field(description="Those that have not ended.")
+    choice: PodChoice | None = Field(description="Null if the object cannot have pods, or you may not list pods.")
+    left_out: str = Field(description="Says what the totals omit. Empty if the totals are complete.")
+    pods: int = Field(description="The number of pods that have not terminated.")
     ready: int
     restarts: int
     last_end: Object | None = Field(description="The newest `lastState.terminated` of a container.")
-    images: dict[str, int] = Field(description="How many pods have each.")
+    images: dict[str, int] = Field(description="The number of pods that use each image.")
     cpu: Consumption
     memory: Consumption
 

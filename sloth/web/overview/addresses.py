@@ -19,7 +19,7 @@ _TRAEFIK = "traefik.ingress.kubernetes.io/router"
 
 
 class Address(BaseModel):
-    """Where an application is published. Nobody has checked that it answers there."""
+    """An address at which an application is published. sloth has not checked that the address responds."""
 
     text: str
     url: str = Field(description="Empty for a wildcard, a pattern, or a port that is not known to speak HTTP.")

@@ -36,21 +36,21 @@ _WORST_FIRST: tuple[Tone, ...] = ("bad", "warning", "good", "neutral")
 
 
 class Application(BaseModel):
-    """The workloads of a namespace with the same label `app.kubernetes.io/part-of`, else `instance`, else the same name."""
+    """The workloads in a namespace that share the label `app.kubernetes.io/part-of`, or else `instance`, or else a name."""
 
     name: str
     namespace: str
-    tone: Tone = Field(description="The worst of its workloads' states and problems.")
-    ready: int = Field(description="Pods, without those of CronJobs.")
+    tone: Tone = Field(description="The worst status or problem among the workloads.")
+    ready: int = Field(description="The number of ready pods, excluding CronJobs.")
     wanted: int
-    workloads: list[Reference] = Field(description="The main one first.")
+    workloads: list[Reference] = Field(description="The main workload comes first.")
     addresses: list[Address] = Field(description=f"At most {MOST_ADDRESSES}.")
-    verdict: str = Field(default="", description="In words, for an application of the spec. Needs `get health`.")
+    verdict: str = Field(default="", description="The health in words, for an application in the spec. Requires `get health`.")
     is_in_spec: bool = Field(default=False, exclude=True)
 
 
 class Applications(BaseModel):
-    """Those with an address first, then the sick ones. kube-system is left out unless it is asked for."""
+    """Applications with an address come first, then unhealthy applications. kube-system is included only on request."""
 
     items: list[Application] = Field(description=f"At most {MOST_APPLICATIONS}.")
     total: int

@@ -29,13 +29,13 @@ class RunOffer(BaseModel):
 
 
 class Concern(BaseModel):
-    """A finding as the page shows it. `command` is what to type next. `others` names more subjects with the same concern."""
+    """A finding in the web UI. `command` is the suggested command, and `others` lists further affected subjects."""
 
     rule: str
     code: str = ""
     severity: str = "warning"
     tone: Literal["warning", "bad"] = "warning"
-    kind: str = Field(default="", description="The kind of the subject, where the summary does not tell it.")
+    kind: str = Field(default="", description="The kind of the subject, if the summary does not name the kind.")
     subject: str = ""
     summary: str
     detail: str = ""
@@ -45,8 +45,8 @@ class Concern(BaseModel):
     command: str = ""
     run: RunOffer | None = None
     others: list[str] = Field(default_factory=list)
-    finding: ShownFinding | None = Field(default=None, description="What `ask` says, with the logs that you may read.")
-    id: str = Field(default="", description="To accept it. Empty unless its severity is `warning`.")
+    finding: ShownFinding | None = Field(default=None, description="The diagnosis of `ask`, based on the logs that you may read.")
+    id: str = Field(default="", description="The ID for accepting the finding. Empty unless the severity is `warning`.")
     acceptance: Acceptance | None = None
 
 

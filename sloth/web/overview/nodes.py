@@ -20,7 +20,7 @@ from sloth.web.overview.usage import sample_usage
 
 
 class Amount(BaseModel):
-    """Cores, bytes or pods. Null is unknown."""
+    """An amount of cores, bytes or pods. Null means unknown."""
 
     total: float | None = None
     requested: float | None = None
@@ -28,7 +28,10 @@ class Amount(BaseModel):
 
 
 class NodeRow(BaseModel):
-    """`recorded`: it is a node of sloth's record. `registered`: Kubernetes has it, and you may read it there."""
+    """A row of the node table. `recorded` means that the node is in sloth's state.
+
+    `registered` means that the node exists in Kubernetes, and that you may read the Node object.
+    """
 
     name: str
     tone: Tone = "neutral"

@@ -34,21 +34,24 @@ State = Literal["read", "pending", "failed", "none"]
 
 
 class Overview(BaseModel):
-    """A cluster or namespace as far as you may see it. While `api` or `machines` is `pending`, ask again."""
+    """The overview of a cluster or namespace, limited by your permissions.
+
+    Repeat the request while `api` or `machines` is `pending`.
+    """
 
     tone: Tone
     sentence: str
     facts: list[str]
-    caveats: list[str] = Field(default=[], description="Those of `facts` that say what the verdict rests on.")
-    applications: Applications | None = Field(default=None, description="Null while they are not read.")
-    namespace: str = Field(description="What was read; `*` for all.")
-    problems: list[Concern] = Field(description=f"What is wrong now, the worst first; at most {MOST_CONCERNS}.")
-    risks: list[Concern] = Field(description="What will go wrong.")
+    caveats: list[str] = Field(default=[], description="The entries of `facts` that qualify the verdict.")
+    applications: Applications | None = Field(default=None, description="Null until the applications have been read.")
+    namespace: str = Field(description="The namespace that was read, or `*` for all.")
+    problems: list[Concern] = Field(description=f"At most {MOST_CONCERNS} current problems, worst first.")
+    risks: list[Concern] = Field(description="Expected future problems.")
     unread: list[str] = Field(description="Kinds that you may not list.")
     api: State
     api_error: Problem | None
-    outage: bool = Field(description="Whether the API server failed or did not respond, and not by `sloth stop`.")
-    machines: State = Field(description="The probe over SSH; `none` without state or without the right.")
+    outage: bool = Field(description="Whether the API server is down for a reason other than `sloth stop`.")
+    machines: State = Field(description="The status of the SSH probe. `none` without the state or the permission.")
     service: str = Field(default="", description="The service that runs a managed cluster, once it was probed.")
     probed_at: float | None = Field(description="Unix seconds.")
 

@@ -27,7 +27,7 @@ _METRICS = "/apis/metrics.k8s.io/v1beta1"
 
 
 class Series(BaseModel):
-    """Cores and bytes at each of the times. The totals are what is available now; 0 if that is not known."""
+    """The cores and bytes in use at each time. The totals are the current capacity, or 0 if unknown."""
 
     name: str
     cpu: list[float | None]
@@ -37,7 +37,7 @@ class Series(BaseModel):
 
 
 class Usage(BaseModel):
-    """The last half hour: the samples that your requests have taken, and between them those that the nodes keep."""
+    """The usage in the last half hour, from the samples of your requests and the history on the nodes."""
 
     source: Source = Field(description="`metrics`: metrics.k8s.io. `machines`: over SSH. `requests`: what pods request.")
     times: list[float] = Field(description="Unix seconds.")

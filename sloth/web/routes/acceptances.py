@@ -20,7 +20,7 @@ WarningId = Annotated[str, Path(pattern=r"^[0-9a-f]{24}$", description="The `id`
 
 
 class Accepting(BaseModel):
-    """Warnings, where they are shown, and why they may stay."""
+    """A request to accept warnings, with the page that shows the warnings and the reason."""
 
     ids: list[str] = Field(min_length=1, max_length=500)
     source: Literal["overview", "scan"] = "overview"
@@ -29,7 +29,7 @@ class Accepting(BaseModel):
 
 @router.post("", status_code=204)
 async def accept_warnings(scope: ScopeDep, sources: SourcesDep, accepting: Accepting) -> None:
-    """Accept warnings for 90 days, or until they change. What is critical or unknown cannot be accepted."""
+    """Accept warnings for 90 days, or until the warnings change. Critical and unknown findings cannot be accepted."""
     await require_right(scope)
     if accepting.source == "scan":
         shown = [identify_finding(finding) for finding in (await get_scan(scope, sources)).findings]
@@ -46,7 +46,7 @@ async def accept_warnings(scope: ScopeDep, sources: SourcesDep, accepting: Accep
 
 @router.delete("/{warning}", status_code=204)
 async def withdraw_acceptance(scope: ScopeDep, sources: SourcesDep, warning: WarningId) -> None:
-    """Show a warning again."""
+    """Revoke the acceptance of a warning, so that the warning is shown again."""
     await require_right(scope)
     await withdraw(scope, warning)
     sources.forget_acceptances()

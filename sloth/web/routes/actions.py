@@ -42,7 +42,7 @@ class Chosen(BaseModel):
 
     name: str = Field(min_length=1, max_length=1024)
     namespace: str = Field(default="", max_length=253)
-    uid: str = Field(default="", max_length=128, description="Refuse another object of the same name.")
+    uid: str = Field(default="", max_length=128, description="If set, an object with the same name but another UID is refused.")
 
 
 class Press(BaseModel):
@@ -52,20 +52,22 @@ class Press(BaseModel):
     kind: str = Field(min_length=1, max_length=512)
     objects: list[Chosen] = Field(min_length=1, max_length=MOST_OBJECTS)
     replicas: int | None = Field(default=None, ge=0, lt=2**31, description="Needed by `scale`.")
-    to: int = Field(default=0, ge=0, lt=2**31, description="For `rollback`: the revision, of the application if it has one.")
+    to: int = Field(
+        default=0, ge=0, lt=2**31, description="For `rollback`: the revision of the application, or else of the workload."
+    )
     image: str = Field(default="busybox", min_length=1, max_length=512, description="For `debug`; needed by `deploy`.")
-    container: str = Field(default="", max_length=63, description="For `debug`: whose processes it sees.")
+    container: str = Field(default="", max_length=63, description="For `debug`: the container whose processes are visible.")
     force_budgets: list[str] = Field(default=[], description="For drains: disruption budgets to overrule, as NAMESPACE/NAME.")
 
 
 class Allowed(BaseModel):
-    """The actions that can be planned, and `edit`, `logs` and `shell`."""
+    """The permitted actions, which can also include `edit`, `logs` and `shell`."""
 
     actions: list[str]
 
 
 class TypedName(BaseModel):
-    """What the person has typed."""
+    """The confirmation that the user has typed."""
 
     confirm: str = Field(default="", max_length=253, description="A restore is refused unless this is the plan's `confirm`.")
 
@@ -74,7 +76,7 @@ class TypedName(BaseModel):
 async def list_allowed_actions(
     server: ServerDep, scope: ScopeDep, kind: Kind, name: Annotated[str, Query(max_length=1024)] = ""
 ) -> Allowed:
-    """What you may do with objects of a kind, or with the one that has this name."""
+    """List the actions that you may perform on objects of a kind, or on the object with the given name."""
     resource = await scope.client.resource(kind)
     actions = await list_buttons(scope, resource, scope.namespace or EVERYWHERE, name)
     return Allowed(actions=[action for action in actions if action == "logs" or not server.read_only])
@@ -82,9 +84,10 @@ async def list_allowed_actions(
 
 @router.post("")
 async def plan_action(scope: ScopeDep, press: Press) -> ButtonPlan:
-    """Plan an action, with its losses and risks. Nothing changes until you approve it. Objects that are gone are left out.
+    """Plan an action, and list the losses and risks. Nothing changes until you approve the plan.
 
-    For one workload of an application of the spec, `deploy`, `rollback` and `scale` are operations on that entry.
+    Objects that no longer exist are skipped. For a single workload of an application in the spec, `deploy`, `rollback` and
+    `scale` act on the application's entry.
     """
     resource = await scope.client.resource(press.kind)
     names = [each.name for each in press.objects]
@@ -123,9 +126,9 @@ async def plan_action(scope: ScopeDep, press: Press) -> ButtonPlan:
 async def approve_action(
     scope: ScopeDep, client: WarningClientDep, launcher: LauncherDep, digest: Digest, typed: TypedName | None = None
 ) -> Approved:
-    """Plan again and carry it out, once. It is refused if it would now do or lose something else.
+    """Perform a planned action once. The request is refused if a new dry run shows different changes or losses.
 
-    On nodes that sloth created, and on applications of the spec, it starts a run.
+    For nodes that sloth created, and for applications in the spec, the action starts a run.
     """
     kept = await find_plan(scope, digest, "buttons")
     if kept.subjects:

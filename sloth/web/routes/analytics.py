@@ -40,20 +40,20 @@ async def _answer(evidence: Evidence, sources: SourcesDep, question: Question) -
 
 @router.get("/forecast")
 async def get_forecast(scope: ScopeDep, sources: SourcesDep) -> Report:
-    """When disks, memory, pods and etcd are full."""
+    """Forecast when disks, memory, pod capacity and etcd will be full."""
     evidence = await _gather_evidence(replace(scope, client=sources.follow(scope.client)), sources)  # the overview repeats it
     return await _answer(evidence, sources, Question(report="forecast"))
 
 
 @router.get("/anomalies")
 async def get_anomalies(evidence: EvidenceDep, sources: SourcesDep) -> Report:
-    """What was unusual in the last day, and what changed just before."""
+    """Report the anomalies of the last day, and the changes that preceded each anomaly."""
     return await _answer(evidence, sources, Question(report="anomalies"))
 
 
 @router.get("/suggestions")
 async def get_suggestions(evidence: EvidenceDep, sources: SourcesDep) -> Report:
-    """Requests, autoscalers and machines that fit the history."""
+    """Suggest resource requests, autoscalers and machine sizes that match the recorded usage."""
     return await _answer(evidence, sources, Question(report="suggestions"))
 
 
@@ -62,10 +62,10 @@ async def get_failure(
     evidence: EvidenceDep,
     sources: SourcesDep,
     without: Annotated[
-        list[str] | None, Query(max_length=100, description="Nodes, zones or regions. Default: each node.")
+        list[str] | None, Query(max_length=100, description="The nodes, zones or regions that fail. Default: each node in turn.")
     ] = None,
 ) -> Report:
-    """What happens if nodes fail. Needs the right to list nodes and all pods."""
+    """Predict the effects of a node failure. Requires permission to list nodes and all pods."""
     return await _answer(evidence, sources, Question(report="failure", without=without or []))
 
 
@@ -73,19 +73,21 @@ async def get_failure(
 async def get_fit(
     evidence: EvidenceDep,
     sources: SourcesDep,
-    pod: Annotated[str, Query(max_length=600, description="`shop/web`, or requests: `cpu=500m,memory=1Gi`.")],
+    pod: Annotated[
+        str, Query(max_length=600, description="A workload such as `shop/web`, or requests such as `cpu=500m,memory=1Gi`.")
+    ],
 ) -> Report:
-    """How many more pods fit. Needs the right to list nodes and all pods."""
+    """Calculate how many more pods fit in the cluster. Requires permission to list nodes and all pods."""
     return await _answer(evidence, sources, Question(report="fit", pod=pod))
 
 
 @router.get("/cost")
 async def get_cost(evidence: EvidenceDep, by: Grouping = "namespace") -> CostReport:
-    """The monthly price of the machines, divided by requests."""
+    """Return the monthly price of the machines, allocated according to the pods' resource requests."""
     return await report_cost(evidence, by)
 
 
 @router.post("/findings/{finding}/plan")
 async def plan_for_finding(evidence: EvidenceDep, finding: Annotated[str, Path(max_length=20)], question: Question) -> Plan:
-    """Make the report again, and keep the plan of one finding for your approval. Changes nothing."""
+    """Recreate the report, and store the plan for one finding until you approve the plan. Changes nothing in the cluster."""
     return await plan_finding(evidence.scope, await build_report(evidence, question), finding)

@@ -35,20 +35,20 @@ class ApplicationBackup(BaseModel):
 
     name: str
     taken: str
-    claims: list[str] = Field(description="The application's PVCs that it can restore.")
-    problem: str = Field(description="Why it cannot restore the others.")
-    superseded: bool = Field(description="A former node or a replaced key made it.")
+    claims: list[str] = Field(description="The application's PVCs that this backup can restore.")
+    problem: str = Field(description="Why the backup cannot restore the other PVCs.")
+    superseded: bool = Field(description="Whether the backup comes from a former node or a replaced key.")
 
 
 class ApplicationData(BaseModel):
-    """What an application's data can be restored to."""
+    """The backups and times to which an application's data can be restored."""
 
     backups: list[ApplicationBackup] = Field(description="Newest first.")
     ranges: list[offers.RecoveryRange] = Field(description="Oldest first.")
 
 
 class Restore(BaseModel):
-    """The claims to restore, and either a backup or a time."""
+    """The PVCs to restore, and either a backup or a recovery target."""
 
     claims: list[str] = Field(min_length=1, description="As NAMESPACE/NAME.")
     backup: str = ""
@@ -57,19 +57,19 @@ class Restore(BaseModel):
 
 @router.get("/graphs")
 async def get_application_graphs(sources: SourcesDep, scope: ScopeDep, site: SiteDep, span: Span = "hour") -> Graphs:
-    """Requests, 5xx responses, response time, CPU and memory of the site, with rollouts and restarts."""
+    """Return graphs of the site's requests, 5xx responses, response time, CPU and memory, with rollouts and restarts."""
     return await graph_application(sources, span, scope.client, site)
 
 
 @router.get("/settings")
 async def get_application_settings(scope: ScopeDep, site: SiteDep) -> ApplicationSettings:
-    """The variables and resources with which the site and the workers run."""
+    """Return the environment variables and resources of the site and the workers."""
     return await read_settings(scope.client, site)
 
 
 @router.post("/settings")
 async def plan_application_settings(server: ServerDep, scope: ScopeDep, site: SiteDep, change: SettingsChange) -> ButtonPlan:
-    """Plan new variables and resources. The approval writes them into the spec's entry, so they outlast a deploy."""
+    """Plan a change of variables and resources. Approving the plan edits the spec, so the change survives a deploy."""
     if not (change.variables or change.resources):
         raise refuse_change("the request has neither `variables` nor `resources`")
     return await _plan(server, scope, site, build_configure(site["metadata"]["name"], change))
@@ -77,7 +77,7 @@ async def plan_application_settings(server: ServerDep, scope: ScopeDep, site: Si
 
 @router.get("/data")
 async def get_application_data(server: ServerDep, caller: CallerDep, scope: ScopeDep, site: SiteDep) -> ApplicationData:
-    """The backups of the application's claims, and the recoverable times of its database."""
+    """List the backups of the application's PVCs, and the times to which the database can be restored."""
     cluster, options = scope.cluster, server.clusters.options
     await authorize(server, caller, cluster.name, "list", "backups")
     application = await read_application(scope.client, site)
@@ -99,7 +99,7 @@ async def get_application_data(server: ServerDep, caller: CallerDep, scope: Scop
 
 @router.post("/restores")
 async def plan_application_restore(server: ServerDep, scope: ScopeDep, site: SiteDep, restore: Restore) -> ButtonPlan:
-    """Plan a restore with `sloth volumes restore`. Its approval needs the application's name as `confirm`."""
+    """Plan a restore with `sloth volumes restore`. To approve the plan, pass the application's name as `confirm`."""
     operation = RunOperation(verb="app-restore", values={"name": site["metadata"]["name"], **restore.model_dump()})
     return await _plan(server, scope, site, operation)
 

@@ -61,7 +61,7 @@ SiteDep = Annotated[Object, Depends(find_site)]
 
 @router.get("")
 async def list_applications(sources: SourcesDep, scope: ScopeDep, sites: SitesDep, paging: PagingDep) -> Page[RunningApplication]:
-    """The applications of the spec that run in the namespaces in which you may list Deployments."""
+    """List the spec's applications in the namespaces where you may list Deployments."""
     namespaces = sorted({site["metadata"]["namespace"] for site in sites})
     if len(namespaces) > 1 and await scope.client.may("list", "*", EVERYWHERE):  # one request for each kind is enough
         objects = dict.fromkeys(namespaces, await read_objects(scope.client, EVERYWHERE))
@@ -75,7 +75,7 @@ async def list_applications(sources: SourcesDep, scope: ScopeDep, sites: SitesDe
 
 @router.get("/{name}")
 async def get_application(sources: SourcesDep, scope: ScopeDep, site: SiteDep) -> WholeApplication:
-    """An application's verdict, addresses, parts, versions and data."""
+    """Return an application's health, addresses, workloads, versions and PVCs."""
     application = await read_application(scope.client, site)
     await _add_verdicts(sources, [application])
     return application

@@ -38,12 +38,14 @@ class Asking(BaseModel):
     """A question in plain words."""
 
     text: str = Field(min_length=1, max_length=LONGEST)
-    use: Use = Field(default="both", description="`both`: the model gets only what the intents do not understand.")
-    memory: Memory = Field(default_factory=Memory, description="That of the last answer, to go on with its conversation.")
+    use: Use = Field(default="both", description="With `both`, the model gets only questions that the rules do not understand.")
+    memory: Memory = Field(
+        default_factory=Memory, description="The `memory` of the previous answer, to continue the conversation."
+    )
 
 
 class Answered(BaseModel):
-    """`text` is plain: never show it as HTML. `data` is the same for programs, in the shape that `kind` names."""
+    """The assistant's answer. Never render `text` as HTML. `data` is the structured answer, whose shape depends on `kind`."""
 
     kind: str
     text: str
@@ -60,12 +62,12 @@ class WantedFix(BaseModel):
 
     code: str = Field(max_length=100)
     subject: str = Field(max_length=1000)
-    summary: str = Field(default="", max_length=LONGEST, description="Chooses among findings with the same code and subject.")
-    seen_at: Reference | None = Field(default=None, description="The object whose summary has it.")
+    summary: str = Field(default="", max_length=LONGEST, description="Distinguishes findings with the same code and subject.")
+    seen_at: Reference | None = Field(default=None, description="The object whose summary contains the finding.")
 
 
 class PlannedFix(BaseModel):
-    """The finding as it is now, or null if it is gone. Only a proved fix has a plan."""
+    """The current finding, or null if the problem is gone. Only a proved fix has a plan."""
 
     finding: ShownFinding | None = None
     plan: Plan | None = None
@@ -85,7 +87,7 @@ def _present(answer: Answer, memory: Memory) -> Answered:
 
 @router.post("")
 async def ask_question(request: Request, caller: CallerDep, scope: ScopeDep, asking: Asking) -> Answered:
-    """Answer a question, with your rights. It changes nothing; what it proposes waits for your approval."""
+    """Answer a question, using your permissions. Changes nothing: any proposed change waits for your approval."""
     limit_rate(request, _RATE, "ask", caller.name)
     answers = [piece async for piece in ask(scope, asking.text, asking.memory, asking.use) if isinstance(piece, Answer)]
     return _present(answers[-1], asking.memory)
@@ -93,7 +95,7 @@ async def ask_question(request: Request, caller: CallerDep, scope: ScopeDep, ask
 
 @router.post("/fix")
 async def plan_fix(request: Request, caller: CallerDep, scope: ScopeDep, wanted: WantedFix) -> PlannedFix:
-    """Diagnose a finding again, with probes, and propose its fix. The plan waits for your approval."""
+    """Diagnose a finding again, with probes, and propose a fix. The plan waits for your approval."""
     limit_rate(request, _RATE, "ask", caller.name)
     # A cause in a quota or a policy is found only from the workload that suffers.
     for origin in dict.fromkeys([locate_subject(wanted.subject) or wanted.seen_at, wanted.seen_at]):
@@ -126,9 +128,10 @@ async def _diagnose_origin(scope: Scope, origin: Reference | None) -> Report:
 
 @router.post("/stream", response_class=EventStream)
 async def stream_answer(request: Request, caller: CallerDep, scope: ScopeDep, asking: Asking) -> EventStream:
-    """The same as server-sent events.
+    """Answer a question like `ask`, and stream the answer as server-sent events.
 
-    `TEXT` has a piece of a model's `text`, and `TOOL` the `name` and `arguments` of a call. `ANSWER` or `ERROR` is last.
+    A `TEXT` event contains a piece of the model's `text`. A `TOOL` event contains the `name` and `arguments` of a tool call. The
+    last event is `ANSWER` or `ERROR`.
     """
     limit_rate(request, _RATE, "ask", caller.name)
     return EventStream(_stream(scope, asking))

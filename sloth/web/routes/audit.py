@@ -33,14 +33,14 @@ _Text = Annotated[str, Query(max_length=512)]
 
 
 class AuditResult(BaseModel):
-    """`word` is the HTTP status, or the code of a failure."""
+    """The result of a request. `word` is the HTTP status, or the code of an error."""
 
     ok: bool
     word: str
 
 
 class AuditEntry(BaseModel):
-    """One request that could change something. `result` is null if none was written: it is under way, or was cut off."""
+    """A request that could change something. `result` is null if the request is still running or was interrupted."""
 
     seq: int
     at: datetime
@@ -52,16 +52,16 @@ class AuditEntry(BaseModel):
     subresource: str = ""
     path: str = ""
     dry_run: bool = False
-    plan: str = Field(default="", description="The digest of the plan that it was a part of.")
+    plan: str = Field(default="", description="The digest of the plan to which the request belongs.")
     result: AuditResult | None = None
 
 
 class AuditPage(Page[AuditEntry]):
-    """A part of the audit log, newest first."""
+    """A page of the audit log, newest first."""
 
-    own_only: bool = Field(description="You lack the right `list audit`, and see only your own entries.")
-    intact: bool = Field(description="Whether every line of the log, of all clusters, is as it was written.")
-    finding: str = Field(description="The first line that is not.")
+    own_only: bool = Field(description="True if you lack the permission `list audit`, and see only your own entries.")
+    intact: bool = Field(description="Whether the whole log, for all clusters, is unmodified.")
+    finding: str = Field(description="Describes the first modified line.")
 
 
 @dataclass(frozen=True)
@@ -71,11 +71,11 @@ class AuditFilter:
     search: _Text = ""
     by: _Text = ""
     verb: _Text = ""
-    kind: Annotated[str, Query(max_length=512, description="As in RBAC rules: `deployments.apps`.")] = ""
+    kind: Annotated[str, Query(max_length=512, description="The resource name, as in RBAC rules: `deployments.apps`.")] = ""
     namespace: _Text = ""
     name: _Text = ""
-    since: Annotated[datetime | None, Query(description="RFC 3339; UTC if it has no zone.")] = None
-    failed: Annotated[bool, Query(description="Only what failed.")] = False
+    since: Annotated[datetime | None, Query(description="An RFC 3339 time. A time without a zone is in UTC.")] = None
+    failed: Annotated[bool, Query(description="Return only failed requests.")] = False
     dry_runs: Annotated[bool, Query(description="Include dry runs.")] = False
 
     def matches(self, entry: AuditEntry) -> bool:
@@ -102,7 +102,7 @@ async def list_audit_entries(
     paging: PagingDep,
     wanted: Annotated[AuditFilter, Depends()],
 ) -> AuditPage:
-    """What was changed in a cluster through this server, and by sloth's commands on its machine."""
+    """List the changes that were made to a cluster through this server, or by sloth commands on the server's machine."""
     paging.cut(())  # checks the token, which is the number of a line here: new entries do not shift the pages
     own_only = not await rights.is_allowed(caller, client, "list", "audit")
     folder, connection = data_dir(server.clusters.options.state_dir) / "audit", client.connection

@@ -20,8 +20,8 @@ from sloth.web.objects.target import MANIFEST_BODY, DryRun, TargetDep
 from sloth.web.plans import Plan, Planner
 
 router = APIRouter(prefix="/clusters/{cluster}", tags=["changes"])
-Force = Annotated[bool, Query(description="Apply it although the plan has a `force_reason`, such as fields that others own.")]
-DefaultNamespace = Annotated[str, Query(max_length=253, description="For the objects that name none.")]
+Force = Annotated[bool, Query(description="Apply the change even if the plan has a `force_reason`, such as a field conflict.")]
+DefaultNamespace = Annotated[str, Query(max_length=253, description="The namespace for objects that do not specify a namespace.")]
 
 
 async def _find_history(server: ServerDep, cluster: ClusterDep, caller: CallerDep) -> History:
@@ -41,7 +41,7 @@ PlannerDep = Annotated[Planner, Depends(_make_planner)]
 
 
 class ManifestFile(BaseModel):
-    """YAML or JSON with any number of objects: as `text`, or as `base64` of UTF-8 or UTF-16. The name appears in errors."""
+    """A YAML or JSON file, as `text` or as `base64` of UTF-8 or UTF-16. `name` appears in error messages."""
 
     name: str = Field(default="manifest", min_length=1, max_length=255)
     text: str = ""
@@ -49,13 +49,13 @@ class ManifestFile(BaseModel):
 
 
 class ManifestFiles(BaseModel):
-    """What is applied together."""
+    """Files that are applied together."""
 
     files: list[ManifestFile] = Field(min_length=1, max_length=1000)
 
 
 class EditedText(BaseModel):
-    """An object's YAML as it was read, and after the edit. Only the difference is sent."""
+    """An object's YAML before and after an edit. Only the difference is sent to the cluster."""
 
     original: str
     edited: str
@@ -69,27 +69,27 @@ def _encode(text: str) -> bytes:
 async def apply_manifests(
     planner: PlannerDep, request: Request, namespace: DefaultNamespace = "", force: Force = False, dry_run: DryRun = False
 ) -> Plan:
-    """Apply YAML or JSON with any number of objects, server-side. If the dry run of one fails, nothing is applied."""
+    """Apply the objects in a YAML or JSON document, server-side. If any object fails the dry run, nothing is applied."""
     check_segments(namespace)
     return await planner.apply_at_once(Upload([("body", await request.body())], namespace), force=force, dry_run=dry_run)
 
 
 @router.post("/plans")
 async def plan_manifests(planner: PlannerDep, body: ManifestFiles, namespace: DefaultNamespace = "") -> Plan:
-    """What a server-side apply of these files would change."""
+    """Plan a server-side apply of these files."""
     check_segments(namespace)
     return await planner.plan(Upload([(each.name, each.base64 or _encode(each.text)) for each in body.files], namespace))
 
 
 @router.post("/objects/{kind}/{name}/plans")
 async def plan_edit(planner: PlannerDep, target: TargetDep, body: EditedText) -> Plan:
-    """What an edit would change. As with `kubectl edit`, a field that was removed from the text is removed, whoever set it."""
+    """Plan an edit. As with `kubectl edit`, deleting a field from the text removes the field, whoever set it."""
     return await planner.plan(Edit(target.resource, target.name, target.namespace, _encode(body.original), _encode(body.edited)))
 
 
 @router.post("/plans/{digest}/apply")
 async def apply_plan(planner: PlannerDep, digest: str, force: Force = False) -> Plan:
-    """Apply one of your plans. It is refused if it would now do something else; a new status does not matter."""
+    """Apply one of your plans. The request is refused if a new dry run differs in anything but the objects' status."""
     return await planner.apply(digest, force=force)
 
 
@@ -99,12 +99,12 @@ async def list_changes(
     paging: PagingDep,
     uid: Annotated[str, Query(max_length=128, description="Only changes of the object with this uid.")] = "",
 ) -> Page[AppliedChange]:
-    """Your last changes, newest first."""
+    """List your recent changes, newest first."""
     changes = await asyncio.to_thread(history.list_changes)
     return paging.cut([change for change in changes if not uid or any(each.uid == uid for each in change.objects)])
 
 
 @router.post("/changes/{change}/plans")
 async def plan_undo(planner: PlannerDep, change: str) -> Plan:
-    """What undoing one of your changes would do: it puts back the fields that it changed, and deletes what it created."""
+    """Plan to undo one of your changes, by restoring the changed fields and deleting the created objects."""
     return await planner.plan(Undo(planner.history, change))

@@ -26,7 +26,9 @@ from sloth.web.pending import PendingChecks
 
 _SECONDS = 5  # for one cluster to answer
 _LONGEST_TEXT = 1 << 18
-_Wait = Annotated[float, Query(ge=0, le=30, description="Seconds to wait for the check. It goes on after that: ask again.")]
+_Wait = Annotated[
+    float, Query(ge=0, le=30, description="Seconds to wait for the check. If the check takes longer, repeat the request.")
+]
 
 
 @asynccontextmanager
@@ -40,7 +42,7 @@ router = APIRouter(tags=["clusters"], lifespan=_keep_checks)
 
 
 class Cluster(BaseModel):
-    """A cluster that this server knows. Only one with the source `record` was created by sloth."""
+    """A cluster that this server knows. The source `record` means that sloth created the cluster."""
 
     id: str
     name: str
@@ -48,22 +50,22 @@ class Cluster(BaseModel):
 
 
 class Clusters(Page[Cluster]):
-    """A part of the list of clusters."""
+    """A page of the list of clusters."""
 
     problems: list[Problem] = Field(description="Sources that cannot be read, such as a broken kubeconfig. For the owner only.")
     may_add: bool = Field(description="Whether the caller can store and forget connections.")
 
 
 class RecordFacts(BaseModel):
-    """What the record says, without asking a cloud or a node."""
+    """Facts from the state, which are read without contacting a cloud or a node."""
 
     monthly_price: dict[str, float] = Field(description="By currency: the prices of the machines when they were created.")
     unpriced: int = Field(description="How many machines at clouds `monthly_price` lacks.")
-    last_backup: datetime | None = Field(description="The newest that was started by hand; scheduled ones are not recorded.")
+    last_backup: datetime | None = Field(description="The newest manual backup. The state does not record scheduled backups.")
 
 
 class ClusterState(Cluster):
-    """A cluster at a glance."""
+    """A summary of a cluster's health."""
 
     healthy: bool | None = Field(
         default=None, description="The API server and all nodes are ready. Null while the check is under way."
@@ -74,26 +76,28 @@ class ClusterState(Cluster):
         default=None, description="Null if the caller may not list them, or the API does not respond."
     )
     problem: Problem | None = Field(default=None, description="Why the API cannot be used.")
-    record: RecordFacts | None = Field(default=None, description="For a caller who may `get clusters.sloth.dev`.")
+    record: RecordFacts | None = Field(default=None, description="Requires the permission `get clusters.sloth.dev`.")
 
 
 class NewConnection(BaseModel):
-    """Either `server`, `token` and `ca`, or `kubeconfig`."""
+    """A new connection to a cluster. Set either `server`, `token` and `ca`, or `kubeconfig`."""
 
     model_config = ConfigDict(extra="forbid")
 
     name: str = Field(max_length=128, pattern=r"^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$")
     server: str = Field(default="", max_length=2048, examples=["https://api.example.com:6443"])
     token: str = Field(default="", max_length=_LONGEST_TEXT, repr=False)
-    ca: str = Field(default="", max_length=_LONGEST_TEXT, description="PEM. Without it, the system's CAs are trusted.")
-    kubeconfig: str = Field(default="", max_length=_LONGEST_TEXT, repr=False, description="Without commands and file paths.")
-    context: str = Field(default="", max_length=2048, description="Of the kubeconfig; by default its current one.")
-    check: bool = Field(default=True, description="Store it only if the cluster responds and accepts the credentials.")
+    ca: str = Field(default="", max_length=_LONGEST_TEXT, description="The CA in PEM format. Default: the system's CAs.")
+    kubeconfig: str = Field(
+        default="", max_length=_LONGEST_TEXT, repr=False, description="Must not contain commands or file paths."
+    )
+    context: str = Field(default="", max_length=2048, description="A context of the kubeconfig. Default: the current context.")
+    check: bool = Field(default=True, description="Store the connection only if the cluster accepts the credentials.")
 
 
 @router.get("/clusters")
 async def list_clusters(server: ServerDep, caller: CallerDep, paging: PagingDep) -> Clusters:
-    """All clusters that the caller may use. No cluster is asked."""
+    """List the clusters that you may use, without contacting any cluster."""
     actor = caller.actor
     listing = await server.clusters.survey(fresh=actor.is_owner)
     page = paging.cut([_describe_cluster(each) for each in listing.clusters if actor.may_use(each.name)])
@@ -106,7 +110,7 @@ async def list_clusters(server: ServerDep, caller: CallerDep, paging: PagingDep)
 async def get_cluster(
     request: Request, server: ServerDep, caller: CallerDep, cluster: ClusterDep, wait: _Wait = 30
 ) -> ClusterState:
-    """Whether a cluster is healthy, asked as the caller. A cluster that does not answer within 5 s has a `problem`."""
+    """Check a cluster's health, using your permissions. If the cluster does not respond within 5 s, `problem` is set."""
     checks: PendingChecks[ClusterState] = request.state.cluster_checks
     found = await checks.collect((cluster, caller.actor), partial(_check_cluster, server.clusters, caller, cluster), wait)
     return found or ClusterState.model_validate(_describe_cluster(cluster).model_dump())
@@ -133,7 +137,7 @@ async def _check_cluster(clusters: ClusterManager, caller: Caller, cluster: Clus
 
 @router.post("/clusters", status_code=201)
 async def add_cluster(server: ServerDep, caller: CallerDep, body: NewConnection) -> Cluster:
-    """Store a connection, encrypted, where `sloth kube clusters` finds it too. For the owner only."""
+    """Store an encrypted connection to a cluster, which `sloth kube clusters` also lists. Only the owner may do this."""
     _require_owner(caller)
     server.clusters.require_store()
     if bool(body.kubeconfig) == bool(body.server or body.token or body.ca):
@@ -149,7 +153,7 @@ async def add_cluster(server: ServerDep, caller: CallerDep, body: NewConnection)
 
 @router.delete("/clusters/{cluster}", status_code=204)
 async def forget_cluster(server: ServerDep, caller: CallerDep, cluster: ClusterDep) -> None:
-    """Delete a stored connection. The cluster stays as it is, and the credentials stay valid. For the owner only."""
+    """Delete a stored connection. The cluster is unchanged, and the credentials stay valid. Only the owner may do this."""
     _require_owner(caller)
     if cluster.source == "registered":
         raise Refusal(400, "fleet/not-stored", f"{cluster.name} is not a stored connection", hint="stop `sloth ui`")

@@ -52,7 +52,7 @@ class Repository(BaseModel):
 
 
 class Drift(BaseModel):
-    """The list of `sloth status --drift`."""
+    """The differences that `sloth status --drift` lists."""
 
     severity: str
     drift: list[Drifted]
@@ -60,20 +60,20 @@ class Drift(BaseModel):
 
 @router.get("/repository")
 async def get_repository(server: ServerDep, caller: CallerDep, cluster: ClusterDep) -> Repository:
-    """No repository is asked."""
+    """Report whether you can propose changes as pull requests, without contacting the repository."""
     options = replace(server.clusters.options, cluster=cluster.name_in_source)
     return Repository(available=caller.actor.is_owner and cluster.source == "record" and await to_thread(has_repository, options))
 
 
 @router.get("/drift", dependencies=_OWNER)
 async def get_drift(scope: ScopeDep) -> Drift:
-    """How machines, nodes and addons differ from the spec, and manifests from Git. It asks every node."""
+    """Compare machines, nodes and addons with the spec, and manifests with Git. The request contacts every node."""
     return Drift.model_validate((await find_drift(scope)).data)
 
 
 @router.post("/proposals/{digest}/pull-request", dependencies=_OWNER)
 async def publish_proposal(scope: ScopeDep, digest: str) -> Proposal:
-    """Open or update the pull request for a waiting plan of the assistant."""
+    """Open or update the pull request for a plan that the assistant has proposed."""
     mend = (await load_mend(scope, digest))[1]
     return await _publish(scope, mend.changes, mend.title)
 

@@ -18,14 +18,16 @@ router = APIRouter(prefix="/clusters/{cluster}", tags=["overview"])
 async def get_graphs(
     sources: SourcesDep,
     span: Span = "hour",
-    namespace: Annotated[str, Query(pattern=r"^(\*|[-a-z0-9]{0,63})$", description="As for the overview.")] = "",
-    nodes: Annotated[int, Query(ge=0, le=50, description="Draw so many of the busiest nodes instead of the sum.")] = 0,
+    namespace: Annotated[
+        str, Query(pattern=r"^(\*|[-a-z0-9]{0,63})$", description="The default is the same as for the overview.")
+    ] = "",
+    nodes: Annotated[int, Query(ge=0, le=50, description="Show this many of the busiest nodes instead of the total.")] = 0,
 ) -> Graphs:
-    """CPU and memory of the cluster or a namespace, with rollouts and restarts."""
+    """Return graphs of the CPU and memory usage of the cluster or a namespace, with rollouts and restarts."""
     return await graph_cluster(sources, span, namespace, nodes)
 
 
 @router.get("/objects/{kind}/{name}/graphs")
 async def get_object_graphs(sources: SourcesDep, target: TargetDep, span: Span = "hour") -> Graphs:
-    """What a node, Deployment, StatefulSet, DaemonSet, pod or claim has used."""
+    """Return usage graphs for a node, Deployment, StatefulSet, DaemonSet, pod or PVC."""
     return await graph_object(sources, span, target)

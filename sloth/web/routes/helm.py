@@ -40,17 +40,17 @@ async def list_helm_releases(
     client: ClientDep,
     paging: PagingDep,
     namespace: Annotated[
-        str, Query(pattern=r"^(\*|[-a-z0-9,]*)$", max_length=2048, description="Names with commas. Default: all.")
+        str, Query(pattern=r"^(\*|[-a-z0-9,]*)$", max_length=2048, description="Comma-separated namespaces. Default: all.")
     ] = "",
 ) -> Page[HelmRevision]:
-    """The newest revision of each Helm release."""
+    """List the newest revision of each Helm release."""
     namespaces = sorted(set(filter(None, namespace.split(",")))) or [EVERYWHERE]
     return paging.cut([release for each in namespaces for release in await list_releases(client, each)])
 
 
 @router.get("/{name}")
 async def list_helm_revisions(client: ClientDep, paging: PagingDep, name: Name, namespace: Namespace = "") -> Page[HelmRevision]:
-    """The history of a release, newest first."""
+    """List the revisions of a Helm release, newest first."""
     return paging.cut([each.summary for each in await read_history(client, namespace or client.namespace, name)])
 
 
@@ -58,7 +58,7 @@ async def list_helm_revisions(client: ClientDep, paging: PagingDep, name: Name, 
 async def list_helm_objects(
     client: ClientDep, paging: PagingDep, name: Name, revision: Revision, namespace: Namespace = ""
 ) -> Page[ReleaseObject]:
-    """The objects of a revision, without its hooks."""
+    """List the objects of a revision, excluding hooks."""
     stored = await read_revision(client, namespace or client.namespace, name, revision)
     entries = await asyncio.to_thread(lambda: [entry_of(item) for item in list_manifest(stored.document.manifest)])
     return paging.cut(
@@ -74,9 +74,11 @@ async def get_helm_text(
     *,
     namespace: Namespace = "",
     part: Literal["values", "defaults", "manifest", "notes"] = "values",
-    reveal: Annotated[bool, Query(description="Without it, each value is `***`, and so are manifest and notes.")] = False,
+    reveal: Annotated[
+        bool, Query(description="Show the real text. Otherwise, each value, the manifest and the notes are `***`.")
+    ] = False,
 ) -> str:
-    """The user's values of a revision, its chart's defaults, its manifest or its notes."""
+    """Return a revision's user-supplied values, chart defaults, manifest or notes."""
     document = (await read_revision(client, namespace or client.namespace, name, revision)).document
     if part in ("manifest", "notes"):
         text = document.manifest if part == "manifest" else document.info.notes
@@ -89,5 +91,5 @@ async def get_helm_text(
 async def plan_helm_rollback(
     planner: PlannerDep, client: ClientDep, name: Name, revision: Revision, namespace: Namespace = ""
 ) -> Plan:
-    """What `helm rollback` to this revision would change and destroy."""
+    """Plan a `helm rollback` to this revision, and list the changes and losses."""
     return await planner.plan(Rollback(namespace or client.namespace, name, revision))

@@ -34,7 +34,7 @@ router = APIRouter(prefix="/clusters/{cluster}", tags=["kinds"], lifespan=_keep_
 class Kind(BaseModel):
     """A kind, in the version that the cluster prefers."""
 
-    name: str = Field(description="The `kind` in addresses, such as `deployments.apps`.")
+    name: str = Field(description="The `kind` in URLs, such as `deployments.apps`.")
     kind: str
     group: str
     version: str
@@ -46,14 +46,12 @@ class Kind(BaseModel):
 class Namespaces(Page[str]):
     """Names of namespaces."""
 
-    complete: bool = Field(
-        True, description="False if you may not list them: these are only the ones that you are known to have."
-    )
+    complete: bool = Field(True, description="False if you may not list namespaces. `items` then has only your known ones.")
 
 
 @router.get("/kinds")
 async def list_kinds(client: ClientDep, paging: PagingDep) -> Page[Kind]:
-    """All kinds, custom ones too."""
+    """List all resource kinds, including custom kinds."""
     resources = sorted(preferred(await client.resources()), key=lambda each: (each.group, each.plural))
     kinds = [
         Kind(
@@ -74,9 +72,10 @@ async def list_kinds(client: ClientDep, paging: PagingDep) -> Page[Kind]:
 async def list_namespaces(
     server: ServerDep, caller: CallerDep, cluster: ClusterDep, client: ClientDep, paging: PagingDep
 ) -> Namespaces:
-    """The namespaces.
+    """List the namespaces.
 
-    If you may not list them, you get that of your service account, those that your roles name, and those of your RoleBindings.
+    Without permission to list namespaces, you get the namespaces of your service account and of your RoleBindings, and the
+    namespaces that your roles name.
     """
     try:
         page = await client.page("namespaces", limit=paging.limit, token=paging.token)
@@ -91,24 +90,25 @@ async def list_namespaces(
 
 @router.get("/pod-usage")
 async def get_pod_usage(
-    client: ClientDep, namespace: Annotated[str, Query(pattern=NAMESPACES, description="With commas. Default: all.")] = ""
+    client: ClientDep,
+    namespace: Annotated[str, Query(pattern=NAMESPACES, description="Comma-separated namespaces. Default: all.")] = "",
 ) -> PodUsage:
-    """CPU and memory of each pod, as `kubectl top pods` has them."""
+    """Return the CPU and memory usage of each pod, like `kubectl top pods`."""
     return await read_pod_usage(client, (namespace or EVERYWHERE).split(","))
 
 
 @router.get("/crds")
 async def list_definitions(client: ClientDep, paging: PagingDep) -> Page[Definition]:
-    """The CustomResourceDefinitions, without their schemas."""
+    """List the CustomResourceDefinitions, without their schemas."""
     page = await client.page("crds", limit=paging.limit, token=paging.token)
     return Page(items=[summarize_definition(item) for item in page.items], token=page.token)
 
 
 @router.get("/operators")
 async def list_operators(client: ClientDep, paging: PagingDep) -> Page[Operator]:
-    """Custom kinds by API group, with the workloads that probably look after them.
+    """List the custom kinds by API group, with the workloads that probably manage each group.
 
-    That is inferred: a Deployment, StatefulSet or DaemonSet counts if its service account is bound to a role that names the
-    group and allows `update` or `patch`. Roles for all groups (`*`) and bindings of groups of users do not count.
+    A Deployment, StatefulSet or DaemonSet is listed if its service account is bound to a role that names the API group and allows
+    `update` or `patch`. Roles for all API groups (`*`) and bindings to groups of users are ignored.
     """
     return paging.cut(await find_operators(client))

@@ -31,9 +31,10 @@ class _Control(msgspec.Struct):
 
 @router.websocket("/live")
 async def live(socket: WebSocket, server: ServerDep, caller: CallerDep) -> None:
-    """All feeds of one client, up to 32, as JSON messages.
+    """Subscribe to up to 32 feeds on one connection, with JSON messages.
 
-    You choose a feed's `id`. Its next frame comes only after `drawn`, and is made of the latest state.
+    You choose each feed's `id`. The server sends the next frame only after your `drawn` message, and builds that frame from the
+    latest state.
 
         → {"id": 7, "open": "rows", …}
         ← {"id": 7, "n": 1, …}

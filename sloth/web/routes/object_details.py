@@ -37,21 +37,21 @@ _LARGEST = 2**31 - 1
 
 @router.get("/summary")
 async def get_object_summary(sources: SourcesDep, target: TargetDep) -> Summary:
-    """Whether an object is healthy; if not, why, from its pods, their events and their logs."""
+    """Report whether an object is healthy, and diagnose any problem from the pods, events and logs."""
     async with open_scope(sources.server.clusters, sources.cluster.name, sources.caller.actor) as scope:
         item = await target.read()
         return await summarize(target, item, await diagnose(scope, item, sources.caches.sockets, sources))
 
 
 class Description(BaseModel):
-    """The facts of `sloth kube describe`."""
+    """The output of `sloth kube describe`, as structured data."""
 
     blocks: list[Block]
 
 
 @router.get("/description")
 async def describe_object(target: TargetDep) -> Description:
-    """An object's facts, with those of the related objects that you may list. It has no value of a Secret."""
+    """Describe an object and the related objects that you may list. The values of Secrets are omitted."""
     item = await target.read()
     around = await target.client.run(read_around(item))
     facts = Text()
@@ -61,25 +61,25 @@ async def describe_object(target: TargetDep) -> Description:
 
 @router.get("/totals")
 async def get_object_totals(target: TargetDep) -> Totals:
-    """Readiness, restarts, images, CPU and memory of a pod, or of the pods of a workload, node, Service or claim."""
+    """Return the readiness, restarts, images, CPU and memory of a pod, or of the pods of a workload, node, Service or PVC."""
     return await sum_pods(target.client, await target.read())
 
 
 @router.get("/application")
 async def get_object_application(target: TargetDep) -> WholeApplication:
-    """The application of the spec whose site, worker or job this is: addresses, parts, versions and data."""
+    """Return the application to which this site, worker or job belongs, with addresses, workloads, versions and PVCs."""
     return await read_application(target.client, await target.read())
 
 
 @router.get("/events")
 async def list_object_events(target: TargetDep, paging: PagingDep) -> Page[Object]:
-    """An object's events, newest first."""
+    """List an object's events, newest first."""
     return paging.cut(await list_events(target.client, await target.read()))
 
 
 @router.get("/family")
 async def get_object_family(target: TargetDep) -> Family:
-    """Owners and children, what selects the object, and what it mounts."""
+    """List an object's owners and children, the objects that select it, and the objects that it mounts."""
     return await find_family(target.client, await target.read())
 
 
@@ -87,19 +87,25 @@ async def get_object_family(target: TargetDep) -> Family:
 async def read_object_logs(
     target: TargetDep,
     *,
-    container: Annotated[str, Query(max_length=253, description="`*` for all. Default: the pod's main container.")] = "",
+    container: Annotated[
+        str, Query(max_length=253, description="`*` for all containers. Default: the pod's main container.")
+    ] = "",
     process: Annotated[str, Query(max_length=63, description="Another process of the workload's application; `*` for all.")] = "",
-    previous: Annotated[bool, Query(description="The run before the last restart.")] = False,
-    follow: Annotated[bool, Query(description="Go on, also with new pods and restarted containers.")] = False,
-    contains: Annotated[str, Query(alias="filter", max_length=1000, description="Only lines with this text, in any case.")] = "",
-    tail: Annotated[int | None, Query(ge=0, le=_LARGEST, description="The last lines of each log, before the filter.")] = None,
-    since: Annotated[int | None, Query(ge=1, le=_LARGEST, description="Seconds back.")] = None,
-    start: Annotated[AwareDatetime | None, Query(description="No earlier lines. It replaces `since`.")] = None,
-    end: Annotated[AwareDatetime | None, Query(description="No later lines. `tail` then counts back from it.")] = None,
+    previous: Annotated[bool, Query(description="Return the log from before the last restart.")] = False,
+    follow: Annotated[bool, Query(description="Keep streaming, including new pods and restarted containers.")] = False,
+    contains: Annotated[
+        str, Query(alias="filter", max_length=1000, description="Only lines that contain this text, ignoring case.")
+    ] = "",
+    tail: Annotated[
+        int | None, Query(ge=0, le=_LARGEST, description="Read this many lines from the end of each log, before filtering.")
+    ] = None,
+    since: Annotated[int | None, Query(ge=1, le=_LARGEST, description="Only lines from this many recent seconds.")] = None,
+    start: Annotated[AwareDatetime | None, Query(description="Omit earlier lines. Overrides `since`.")] = None,
+    end: Annotated[AwareDatetime | None, Query(description="Omit later lines. `tail` then counts back from this time.")] = None,
     timestamps: bool = False,
-    download: Annotated[bool, Query(description="Let a browser save it as a file.")] = False,
+    download: Annotated[bool, Query(description="Make the browser save the log as a file.")] = False,
 ) -> StreamingResponse:
-    """The log of a pod, or the logs of the pods of a workload or Service, each line then with `[pod/container]`."""
+    """Return a pod's log. For a workload or Service, return all pods' logs, with `[pod/container]` in each line."""
     query = LogQuery(
         container=container,
         process=process,

@@ -33,14 +33,16 @@ _PATCH_BODY = {
     }
 }
 _LARGEST_INT32 = 2**31 - 1
-Cascade = Annotated[Propagation, Query(description="What becomes of the objects that it owns.")]
+Cascade = Annotated[Propagation, Query(description="How to treat the object's dependents.")]
 
 
 class Scale(BaseModel):
-    """How many replicas there shall be."""
+    """The desired number of replicas."""
 
     replicas: int = Field(ge=0, le=_LARGEST_INT32)
-    current: int | None = Field(default=None, ge=0, le=_LARGEST_INT32, description="Only if it has so many now.")
+    current: int | None = Field(
+        default=None, ge=0, le=_LARGEST_INT32, description="Scale only if this is the current number of replicas."
+    )
 
 
 class Losses(BaseModel):
@@ -63,11 +65,13 @@ async def list_objects(
     *,
     kind: Kind,
     paging: PagingDep,
-    namespace: Annotated[str, Query(max_length=253, description="`*` for all. Default: that of the context.")] = "",
+    namespace: Annotated[
+        str, Query(max_length=253, description="`*` for all namespaces. Default: the context's namespace.")
+    ] = "",
     labels: Annotated[str, Query(max_length=4096, description="A label selector: `app=web,tier!=db`.")] = "",
     fields: Annotated[str, Query(max_length=4096, description="A field selector: `status.phase=Running`.")] = "",
 ) -> Response:
-    """The objects of a kind. All pages are of one moment; 410 says that the cluster has forgotten it."""
+    """List the objects of a kind. All pages come from one snapshot, and status 410 means that the snapshot has expired."""
     check_segments(namespace)
     page = await client.page(kind, namespace, select=Select(labels, fields), limit=paging.limit, token=paging.token)
     return _respond({"items": page.items, "continue": page.token}, response)
@@ -83,7 +87,7 @@ async def create_object(
     namespace: Namespace = "",
     dry_run: DryRun = False,
 ) -> Response:
-    """Create one object from YAML or JSON. `generateName` works."""
+    """Create one object from YAML or JSON. `generateName` is supported."""
     check_segments(namespace)
     manifest = await read_manifest("body", await request.body(), need_name=False)
     with warn_of_losses(client, response) as watched:
@@ -93,7 +97,7 @@ async def create_object(
 
 @router.get("/{name}", response_model=Object)
 async def get_object(target: TargetDep, response: Response) -> Response:
-    """One object. A Secret comes with its values."""
+    """Return one object. For a Secret, the response includes the values."""
     return _respond(await target.read(), response)
 
 
@@ -102,9 +106,11 @@ async def get_object_yaml(
     target: TargetDep,
     reveal: Annotated[bool, Query(description="Show a Secret's values in place of `***`.")] = False,
     status: Annotated[bool, Query(description="Include the status.")] = True,
-    last_applied: Annotated[bool, Query(description="Include kubectl's copy of the object. An edit keeps it anyway.")] = True,
+    last_applied: Annotated[
+        bool, Query(description="Include kubectl's last-applied annotation, which an edit always preserves.")
+    ] = True,
 ) -> str:
-    """One object as YAML, without `managedFields`."""
+    """Return one object as YAML, without `managedFields`."""
     item = without_managers(await target.read())
     if not last_applied and LAST_APPLIED in (annotations := item["metadata"].get("annotations") or {}):
         del annotations[LAST_APPLIED]
@@ -123,7 +129,7 @@ async def get_object_losses(
     replicas: Annotated[int, Query(ge=0, le=_LARGEST_INT32, description="The count to scale to.")] = 0,
     propagation: Cascade = "Background",
 ) -> Losses:
-    """What deleting or scaling an object would destroy. What you may not read is a loss with the code `unknown`."""
+    """List what deleting or scaling an object would destroy. Anything that you may not read has the code `unknown`."""
     live = await target.read()
     if action == "scale":
         scaled = await target.client.run(with_replicas(live, replicas))
@@ -135,7 +141,7 @@ async def get_object_losses(
 
 @router.patch("/{name}", response_model=Object, openapi_extra=_PATCH_BODY)
 async def patch_object(target: TargetDep, request: Request, response: Response, dry_run: DryRun = False) -> Response:
-    """Change a part of an object. The Content-Type chooses a strategic merge patch, a JSON merge patch or a JSON patch."""
+    """Patch an object. The Content-Type selects a strategic merge patch, a JSON merge patch or a JSON patch."""
     media_type = request.headers.get("content-type", "").partition(";")[0].strip().lower()
     how = next((each for each in _PATCH_KINDS if PATCHES[each] == media_type), None)
     if how is None:
@@ -162,12 +168,12 @@ async def delete_object(
     target: TargetDep,
     response: Response,
     *,
-    uid: Annotated[str, Query(max_length=128, description="Only the object with this uid, not a later one of its name.")] = "",
+    uid: Annotated[str, Query(max_length=128, description="Delete the object only if it has this UID.")] = "",
     propagation: Cascade = "Background",
-    grace: Annotated[int | None, Query(ge=0, le=_LARGEST_INT32, description="Seconds that a pod has to end.")] = None,
+    grace: Annotated[int | None, Query(ge=0, le=_LARGEST_INT32, description="The pod's grace period, in seconds.")] = None,
     dry_run: DryRun = False,
 ) -> Response:
-    """Delete an object. Returns a Status, or the object; a Secret without its values."""
+    """Delete an object, and return a Status or the object. The values of a Secret are omitted."""
     with warn_of_losses(target.client, response) as client:
         answer = await client.delete(
             target.resource, target.name, target.namespace, propagation=propagation, uid=uid, grace=grace, dry_run=dry_run

@@ -48,7 +48,7 @@ public = APIRouter(tags=["session"], lifespan=_keep_turns, dependencies=[Depends
 
 @public.get("/oidc/start", status_code=303, response_class=RedirectResponse)
 def start_oidc(server: ServerDep, request: Request, target: Text = "/") -> RedirectResponse:
-    """Send the browser to the provider. After the log-in it comes to the page `target`."""
+    """Redirect the browser to the identity provider. After the login, the browser returns to the page `target`."""
     provider = _get_provider(server)
     try:
         limit_attempts(request)
@@ -67,7 +67,7 @@ def start_oidc(server: ServerDep, request: Request, target: Text = "/") -> Redir
 def finish_oidc(
     server: ServerDep, request: Request, *, state: Text = "", code: Text = "", error: Text = "", error_description: Text = ""
 ) -> RedirectResponse:
-    """The redirect URI to register at the provider."""
+    """Complete an OpenID Connect login. Register this path as the redirect URI at the identity provider."""
     provider = _get_provider(server)
     from sloth.web.login.provider import Attempt
 

@@ -24,7 +24,7 @@ _Namespace = Annotated[
     Query(
         pattern=r"^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)?$",
         max_length=63,
-        description="Without it: all, if you may list all pods, else your default namespace.",
+        description="Default: all namespaces if you may list all pods, otherwise your default namespace.",
     ),
 ]
 
@@ -41,13 +41,13 @@ router = APIRouter(prefix="/clusters/{cluster}", tags=["overview"], lifespan=_ke
 
 @router.get("/overview")
 async def get_overview(sources: SourcesDep, namespace: _Namespace = "") -> Overview:
-    """Whether it is healthy, and what will go wrong. It answers also while the API server is down."""
+    """Summarize the cluster's current problems and future risks. This route also works while the API server is down."""
     return await summarize(sources, namespace)
 
 
 @router.get("/health")
 async def get_health(sources: SourcesDep) -> Probe:
-    """The checks of `sloth health`, made over SSH and kept for half a minute. Needs `get health`."""
+    """Run the checks of `sloth health` over SSH. Results are cached for 30 s. Requires the permission `get health`."""
     probe = await sources.await_probe()
     findings, risks = (
         [replace(each, hint=sources.complete_hint(each.hint)) for each in checks] for checks in (probe.findings, probe.risks)
@@ -59,14 +59,14 @@ async def get_health(sources: SourcesDep) -> Probe:
 
 @router.get("/mesh")
 async def get_mesh(sources: SourcesDep) -> Mesh:
-    """The round trips between the nodes. Needs `get health`."""
+    """Return the round-trip times between the nodes. Requires the permission `get health`."""
     probe = await sources.await_probe()
     return Mesh(at=probe.at, nodes=probe.nodes, links=probe.links)
 
 
 @router.get("/nodes")
 async def list_nodes(sources: SourcesDep, paging: PagingDep) -> Page[NodeRow]:
-    """The nodes with their state and load, also while the API server is down."""
+    """List the nodes with their status and load. This route also works while the API server is down."""
     return paging.cut(await list_rows(sources))
 
 
@@ -74,13 +74,13 @@ async def list_nodes(sources: SourcesDep, paging: PagingDep) -> Page[NodeRow]:
 async def get_usage(
     sources: SourcesDep,
     namespace: _Namespace = "",
-    nodes: Annotated[int, Query(ge=0, le=50, description="How many nodes get a series of their own.")] = 0,
+    nodes: Annotated[int, Query(ge=0, le=50, description="The number of nodes that get a separate series.")] = 0,
 ) -> Usage:
-    """CPU and memory. A request takes a sample, at most one in four seconds."""
+    """Return the recent CPU and memory usage. Requests add at most one sample every four seconds."""
     return describe_usage(await sample_usage(sources, namespace), nodes)
 
 
 @router.get("/timeline")
 async def list_timeline(sources: SourcesDep, paging: PagingDep, namespace: _Namespace = "") -> Page[Change]:
-    """What changed, newest first: entries of the audit log, runs, rollouts and events, as far as you may see them."""
+    """List the audit log entries, runs, rollouts and events that you may see, newest first."""
     return paging.cut(await list_changes(sources, namespace))

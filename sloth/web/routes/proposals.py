@@ -24,29 +24,29 @@ Wait = Annotated[float, Query(ge=0, le=300, description="Seconds to wait until c
 
 
 class Approved(BaseModel):
-    """A plan that was carried out, or whose run has started."""
+    """The result of an approval: the plan was applied, or a run has started."""
 
     plan: Plan
-    healthy: bool | None = Field(description="Null if nobody waited.")
+    healthy: bool | None = Field(description="Null if the request did not wait for the objects.")
     text: str
     run: str = Field(default="", description="The id of the run that carries out an operation of sloth.")
 
 
 @router.get("")
 async def list_proposals(scope: ScopeDep, paging: PagingDep) -> Page[Plan]:
-    """Your plans that wait for approval, newest first."""
+    """List your plans that are waiting for approval, newest first."""
     return paging.cut([each.plan for each in await to_thread(PlanStore.of(scope).list) if each.origin.means(scope.cluster)])
 
 
 @router.get("/{digest}")
 async def get_proposal(scope: ScopeDep, digest: Digest) -> Plan:
-    """One of your plans."""
+    """Return one of your plans."""
     return (await find_plan(scope, digest)).plan
 
 
 @router.post("/{digest}/approve")
 async def approve_proposal(scope: ScopeDep, launcher: LauncherDep, digest: Digest, wait: Wait = 0) -> Approved:
-    """Plan again and carry it out, once and with your rights. It is refused if it would now do something else."""
+    """Apply a plan once, using your permissions. The request is refused if a new dry run gives a different result."""
     kept, user = await find_plan(scope, digest), scope.actor.name
     if kept.subjects:
         await require_rights(scope, kept.subjects)
@@ -61,5 +61,5 @@ async def approve_proposal(scope: ScopeDep, launcher: LauncherDep, digest: Diges
 
 @router.delete("/{digest}")
 async def reject_proposal(scope: ScopeDep, digest: Digest) -> Plan:
-    """Forget one of your plans."""
+    """Discard one of your plans."""
     return await to_thread(reject, scope.options, scope.actor.name, (await find_plan(scope, digest)).plan.digest)

@@ -16,7 +16,7 @@ _KINDS = r"^([-.a-z0-9]+(,[-.a-z0-9]+){0,49})?$"
 
 @router.get("/clusters/{cluster}/rights")
 async def list_rights(server: ServerDep, caller: CallerDep, cluster: ClusterDep) -> dict[str, list[str]]:
-    """For each resource of the API group `sloth.dev`, the verbs that RBAC gives you on this cluster."""
+    """List the verbs that RBAC grants you in this cluster, for each resource of the API group `sloth.dev`."""
     if caller.actor.is_owner:  # without a client: the API server may be down
         allowed: dict[str, list[str]] = {subject: list(verbs) for subject, verbs in rights.VERBS.items()}
     else:
@@ -31,7 +31,7 @@ async def list_rights(server: ServerDep, caller: CallerDep, cluster: ClusterDep)
 async def get_reach(
     server: ServerDep,
     scope: ScopeDep,
-    kinds: Annotated[str, Query(pattern=_KINDS, max_length=8000, description="Up to 50, with commas.")] = "",
+    kinds: Annotated[str, Query(pattern=_KINDS, max_length=8000, description="Up to 50 comma-separated kinds.")] = "",
 ) -> Reach:
-    """The namespace in which you start, and the kinds that you may not list."""
+    """Return your initial namespace, and the kinds that you may not list."""
     return await find_reach(server.clusters, scope, kinds.split(",") if kinds else [])

@@ -21,7 +21,7 @@ router = APIRouter(prefix="/clusters/{cluster}/objects/{kind}/{name}/rollout", t
 
 
 class Rollout(BaseModel):
-    """How far a rollout is. `failed`: it will not end by itself."""
+    """The progress of a rollout. `failed` means that the rollout will not finish without intervention."""
 
     done: bool
     failed: bool
@@ -38,19 +38,19 @@ class Revision(BaseModel):
     cause: str = Field(description="The annotation `kubernetes.io/change-cause`.")
     images: list[str]
     changes: list[FieldChange] = Field(description="Compared with the revision before it.")
-    rollback: list[FieldChange] = Field(description="What a rollback to it would change now.")
-    annotations: list[FieldChange] = Field(description="What that would change of the workload's own annotations.")
+    rollback: list[FieldChange] = Field(description="What a rollback to this revision would change now.")
+    annotations: list[FieldChange] = Field(description="How a rollback would change the workload's own annotations.")
 
 
 class RolloutChange(BaseModel):
-    """`changed` is false if it was so already."""
+    """The result of a rollout command. `changed` is false if there was nothing to change."""
 
     changed: bool
 
 
 @router.get("")
 async def get_rollout(target: TargetDep) -> Rollout:
-    """The status of a rollout."""
+    """Return the status of a rollout."""
     _, item = await target.client.rollout.workload(target.resource, target.name, target.namespace)
     try:
         state = progress(item)
@@ -61,7 +61,7 @@ async def get_rollout(target: TargetDep) -> Rollout:
 
 @router.get("/history")
 async def list_revisions(target: TargetDep, paging: PagingDep) -> Page[Revision]:
-    """The revisions, newest first, with what changed in each."""
+    """List a workload's revisions with the changes in each, newest first."""
     found = await target.client.rollout.history(target.resource, target.name, target.namespace)
     item = await target.read()
     page = paging.cut(list(reversed(range(len(found)))))
@@ -89,7 +89,7 @@ def _compare_templates(before: Object, after: Object) -> list[FieldChange]:
 
 @router.post("/restart")
 async def restart_rollout(target: TargetDep, response: Response, dry_run: DryRun = False) -> RolloutChange:
-    """Replace all pods, by the workload's update strategy."""
+    """Replace all pods, following the workload's update strategy."""
     with warn_of_losses(target.client, response) as client:
         await client.rollout.restart(target.resource, target.name, target.namespace, dry_run=dry_run)
     return RolloutChange(changed=True)
@@ -99,10 +99,10 @@ async def restart_rollout(target: TargetDep, response: Response, dry_run: DryRun
 async def roll_back(
     target: TargetDep,
     response: Response,
-    to: Annotated[int, Query(ge=0, description="The revision. Default: the one before the latest.")] = 0,
+    to: Annotated[int, Query(ge=0, description="The target revision. 0 selects the previous revision.")] = 0,
     dry_run: DryRun = False,
 ) -> RolloutChange:
-    """Go back to an earlier pod template."""
+    """Roll back to an earlier pod template."""
     with warn_of_losses(target.client, response) as client:
         _, changed = await client.rollout.undo(target.resource, target.name, target.namespace, to=to, dry_run=dry_run)
     return RolloutChange(changed=changed)
@@ -110,7 +110,7 @@ async def roll_back(
 
 @router.post("/pause")
 async def pause_rollout(target: TargetDep, dry_run: DryRun = False) -> RolloutChange:
-    """Hold back a Deployment's updates. Kubernetes cannot pause other kinds."""
+    """Pause a Deployment's rollouts. Kubernetes cannot pause other kinds."""
     return RolloutChange(
         changed=await target.client.rollout.pause(target.resource, target.name, target.namespace, dry_run=dry_run)
     )
@@ -118,7 +118,7 @@ async def pause_rollout(target: TargetDep, dry_run: DryRun = False) -> RolloutCh
 
 @router.post("/resume")
 async def resume_rollout(target: TargetDep, response: Response, dry_run: DryRun = False) -> RolloutChange:
-    """Go on with a Deployment's updates."""
+    """Resume a Deployment's rollouts."""
     with warn_of_losses(target.client, response) as client:
         changed = await client.rollout.resume(target.resource, target.name, target.namespace, dry_run=dry_run)
     return RolloutChange(changed=changed)

@@ -22,7 +22,7 @@ router = APIRouter(prefix="/clusters/{cluster}", tags=["security"])
 
 @dataclass(frozen=True, kw_only=True)
 class MarkedFinding(ScanFinding):
-    """A finding with what the page sorts it by. `id` is for accepting it; `default`: every new cluster has it."""
+    """A scan finding in the web UI. Use `id` to accept the finding. `default` means that every new cluster has the finding."""
 
     id: str = ""
     acceptance: Acceptance | None = None
@@ -31,7 +31,7 @@ class MarkedFinding(ScanFinding):
 
 @dataclass(kw_only=True)
 class MarkedReport(ScanReport):
-    """The report of `sloth scan`. `accepted` has only the exceptions of the spec."""
+    """The report of `sloth scan`. `accepted` contains only the exceptions in the spec."""
 
     findings: list[MarkedFinding]  # type: ignore[assignment]
 
@@ -56,7 +56,7 @@ async def _mark_finding(client: AsyncClient, finding: ScanFinding, acceptances: 
 
 @router.get("/scan")
 async def get_scan(scope: ScopeDep, sources: SourcesDep) -> MarkedReport:
-    """CIS controls, Pod Security, roles, ports, versions and vulnerabilities. What you may not read is not checked."""
+    """Scan CIS controls, Pod Security, roles, ports, versions and vulnerabilities, skipping what you may not read."""
 
     async def read_cached() -> NodeScan:
         cached: Cached[NodeScan] = sources.caches.answers[scope.cluster.name, "scan"]  # read with the server's keys

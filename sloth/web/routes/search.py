@@ -30,30 +30,30 @@ router = APIRouter(prefix="/clusters/{cluster}", tags=["kinds"], lifespan=_keep_
 class Hit(BaseModel):
     """A kind or an object."""
 
-    resource: str = Field(description="The kind as in addresses, such as `deployments.apps`.")
+    resource: str = Field(description="The kind as used in URLs, such as `deployments.apps`.")
     kind: str
 
 
 class KindHit(Hit):
-    """A kind whose name has the words."""
+    """A kind whose name matches the search."""
 
-    exact: bool = Field(description="Whether a word is one of its names, not only a part.")
+    exact: bool = Field(description="Whether a search word matches a whole name of the kind.")
 
 
 class ObjectHit(Hit):
-    """An object whose name and namespace have the words."""
+    """An object whose name and namespace match the search."""
 
     namespace: str
     name: str
 
 
 class Hits(BaseModel):
-    """What a search found, the best first."""
+    """The results of a search, best first."""
 
     kinds: list[KindHit]
     objects: list[ObjectHit]
     more: bool = Field(description="Whether further objects match.")
-    loading: bool = Field(description="Names are being read: ask again for the current ones.")
+    loading: bool = Field(description="Whether names are still loading. If so, repeat the request.")
     unread: list[str] = Field(description="What could not be searched.")
 
 
@@ -64,11 +64,13 @@ async def search_names(
     caller: CallerDep,
     cluster: ClusterDep,
     client: ClientDep,
-    text: Annotated[str, Query(max_length=320, description="Parts of a name or a namespace, and perhaps a kind.")] = "",
-    namespace: Annotated[str, Query(pattern=NAMESPACES, description="Yours, with commas, if you may not list namespaces.")] = "",
+    text: Annotated[str, Query(max_length=320, description="Parts of a name or namespace, and optionally a kind.")] = "",
+    namespace: Annotated[
+        str, Query(pattern=NAMESPACES, description="Comma-separated namespaces to search, if you may not list namespaces.")
+    ] = "",
     limit: Annotated[int, Query(ge=1, le=100, description="The most objects to return.")] = 12,
 ) -> Hits:
-    """Find objects and kinds that you may list. Without `text`, it only starts to read their names."""
+    """Search the objects and kinds that you may list. Without `text`, the request only starts loading the names."""
     indexes: Indexes = request.state.indexes
     index = indexes.open(cluster.name, caller.actor)
     await index.refresh(namespace.split(",") if namespace else [])

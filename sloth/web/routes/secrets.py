@@ -15,7 +15,7 @@ router = APIRouter(prefix="/clusters/{cluster}/secrets", tags=["objects"])
 
 
 class SecretValue(BaseModel):
-    """The bytes of one key."""
+    """The value of one key of a Secret."""
 
     base64: str
 
@@ -27,7 +27,7 @@ async def get_secret_value(
     key: Annotated[str, Query(max_length=253)],
     namespace: Namespace = "",
 ) -> SecretValue:
-    """The value of one key of a Secret."""
+    """Return the value of one key of a Secret."""
     target = await find_target(client, "secrets", name, namespace)
     data = (await target.read()).get("data") or {}
     if key not in data:

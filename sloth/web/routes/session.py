@@ -33,7 +33,7 @@ public, router = APIRouter(tags=["session"], lifespan=_lifespan), APIRouter(tags
 
 
 class Credentials(BaseModel):
-    """What proves who you are: the `ticket` in the address that `sloth ui` printed, or in team mode `name` and `password`."""
+    """Login credentials: the `ticket` from the URL that `sloth ui` printed, or `name` and `password` in team mode."""
 
     ticket: Text = ""
     name: Text = ""
@@ -41,7 +41,7 @@ class Credentials(BaseModel):
 
 
 class Methods(BaseModel):
-    """How one logs in here. `provider` is the issuer of OpenID Connect, if there is one."""
+    """The server's login methods. `provider` is the OpenID Connect issuer, if configured."""
 
     team: bool
     password: bool
@@ -49,7 +49,7 @@ class Methods(BaseModel):
 
 
 class Me(BaseModel):
-    """The caller, and this server. `notice` says what is wrong with the log-in."""
+    """The caller and this server. `notice` describes any problem with the login."""
 
     name: str
     owner: bool
@@ -60,13 +60,13 @@ class Me(BaseModel):
 
 @public.get("/healthz")
 async def check_liveness() -> dict[str, bool]:
-    """For probes and load balancers. Needs no log-in, and answers under any host name."""
+    """Report that the server is running, for probes and load balancers. This route accepts any host name."""
     return {"ok": True}
 
 
 @public.get("/session")
 async def list_login_methods(server: ServerDep) -> Methods:
-    """How one logs in."""
+    """List the available login methods."""
     logins = server.logins
     has_users = bool(logins.team and await run_in_threadpool(logins.users.list))
     return Methods(team=bool(logins.team), password=has_users, provider=logins.provider.spec.issuer if logins.provider else "")
@@ -86,14 +86,14 @@ async def log_in(credentials: Credentials, server: ServerDep, request: Request, 
 
 @public.delete("/session", status_code=204)
 async def log_out(server: ServerDep, request: Request, response: Response) -> None:
-    """End the session or the token of this request, and its open streams. It works while the provider is down."""
+    """Revoke this request's session or token, and close its streams. Works even if the identity provider is down."""
     await run_in_threadpool(server.logins.log_out, request)
     response.delete_cookie(server.cookie, **server.cookie_scope, httponly=True, samesite="strict")
 
 
 @router.get("/me")
 async def get_me(server: ServerDep, caller: CallerDep) -> Me:
-    """Who you are."""
+    """Return your identity."""
     return Me(name=caller.name, owner=caller.actor.is_owner, demo=server.demo, version=__version__, notice=caller.notice)
 
 

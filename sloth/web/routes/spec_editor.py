@@ -28,11 +28,11 @@ router = APIRouter(tags=["specs"], prefix="/clusters/{cluster}/spec", dependenci
 
 
 class SpecFiles(BaseModel):
-    """The files of a spec. Later ones override earlier ones."""
+    """The files of a spec. Later files override earlier files."""
 
     files: list[FileText]
     editable: list[str] = Field(description="The files that you may edit.")
-    ruled_by_git: bool = Field(description="An edit can only become a pull request.")
+    ruled_by_git: bool = Field(description="Whether edits must go through a pull request.")
 
 
 class CheckedEdit(BaseModel):
@@ -45,7 +45,7 @@ class CheckedEdit(BaseModel):
 
 @router.get("/files")
 async def get_spec_files(server: ServerDep, caller: CallerDep, cluster: ClusterDep) -> SpecFiles:
-    """The text of the spec's files, with placeholders for secrets."""
+    """Return the text of the spec's files, with placeholders for secrets."""
     source = await to_thread(choose_source, server.clusters.options, cluster.name, "needed")
     by_owner = caller.actor.is_owner
     editable = list_editable(source.spec, by_owner=by_owner) if by_owner or not source.is_ruled_by_git else []
@@ -54,7 +54,7 @@ async def get_spec_files(server: ServerDep, caller: CallerDep, cluster: ClusterD
 
 @router.post("/validate")
 async def validate_spec_edit(typed: FileText, server: ServerDep, caller: CallerDep, cluster: ClusterDep) -> CheckedEdit:
-    """Check the new text of one file. Nothing is saved."""
+    """Validate the new text of one spec file. Nothing is saved."""
     source = await to_thread(choose_source, server.clusters.options, cluster.name, "needed")
     edit = await to_thread(prepare_edit, source.spec, typed, by_owner=caller.actor.is_owner)
     return CheckedEdit(

@@ -49,25 +49,25 @@ _OWNER = [Depends(_require_owner)]
 
 @router.get("/choices")
 async def get_spec_choices() -> form.Choices:
-    """Providers, distributions and addons that the form offers."""
+    """List the providers, distributions and addons that are available for a new cluster."""
     return await to_thread(form.list_choices)
 
 
 @router.get("/prices", dependencies=_OWNER)
 async def get_spec_prices(provider: form.Word, location: form.Word, size: form.Word) -> form.Prices:
-    """A cloud's sizes at a location. Of a cloud whose list is too long to read, only the one that you name."""
+    """List a cloud's machine sizes and prices at a location. If the cloud's list is too long, only `size` is returned."""
     return await to_thread(form.read_prices, provider, location, size)
 
 
 @router.post("/draft")
 async def draft_spec(fields: form.ClusterForm) -> SpecText:
-    """The valid spec for these fields. Nothing is saved."""
+    """Generate a valid spec from the form's fields. Nothing is saved."""
     return SpecText(text=await to_thread(form.write_spec, fields))
 
 
 @router.post("/validate", dependencies=_OWNER)
 async def validate_spec(spec: SpecText, server: ServerDep) -> SpecFile:
-    """`sloth validate`, and whether the cluster's name and file are free. Nothing is saved."""
+    """Validate a spec, and check that the cluster's name and file are not in use. Nothing is saved."""
     checked = await to_thread(check_spec, spec.text)
     file = await to_thread(choose_file, server.clusters.options, checked.name)
     return SpecFile(name=checked.name, nodes=sum(pool.count for pool in checked.pools), file=str(file))

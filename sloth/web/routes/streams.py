@@ -48,10 +48,10 @@ class _Exec(_Attach):
 async def exec_in_pod(
     socket: WebSocket, *, server: ServerDep, caller: CallerDep, cluster: ClusterDep, name: Name, wanted: Annotated[_Exec, Query()]
 ) -> None:
-    """Run `command`, or else bash or sh.
+    """Run `command` in a container. The default is bash or sh.
 
-    Binary messages are its input and output; text messages are JSON. With a `window`, output stops after that many bytes until
-    `drawn` confirms them. Attach speaks the same protocol.
+    Binary messages carry the input and output, and text messages are JSON. With `window`, the output pauses after that many bytes
+    until you acknowledge the bytes with `drawn`. The route `attach` uses the same protocol.
 
         ← {"open": {"stdin": true, "tty": true}}
         → {"resize": [80, 24]}    → {"eof": true}    → {"drawn": BYTES}
@@ -80,7 +80,7 @@ async def attach_to_pod(
     name: Name,
     wanted: Annotated[_Attach, Query()],
 ) -> None:
-    """Attach to a container's main process, with the input and terminal that its spec gives it."""
+    """Attach to a container's main process. The container's spec determines whether stdin and a terminal are available."""
     async with _report_end(socket), server.clusters.open(cluster.name, caller.actor) as client:
         pod = await client.get("pods", name, wanted.namespace)
         container = wanted.container or default_container(pod)
@@ -112,7 +112,7 @@ async def _report_end(socket: WebSocket) -> AsyncIterator[None]:
 async def forward_to_pod(
     socket: WebSocket, client: ClientDep, name: Name, port: Annotated[int, Query(ge=1, le=65535)], namespace: Name | None = None
 ) -> None:
-    """One TCP connection to a port of the pod, as binary messages."""
+    """Open one TCP connection to a port of the pod. Binary messages carry the data."""
 
     async def send() -> None:
         while (message := await socket.receive())["type"] == "websocket.receive":
@@ -135,13 +135,13 @@ async def forward_to_pod(
 
 @router.get("/forwards")
 async def list_forwards(request: Request, caller: CallerDep, cluster: ClusterDep, paging: PagingDep) -> Page[Forward]:
-    """The ports that the server forwards into this cluster. In team mode there are none."""
+    """List the ports that the server forwards to this cluster. In team mode, the list is empty."""
     return paging.cut(request.state.forwards.list(cluster.name) if caller.actor.is_owner else [])
 
 
 @router.post("/forwards", status_code=201)
 async def open_forward(request: Request, server: ServerDep, caller: CallerDep, cluster: ClusterDep, target: Target) -> Forward:
-    """Forward a free port of the server's loopback until it is closed or the server ends. Not in team mode."""
+    """Forward a free loopback port of the server, until you close the port or the server stops. Unavailable in team mode."""
     if not caller.actor.is_owner:
         raise refuse_listening("in team mode its machine is not yours", target)
     forwards: Forwards = request.state.forwards

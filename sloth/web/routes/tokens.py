@@ -14,41 +14,41 @@ router = APIRouter(tags=["session"])
 
 
 class TokenRequest(BaseModel):
-    """What a token is for, and after how many seconds it expires."""
+    """A request for a token, with a label and a lifetime in seconds."""
 
     label: str = Field(min_length=1, max_length=LONGEST_LABEL)
     seconds: int = Field(DEFAULT_LIFETIME, ge=1, le=LONGEST_LIFETIME)
 
 
 class Ticket(BaseModel):
-    """An address that logs in one browser."""
+    """A URL that logs in one browser."""
 
     address: str
 
 
 @router.get("/tokens")
 def list_tokens(server: ServerDep, caller: CallerDep, paging: PagingDep) -> Page[Token]:
-    """Your tokens."""
+    """List your tokens."""
     return paging.cut(server.logins.tokens.list(caller.session.name))
 
 
 @router.post("/tokens", status_code=201)
 def create_token(wanted: TokenRequest, server: ServerDep, caller: CallerDep) -> NewToken:
-    """Create a token that acts as you. A token cannot do this."""
+    """Create a token that acts as you. This route cannot be called with a token."""
     _refuse_token(caller)
     return server.logins.tokens.create(caller.session, wanted.label, wanted.seconds, by=caller.name)
 
 
 @router.delete("/tokens/{token}", status_code=204)
 def revoke_token(token: str, server: ServerDep, caller: CallerDep) -> None:
-    """End one of your tokens, by its `id`, and its open streams."""
+    """Revoke one of your tokens by `id`, and close the token's streams."""
     if not server.logins.revoke_token(token, caller.session.name):
         raise Refusal(404, "web/token-not-found", "token not found", hint="GET /api/tokens lists yours")
 
 
 @router.post("/tickets", status_code=201)
 def create_ticket(server: ServerDep, caller: CallerDep) -> Ticket:
-    """Create an address for another browser of the owner. A token cannot do this."""
+    """Create a login URL for another of the owner's browsers. This route cannot be called with a token."""
     _refuse_token(caller)
     if not caller.actor.is_owner:
         raise Refusal(403, "web/forbidden", "team mode has no tickets", hint=f"log in at {server.url}")

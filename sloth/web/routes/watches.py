@@ -44,7 +44,7 @@ class EventStream(StreamingResponse):
 @dataclass(frozen=True)
 class _Wanted:
     namespace: Annotated[
-        str | None, Query(pattern=watching.NAMESPACE, description="`*` for all. Default: that of the cluster's connection.")
+        str | None, Query(pattern=watching.NAMESPACE, description="`*` for all namespaces. Default: the connection's namespace.")
     ] = None
     labels: Annotated[str, Query(max_length=4096, description="A label selector, such as `app=web,tier!=db`.")] = ""
     fields: Annotated[str, Query(max_length=4096, description="A field selector, such as `status.phase=Running`.")] = ""
@@ -52,8 +52,11 @@ class _Wanted:
     types: Annotated[
         list[Literal["ADDED", "MODIFIED", "DELETED"]] | None, Query(alias="type", description="Only these events. Repeatable.")
     ] = None
-    rate: Annotated[int, Query(ge=1, le=1000, description="The most changes a second. More are delayed, not dropped.")] = 100
-    seconds: Annotated[float, Query(gt=0, le=86400, description="When the stream ends.")] = 86400
+    rate: Annotated[
+        int,
+        Query(ge=1, le=1000, description="The maximum number of changes per second. Further changes are delayed, not dropped."),
+    ] = 100
+    seconds: Annotated[float, Query(gt=0, le=86400, description="End the stream after this many seconds.")] = 86400
     version: Annotated[
         str, Header(alias="Last-Event-ID", pattern=r"^[0-9]{0,19}$", description="Resume after the event with this id.")
     ] = ""
@@ -90,9 +93,9 @@ async def watch_objects(
 ) -> EventStream:
     """Watch objects, as server-sent events.
 
-    First every object comes as `ADDED`, then `SYNCED`, then each change as `ADDED`, `MODIFIED` or `DELETED`. The data is the
-    object; a Secret has `***` for its values. From `SYNCED` on, events have ids. `ERROR` has an error as its data and ends the
-    stream; after `kube/expired`, start again without `Last-Event-ID`.
+    The stream starts with an `ADDED` event for every object, followed by `SYNCED`. Each later change is an `ADDED`, `MODIFIED` or
+    `DELETED` event. The event's data is the object, with `***` for the values of a Secret. From `SYNCED` on, events have IDs. An
+    `ERROR` event contains an error, and ends the stream. After `kube/expired`, reconnect without `Last-Event-ID`.
     """
     resource = await client.resource(kind)
     stream = _stream(client, resource, client.place(resource, wanted.namespace), wanted)

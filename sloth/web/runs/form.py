@@ -23,9 +23,9 @@ Word = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9][-A-Za-z0-9_.]*$",
 
 
 class ClusterForm(BaseModel):
-    """The questions of `sloth init`. Without `location` and `size`, a cloud gets those of its example.
+    """The answers to the questions of `sloth init`. `location` and `size` default to the cloud's example values.
 
-    With a managed service as `distribution`, the provider is that of the service, and `control` is not used.
+    If `distribution` is a managed service, the service determines the provider, and `control` is ignored.
     """
 
     model_config = ConfigDict(extra="forbid")
@@ -42,7 +42,7 @@ class ClusterForm(BaseModel):
 
 
 class ProviderChoice(BaseModel):
-    """A provider; a cloud has an example of a location and a size."""
+    """A provider. For a cloud, `location` and `size` are example values."""
 
     name: str
     about: str
@@ -51,7 +51,7 @@ class ProviderChoice(BaseModel):
 
 
 class AddonChoice(BaseModel):
-    """An addon of the catalogue, and the distributions whose new clusters get it anyway."""
+    """An addon in the catalogue. `default` lists the distributions whose new clusters include the addon."""
 
     name: str
     summary: str
@@ -60,7 +60,7 @@ class AddonChoice(BaseModel):
 
 
 class ServiceChoice(BaseModel):
-    """A distribution that is a managed service: its cloud, an example of a pool, its fee and its support."""
+    """A managed Kubernetes service, with the cloud, an example pool, and notes on the fee and support."""
 
     name: str
     about: str
@@ -71,7 +71,7 @@ class ServiceChoice(BaseModel):
 
 
 class Choices(BaseModel):
-    """What the form offers."""
+    """The choices in the form for a new cluster."""
 
     providers: list[ProviderChoice]
     distributions: list[str]
@@ -89,7 +89,7 @@ class SizePrice(BaseModel):
 
 
 class Prices(BaseModel):
-    """Sizes that can be a control-plane node, cheapest first. Without tax, volumes, addresses and traffic."""
+    """Machine sizes for a control-plane node, cheapest first. Prices exclude tax, volumes, addresses and traffic."""
 
     currency: str
     locations: list[str]

@@ -21,7 +21,7 @@ Name = Annotated[str, Field(pattern=r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$", max_len
 
 
 class Target(BaseModel):
-    """A port of a pod, or of a Service or workload: then the forward follows from one pod to the next."""
+    """A port of a pod, Service or workload. For a Service or workload, the forward moves to a new pod when necessary."""
 
     kind: Name = "pods"
     name: Name
@@ -30,7 +30,7 @@ class Target(BaseModel):
 
 
 class Forward(Target):
-    """An open port. `error` is what the last failed connection met."""
+    """A forwarded port. `error` is the error of the last failed connection."""
 
     id: str
     address: str

@@ -18,10 +18,10 @@ _REASONS = {403: "you may not list pods.metrics.k8s.io", 404: "metrics-server is
 
 
 class PodUsage(BaseModel):
-    """What pods use now."""
+    """The current resource usage of pods."""
 
     pods: dict[str, tuple[float, int]] = Field(description="Cores and bytes by `namespace/name`.")
-    missing: str = Field(description="Why some or all are missing; else empty.")
+    missing: str = Field(description="Why some or all pods are missing. Otherwise empty.")
 
 
 async def read_pod_usage(client: AsyncClient, namespaces: Sequence[str]) -> PodUsage:

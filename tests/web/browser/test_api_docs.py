@@ -17,7 +17,7 @@ def test_route_is_found_and_read_without_a_log_in(site, page):
     expect(page.get_by_text(f"""curl -H "Authorization: Bearer $TOKEN" '{site.url}/api/clusters/CLUSTER/crds'""")).to_be_visible()
     expect(page.get_by_text("Default: 500. From 1 to 5000.")).to_be_visible()
     page.get_by_text("Fields of Definition").click()
-    expect(page.get_by_text("Those that are served.")).to_be_visible()
+    expect(page.get_by_text("The served versions.")).to_be_visible()
     check_screen(page, "api-docs-route")
 
 
