@@ -80,7 +80,7 @@ def next_address(subnet: IPv4Network, used: Collection[str]) -> str:
     for number in range(_FIRST_NODE, subnet.num_addresses - 1):
         if str(subnet[number]) not in used:
             return str(subnet[number])
-    raise MachinesError("local/subnet-full", f"no free address in {subnet}", hint="set a larger spec.providers.local.network")
+    raise MachinesError("local/subnet-full", f"no free address in {subnet}", hint="sloth explain local/subnet-full")
 
 
 def subnets(docker: Docker, *filters: str) -> list[IPv4Network]:

@@ -141,7 +141,7 @@ class ForeignMirror:
             raise MachinesError(
                 "artifacts/not-a-mirror",
                 f"{self._address}/{INDEX} is not the index of a mirror: {error}",
-                hint="sloth mirror create",
+                hint="sloth explain artifacts/not-a-mirror",
             ) from None
 
     def _chunks(self, name: str, limit: int, headers: Mapping[str, str] | None = None) -> Generator[bytes, None, None]:

@@ -222,7 +222,7 @@ def read_lock(path: Path | None) -> Lock:
             "artifacts/lock-unreadable",
             f"cannot use {path}: {error}",
             where=str(path),
-            hint=f"git checkout {path.name}",
+            hint="sloth explain artifacts/lock-unreadable",
         ) from None
 
 

@@ -14,7 +14,7 @@ from sloth.errors import KubernetesError
 def broken(name: str, why: str) -> KubernetesError:
     """A kubeconfig that cannot be used. `why` quotes nothing of it but names."""
     return KubernetesError(
-        "kube/config-broken", f"the kubeconfig {name} is not usable", detail=why, hint="sloth kubeconfig --merge"
+        "kube/config-broken", f"the kubeconfig {name} is not usable", detail=why, hint="sloth explain kube/config-broken"
     )
 
 

@@ -26,7 +26,8 @@ def refuse_unmanaged(client: Client, volume: Volume, *, but_pending: bool = Fals
             raise KubernetesError(
                 "volumes/unmanaged-pod",
                 f"pod {meta['name']} uses PVC {volume.claim}, and no controller would create it again",
-                hint=f"sloth kube delete pod {meta['name']} --namespace {meta['namespace']}",
+                detail="Save the pod's manifest, delete the pod, and repeat the command.",
+                hint=f"sloth kube get pod {meta['name']} --namespace {meta['namespace']} --output yaml",
             )
 
 

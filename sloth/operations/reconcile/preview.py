@@ -176,7 +176,8 @@ def check_history(source: GitSource, record: Record, accept: str = "") -> None:
     if record.commit and not accepted and not source.copy.is_ancestor(record.commit, source.commit):
         summary = f"{source.label} does not contain {record.commit[:10]}, which was applied; nothing was changed"
         detail = "the history was rewritten, or this is another branch"
-        raise StateError("git/rewritten", summary, detail=detail, hint=f"sloth reconcile --accept {source.commit[:10]}")
+        hint = f"sloth reconcile --dry-run --accept {source.commit[:10]}"
+        raise StateError("git/rewritten", summary, detail=detail, hint=hint)
 
 
 def rehearse_quietly(options: Options, files: GitFiles) -> Rehearsed:

@@ -94,7 +94,7 @@ def test_reset_keeps_a_pod_without_a_controller(storage, envelope):
     storage.pod("debug", "orders", "work-9", managed=False)
     (error,) = envelope("volumes", "reset", "default/orders")[1]["errors"]
     assert error["code"] == "volumes/unmanaged-pod"
-    assert error["hint"] == "sloth kube --cluster demo delete pod debug --namespace default"
+    assert error["hint"] == "sloth kube --cluster demo get pod debug --namespace default --output yaml"
     assert storage.client.get("pvc", "orders")["spec"]["volumeName"] == "pv-orders"
 
 

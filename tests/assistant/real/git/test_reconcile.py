@@ -329,7 +329,10 @@ def test_a_rewritten_history_must_be_accepted(running, sloth, envelope):
 
     assert error["code"] == "git/rewritten"
     assert fail(envelope, "--accept", "0123456789")["code"] == "git/rewritten"
-    assert sloth(*error["hint"].split()[1:]).exit_code == 0
+    preview = error["hint"].split()[1:]
+    assert sloth(*preview).exit_code == 0
+    assert fail(envelope)["code"] == "git/rewritten"
+    assert sloth(*(word for word in preview if word != "--dry-run")).exit_code == 0
     assert envelope("reconcile")[0] == 0
 
 
