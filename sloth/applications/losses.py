@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application
@@ -19,7 +18,7 @@ from sloth.errors import ConnectError, KubernetesError
 from sloth.kube.applying.plan import Change
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.audit.auditor import marking_probes
-from sloth.model.addon_plan import AddonLoss
+from sloth.model.addon_plan import AddonLoss, Needs
 from sloth.model.limits import stretched
 from sloth.model.words import printable
 
@@ -37,6 +36,7 @@ while read -r _ _ _ source target _; do
 done </proc/self/mountinfo
 """
 _SECONDS = 20.0
+_TEMPORARY_FOLDERS = ("/tmp/", "/run/", "/var/tmp/", "/var/run/", "/var/cache/", "/var/log/")  # noqa: S108  only compared
 
 
 def list_deploy_losses(
@@ -54,7 +54,7 @@ def list_deploy_losses(
             text = f"the pods of {change.entry.name} are replaced, because they {verb} the capability NET_RAW"
             losses.append(AddonLoss(kind="Deployment", namespace=app.namespace, name=change.entry.name, text=text))
         if change.live and (stops or is_new_build or replaces_pods(change)):
-            losses += [_ask_about(change, text) for text in describe_unkept_files(change.live, client)]
+            losses += list_unkept_files(change.live, client)
     return losses
 
 
@@ -72,32 +72,33 @@ def list_object_losses(app: Application, proposal: Proposal, client: Client) -> 
             is_own_writer = (loss.code, loss.name) == ("writer", f"{app.name}-data") and (app.is_volume_shared or was_stopped)
             if is_own_writer or (loss.kind, loss.name) == ("ConfigMap", name_marker(app.name)):
                 accepted.add(loss.text)
-    losses = [loss for loss in list_losses(proposal, client) if loss.text not in accepted]
-    variables = ("Secret", f"{app.name}-env")
-    return [replace(loss, is_question=True) if (loss.kind, loss.name) == variables else loss for loss in losses]
+    return [loss for loss in list_losses(proposal, client) if loss.text not in accepted]
 
 
 def _find_removed(change: Change) -> Iterator[AddonLoss]:
     if change.live and change.entry.kind == "Ingress":
         for address in sorted(list_addresses(change.live) - list_addresses(change.object or {})):
-            yield _ask_about(change, f"https://{address} is no longer served")
+            yield _describe(change, f"https://{address} is no longer served")
     elif change.entry.kind == "StatefulSet" and change.action == "delete":
-        yield _ask_about(change, f"the database server {change.entry.name} is deleted; its PVC is kept")
+        yield _describe(change, f"the database server {change.entry.name} is deleted; its PVC is kept")
     elif change.entry.kind == "NetworkPolicy" and change.action == "delete":
-        yield _ask_about(change, f"{change.entry.name} is no longer isolated")
+        yield _describe(change, f"{change.entry.name} is no longer isolated")
 
 
-def _ask_about(change: Change, text: str) -> AddonLoss:
-    return AddonLoss(
-        kind=change.entry.kind, namespace=change.entry.namespace, name=change.entry.name, text=text, is_question=True
-    )
+def _describe(change: Change, text: str) -> AddonLoss:
+    return AddonLoss(kind=change.entry.kind, namespace=change.entry.namespace, name=change.entry.name, text=text)
 
 
-def describe_unkept_files(deployment: Object, client: Client) -> list[str]:
-    """Return a sentence for each folder whose files are lost when the pods of this Deployment are replaced."""
-    written = (folder for folder, is_written in find_unkept_folders(deployment, client).items() if is_written)
-    name = name_of(deployment)
-    return [f"the files that {name} has written to {folder} are lost: no volume has kept that folder" for folder in written]
+def list_unkept_files(deployment: Object, client: Client) -> list[AddonLoss]:
+    """Return a loss for each folder whose files are deleted when the pods of this Deployment are replaced."""
+    name, namespace = name_of(deployment), deployment["metadata"]["namespace"]
+    losses = []
+    for folder, is_written in find_unkept_folders(deployment, client).items():
+        if is_written:
+            text = f"the files that {name} has written to {folder} are lost: no volume has kept that folder"
+            needs: Needs = "" if f"{folder}/".startswith(_TEMPORARY_FOLDERS) else "lose-volumes"
+            losses.append(AddonLoss(kind="Deployment", namespace=namespace, name=name, text=text, needs=needs))
+    return losses
 
 
 def find_unkept_folders(deployment: Object, client: Client) -> dict[str, bool]:

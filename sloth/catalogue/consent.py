@@ -93,7 +93,7 @@ def _offer_ignore(addon: str, loss: AddonLoss) -> str:
 
 def refuse_addons(addons: AddonLosses, *, late: bool = False) -> KubernetesError:
     """Return the refusal of these losses. `late`: they were not listed before the run's first change."""
-    advice = UNLISTED if late else f"To accept these losses, add {ALLOW_DATA_LOSS} to `sloth up` or `sloth addons`."
+    advice = UNLISTED if late else f"To accept these losses, add {ALLOW_DATA_LOSS} to `sloth up`, `sloth app` or `sloth addons`."
     return KubernetesError(
         "addons/data-loss",
         f"{', '.join(addons)}: stopped before a change that destroys data",

@@ -65,12 +65,11 @@ def take_down(
     keep_addresses: bool = False,
     force: bool = False,
     summary: Path | None = None,
-    ask_for_hosts: bool = True,
 ) -> Outcome:
-    """Delete the cluster. With `ask_for_hosts`, removing nodes from existing hosts also needs confirmation. Raises SlothError."""
+    """Delete the cluster. Raises SlothError."""
     with write_summary(summary, "down") as page:
         data, backups, existed = _take_down(
-            options, page, yes=yes, forget_backups=forget_backups, keep=keep_addresses, force=force, ask_for_hosts=ask_for_hosts
+            options, page, yes=yes, forget_backups=forget_backups, keep=keep_addresses, force=force
         )
         page.lines = down_lines(data)
     lines = [f"{data['cluster']}: {_describe_deletion(data, existed=existed)}", *data["left"]]
@@ -92,7 +91,7 @@ def _describe_deletion(data: dict[str, Any], *, existed: bool) -> str:
 
 
 def _take_down(
-    options: Options, page: Page, *, yes: bool, forget_backups: bool, keep: bool, force: bool, ask_for_hosts: bool
+    options: Options, page: Page, *, yes: bool, forget_backups: bool, keep: bool, force: bool
 ) -> tuple[dict[str, Any], str, bool]:
     """Delete everything. Return the result data, the message about backups, and whether there was a state to delete."""
     loaded = known_spec(options)
@@ -114,7 +113,7 @@ def _take_down(
         of_volumes = _describe_volumes(loss, context.record)
         if not force and (going or existing):
             _guard_crossplane(context, answers=not (loss.error or made.trouble))
-        hosts = [f"the node on host {lease.name}" for lease in context.record.leases if not lease.ordinal and ask_for_hosts]
+        hosts = [f"the node on host {lease.name}" for lease in context.record.leases if not lease.ordinal]
         obstacles = accounts.obstacles()
         if (going or hosts or of_volumes or (backups and forget_backups)) and not yes:
             of_hosts = [describe_node_data(context.record, names), _describe_packages(context)] if existing else []

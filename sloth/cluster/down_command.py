@@ -45,7 +45,6 @@ def register(app: typer.Typer) -> None:
         """Delete the cluster with all machines, networks and volumes, and report what is left. Backups stay usable."""
         from sloth.cluster.down_action import take_down
 
-        # Without a terminal, a cluster of only existing hosts needs no --yes. Scripts may rely on this behaviour.
         refuse_summary(summary, dry_run=dry_run)
         lists_all = dry_run or allow_data_loss
         work = partial(
@@ -55,6 +54,5 @@ def register(app: typer.Typer) -> None:
             keep_addresses=keep_addresses,
             force=force,
             summary=summary,
-            ask_for_hosts=lists_all or options.user.can_answer,
         )
         return run_destructive(options, work, dry_run=dry_run, accepted=allow_data_loss)

@@ -25,7 +25,7 @@ from sloth.model.up_plan import ManagedPlan, UpPlan
 from sloth.phases.addon_losses import ListAddonLosses
 from sloth.phases.addons import addon_phases
 from sloth.runtime.addon_paths import require_addon_paths
-from sloth.runtime.confirmation import can_ask, make_confirm
+from sloth.runtime.confirmation import make_confirm
 from sloth.runtime.context import RunContext
 from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.sync.older_spec import announce_undone
@@ -90,8 +90,7 @@ def run_up(
     if not existed:
         require_addon_paths(context.loaded)  # check before creating a cluster that costs money
     confirm_addons = make_confirm(context.options.user, yes=consent.yes) if consent.covers_addons else None
-    ask_to_pay = context.options.user.ask if can_ask(context.options) and not consent.yes else None
-    cluster = replace(context.cluster(), lose_volumes=allowed, confirm=confirm_addons, ask_to_pay=ask_to_pay)
+    cluster = replace(context.cluster(), lose_volumes=allowed, confirm=confirm_addons)
     listing = [ListAddonLosses(context.fetcher, reach=(Reach(), PinImages()))] if consent.covers_addons else []
     workflow = phases(context, to_replace, agree, *listing, raises_schema=raises_schema)
     cluster = context.run(workflow, replace(cluster, as_planned=as_planned))

@@ -123,7 +123,7 @@ class Decide:
             self.foresee((yield from predict_layout(cluster, layout)))
         new = [pool for pool in layout.pools if pool.name in changes.new]
         first_sizes = {pool.name: cloud.choices(spec, spec.pool(pool.pool), "size")[0] for pool in new}
-        yield from announce_other_sizes(cluster, new, first_sizes)
+        yield from announce_other_sizes(new, first_sizes)
         bill = yield from announce_bill(cluster, layout)
         shown = self.agree(changes.losses, cluster.compared.losses if cluster.compared else {})
         known = with_identity(cluster.record, self.make_seed)
@@ -240,7 +240,7 @@ def _next_sizes(cluster: Cluster, refusal: NoCapacity) -> PhaseRun:
     if cluster.as_planned:
         advise_new_plan(refusal)
         raise refusal
-    yield from announce_other_sizes(cluster, after, {name: pool.size for name, pool in before.items()})
+    yield from announce_other_sizes(after, {name: pool.size for name, pool in before.items()})
     return replace(cluster, record=(yield UpdateRecord(change=layout.into)))
 
 

@@ -37,8 +37,8 @@ def announce_bill(cluster: Cluster, layout: Layout) -> Generator[Order, Any, Bil
     return Bill(before=list_items(before), after=list_items(after))
 
 
-def announce_other_sizes(cluster: Cluster, pools: Sequence[NodePool], wanted: Mapping[str, str]) -> Generator[Order, Any, None]:
-    """Announce the pools that have not got their `wanted` size, by name. Raises UsageError."""
+def announce_other_sizes(pools: Sequence[NodePool], wanted: Mapping[str, str]) -> Generator[Order, Any, None]:
+    """Announce the pools that have not got their `wanted` size, by name."""
     pairs = [(replace(pool, size=wanted[pool.name]), pool) for pool in pools if pool.size != wanted[pool.name]]
     if not pairs:
         return
@@ -49,11 +49,10 @@ def announce_other_sizes(cluster: Cluster, pools: Sequence[NodePool], wanted: Ma
             reason=f"no capacity for {first.size}; trying {pool.size}",
             placement=_place(pool, prices),
             wanted_price=_place(first, prices).get("price"),
-            count=pool.count,
         )
         for first, pool in pairs
     ]
-    yield from announce_fallbacks(cluster, plugins_of(cluster.spec)[1].name, fallbacks)
+    yield from announce_fallbacks(fallbacks)
 
 
 def _with_scaled_count(pool: NodePool, running: int) -> NodePool:

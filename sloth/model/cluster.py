@@ -49,7 +49,6 @@ class Cluster:
     addon_plans: Mapping[str, AddonPlan] = field(default_factory=lambda: EMPTY)  # of the addons that this run installs
     compared: Compared | None = None  # the addons, when their losses were listed
     as_planned: bool = False  # a saved plan is applied: no machine may get another size or location
-    ask_to_pay: Callable[[str], bool] | None = None  # before a dearer fallback; None: it is only announced
     shows_bill: bool = False  # the run ends with a plan, which has the prices
     lose_volumes: bool = False  # nodes may leave with the only copy of a volume; with `confirm`, addons may destroy data
     confirm: Callable[[str], None] | None = None  # raises unless the user says yes; None: addons may destroy nothing

@@ -54,7 +54,7 @@ def _place_again(cluster: Cluster, refusal: NoCapacity, failure: Exception) -> P
     if cluster.as_planned:
         advise_new_plan(refusal)
         return cluster
-    yield from announce_fallbacks(cluster, provider, [_describe(name, before[name], after[name]) for name in names])
+    yield from announce_fallbacks([_describe(name, before[name], after[name]) for name in names])
     record = yield UpdateRecord(change=partial(with_placements, chosen=chosen))
     return (yield from ensure_artifacts(replace(cluster, record=record), names))
 

@@ -197,7 +197,7 @@ def _parts(error: SlothError) -> Sequence[SlothError]:
 def _announce(
     cluster: Cluster, provider: str, placements: Placements, agreed: Collection[str] = ()
 ) -> Generator[Order, Any, None]:
-    """Report the price of the new machines, and the fallbacks of all nodes that are not in `agreed`. Raises UsageError."""
+    """Report the price of the new machines, and the fallbacks of all nodes that are not in `agreed`."""
     fallbacks = [
         Fallback(
             name=name,
@@ -208,7 +208,7 @@ def _announce(
         for name, placement in placements.items()
         if placement.get("why") and name not in agreed
     ]
-    yield from announce_fallbacks(cluster, provider, fallbacks)
+    yield from announce_fallbacks(fallbacks)
     yield from announce_purchase(
         cluster, [make_bill_item(cluster.spec, provider, name, each) for name, each in placements.items()]
     )

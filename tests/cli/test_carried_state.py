@@ -162,6 +162,20 @@ def test_a_running_cluster_gives_newer_files_than_its_backup(shop):
     assert read_folder() == last_day and "nothing to change" in must(shop, "up")
 
 
+def test_yes_does_not_let_a_backup_name_a_new_command_for_this_computer(shop):
+    edit("  pools:", "  git: {token: {command: [echo, marker]}}\n  pools:")
+    must(shop, "up --yes")
+    must(shop, "backup create")
+    shop.world.machines.destroy()
+    lose_laptop(shop)
+    before = read_folder(), shop.world.state.load()
+    said = shop.run(RESTORE).output
+    assert "state/unapproved" in said and "marker" in said
+    assert (read_folder(), shop.world.state.load()) == before
+    assert 'runs ["echo", "marker"]' in must(shop, "state refresh --yes")
+    must(shop, RESTORE)
+
+
 def test_a_backup_opens_the_way_to_a_control_plane_that_the_export_does_not_know(shop):
     shop.world.machines.delete(["cp-1"])
     must(shop, RESTORE)

@@ -135,6 +135,14 @@ def test_any_first_command_fetches_the_state_and_down_removes_only_its_own_pin(t
     assert (team.world.machines.survey(), list(read_lock(team.lock).more["clusters"])) == ([], ["other"])
 
 
+def test_script_needs_yes_to_remove_the_nodes_from_existing_hosts(new_team, on_hosts):
+    on_hosts()
+    new_team.alice.must("up -y")
+    error = new_team.alice.fails("down")
+    assert error["code"] == "usage/no-terminal" and "the node on host cp-a" in error["detail"]
+    assert new_team.alice.record.node("cp-a").joined
+
+
 @pytest.mark.parametrize("more", ["", ADMIT], ids=["unpinned", "pinned"])
 def test_existing_hosts_are_found_by_the_spec(new_team, on_hosts, more):
     on_hosts(more=more)
@@ -180,21 +188,17 @@ def test_job_without_an_admitted_key_only_validates_but_fails_at_a_wrong_host_ke
     assert new_team.bob.fails("plan --or-validate")["code"] == "state/unchecked"
 
 
-def test_unknown_host_key_is_refused_and_the_pin_of_a_deleted_cluster_blocks_nothing(team, monkeypatch):
+def test_unknown_host_key_is_refused_and_the_pin_of_a_deleted_cluster_blocks_nothing(team):
     stale = team.lock.read_text()
     team.lock.write_text(stale.replace(team.world.host("cp-1").host_key, "ssh-ed25519 AAAA"))
     assert (team.bob.fails("status")["code"], team.bob.record) == ("state/unchecked", None)
     team.alice.must("down -y")
     team.lock.write_text(stale)
-    with monkeypatch.context() as terminal:
-        terminal.setattr(TerminalUser, "can_answer", True)
-        terminal.setattr(TerminalUser, "ask", lambda *_: False)
-        assert (team.bob("up").exit_code != 0, team.world.machines.survey()) == (True, [])
     team.bob.must("up")
     assert read_lock(team.lock).cluster("demo")["id"] == team.bob.record.cluster_id
 
 
-def test_no_script_founds_a_pinned_cluster_again_until_down_has_removed_the_pin(team, world, monkeypatch):
+def test_nobody_founds_a_pinned_cluster_again_until_down_has_removed_the_pin(team, world, monkeypatch):
     stale, admitting = team.lock.read_text(), world.spec.read_text()
     team.alice.must("down -y -c demo")
     assert not read_lock(team.lock).cluster("demo")
@@ -204,6 +208,10 @@ def test_no_script_founds_a_pinned_cluster_again_until_down_has_removed_the_pin(
     for spec in (admitting, admitting.replace(ADMIT, "")):
         world.spec.write_text(spec)
         assert (team.bob.fails("up -y")["code"], world.machines.survey()) == ("state/unchecked", [])
+    with monkeypatch.context() as terminal:
+        terminal.setattr(TerminalUser, "can_answer", True)
+        terminal.setattr(TerminalUser, "ask", lambda *_: True)
+        assert team.bob.fails("up")["code"] == "state/unchecked"
     team.bob.must("down -y --force")
     team.bob.must("up -y")
 

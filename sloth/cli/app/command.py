@@ -105,7 +105,7 @@ def _register_version_commands(group: typer.Typer) -> None:
 
         work = partial(deploy_app, name=name, image=image, yes=yes, lose_volumes=lose_volumes)
         if target := find_kube_target(options, _read_access(kubeconfig, context, namespace)):
-            work = partial(deploy_image, target=target, name=name, image=image, yes=yes)
+            work = partial(deploy_image, target=target, name=name, image=image, lose_volumes=lose_volumes)
         return run_destructive(options, work, dry_run=dry_run)
 
     @verb(group, "rollback")
@@ -128,7 +128,10 @@ def _register_version_commands(group: typer.Typer) -> None:
 
         work = partial(roll_back_app, name=name, to=to, yes=yes, lose_volumes=lose_volumes, secrets=secrets)
         if target := find_kube_target(options, _read_access(kubeconfig, context, namespace)):
-            work = partial(roll_back_image, target=target, name=name, yes=yes, needs_history=bool(to or secrets))
+            needs_history = bool(to or secrets)
+            work = partial(
+                roll_back_image, target=target, name=name, yes=yes, lose_volumes=lose_volumes, needs_history=needs_history
+            )
         return run_destructive(options, work, dry_run=dry_run)
 
 

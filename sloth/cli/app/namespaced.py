@@ -11,21 +11,25 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application, list_applications
 from sloth.applications.images import ImageChange, change_image, find_applications
-from sloth.applications.losses import describe_unkept_files
+from sloth.applications.losses import list_unkept_files
 from sloth.applications.pods import list_own
+from sloth.catalogue.consent import describe_losses, refuse_addons, select_consenting
 from sloth.catalogue.folder import name_image_version
 from sloth.cli.kube.target import KubeTarget
 from sloth.engine.stop import Stop
 from sloth.errors import UsageError
 from sloth.kube import ApiError
 from sloth.kube.kubeconfig import load
+from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options, Outcome
+from sloth.model.waiver import Waiver
 from sloth.operations.addons.app_actions import refuse_bare_tag, report_deploy, split_name_and_image
 from sloth.runtime.api_transport import CheckBeforeRequest
-from sloth.runtime.confirmation import can_ask, confirm
+from sloth.runtime.confirmation import confirm
 from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.spec import known_spec, peek_record
 from sloth.runtime.spec_search import names_cluster
+from sloth.runtime.waivers import ask_waiver
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -112,13 +116,13 @@ def open_interruptible(target: KubeTarget, verb: str) -> Iterator[Client]:
         yield client
 
 
-def deploy_image(options: Options, target: KubeTarget, name: str, image: str, *, yes: bool) -> Outcome:
+def deploy_image(options: Options, target: KubeTarget, name: str, image: str, *, lose_volumes: bool) -> Outcome:
     """Deploy an image, or the newest build of the present tag. Raises SlothError."""
     started = time.monotonic()
     name, image = split_name_and_image(name, image)
     app = choose_deployed(list_deployed(target, name), name)
     refuse_bare_tag(image, app)
-    _confirm(options, target, app, "", yes=yes)
+    _guard_unkept_files(options, target, app, allowed=lose_volumes)
     end_dry_run(options, f"{app.name}: deploy {image or app.image}")
     with open_interruptible(target, "app-deploy") as client, change_image(app, client, target.say) as change:
         switched = change.deploy(image)
@@ -126,7 +130,9 @@ def deploy_image(options: Options, target: KubeTarget, name: str, image: str, *,
     return report_deploy(app.name, switched.image, data, changed=switched.changed)
 
 
-def roll_back_image(options: Options, target: KubeTarget, name: str, *, yes: bool, needs_history: bool) -> Outcome:
+def roll_back_image(
+    options: Options, target: KubeTarget, name: str, *, yes: bool, lose_volumes: bool, needs_history: bool
+) -> Outcome:
     """Go back to the previous image, or to the last good image after an unfinished deploy. Raises SlothError."""
     if needs_history:
         summary = "--to and --secrets need the cluster's state, which a kubeconfig does not give"
@@ -134,7 +140,9 @@ def roll_back_image(options: Options, target: KubeTarget, name: str, *, yes: boo
     app = choose_deployed(list_deployed(target, name), name)
     with target.client(warns=False) as client:
         image, build = ImageChange(app, client, target.say).find_previous()
-    _confirm(options, target, app, f"Go back to {image}?", yes=yes)
+    _guard_unkept_files(options, target, app, allowed=lose_volumes)
+    if not yes:
+        confirm(options.user, f"Go back to {image}?")
     end_dry_run(options)
     with open_interruptible(target, "app-rollback") as client, change_image(app, client, target.say) as change:
         change.roll_back(image, build)
@@ -148,12 +156,12 @@ def roll_back_image(options: Options, target: KubeTarget, name: str, *, yes: boo
     return Outcome("AddonRolledBack", data=data, text=f"{app.name} runs {image}")
 
 
-def _confirm(options: Options, target: KubeTarget, app: Application, question: str, *, yes: bool) -> None:
-    """Ask the question, and on a terminal also about files that only the present pods have. Raises UsageError."""
+def _guard_unkept_files(options: Options, target: KubeTarget, app: Application, *, allowed: bool) -> None:
+    """Refuse to delete files that only the present pods have, unless that is `allowed`. Raises KubernetesError."""
     with target.client(warns=False) as client:
-        lost = [text for item in list_own(app, client, "deployments") for text in describe_unkept_files(item, client)]
-    if not yes and (question or (lost and can_ask(options))):
-        confirm(options.user, "\n".join([*lost, question or "Continue?"]))
-    else:
-        for text in lost:
-            options.user.warn(text)
+        losses = [loss for item in list_own(app, client, "deployments") for loss in list_unkept_files(item, client)]
+    refused = select_consenting({app.name: losses})
+    if refused and not (allowed or ask_waiver(options, Waiver(ALLOW_DATA_LOSS, "\n".join(describe_losses(refused)), app.name))):
+        raise refuse_addons(refused)
+    for loss in losses:
+        options.user.warn(loss.text)

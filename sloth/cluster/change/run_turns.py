@@ -24,7 +24,7 @@ from sloth.model.phase import Phase
 from sloth.model.plan import SERVER, Action, MachineChange
 from sloth.phases.silence import refuse_silent
 from sloth.phases.tools import Tools
-from sloth.runtime.confirmation import can_ask, make_confirm
+from sloth.runtime.confirmation import make_confirm
 from sloth.runtime.context import RunContext
 from sloth.runtime.destructive import end_dry_run
 
@@ -38,7 +38,6 @@ def run_turns(context: RunContext, change: Change, review: Review, consent: Cons
     if context.rehearsal is None:  # a dry run has already listed the copies in the prompt
         store_copies(context, review.loss.kept)
     lost, silent = tuple(announce_strays(context, review.loss)), request.silent
-    is_attended = can_ask(context.options) and not (consent.yes or request.is_scaling)
     runs: list[Cluster] = []
     for number, turn in enumerate(change.turns):
         if runs:
@@ -49,7 +48,6 @@ def run_turns(context: RunContext, change: Change, review: Review, consent: Cons
             context.cluster(as_recorded=True).with_silent(silent),
             plan=turn.plan,
             as_planned=request.as_planned,
-            ask_to_pay=context.options.user.ask if is_attended else None,
             lose_volumes=consent.allows_data_loss,
             confirm=make_confirm(context.options.user, yes=consent.yes) if consent.covers_addons else None,
             compared=None if number else review.compared,

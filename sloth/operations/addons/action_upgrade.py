@@ -16,7 +16,6 @@ from sloth.model.spec import AddonSpec
 from sloth.operations.addons.actions import APPLY_ADDONS, DEPLOY
 from sloth.operations.addons.flow import apply, find_previous, list_history, rollback
 from sloth.operations.addons.target import cluster_of, list_changes, load_with_addons, with_consent
-from sloth.runtime.confirmation import ask
 from sloth.runtime.context import run_context
 from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.lock_retry import run_later_step
@@ -71,8 +70,8 @@ def upgrade_addon(options: Options, name: str, *, to: str, back: bool, yes: bool
 
 
 def _after_failure(options: Options, name: str, installed: str, error: SlothError, *, back: bool) -> None:
-    """Go back if the user has asked for it, or does now."""
-    if back or (options.user.can_answer and ask(options.user, f"{error.summary}\nGo back to {name} {installed}?")):
+    """Go back if the user has asked for it. The new version may have migrated data, so that is no default."""
+    if back:
         run_later_step(options, lambda: roll_back(options, name, yes=True))
         error.detail = f"{error.detail}\n{name} is back at {installed}".strip()
     else:

@@ -17,6 +17,7 @@ from sloth.model.command_needs import LOOKUP
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options
 from sloth.model.step import Ask, run_step
+from sloth.model.user import AcceptingUser
 from sloth.model.words import name_some
 from sloth.phases.plan import plan
 from sloth.runtime.confirmation import confirm
@@ -29,12 +30,16 @@ from sloth.runtime.spec import load
 def load_newest(options: Options, loaded: Loaded, backup: str, *, yes: bool, allow_data_loss: bool) -> Loaded:
     """Return the spec after this computer has taken missing keys, a newer state and its files. Raises SlothError."""
     fetch_missing_keys(options, loaded, backup, allowed=allow_data_loss)
-    takeover = find_takeover(replace(options, takes_cluster_state=yes), loaded, backup, allowed=allow_data_loss)
+    takeover = find_takeover(options, loaded, backup, allowed=allow_data_loss)
     if takeover is None:
         return loaded
     changes_files = bool(takeover.folder and takeover.folder.lines)
     if takeover.copy or changes_files:
         end_dry_run(options, takeover.describe(), "The restore goes on with that state, so the nodes were not checked.")
+    # A node has written that state, which could therefore run any command on this computer.
+    if takeover.effects and (yes or isinstance(options.user, AcceptingUser)):
+        summary = f"the state in {takeover.source} acts on this computer in ways that your spec does not"
+        raise StateError("state/unapproved", summary, detail=takeover.describe(), hint="sloth state refresh")
     if (changes_files or takeover.effects) and not yes:
         confirm(options.user, f"{takeover.describe()}\nContinue?")
     if options.dry_run is None:

@@ -14,7 +14,6 @@ from sloth.model.node import Lease, Login, Node
 from sloth.model.public_key import bare
 from sloth.model.record import Record
 from sloth.node_setup.state_copy import Caller
-from sloth.runtime.confirmation import can_ask, confirm
 from sloth.runtime.lock_file import lock_path
 from sloth.runtime.logins import login_for, with_own_keys
 from sloth.runtime.machines import make_machines
@@ -99,20 +98,17 @@ class _Fetch:
             raise refusal
         context.options.user.warn(f"{summary}: {failures[0].summary}")
         if lifecycle == "creates":
-            self._confirm_new_cluster()
+            self._refuse_new_cluster()
 
-    def _confirm_new_cluster(self) -> None:
-        """Let no script found a pinned cluster again: a cloud refuses a namesake only within one account. Raises SlothError."""
-        options, exists = self._context.options, f"sloth.lock says that {self._name} exists"
-        is_remote = not all(registry.provider(pool.provider).runs_here for pool in self._context.loaded.spec.pools)
-        if self._context.command.is_preview:
-            if is_remote:
-                options.user.warn(f"{exists}, which stops `sloth up` from creating it again in a script")
-        elif can_ask(options):
-            confirm(options.user, f"{exists}. Was it deleted, so that a new one is wanted?")
-        elif is_remote:
-            detail = "if it was deleted, remove its entry under `clusters` in sloth.lock, or run `sloth up` on a terminal"
+    def _refuse_new_cluster(self) -> None:
+        """Never found a pinned cluster again: a cloud refuses a namesake only within one account. Raises StateError."""
+        context, exists = self._context, f"sloth.lock says that {self._name} exists"
+        if all(registry.provider(pool.provider).runs_here for pool in context.loaded.spec.pools):
+            return
+        if not context.command.is_preview:
+            detail = "if it was deleted, remove its entry under `clusters` in sloth.lock"
             raise StateError("state/unchecked", f"{exists}, so no second one was created", detail=detail, hint=_HINT)
+        context.options.user.warn(f"{exists}, which stops `sloth up` from creating it again")
 
     def fetch_from_taken(self, nodes: Collection[str]) -> None:
         """Fetch from hosts that were to found a cluster, and are nodes already."""

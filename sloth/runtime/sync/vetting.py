@@ -43,10 +43,13 @@ _KUBECONFIG_FIELDS = {
 def require_consent(options: Options, copy: Export, own: Record, *, asks: bool) -> None:
     """Go on if the copy does nothing new on this computer, or if the user accepts it. Raises StateError, UsageError."""
     effects = list_new_effects(options, copy, own)
-    if not effects or options.takes_cluster_state:
+    if not effects:
         return
     summary = f"the newer state of {own.cluster} acts on this computer in ways that your spec does not"
     lines = [f"last change: {copy.record.history.describe()}", *effects]
+    if options.takes_cluster_state:
+        options.user.warn("\n  ".join([f"{summary}:", *lines]))
+        return
     if not asks and copy.record.document.get("spec", {}).get("state") and not state_address(options, own.cluster):
         # A refresh would make a second record beside the shared one.
         summary = f"the state of {own.cluster} has moved, and your spec does not say where"

@@ -111,15 +111,16 @@ def test_a_folder_that_is_not_kept_is_named_and_its_files_are_not_discarded_unas
     assert "its image keeps data in /etc/gitea" in site.laptop.type("sloth up")
     site.laptop.type("sloth app exec -- sh -c 'echo first >/var/lib/gitea/kept'")
     declining = "while sleep 2; do echo n || break; done"  # sloth discards what is typed before its question
-    shown = site.laptop.type(f"{declining} | {on_terminal(f'sloth app deploy {IMAGE}:2')}", code=2)
+    shown = site.laptop.type(f"{declining} | {on_terminal(f'sloth app deploy {IMAGE}:2')}", code=15)
     assert "written to /etc/gitea are lost" in shown
+    assert "written to /etc/gitea are lost" in site.laptop.type(f"sloth app deploy {IMAGE}:2 --yes", code=15)
     assert read_images(site) == {f"{IMAGE}:1@{site.digests['1']}"}
 
 
 def test_a_second_folder_leaves_the_first_one_its_files(site, visitor):
     write_spec(site)
     assert "is down during the deploy" in site.laptop.type("sloth plan")
-    assert "keeps data in" not in site.laptop.type("sloth up")
+    assert "keeps data in" not in site.laptop.type("sloth up --allow-data-loss")
     assert site.laptop.type("sloth app exec -- cat /var/lib/gitea/kept /etc/motd").split() == ["first", "welcome"]
     assert not site.laptop.type("sloth app exec -- ls -A /var/lib/gitea/.folders")
     eventually(lambda: visitor.request("/api/healthz"))

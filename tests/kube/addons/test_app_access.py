@@ -68,6 +68,25 @@ def test_credential_deploys_rolls_back_and_restarts_and_up_keeps_the_result(app,
     assert read_images(app) == {"shop:2"} and app.read()["deployments", app.name]["replicas"] == 2
 
 
+@pytest.mark.parametrize("has_state", [True, False])
+def test_yes_does_not_delete_files_that_no_volume_keeps(app, kubeconfig, monkeypatch, has_state):
+    access = ("--yes", *(("--state-dir", app.world.options.state_dir) if has_state else ("--kubeconfig", kubeconfig)))
+    is_written = {"/var/cache/nginx": True, "/var/logbook": False}
+    monkeypatch.setattr("sloth.applications.losses.find_unkept_folders", lambda *_: is_written)
+    sloth("deploy", "shop:2", *access)
+    is_written["/var/logbook"] = True
+    for words in (("deploy", "shop:3"), ("rollback",)):
+        said = sloth(*words, *access, code=15).output
+        assert "addons/data-loss" in said and "/var/logbook" in said
+    assert "/var/logbook" in sloth("deploy", "shop:3", "--dry-run", *access).output
+    with pytest.raises(SlothError, match="destroys data"):
+        app.deploy(env={"EDITED": "yes"})
+    assert read_images(app) == {"shop:2"}
+    sloth("deploy", "shop:3", "--allow-data-loss", *access)
+    sloth("rollback", "--allow-data-loss", *access)
+    assert read_images(app) == {"shop:2"}
+
+
 def test_credential_reaches_no_other_namespace_and_can_be_revoked(app, kubeconfig):
     with Client(load(kubeconfig).connection()) as client:
         assert client.can_i("patch", "deployments", app.name) and not client.can_i("create", "ingresses", app.name)

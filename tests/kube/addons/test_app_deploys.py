@@ -195,24 +195,16 @@ def test_volume_is_opened_only_by_an_image_with_a_shell_and_no_user(app, monkeyp
         assert sum("initContainers" in pod for pod in list_pods(app)) == count
 
 
-def test_only_a_person_is_asked_before_a_domain_or_database_goes(app):
+def test_plan_names_a_domain_and_a_database_that_go_and_nobody_is_asked(app):
     class Refusing(User):
         can_answer = True
 
-        def ask(self, question):
-            self.question = question
-            return False
-
-    before, person = app.read(), Refusing()
     app.write(domain="example.org", database="")
     app.world.spec.write_text(app.world.spec.read_text().replace('"database": "", ', ""))
-    options = replace(app.world.options, user=person)
-    show_plan(options)
-    with pytest.raises(SlothError, match="not confirmed"):
-        bring_up(options, yes=False)
-    assert app.read() == before
-    assert "example.com is no longer served" in person.question and f"{app.name}-db is deleted" in person.question
-    bring_up(replace(options, user=User()), yes=False)
+    options = replace(app.world.options, user=Refusing())
+    plan = json.dumps(show_plan(options).data, default=str)
+    assert "example.com is no longer served" in plan and f"{app.name}-db is deleted" in plan
+    bring_up(options, yes=False)
     assert ("statefulsets", f"{app.name}-db") not in app.read()
 
 

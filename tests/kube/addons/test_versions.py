@@ -177,13 +177,12 @@ def refused(*_words):
     raise KubernetesError("kube/not-healthy", "it failed", hint="sloth health")
 
 
-@pytest.mark.parametrize(("answer", "after"), [("y", "v1.2.0"), ("", "v1.3.0")])
-def test_a_failed_upgrade_asks_on_a_terminal(newer, monkeypatch, capsys, answer, after):
+@pytest.mark.parametrize(("back", "after"), [(True, "v1.2.0"), (False, "v1.3.0")])
+def test_only_the_flag_rolls_a_failed_upgrade_back(newer, monkeypatch, back, after):
     monkeypatch.setattr("sloth.catalogue.live.Installer.install", refused)
-    monkeypatch.setattr("sys.stdin", SimpleNamespace(isatty=lambda: True, readline=lambda: answer))
+    monkeypatch.setattr("sys.stdin", SimpleNamespace(isatty=lambda: True, readline=lambda: "y"))
     with pytest.raises(KubernetesError):
-        verbs.upgrade_addon(newer.options, "hello", to="", back=False)
-    assert "Go back to hello v1.2.0?" in capsys.readouterr().err
+        verbs.upgrade_addon(newer.options, "hello", to="", back=back)
     assert newer.state.load().addons == {"hello": after}
 
 

@@ -8,7 +8,7 @@ from sloth.clouds.choose import Attempts, choose, pool_of
 from sloth.clouds.refusals import Choice, NoCapacity, refused_choices
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
-from sloth.errors import ConfigError, MachinesError, UsageError
+from sloth.errors import ConfigError, MachinesError
 from sloth.model.phase import ChoosePlacements, MakeMachines, Say, SurveyMachines
 from sloth.model.user import User
 from sloth.phases.machines import Machines
@@ -68,19 +68,13 @@ def test_each_choice_is_tried_once_and_later_nodes_begin_with_the_first(world):
     assert sizes(world) == ["big", "big", "small"]
 
 
-class Thrifty(User):
+class Refusing(User):
     can_answer = True
 
-    def ask(self, question):
-        return question != "Order big for 15.00 EUR a month more?"
 
-
-@pytest.mark.parametrize(("user", "yes"), [(Thrifty(), True), (User(), False)])
-def test_a_dearer_size_needs_a_yes_only_from_somebody_who_can_be_asked(world, user, yes):
-    with pytest.raises(UsageError, match="big was not ordered"):
-        bring_up(replace(world.options, user=Thrifty()), yes=False)
-    assert "big" not in sizes(world) and not refused_choices(world.state.load(), "local")
-    bring_up(replace(world.options, user=user), yes=yes)
+@pytest.mark.parametrize("user", [Refusing(), User()])
+def test_more_expensive_size_of_the_spec_needs_no_answer(world, user):
+    bring_up(replace(world.options, user=user), yes=False)
     assert sizes(world) == ["big", "big"]
 
 
