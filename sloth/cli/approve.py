@@ -81,12 +81,15 @@ def _carry_out(options: Options, kept: StoredPlan, member: str, wait: float) -> 
     async def work(scope: Scope) -> Approval:
         return await approve(replace(scope, actor=Actor(member)), kept.plan.digest, wait=wait, say=options.user.notify)
 
-    before = os.environ.get("KUBECONFIG", "")
-    os.environ["KUBECONFIG"] = origin.kubeconfig or before
+    before = os.environ.get("KUBECONFIG")
+    if origin.kubeconfig:
+        os.environ["KUBECONFIG"] = origin.kubeconfig
     try:
         return run_in_cluster(options, origin.source, origin.name, "", work)
     finally:
-        os.environ["KUBECONFIG"] = before  # a conversation stays with its cluster
+        os.environ.pop("KUBECONFIG", None)  # a conversation stays with its cluster
+        if before:
+            os.environ["KUBECONFIG"] = before
 
 
 def _report(done: Approval) -> Outcome:

@@ -50,11 +50,11 @@ def run_in_cluster(options: Options, source: Source, name: str, namespace: str, 
 
 def choose_cluster(options: Options, context: str, kubeconfig: Path | None = None) -> tuple[Options, Source, str]:
     """The options with the spec's files, if these chose it; its source; its name there. Raises SlothError."""
-    from sloth.runtime.context_choice import choose_spec_or_context
+    from sloth.runtime.spec_search import names_cluster
 
     if kubeconfig:
         os.environ["KUBECONFIG"] = str(kubeconfig)
-    if context or kubeconfig or not (options.cluster or choose_spec_or_context(options).from_spec):
+    if context or kubeconfig or not names_cluster(options):
         from sloth.kube.kubeconfig import load
 
         return options, "context", load(kubeconfig).connection(context).name

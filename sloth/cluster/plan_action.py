@@ -54,8 +54,6 @@ def show_plan(
             plan = replace(plan, saved=PlanFile(file=str(out), digest=save(out, content)))
         for text in (*_warn_of_stand_in(found), *describe_import(found.cluster.record)):
             options.user.warn(text)
-        if out and options.empty_targets:
-            options.user.warn("an empty value stops `sloth up` from applying this plan with the same options")
         # The terminal warns about an untested addon only until it is applied, but machine-readable output always has the warning.
         warnings = [found.new_overlays, *check_addons(found.cluster.spec, found.cluster.record, PLAN)]
         warnings = list(dict.fromkeys(filter(None, [*warnings, *options.user.list_warnings()])))

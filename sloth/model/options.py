@@ -34,7 +34,6 @@ class Options:
     timeout_factor: str = ""  # as typed; empty = that of the environment
     lock_wait: LockWait = field(default_factory=LockWait, compare=False, repr=False)  # servers never wait
     command: tuple[str, ...] = ()  # the words after `sloth`, as typed
-    empty_targets: tuple[str, ...] = ()  # options and arguments whose value is empty: see sloth.runtime.empty_targets
     log_file: bool = True  # off in a server: a run's log takes over the logging of its whole process
     log_name: str = ""  # in place of the verb, so that runs of a timer displace only their own logs
     user: User = field(default_factory=User, compare=False, repr=False)  # sees progress and answers questions

@@ -19,12 +19,12 @@ import typer
 from typer._click import exceptions as click
 from typer.core import TyperCommand, TyperGroup
 
-from sloth.model import flags, limits
+from sloth.model import limits
 from sloth.model.commands import list_idle_options
 from sloth.model.options import YAML_SUFFIXES, Options, Outcome
 from sloth.model.words import printable
 from sloth.runtime.duration_option import Duration, find_durations
-from sloth.runtime.empty_targets import TARGET_OPTIONS, refuse_empty_targets, warn_of_empty_targets
+from sloth.runtime.empty_targets import TARGET_OPTIONS, refuse_empty_targets
 from sloth.runtime.flags import Json, output_format_flag
 from sloth.runtime.forwarded_words import find_misread_option
 from sloth.runtime.help_text import PANEL, format_command
@@ -96,8 +96,6 @@ SpecFile = Annotated[Path | None, typer.Argument(metavar="[FILE]", help="Cluster
 _TYPED: ContextVar[tuple[str, ...]] = ContextVar("typed", default=())
 _NAME: ContextVar[str] = ContextVar("name", default="")
 _EMPTY: ContextVar[tuple[str, ...]] = ContextVar("empty", default=())
-# These commands delete and deploy without `--allow-data-loss`, because the applied spec or an approval is their consent.
-_UNATTENDED = ("maintain", "reconcile")
 
 
 def _shared(panel: str = PANEL, output: Any = Output) -> list[inspect.Parameter]:
@@ -157,7 +155,7 @@ def verb(
             }
             shared["verbose"] = values.pop("verbose") or shared["debug"]
             files = tuple(values.pop("files") or ())
-            options = with_terminal(Options(files=files, command=_TYPED.get(), empty_targets=_EMPTY.get(), **shared))
+            options = with_terminal(Options(files=files, command=_TYPED.get(), **shared))
 
             def work() -> Outcome:
                 for key, duration in durations.items():
@@ -199,13 +197,16 @@ def _run_verb(function: Callable[..., Outcome], options: Options, values: dict[s
     # In an annotation, an option's first spelling is its `default`.
     declared = [(name, each) for name in values for each in getattr(hints.get(name), "__metadata__", ())]
     parameters = {str(each.default): name for name, each in declared if isinstance(each, typer.models.OptionInfo)}
+    is_selected = options.files or options.env or options.cluster or values.get("kubeconfig")
+    refuse_empty_targets(
+        _EMPTY.get(),
+        uses_data_dir=not options.state_dir and "--state-dir" not in list_idle_options(_NAME.get()),
+        uses_kubeconfig="kubeconfig" in values and not is_selected,
+    )
     if options.env and options.cluster:
         from sloth.runtime.overlays import refuse_other_cluster
 
         refuse_other_cluster(options)
-    if flags.ALLOW_DATA_LOSS in parameters or _NAME.get() in _UNATTENDED:
-        refuse_empty_targets(options)
-    warn_of_empty_targets(options, context=values.get("context"), kubeconfig=values.get("kubeconfig"))
     return run_logged(options, _NAME.get(), values, parameters, lambda: run_with_waivers(attempt, options, values, parameters))
 
 

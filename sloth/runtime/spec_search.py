@@ -38,8 +38,8 @@ def find_spec_files(options: Options) -> tuple[Path, ...]:
 
 
 def names_cluster(options: Options) -> bool:
-    """Tell whether an option or the folder names a cluster."""
-    return bool(options.cluster or find_spec_files(options))
+    """Tell whether an option or the folder names a cluster. Only otherwise does the kubeconfig's current context count."""
+    return bool(options.cluster or options.env or find_spec_files(options))
 
 
 def find_remembered_spec(options: Options, cluster: str) -> tuple[Path, ...]:

@@ -1,4 +1,4 @@
-"""An unset variable in a script never sends a command that deletes, restores or deploys to its default target."""
+"""An unset variable in a script never sends a command to its default target."""
 
 import json
 
@@ -44,12 +44,19 @@ def test_destructive_command_refuses_each_empty_target(world, envelope, name):
     assert world.machines.survey() == []
 
 
-def test_other_commands_continue_and_name_the_cluster(world, sloth):
-    assert sloth("up").exit_code == 0
-    for words in (["status", "--env", ""], ["plan", "--cluster", ""], ["nodes", "list", "--state", ""]):
-        done = sloth(*words)
-        assert done.exit_code == 0, done.output
-        assert f"{words[-2]} is empty" in done.stderr and "continuing with the cluster demo" in done.stderr
+@pytest.mark.parametrize("command", ["status", "plan", "nodes exec hostname", "nodes reboot work-1", "app run shop", "stop"])
+def test_other_commands_refuse_too(world, sloth, command):
+    for option in ("--env", "--cluster", "--state"):
+        done = sloth(*command.split(), option, "")
+        assert (done.exit_code, f"{option} is empty" in done.stderr) == (2, True)
+
+
+@pytest.mark.parametrize(("variable", "command"), [("SLOTH_DATA_DIR", "up"), ("KUBECONFIG", "app restart")])
+def test_empty_variable_is_refused(world, sloth, monkeypatch, capsys, variable, command):
+    monkeypatch.setenv(variable, "")
+    done = sloth(*command.split())
+    assert (done.exit_code, f"${variable} is empty" in done.stderr, world.machines.survey()) == (2, True, [])
+    assert (run_kube(["cordon", "work-1"]), f"${variable} is empty" in capsys.readouterr().err) == (2, True)
 
 
 def test_forwarded_words_and_idle_options_may_be_empty(world, sloth):
@@ -65,8 +72,10 @@ def test_kube_follows_the_same_rule(world, tmp_path, monkeypatch, capsys):
         (tmp_path / "kubeconfig").write_text(json.dumps(config))
         monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
         assert run_kube(["create", "configmap", "notes"]) == 0
-        for option in ("--env", "--cluster", "--context", "-n"):
-            assert run_kube(["delete", "configmap", "notes", option, ""]) == 2
-        capsys.readouterr()
-        assert run_kube(["get", "configmap", "notes", "--context", ""]) == 0
-        assert f"continuing with the context {config['current-context']}" in capsys.readouterr().err
+        requests = len(server.requests)
+        for line in ("delete configmap notes", "label configmap notes a=b", "scale deployment web --replicas 0", "drain work-1"):
+            for words in (["--env", ""], ["--cluster", ""], ["--context", ""], ["-n", ""], [""]):
+                assert (run_kube([*line.split(), *words]), "is empty" in capsys.readouterr().err) == (2, True), (line, words)
+        assert len(server.requests) == requests
+        assert run_kube(["get", "configmap", "notes", "--context", "", "-n", ""]) == 0
+        assert run_kube(["config", "set-context", "--current", "--namespace", ""]) == 0

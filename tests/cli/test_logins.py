@@ -31,8 +31,8 @@ REFUSED = {
         [f"--group=team-{number}" for number in range(33)],
     ],
     "kubeconfig/ttl": [["--user", "ana", "--ttl", ttl] for ttl in ("9m", "31d", "0", "-1h", "soon")],
+    "usage/command-line": [["--user", ""]],
     "kubeconfig/options": [
-        ["--user", ""],
         ["--ttl", ""],
         ["--ttl", "1h"],
         ["--tenant", "shop"],

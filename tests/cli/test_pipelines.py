@@ -187,9 +187,9 @@ def test_job_fails_if_a_pod_without_a_controller_stops_up(world, sloth, forge, r
     assert (run("plan"), "The merge applies nothing" in forge.comments[-1]["body"]) == (1, True)
 
 
-def test_job_fails_if_the_merge_would_refuse_an_empty_value(forge, action):
-    assert forge.github(action, "pull_request", 1, install="", arguments="--env=")[0] == 1
-    assert "--env is empty" in forge.comments[-1]["body"]
+def test_job_fails_for_an_empty_value(forge, action):
+    code, log = forge.github(action, "pull_request", 1, install="", arguments="--env=")
+    assert (code != 0, "--env is empty" in log) == (True, True)
 
 
 @pytest.mark.needs("curl")

@@ -13,9 +13,6 @@ from sloth.cli.scope import choose_cluster
 from sloth.config.secret_files import with_secret_files
 from sloth.config.tree import Mark, build_tree
 from sloth.model.options import Options
-from sloth.model.record import Record
-from sloth.model.secret import Secret
-from sloth.runtime.context_choice import choose_spec_or_context
 from sloth.runtime.prompts import TerminalUser
 from sloth.runtime.spec_search import find_nearest_spec
 from sloth.testing.kube import FakeKube
@@ -24,7 +21,6 @@ COVERS = (
     "sloth/runtime/second_spec.py",
     "sloth/runtime/spec_search.py",
     "sloth/runtime/spec_place.py",
-    "sloth/runtime/context_choice.py",
     "sloth/runtime/spec.py",
     "sloth/cli/scope.py",
     "sloth/cluster/down_action.py",
@@ -171,13 +167,8 @@ def test_import_in_a_subfolder_hides_no_spec(world, sloth):
     assert Path("sloth.yaml").is_file()
 
 
-@pytest.mark.parametrize("answer", [None, True, False])
-def test_kube_below_a_folder_names_another_cluster_and_asks_before_a_write(world, monkeypatch, capsys, answer):
+def test_nearest_spec_wins_over_the_current_context_in_a_subdirectory(world, monkeypatch, capsys):
     enter(world.directory / "deploy")
-    assert choose_cluster(Options(), "")[1:] == ("record", "demo")
-    asked = []
-    monkeypatch.setattr(TerminalUser, "can_answer", answer is not None)
-    monkeypatch.setattr(TerminalUser, "ask", lambda _, question: asked.append(question) or answer)
     monkeypatch.setenv("KUBECONFIG", "config")
     with FakeKube(token="example") as server:
         config = {
@@ -187,26 +178,9 @@ def test_kube_below_a_folder_names_another_cluster_and_asks_before_a_write(world
             "contexts": [{"name": "production", "context": {"cluster": "p", "user": "p"}}],
         }
         Path("config").write_text(json.dumps(config))
-        for name in "ab":
-            assert run_kube(["create", "configmap", name, "--context", "production"]) == 0
-        assert run_kube(["get", "configmaps"]) == 0
-        assert not asked and capsys.readouterr().err.count("using the context production") == 1
-        code = run_kube(["label", "configmap", "a", "b", "x=y"])
-        assert (code == 0) == any(method == "PATCH" for method, _ in server.requests) == (answer is not False)
-        assert len(asked) == (answer is not None)
-        assert choose_cluster(Options(), "")[1:] == ("context", "production")
-
-
-@pytest.mark.parametrize(("namespace", "from_spec"), [("default", True), ("shop", False)])
-def test_context_of_the_same_cluster_needs_no_question_and_keeps_its_namespace(world, monkeypatch, namespace, from_spec):
-    config = {
-        "current-context": "demo",
-        "clusters": [{"name": "d", "cluster": {"server": "https://127.0.0.1:1", "certificate-authority-data": "Y2E="}}],
-        "users": [{"name": "d", "user": {"client-certificate-data": "Y2VydA==", "client-key-data": "bm90IGEga2V5"}}],
-        "contexts": [{"name": "demo", "context": {"cluster": "d", "user": "d", "namespace": "default"}}],
-    }
-    world.state.save(Record(cluster="demo", kubeconfig=Secret(json.dumps(config))))
-    enter(world.directory / "deploy")
-    Path("config").write_text(json.dumps(config).replace("default", namespace))
-    monkeypatch.setenv("KUBECONFIG", "config")
-    assert choose_spec_or_context(Options()) == (from_spec, None)
+        assert run_kube(["create", "configmap", "notes"]) == 2
+        assert "demo has no kubeconfig yet" in capsys.readouterr().err and not server.requests
+        assert choose_cluster(Options(), "")[1:] == ("record", "demo")
+        assert run_kube(["create", "configmap", "notes", "--context", "production"]) == 0
+        world.spec.unlink()
+        assert run_kube(["delete", "configmap", "notes"]) == 0

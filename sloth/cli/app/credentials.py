@@ -13,7 +13,6 @@ from sloth.errors import UsageError
 from sloth.files.yaml_text import yaml_text
 from sloth.model.options import Options, Outcome
 from sloth.runtime.api_access import is_api_closed
-from sloth.runtime.empty_targets import refuse_empty_targets
 from sloth.runtime.spec import cluster_name, peek_record
 
 _NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
@@ -22,7 +21,7 @@ _MIN_SECONDS = 600  # that the API server accepts
 
 def grant_access(options: Options, name: str, holder: str, seconds: float) -> Outcome:
     """Return a kubeconfig for the holder as the command's output. Raises SlothError."""
-    _check_names(options, holder)
+    _check_names(holder)
     if seconds < _MIN_SECONDS:
         raise UsageError("usage/command-line", "--ttl must be at least 10m", hint="sloth app grant --help")
     app, _, target = find_app(options, [name], (), "grant")
@@ -50,7 +49,7 @@ def grant_access(options: Options, name: str, holder: str, seconds: float) -> Ou
 
 def revoke_access(options: Options, name: str, holder: str) -> Outcome:
     """Invalidate all kubeconfigs of the holder for this application. Raises SlothError."""
-    _check_names(options, holder, name)
+    _check_names(holder, name)
     cluster = cluster_name(options)
     with KubeTarget(replace(options, cluster=cluster)).client(warns=False) as client:
         others = revoke_tokens(name, holder, client)
@@ -60,8 +59,7 @@ def revoke_access(options: Options, name: str, holder: str) -> Outcome:
     return Outcome("AppAccessRevoked", data={"app": name, "user": holder}, text=text)
 
 
-def _check_names(options: Options, *names: str) -> None:
-    refuse_empty_targets(options)
+def _check_names(*names: str) -> None:
     for name in names:
         if not _NAME.fullmatch(name):
             summary = f"`{name[:80]}` is not a valid name: use lowercase letters, digits and hyphens"

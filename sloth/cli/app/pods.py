@@ -26,7 +26,6 @@ from sloth.kube.workloads.log_lines import LogOptions
 from sloth.model.options import Options, Outcome
 from sloth.model.words import format_age
 from sloth.operations.addons.app_actions import choose_application, find_cluster
-from sloth.runtime.empty_targets import refuse_empty_targets
 from sloth.runtime.overlays import confirm_selected_overlays
 
 
@@ -103,7 +102,6 @@ def _show_saved(app: Application, process: str, lines: Sequence[str], what: str,
 
 def restart_app(options: Options, name: str, access: Access) -> Outcome:
     """Raises SlothError."""
-    refuse_empty_targets(options)
     app, _, target = find_app(options, [name], (), "restart", access)
     with open_interruptible(target, "app-restart") as client, lock_application(app, client, target.say):
         Switch(app, client, target.say).restart()

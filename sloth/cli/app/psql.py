@@ -19,7 +19,6 @@ from sloth.cli.app.pods import find_app, run_attached
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.empty_targets import refuse_empty_targets
 
 _BLOCK = 1 << 16
 _PACKERS = {b"\x28\xb5": "zstd", b"\x04\x22": "lz4", b"\xfd7": "xz", b"BZ": "bzip2"}
@@ -43,7 +42,6 @@ def open_database(
     if not head.strip():
         raise refuse_dump("stdin is empty", "The command that writes it may have failed.")
     if kind := detect_format(head):
-        refuse_empty_targets(options)
         return _load(app, target, kind, chain([head], blocks), yes=yes)
     command = ["psql", "--set=ON_ERROR_STOP=1", "--file=-"]
     with target.client() as client, client.start(pod, command, container=CONTAINER, stdin=True) as process:

@@ -19,13 +19,16 @@ from sloth.cli.kube.target import Clusters, Common, KubeTarget
 from sloth.errors import KubernetesError, ManyErrors, SlothError, UsageError
 from sloth.model.options import Options, Outcome
 from sloth.model.secret import MASK
-from sloth.runtime.empty_targets import TARGET_OPTIONS, refuse_empty_targets, warn_of_empty_targets
+from sloth.runtime.empty_targets import TARGET_OPTIONS, refuse_empty_targets
 from sloth.runtime.prompts import say, with_terminal
 from sloth.runtime.run_command import execute
 
 SECRET_OPTIONS = ("--token", "--password", "--docker-password", "--from-literal", "--helm-set")  # whatever their values are
-# These verbs delete, restore or deploy, as do all forms of `create`.
-_DESTRUCTIVE_VERBS = ("apply", "delete", "drain", "replace", "rollback", "rollout undo", "run", "set image")
+_READING_VERBS = frozenset({
+    "api-resources", "api-versions", "apply view-last-applied", "can-i", "cluster-info", "describe", "diff", "events", "explain",
+    "get", "logs", "rollout history", "rollout status", "top", "version", "wait", "whoami",
+    "config current-context", "config get-clusters", "config get-contexts", "config get-users", "config view",
+})  # fmt: skip
 
 
 def run(words: Sequence[str]) -> int:
@@ -45,8 +48,7 @@ def run(words: Sequence[str]) -> int:
         sys.stdout.write(help_of(parser))
         return 0
     common = msgspec.structs.asdict(Common(**parser.bound(Common, values)))
-    empty = tuple(sorted(TARGET_OPTIONS.intersection(parser.empty_options)))
-    options = with_terminal(Options(**common | {"env": parser.overlay or common["env"]}, empty_targets=empty))
+    options = with_terminal(Options(**common | {"env": parser.overlay or common["env"]}))
     target = KubeTarget(options, **parser.bound(KubeTarget, values))
     if values.get("--record"):
         target.once.command_line = _without_secrets(words)
@@ -61,15 +63,12 @@ def run(words: Sequence[str]) -> int:
 def _run_verb(parser: Parser, values: dict[str, Any], target: KubeTarget, words: Sequence[str]) -> Outcome:
     """Hints of failures name the cluster. Raises SlothError, ManyErrors."""
     verb = parser.verb
-    is_destructive = verb.name in _DESTRUCTIVE_VERBS or verb.name.startswith("create")
-    if is_destructive:
-        refuse_empty_targets(target.options)
+    _check_targets(parser, target)
     if target.options.env:
         from sloth.runtime.overlays import confirm_selected_overlays, refuse_other_cluster
 
         refuse_other_cluster(target.options)
-        confirm_selected_overlays(target.options, asks=is_destructive and not values.get("--yes"))
-    warn_of_empty_targets(target.options, context=target.context, kubeconfig=target.kubeconfig)
+        confirm_selected_overlays(target.options, asks=verb.name not in _READING_VERBS and not values.get("--yes"))
     try:
         given = parser.bound(verb.function, values)  # here, where a wrong value is reported as every other failure
         if not verb.many or {"--clusters", "--all-clusters"}.isdisjoint(values):
@@ -83,6 +82,18 @@ def _run_verb(parser: Parser, values: dict[str, Any], target: KubeTarget, words:
         guide(target, error)
         name_kubectl(error, words)
         raise
+
+
+def _check_targets(parser: Parser, target: KubeTarget) -> None:
+    """Raise UsageError for an empty target, except where kubectl gives the empty value a harmless meaning."""
+    name, options = parser.verb.name, target.options
+    if name in _READING_VERBS:
+        return
+    empty = sorted(TARGET_OPTIONS.intersection(parser.empty_options)) + ["an argument"] * parser.has_empty_argument
+    if name.startswith("config "):  # `config set-context --namespace ""` clears a setting
+        empty = [option for option in empty if option == "--kubeconfig"]
+    is_selected = options.cluster or options.env or target.kubeconfig or target.login.server
+    refuse_empty_targets(empty, uses_data_dir=not options.state_dir, uses_kubeconfig=not is_selected)
 
 
 def _without_secrets(words: Sequence[str]) -> str:

@@ -44,6 +44,7 @@ class Parser(argparse.ArgumentParser):
         """All options. A verb's own option hides a global one of the same name, as `--user` of `create rolebinding` does."""
         self.overlay = ""  # the common option --env, in a verb that also has its own --env
         self.empty_options: list[str] = []
+        self.has_empty_argument = False
         self.sections: dict[str, Any] = {}
         self.parts: dict[Callable[..., Any], Parameters] = {}
         functions: list[Callable[..., Any]] = [verb.function, KubeTarget, Common, *([Clusters] if verb.many else [])]
@@ -112,6 +113,7 @@ class Parser(argparse.ArgumentParser):
             if name not in self.by_name:
                 self._check_foreign(name, text, say)
         values = self._assign(before, after)
+        self.has_empty_argument = not all(map(str.strip, before))
         for name, text in options:
             parameter = self.by_name.get(name)
             if parameter and text is not None and not text.strip():

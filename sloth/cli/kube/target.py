@@ -19,8 +19,8 @@ from sloth.model.options import Options
 from sloth.model.words import printable
 from sloth.runtime.clusters import Fleet, Selection
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.context_choice import ClusterChoice, choose_spec_or_context
 from sloth.runtime.prompts import say
+from sloth.runtime.spec_search import names_cluster
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -166,14 +166,6 @@ class KubeTarget(msgspec.Struct, frozen=True):
         """The user's clusters."""
         return self.shared("fleet", lambda: Fleet(self.options))
 
-    @property
-    def choice(self) -> ClusterChoice:
-        """What the folder selects, where no option does. Raises SlothError."""
-        if self.options.cluster or self.context or self.kubeconfig or self.login.server or self.via_ssh:
-            return ClusterChoice(from_spec=False)
-        has_login = self.login != Login()
-        return self.shared("choice", lambda: choose_spec_or_context(self.options, has_login=has_login))
-
     def selection(self) -> Selection:
         """The cluster and user that the options select. Raises UsageError."""
         if self.options.env and (self.context or self.kubeconfig or self.login.server):
@@ -185,11 +177,12 @@ class KubeTarget(msgspec.Struct, frozen=True):
             raise UsageError("kube/as-extra", summary, hint="add --as USER")
         if self.user:
             acting_as = Impersonation(self.user, tuple(self.groups or ()), self.as_uid, _extra(self.as_extra or ()))
+        is_named = self.options.cluster or self.context or self.kubeconfig or self.login.server or self.via_ssh
         return Selection(
             cluster=self.options.cluster,
             context=self.context,
             kubeconfig=self.kubeconfig,
-            from_spec=self.choice.from_spec,
+            from_spec=not is_named and names_cluster(self.options),
             namespace=self.namespace,
             via_ssh=self.via_ssh,
             acting_as=acting_as,
@@ -211,8 +204,6 @@ class KubeTarget(msgspec.Struct, frozen=True):
         It warns before each request of what that destroys. A verb that names all losses before it asks turns `warns` off.
         """
         observers: list[Observer] = [self.once.metrics] if self.once.metrics else []
-        if self.choice.other:
-            observers.append(self.choice.other)
         if self.verbosity >= _REQUEST_LEVEL:
             from sloth.cli.kube.request_log import RequestLog
 

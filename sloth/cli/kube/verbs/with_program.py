@@ -18,8 +18,6 @@ def with_program(target: KubeTarget, command: Command) -> Outcome:
     from sloth.runtime.programs.child import run_child
     from sloth.runtime.programs.pinned import find_program
 
-    if target.choice.other:  # later the program has the terminal
-        target.choice.other.confirm()
     with target.client() as client:
         program = find_program(command[0], client)
         with grant_access(client) as environment:

@@ -20,13 +20,11 @@ from sloth.kube.wire import Object
 from sloth.model.architecture import AMD64, ARCHITECTURES
 from sloth.model.options import Options
 from sloth.operations.micro.images.delivery import MICRO_DEPLOY, find_tool
-from sloth.operations.micro.project import find_project_file
 from sloth.phases.looks import connect_phases
 from sloth.runtime.clusters import Fleet, Selection
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.context_choice import ClusterChoice, choose_spec_or_context
-from sloth.runtime.spec import DEFAULT_SPEC, cluster_name, known_spec, state_of
-from sloth.runtime.spec_search import find_nearest_spec
+from sloth.runtime.spec import cluster_name, known_spec, state_of
+from sloth.runtime.spec_search import names_cluster
 
 T = TypeVar("T")
 _CLUSTER_COMMANDS = ("sloth kube ", "sloth micro deploy", "sloth micro secret ", "sloth micro events ")
@@ -134,11 +132,9 @@ class Target:
 @contextmanager
 def open_target(options: Options, where: Where) -> Iterator[Target]:
     """Raises SlothError."""
-    options = _with_project_spec(options)
     fleet = Fleet(options)
-    selection, choice = _select_cluster(options, where)
-    observers = [choice.other] if choice.other else []
-    with _suggest_cluster(fleet, where), fleet.open_client(selection, observers=observers) as client:
+    selection = _select_cluster(options, where)
+    with _suggest_cluster(fleet, where), fleet.open_client(selection) as client:
         is_selected = fleet.is_managed(selection)
         name = cluster_name(options) if is_selected else client.connection.name
         own = None
@@ -155,26 +151,16 @@ def open_target(options: Options, where: Where) -> Iterator[Target]:
 
 def complete_command(command: str, options: Options, where: Where) -> str:
     """Add the options that chose cluster and namespace to a command for a warning or a note. No cluster is asked."""
-    with_spec, cluster = _with_project_spec(options), options.cluster
+    cluster = options.cluster
     with suppress(SlothError):  # an export needs no valid spec
-        if Fleet(with_spec).is_managed(_select_cluster(with_spec, where)[0]):
-            cluster = cluster_name(with_spec)
+        if Fleet(options).is_managed(_select_cluster(options, where)):
+            cluster = cluster_name(options)
     return with_options(where.complete_hint(command, cluster), options)
 
 
-def _select_cluster(options: Options, where: Where) -> tuple[Selection, ClusterChoice]:
-    is_named = options.cluster or where.context or where.kubeconfig
-    choice = ClusterChoice(from_spec=False) if is_named else choose_spec_or_context(options)
-    selection = Selection(cluster=options.cluster, context=where.context, kubeconfig=where.kubeconfig, from_spec=choice.from_spec)
-    return selection, choice
-
-
-def _with_project_spec(options: Options) -> Options:
-    """A project is found from the folders below it. So is its cluster, or the current context would get the change."""
-    project, spec = find_project_file(Path()), find_nearest_spec()
-    if options.cluster or options.files or not (project and spec) or spec == DEFAULT_SPEC:
-        return options
-    return replace(options, files=(project.parent / spec.name,)) if spec.parent.samefile(project.parent) else options
+def _select_cluster(options: Options, where: Where) -> Selection:
+    from_spec = not (options.cluster or where.context or where.kubeconfig) and names_cluster(options)
+    return Selection(cluster=options.cluster, context=where.context, kubeconfig=where.kubeconfig, from_spec=from_spec)
 
 
 @contextmanager
