@@ -106,6 +106,9 @@ class TemplateAddon(ExternalAddon):
         self._journal = parse_journal(journal if self._live_web else None)
         folders, warn = list_folders(entry.values), self._warnings.append
         secrets = complete_secrets(entry, source.app_secrets, client, warn)
+        main = self._fetcher.read_main_values([entry.env_file, *(each.get("env", "") for each in entry.secrets.values())])
+        if shared := sorted(name for name, value in secrets.variables.items() if value in main):
+            warn(f"these secrets equal the main cluster's: {', '.join(shared)}")
         self._outdated = list_outdated(entry, secrets, client, replaced=self._journal.replaced_secrets, key=self._key)
         if entry.is_deploy:
             secrets, self._outdated = keep_newer_secrets(entry, secrets, self._outdated, client, warn), []

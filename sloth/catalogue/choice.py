@@ -171,6 +171,12 @@ class Chosen:
                 warnings[:] = list_older_cilium_warnings(self.implied_if_new, self.spec.values.get("chart", {}))
             if self.name == DNS_CACHE:
                 live = replace(live, cluster=without_unknown_redirect(live.cluster, client, notes))
+            if fetcher.replaced and (self.addon.secrets() or self.name == UI):
+                from sloth.catalogue.present_secrets import read_rendered_secrets  # only an environment loads it
+
+                render_with = partial(live.objects, delivery, key=key, secrets=True)
+                present = read_rendered_secrets(self.name, lambda reveal: render_with(reveal=reveal), fetcher.replaced, client)
+                fetcher.offer_present(self.spec, present)
             return live.objects(delivery, key=key, secrets=True, chart=chart, reveal=partial(fetcher.secret, self.spec))
 
         return Installation(

@@ -70,6 +70,11 @@ class ExternalAddon:
         self._release = ReleaseIdentity.of(spec)
         self._warnings: list[str] = []
         entry = keep_chart_version(wanted, client, self._warnings.append)
+        self._fetcher = wanted.fetcher
+        if spec.chart and spec.secrets and wanted.fetcher.replaced:
+            from sloth.catalogue.present_secrets import read_chart_secrets  # only an environment loads it
+
+            wanted.fetcher.offer_present(spec, read_chart_secrets(spec, wanted.fetcher.replaced, key, client))
         source = wanted.fetcher.fetch(entry.spec)
         self._warnings += source.warnings
         self._chart: ChartRelease | None = None

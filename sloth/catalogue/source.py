@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
@@ -87,6 +87,7 @@ class Fetcher(Protocol):
     """Reads what addons need from this machine and from servers."""
 
     samples: dict[str, Sample]  # by addon: what this run, or the plan that it applies, has rendered
+    replaced: Mapping[str, Mapping[str, Any]]  # as in `sloth.model.options.Environment`
 
     def fetch(self, spec: AddonSpec) -> Source:
         """The same content for the whole run. Raises SlothError."""
@@ -96,6 +97,12 @@ class Fetcher(Protocol):
 
     def secret(self, spec: AddonSpec, reference: Mapping[str, Any]) -> str:
         """The value of an addon's secret reference; its files are next to the spec. Raises CredentialsError."""
+
+    def offer_present(self, spec: AddonSpec, values: Mapping[str, str]) -> None:
+        """Supply the values that the cluster has, by variable. `secret` returns them if the environment's variable is unset."""
+
+    def read_main_values(self, sources: Iterable[str]) -> set[str]:
+        """Return the main cluster's values for these variables and files of an environment, as far as this computer has them."""
 
 
 def missing_version(spec: AddonSpec) -> ConfigError:

@@ -84,7 +84,7 @@ def _list_entries(holder: Any, key: str) -> list[dict[str, Any]]:
 
 def _list_in_spec(options: Options, key: str) -> list[dict[str, Any]]:
     files = find_spec_files(options)
-    if options.cluster and peek_spec(files, options.env).name != options.cluster:
+    if options.cluster and not peek_spec(files, options.env).may_select(options.cluster):
         return []
     return _list_entries(peek_document(files, options.env).get("spec"), key)
 

@@ -332,7 +332,7 @@ def _find_machines(
 
     Raises StateError if the cluster exists but has no state here.
     """
-    if not force and not _has_record(context) and (namesakes := accounts.namesakes()):
+    if not force and not _has_record(context) and (namesakes := accounts.namesakes() or _list_environment(context)):
         advice = "if it is yours and its state is lost, `sloth down --force` deletes it"
         raise StateError(
             "down/no-record",
@@ -351,6 +351,11 @@ def _find_machines(
         made = replace(made, trouble=_NO_RECORD)
     accounts.announce(made)
     return context.resources(names) if made.going or made.disks or made.retained or made.trouble else going, made
+
+
+def _list_environment(context: RunContext) -> list[str]:
+    """List the machines with an environment's name. sloth may have derived that name, so it does not prove whose they are."""
+    return context.resources([]) if context.loaded.environment.file else []
 
 
 def _find_managed(

@@ -55,10 +55,10 @@ def show_plan(
         for text in (*_warn_of_stand_in(found), *describe_import(found.cluster.record)):
             options.user.warn(text)
         # The terminal warns about an untested addon only until it is applied, but machine-readable output always has the warning.
-        warnings = [found.new_overlays, *check_addons(found.cluster.spec, found.cluster.record, PLAN)]
+        warnings = check_addons(found.cluster.spec, found.cluster.record, PLAN)
         warnings = list(dict.fromkeys(filter(None, [*warnings, *options.user.list_warnings()])))
         if summary:
-            page.failure, page.is_risky = explain_silence(found.cluster), plan.loses_data or bool(found.new_overlays)
+            page.failure, page.is_risky = explain_silence(found.cluster), plan.loses_data
             page.lines = [*plan_lines(_with_background(plan, found), warnings), *_describe_kept_secrets(found)]
     code = CHANGES if exit_code and (plan.has_changes or plan.leaves_drift) else 0
     outcome = Outcome(

@@ -31,7 +31,6 @@ def find_background(found: Rehearsed) -> Background:
     leaving = {*plan.remove, *(x.node for x in plan.machines if x.kind == SERVER and x.action == "delete")}
     return Background(
         is_new=is_new,
-        new_overlays=found.new_overlays,
         distribution=cluster.spec.kubernetes.distribution,
         mesh="Tailscale" if cluster.spec.mesh.kind == "tailscale" else "WireGuard",
         joining=joining,

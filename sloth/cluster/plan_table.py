@@ -58,7 +58,6 @@ def plan(data: UpPlan, options: Options) -> None:
 def show_plan(data: UpPlan, console: Console, *, full: bool = False, up: str = "sloth up") -> None:
     """Print a plan on this console. `full` lists every step, and `up` is the command that applies a saved plan."""
     lines = plan_screen.list_lines(data)
-    _show_sentence(data.background.new_overlays, console, style="bold yellow")
     print_sentences(console, Text(plan_screen.describe_heading(data), style="bold" if lines else ""))
     if full:
         _show_table(data, console)
@@ -103,9 +102,9 @@ def _show_lines(lines: Sequence[Line], console: Console) -> None:
         console.print(shown, soft_wrap=True)
 
 
-def _show_sentence(text: str, console: Console, *, style: str = "") -> None:
+def _show_sentence(text: str, console: Console) -> None:
     if text:
-        print_sentences(console, Text(text, style=style))
+        print_sentences(console, Text(text))
 
 
 def _show_managed(managed: ManagedPlan, console: Console, *, with_notes: bool) -> None:

@@ -50,7 +50,6 @@ from sloth.phases.zone_guard import refuse_stranded_disks
 from sloth.runtime.applied_spec import is_new_reference
 from sloth.runtime.artifacts import refuse_unbuildable
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.overlays import describe_new_overlays
 from sloth.runtime.spec import peek_record
 from sloth.runtime.sync.key_storage import describe_first_storage
 from sloth.runtime.sync.older_spec import describe_undone, find_undone
@@ -76,7 +75,6 @@ class Rehearsed:
     world: World
     cluster: Cluster  # as the run would leave it
     fetcher: ExternalAddons  # holds the addon sources that the dry run read
-    new_overlays: str = ""  # a warning about spec overlays that were not used when the spec was last applied
     saved: SavedPlan | None = None  # the saved plan that this dry run has confirmed
     seal_renderings: Callable[[], str] = str  # returns the rendered Helm charts, encrypted for a plan file
 
@@ -135,7 +133,6 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = (), *, r
         world=world,
         cluster=replace(after, record=cluster.record),
         fetcher=fetcher,
-        new_overlays=describe_new_overlays(options, loaded, cluster.record),
         seal_renderings=partial(fetcher.seal_samples, seal),
     )
 

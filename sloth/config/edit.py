@@ -68,10 +68,14 @@ def edit(loaded: Loaded, counts: Mapping[str, int], hosts: Collection[tuple[str,
         path = (*_POOLS, index)
         if pool.name in counts:
             mark = loaded.origins.get((*path, "count")) or loaded.origins[(*path, "name")]
-            texts[mark.file] = edit_file(mark.file, texts[mark.file], partial(_set_count, pool.name, counts[pool.name]), hint)
-            notes.append(f"{mark.file}:{mark.line}: count of pool {pool.name}: {pool.count} → {counts[pool.name]}")
+            file = loaded.environment.file if loaded.is_shared(mark.file) else mark.file
+            texts[file] = edit_file(file, texts[file], partial(_set_count, pool.name, counts[pool.name]), hint)
+            where = f"{file}:{mark.line}" if file == mark.file else file
+            notes.append(f"{where}: count of pool {pool.name}: {pool.count} → {counts[pool.name]}")
         if leaving := [at for at, host in enumerate(pool.hosts) if (pool.name, host.name) in hosts]:
             file = loaded.origins[(*path, "hosts")].file
+            if loaded.is_shared(file):
+                raise _refuse_edit(file, "the main cluster has these hosts too", hint)
             texts[file] = edit_file(file, texts[file], partial(_drop_hosts, pool.name, leaving), hint)
             for at in leaving:
                 line = loaded.origins[(*path, "hosts", at)].line
@@ -84,7 +88,19 @@ def edit(loaded: Loaded, counts: Mapping[str, int], hosts: Collection[tuple[str,
 
 
 def _set_count(pool: str, count: int, document: Edited) -> None:
+    add_pool(document, pool)
     document.put((*_find_pool(document, pool), "count"), count)
+
+
+def add_pool(document: Edited, name: str) -> None:
+    """Give an environment's overlay an entry for a pool that it inherits, unless the file has one."""
+    spec = read(document.text.encode(), "").plain().get("spec")
+    if not spec:
+        document.put(("spec",), {"pools": [{"name": name}]})
+    elif not spec.get("pools"):
+        document.put(_POOLS, [{"name": name}])
+    elif name not in [pool.get("name") for pool in spec["pools"]]:
+        document.put((*_POOLS, len(spec["pools"])), {"name": name})
 
 
 def _drop_hosts(pool: str, indexes: Sequence[int], document: Edited) -> None:

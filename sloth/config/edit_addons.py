@@ -109,6 +109,12 @@ def _append_entry(document: Edited, entry: object) -> None:
         put_value(document, _ADDONS, [entry])
 
 
+def _change_as_map(document: Edited, change: Callable[[Edited], None]) -> None:
+    """Start a map, which is merged into the main spec's list. A list would replace it."""
+    put_value(document, _ADDONS, {})
+    change(document)
+
+
 def _has_addons(content: bytes, file: str) -> bool:
     return any(path == _ADDONS and tree.value is not None for path, tree in read(content, file).walk())
 
@@ -121,7 +127,11 @@ def _edit(loaded: Loaded, change: Callable[[Edited], None], note: str, by_hand: 
     before = {name: file_bytes(name) for name in loaded.files}
     # An overlay's list or map wins over its base, so only the last one can be edited.
     file = next((name for name in reversed(loaded.files) if _has_addons(before[name], name)), loaded.files[-1])
-    content = edit_file(file, before[file], change, by_hand)
+    if loaded.is_shared(file):
+        file = loaded.environment.file
+        content = edit_file(file, before[file], lambda document: _change_as_map(document, change), by_hand)
+    else:
+        content = edit_file(file, before[file], change, by_hand)
     texts = {file: content} if content != before[file] else {}
     if file != loaded.files[-1]:
         note += ", also for other clusters that build on this file"

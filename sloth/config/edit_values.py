@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from sloth.config.edit import Edit, edit_file
+from sloth.config.edit import Edit, add_pool, edit_file
 from sloth.config.load import Loaded, file_bytes, load
 from sloth.config.tree import Path
 from sloth.files.yaml_edit import Edited
@@ -25,7 +25,11 @@ def edit_values(loaded: Loaded, values: Mapping[str, Any], contents: Mapping[str
             continue
         mark = next((loaded.origins[path[:end]] for end in range(len(path), 0, -1) if path[:end] in loaded.origins), None)
         file = mark.file if mark else loaded.files[0]
+        if loaded.is_shared(file):
+            file = loaded.environment.file
         hint = f"write {json.dumps(value)} at spec.{key} by hand, then `sloth up`"
+        if file == loaded.environment.file and steps[1] == "pools" and len(steps) > 3:
+            texts[file] = edit_file(file, texts.get(file, before[file]), partial(add_pool, name=steps[2]), hint)
         texts[file] = edit_file(file, texts.get(file, before[file]), partial(put_value, steps=steps, value=value), hint)
         notes.append(f"{file}: spec.{key} {'(none)' if old is None else json.dumps(old)} → {json.dumps(value)}")
     return Edit(texts=texts, before=before, loaded=load(loaded.files, texts=before | texts, kept=loaded), notes=tuple(notes))

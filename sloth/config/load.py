@@ -10,7 +10,7 @@ import re
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from pathlib import Path as FilePath
 from typing import TYPE_CHECKING, Any, BinaryIO
@@ -21,6 +21,7 @@ from sloth.config.renamed import apply_renames
 from sloth.config.tree import Mark, Path, Tree, build_tree
 from sloth.errors import ConfigError
 from sloth.hints import advise_first_spec
+from sloth.model.options import OVERLAY_FOLDER, Environment
 from sloth.model.spec import ClusterSpec
 
 if TYPE_CHECKING:
@@ -42,6 +43,7 @@ class Loaded:
     files: tuple[str, ...]
     warnings: tuple[str, ...] = ()  # each as `FILE:LINE:COLUMN: TEXT`
     copied: bool = False  # the files are a copy that is deleted after the run
+    environment: Environment = field(default_factory=Environment)
 
     @property
     def omits_version(self) -> bool:
@@ -51,6 +53,10 @@ class Loaded:
     def is_written(self, path: Path) -> bool:
         """Whether the user is known to have written a value. A record has the defaults too, and does not tell them apart."""
         return path in self.origins and self.origins[path].file != _RECORD
+
+    def is_shared(self, file: str) -> bool:
+        """Whether an environment inherits this file, so that an edit would also change the main cluster."""
+        return self.environment.file in self.files and file in self.files[: self.files.index(self.environment.file)]
 
     @property
     def offline(self) -> bool:
@@ -64,6 +70,9 @@ class Loaded:
 
     def find_backup_location(self, _cluster: str) -> str:
         return self.spec.backup.to
+
+    def keeps_overlay(self, cluster: str, _file: str, _derived: str) -> bool:
+        return cluster == self.spec.name
 
     def with_version(self, version: str) -> Loaded:
         """Return the spec with another Kubernetes version, unchecked."""
@@ -85,8 +94,9 @@ def load(
     `texts` = contents that replace those of files, by name. `home` = the spec's folder, if the files are a copy: folders
     that nodes mount are there. `kept` = what the cluster has already. Raises ConfigError with all problems.
     """
+    from sloth.config.environments import merge_overlays, separate_secrets
     from sloth.config.host_paths import with_absolute_host_paths
-    from sloth.config.merge import describe_replaced_addons, merge
+    from sloth.config.merge import describe_replaced_addons
     from sloth.config.reader import read
 
     names = file_names(paths, env)
@@ -97,9 +107,9 @@ def load(
     uses = [use for _, found in trees for use in found]
     if refusals := [use.refusal(names) for use in uses if use.expired]:
         raise combine(refusals, names)
-    merged = trees[0][0]
-    for over, _ in trees[1:]:
-        merged = merge(merged, over)
+    merged, environment = merge_overlays([tree for tree, _ in trees], kept.keeps_overlay if kept else lambda *_: False)
+    if environment.file:
+        merged, environment = separate_secrets(merged, environment, names)
     merged = with_absolute_host_paths(merged, str((home or FilePath(names[0]).parent).resolve()))
     try:
         loaded = _loaded(merged, names, kept)
@@ -107,7 +117,8 @@ def load(
         if "spec.addons" in f"{error.summary} {error.detail}" or "addon" in error.code:
             _advise_map(error, describe_replaced_addons([tree for tree, _ in trees]))
         raise
-    loaded = replace(loaded, warnings=(*(use.warning for use in uses), *loaded.warnings), copied=home is not None)
+    warnings = (*(use.warning for use in uses), *loaded.warnings)
+    loaded = replace(loaded, warnings=warnings, copied=home is not None, environment=environment)
     file = FilePath(loaded.files[0])
     if not file.is_file():
         return loaded
@@ -177,7 +188,7 @@ def _as_loaded(checked: Checked, merged: Tree, names: Sequence[str]) -> Loaded:
 
 
 def _overlay(paths: Sequence[FilePath | str], env: str) -> str:
-    folder = FilePath(paths[0]).parent / "sloth.d"
+    folder = FilePath(paths[0]).parent / OVERLAY_FOLDER
     path = folder / f"{env}.yaml"
     if not re.fullmatch(r"[A-Za-z0-9][-A-Za-z0-9_]*", env) or not path.is_file():
         known = sorted(item.stem for item in folder.glob("*.yaml")) if folder.is_dir() else []

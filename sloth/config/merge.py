@@ -14,7 +14,7 @@ from sloth.errors import ConfigError
 
 _BY_NAME: tuple[Path, ...] = (("spec", "pools"),)
 ADDONS: Path = ("spec", "addons")
-_SOURCES = frozenset({"chart", "path", "git", "oci"})  # keys of an addon that may be a chart
+SOURCES = frozenset({"chart", "path", "git", "oci"})  # keys of an addon that may be a chart
 
 
 def merge(base: Tree, over: Tree, path: Path = ()) -> Tree:
@@ -96,7 +96,7 @@ def _name(tree: Tree) -> object:
 def without_nulls(tree: Tree) -> Tree:
     """The tree without keys whose value is `null`, except where `null` is for others: in patches and in values of charts."""
     if isinstance(tree.value, dict):
-        theirs = {"patch", "values", "chart"} if _SOURCES.intersection(tree.value) else {"patch"}
+        theirs = {"patch", "values", "chart"} if SOURCES.intersection(tree.value) else {"patch"}
         kept = {
             name: child if name in theirs else without_nulls(child)
             for name, child in tree.value.items()

@@ -29,6 +29,9 @@ class Kept(Protocol):
     def find_backup_location(self, cluster: str, /) -> str:
         """Return `spec.backup.to` of the stored spec, also for a deleted cluster, whose backups can still be restored."""
 
+    def keeps_overlay(self, cluster: str, file: str, derived: str, /) -> bool:
+        """Tell whether an overlay without a name was applied to this cluster, and so does not select the `derived` name."""
+
 
 def tolerance(finding: Finding, spec: ClusterSpec, document: Mapping[str, Any], kept: Kept | None) -> str:
     """Return why a finding does not refuse the spec; "" if it does."""

@@ -13,6 +13,7 @@ from typing import Any, Literal
 from sloth.cluster.plan_file import spec_digests
 from sloth.cluster.spec_file import write_back
 from sloth.config.edit import Edit, edit_file
+from sloth.config.edit_values import edit_values
 from sloth.config.load import Loaded, file_bytes, from_document, load
 from sloth.errors import ConfigError, SlothError, UsageError
 from sloth.files.yaml_edit import Edited
@@ -142,6 +143,9 @@ def switch_addon(loaded: Loaded, name: str, *, enabled: bool) -> Change:
         return Change()
     mark = loaded.origins.get(("spec", "addons"))
     file = mark.file if mark else loaded.files[0]  # a list of an overlay replaces earlier ones
+    if loaded.is_shared(file):
+        edit = edit_values(loaded, {f"addons.{name}.enabled": enabled})
+        return Change({"addons": edit.loaded.raw["spec"]["addons"]}, edit, edit.notes)
     before = file_bytes(file)
     entry = name if enabled else {"name": name, "enabled": False}
 
@@ -173,5 +177,5 @@ def write_edit(options: Options, cluster: str, edit: Edit, verb: str) -> None:
 
 
 def write_overlay(cluster: str, values: Mapping[str, Any]) -> bytes:
-    """Return the overlay that previews a change. It names the cluster, or sloth would warn of an overlay without a name."""
+    """Return the overlay that previews a change."""
     return json.dumps({"metadata": {"name": cluster}, "spec": values}).encode()

@@ -9,7 +9,8 @@ import shutil
 import tempfile
 import threading
 import weakref
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -17,9 +18,10 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.catalogue.source import Rendering, Sample, Source
 from sloth.contracts.secret_ref import next_to_spec, resolve
-from sloth.errors import StateError, UsageError
-from sloth.manifests.plan_secrets import PlanSecrets
+from sloth.errors import CredentialsError, SlothError, StateError, UsageError
+from sloth.manifests.plan_secrets import PlanSecrets, SecretRequired
 from sloth.manifests.source_pins import SourcePins
+from sloth.model.cloud import EMPTY
 from sloth.model.secret import learn
 from sloth.model.spec import AddonSpec, ClusterSpec
 
@@ -38,7 +40,10 @@ class ExternalAddons:
         pins: SourcePins | None = None,
         cluster: ClusterSpec | None = None,
         warn: Callable[[str], None] = lambda _: None,
+        replaced: Mapping[str, Mapping[str, Any]] = EMPTY,
     ) -> None:
+        self.replaced = replaced
+        self._present: dict[tuple[str, str], str] = {}  # by addon and variable
         self._below, self._pins, self._cluster, self._warn = below, pins or SourcePins(), cluster or ClusterSpec(name=""), warn
         self.samples: dict[str, Sample] = {}
         self.plan_secrets = PlanSecrets()
@@ -115,7 +120,35 @@ class ExternalAddons:
 
     def secret(self, spec: AddonSpec, reference: Mapping[str, Any]) -> str:
         """Return the value of an addon's secret, without the newline after a single line. Raises CredentialsError."""
-        return self.plan_secrets.get_value(spec, reference, partial(self._read_secret, reference))
+        variable = str(reference.get("env"))
+        present = self._present.get((spec.name, variable))
+        read = partial(self._read_secret, reference)
+        try:
+            return self.plan_secrets.get_value(spec, reference, read, can_keep=bool(spec.use or present))
+        except CredentialsError as error:
+            if not present or isinstance(error, SecretRequired):
+                raise
+            shared = ", which is also the main cluster's" if present in self.read_main_values([variable]) else ""
+            self._warn(f"{spec.name} keeps its value of {variable}{shared}: {error.summary}")
+            return present
+
+    def offer_present(self, spec: AddonSpec, values: Mapping[str, str]) -> None:
+        for variable, value in values.items():
+            learn(value)
+            self._present[spec.name, variable] = value
+
+    def read_main_values(self, sources: Iterable[str]) -> set[str]:
+        from sloth.files.env_file import read_secret_file  # an idle `up` without applications does not load it
+
+        found = set()
+        for source in sources:
+            reference = self.replaced.get(source, {})
+            with suppress(SlothError):
+                if source.endswith(".env") and reference and self._below:
+                    found |= {*read_secret_file(self._below / Path(reference["file"]).expanduser()).values()}
+                elif reference.keys() & {"env", "file"}:  # the other kinds run a program or ask a server
+                    found.add(self._read_secret(reference))
+        return found
 
     def _read_secret(self, reference: Mapping[str, Any]) -> str:
         with self._lock:  # a password manager asks its owner once

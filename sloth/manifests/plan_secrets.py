@@ -23,7 +23,7 @@ class PlanSecrets:
     """Decides what happens to an addon's secret that a plan cannot read, or could not read when it was saved.
 
     A `new` secret gets a stand-in in the dry run, and its real value in the run that applies the plan. A `kept` secret of an
-    application keeps its value in the cluster in both runs.
+    application or an environment keeps its value in the cluster in both runs.
     """
 
     unread: dict[str, UnreadSecret] = field(default_factory=dict)  # by `ADDON/KEY`
@@ -34,7 +34,7 @@ class PlanSecrets:
     is_replaced: Callable[[str, str], bool] = lambda _addon, _key: False
     warn: Callable[[str], None] = lambda _: None
 
-    def get_value(self, entry: AddonSpec, reference: Mapping[str, Any], read: Callable[[], str]) -> str:
+    def get_value(self, entry: AddonSpec, reference: Mapping[str, Any], read: Callable[[], str], *, can_keep: bool) -> str:
         """Return the value that this run uses for one of the entry's references. Raises CredentialsError."""
         keys = sorted(key for key, value in (*entry.secrets.items(), *entry.values.items()) if value == reference)
         if not keys:  # such as the login of a registry, without which nothing can be planned
@@ -46,7 +46,7 @@ class PlanSecrets:
             return STAND_IN if self.unread.get(name) == "new" else read()
         except CredentialsError as error:
             if not any(self.is_new(entry.name, key) for key in keys):
-                if entry.use:
+                if can_keep:
                     self.unread[name] = "kept"
                 error.is_for_lack_of_access = False  # the cluster may well be accessible
                 raise

@@ -105,6 +105,11 @@ def list_idle_options(command: str) -> set[str]:
     return {option for option, names in _IDLE_OPTIONS.items() if any(f"{command} ".startswith(f"{name} ") for name in names)}
 
 
+def opens_runs(command: str) -> bool:
+    """Tell whether a command may connect to the nodes."""
+    return not {"--verbose", "--env"} & list_idle_options(command)
+
+
 def name_command(verb: str) -> str:
     """Return the command that starts a run of this verb: `sloth volumes restore` for `volumes-restore`."""
     group, _, rest = verb.partition("-")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
@@ -15,6 +15,17 @@ from sloth.model.user import User
 Form = Literal["text", "json"]
 YAML_SUFFIXES = (".yaml", ".yml")
 SPEC_NAMES = ("sloth.yaml", "sloth.yml")  # the first wins
+OVERLAY_FOLDER = "sloth.d"
+
+
+@dataclass(frozen=True)
+class Environment:
+    """An overlay that selects another cluster than the files before it."""
+
+    file: str = ""
+    label: str = ""  # the overlay's name in sloth.d, or else its cluster's name
+    # Maps each variable and file that the environment reads to the reference of the main spec that it replaces.
+    replaced: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -23,6 +34,7 @@ class Options:
 
     files: tuple[Path, ...] = ()
     env: str = ""  # name of an overlay beside the first file: sloth.d/ENV.yaml
+    selects_main: bool = False  # only to fetch the main cluster's state: an overlay without a name selects that cluster
     cluster: str = ""  # instead of files: a cluster that the state knows
     output: Form = "text"
     no_color: bool = False

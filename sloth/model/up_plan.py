@@ -119,7 +119,6 @@ class Background:
     """What only the screen says. It is in no JSON, and outdates no saved plan."""
 
     is_new: bool = False
-    new_overlays: str = ""  # a sentence, which is the plan's first line
     distribution: str = ""
     mesh: str = ""  # its program
     joining: Sequence[str] = ()  # also those of an interrupted run

@@ -8,7 +8,7 @@ from collections.abc import Generator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from shlex import quote
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from sloth import __version__
 from sloth.errors import ConfigError, CredentialsError, Interrupted, ManyErrors, SlothError, flat
@@ -31,6 +31,13 @@ from sloth.phases.stamp import is_stamped, with_stamp
 ROUND_KEY_NAME = "sloth-maintain"
 
 
+class InheritedFile(NamedTuple):
+    """The secret file that an environment's nodes got from the main cluster's reference."""
+
+    name: str
+    reference: str  # the key under which the nodes look for its value from now on
+
+
 class Installer(Protocol):
     """Supplies sloth and its secrets from the operator's computer.
 
@@ -39,6 +46,10 @@ class Installer(Protocol):
 
     @property
     def rehearses(self) -> bool: ...
+
+    @property
+    def inherited(self) -> Mapping[str, InheritedFile]:
+        """Map a secret file to the file whose value it keeps if this computer lacks the secret."""
 
     @property
     def title(self) -> str:
@@ -74,7 +85,9 @@ class CheckMaintenance:
         has_hosts = any(pool.hosts for pool in cluster.spec.pools if pool.role == "control-plane")
         if not self.installer.rehearses and (cluster.facts or not (cluster.record.round_key or has_hosts)):
             for name, content in self.installer.read_secrets(cluster.record).items():
-                if isinstance(content, CredentialsError) and not _list_holders(cluster, name):
+                former = self.installer.inherited.get(name)
+                is_on_nodes = _list_holders(cluster, name) or (former and _list_holders(cluster, former.name))
+                if isinstance(content, CredentialsError) and not is_on_nodes:
                     raise content
         for name, fact in cluster.facts.items():
             if fact.get("maintain.root_barred"):
@@ -161,8 +174,10 @@ class InstallMaintenance:
             elif all(node.name in holders for node in _list_servers(cluster)):
                 found[name] = None
             elif holders:
-                ask = Ask(title="read a secret for rounds", run=f"cat {steps.SECRETS}/{name}", secret=True)
-                found[name] = (yield Each(title=ask.title, scripts={holders[0]: run_step(ask)}))[holders[0]].out
+                found[name] = yield from _read_secret(holders[0], name)
+            elif (former := self.installer.inherited.get(name)) and (holders := _list_holders(cluster, former.name)):
+                (value,) = json.loads((yield from _read_secret(holders[0], former.name)))["references"].values()
+                found[name] = json.dumps({"references": {former.reference: value}, "salt": salt}, sort_keys=True)
             elif self.installer.rehearses:
                 yield Say(text=f"`sloth up` needs more than this plan: {content.summary}", warning=True)
                 found[name] = ""
@@ -189,6 +204,12 @@ class InstallMaintenance:
         if len(nodes) == len(cluster.nodes):  # otherwise keep the key, so that a later run cleans the other nodes
             cluster = replace(cluster, record=(yield UpdateRecord(change=_forget_keys)))
         return replace(cluster, changed=cluster.changed | frozenset(having))
+
+
+def _read_secret(node: str, name: str) -> Generator[Order, Any, str]:
+    ask = Ask(title="read a secret for rounds", run=f"cat {steps.SECRETS}/{name}", secret=True)
+    answers = yield Each(title=ask.title, scripts={node: run_step(ask)})
+    return str(answers[node].out)
 
 
 def _list_servers(cluster: Cluster) -> list[Node]:

@@ -135,12 +135,19 @@ def index_addons(document: Document) -> dict[str, object]:
 
 def is_new_reference(record: Record, loaded: Loaded, addon: str, key: str) -> bool:
     """Return whether the reference to a secret under this key of an addon's entry has not been applied yet."""
-    return addon not in record.addons or _find_reference(record.document, addon, key) != _find_reference(loaded.raw, addon, key)
+    return addon not in record.addons or _find_reference(record.document, addon, key) not in _list_same(loaded, addon, key)
 
 
 def is_replaced_reference(record: Record, loaded: Loaded, addon: str, key: str) -> bool:
     """Return whether the applied entry has another reference under this key, as after the rotation of a secret."""
-    return _find_reference(record.document, addon, key) not in (None, _find_reference(loaded.raw, addon, key))
+    return _find_reference(record.document, addon, key) not in (None, *_list_same(loaded, addon, key))
+
+
+def _list_same(loaded: Loaded, addon: str, key: str) -> list[object]:
+    """List the spec's reference, and the main cluster's reference that it replaces in an environment."""
+    reference = _find_reference(loaded.raw, addon, key)
+    inherited = loaded.environment.replaced.get(str(reference.get("env"))) if isinstance(reference, Mapping) else None
+    return [reference, inherited] if inherited else [reference]
 
 
 def _find_reference(document: Document, addon: str, key: str) -> object:

@@ -20,7 +20,7 @@ from typer._click import exceptions as click
 from typer.core import TyperCommand, TyperGroup
 
 from sloth.model import limits
-from sloth.model.commands import list_idle_options
+from sloth.model.commands import list_idle_options, opens_runs
 from sloth.model.options import YAML_SUFFIXES, Options, Outcome
 from sloth.model.words import printable
 from sloth.runtime.duration_option import Duration, find_durations
@@ -203,6 +203,10 @@ def _run_verb(function: Callable[..., Outcome], options: Options, values: dict[s
         uses_data_dir=not options.state_dir and "--state-dir" not in list_idle_options(_NAME.get()),
         uses_kubeconfig="kubeconfig" in values and not is_selected,
     )
+    if (options.env or options.files[1:]) and opens_runs(_NAME.get()):
+        from sloth.runtime.missing_record import fetch_main_record
+
+        fetch_main_record(options)
     if options.env and options.cluster:
         from sloth.runtime.overlays import refuse_other_cluster
 

@@ -174,7 +174,7 @@ class RunContext:
     def fetcher(self) -> ExternalAddons:
         """Reads the sources of addons, once for the run."""
         pins = SourcePins(lock_path(self.loaded), write=self.rehearsal is None and not self.command.is_preview)
-        return ExternalAddons(spec_folder(self.loaded), pins, self.loaded.spec, self.warn)
+        return ExternalAddons(spec_folder(self.loaded), pins, self.loaded.spec, self.warn, self.loaded.environment.replaced)
 
     def warn(self, text: str) -> None:
         self.adapters.emit(Event(kind="warning", title=text))

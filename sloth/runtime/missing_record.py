@@ -5,12 +5,12 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import replace
 
-from sloth.errors import CaughtUp, SlothError
+from sloth.errors import CaughtUp, Interrupted, ManyErrors, SlothError
 from sloth.model.command_needs import LOOKUP
 from sloth.model.options import Options
 from sloth.runtime.lock_file import lock_path, peek_lock
 from sloth.runtime.spec import load, peek_record, state_of
-from sloth.runtime.spec_search import find_spec_files
+from sloth.runtime.spec_search import find_spec_files, peek_spec
 
 
 def fetch_record(options: Options) -> None:
@@ -23,6 +23,19 @@ def fetch_record(options: Options) -> None:
 
         with suppress(CaughtUp), run_context(replace(options, log_file=False), loaded, LOOKUP, lock=False, quiet=True):
             pass
+
+
+def fetch_main_record(options: Options) -> None:
+    """Fetch the state that says whether an overlay without a name belongs to the main cluster. Loading reports a failure."""
+    files = find_spec_files(options)
+    name, _, main = peek_spec(files, options.env)
+    if main and not (peek_record(options, main) or peek_record(options, name) or peek_lock(files[0]).cluster(name)):
+        try:
+            fetch_record(replace(options, cluster="", selects_main=True))
+        except Interrupted:
+            raise
+        except (SlothError, ManyErrors):
+            return
 
 
 def fetch_if_missing(options: Options, name: str) -> None:

@@ -17,6 +17,7 @@ from sloth.model.versions import minor_text, numbers
 from sloth.phases.immutable_fields import change_warnings, refuse_bypassed_filter, refuse_changes, refuse_widened_reach
 from sloth.runtime.addon_notices import check_addons
 from sloth.runtime.kept_version import kept_minor, listed_versions, untested_warnings, with_kept_minor
+from sloth.runtime.overlays import describe_inherited_secrets, refuse_left_out_overlays
 from sloth.runtime.second_spec import list_place_warnings, settle_place
 from sloth.versions.removed_settings import unusable_settings
 
@@ -67,6 +68,9 @@ def spec_warnings(options: Options, loaded: Loaded, record: Record, command: Com
     if record.founded and record.document and spec.mesh.clients and bypasses_filter(spec):
         refuse_widened_reach(from_document(record.document).spec, spec, command)
     warnings = list_place_warnings(options, loaded, record, command)
+    if command.applies_addons:
+        refuse_left_out_overlays(options, loaded, record)
+        warnings += describe_inherited_secrets(loaded, record)
     creates = command.lifecycle == "creates"
     # What is untested was said when this spec was first applied.
     names_untested = options.verbose or not creates or not record.kubeconfig or record.document != loaded.raw

@@ -14,7 +14,6 @@ from sloth.model.command_needs import Command
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.runtime.confirmation import can_ask, confirm
-from sloth.runtime.overlays import confirm_new_overlays, describe_left_out_overlays
 from sloth.runtime.spec import data_root, peek_record, state_address, state_of
 from sloth.runtime.spec_place import find_place, list_places, remember_place
 from sloth.runtime.spec_search import find_remembered_spec, find_spec_files, peek_document
@@ -48,8 +47,6 @@ def settle_place(options: Options, loaded: Loaded, record: Record, *, changes: b
     name = loaded.spec.name
     if changes and loaded.spec.state and not (options.state or can_ask(options)):
         _refuse_other_store(options, loaded)
-    if changes or options.dry_run is not None:
-        confirm_new_overlays(options, loaded, record)
     if changes and (first := _find_first_spec(options, loaded, record)):
         if not loaded.spec.protect:
             guard_protection(options, loaded, "a second spec cannot lift that")
@@ -72,14 +69,12 @@ def remember_unapplied(options: Options, loaded: Loaded) -> None:
 
 
 def list_place_warnings(options: Options, loaded: Loaded, record: Record, command: Command) -> list[str]:
-    """Name the cluster's first spec, overlays that are left out, and the cluster that this spec has named before."""
+    """Name the cluster's first spec, and the cluster that this spec has named before."""
     name = loaded.spec.name
     if first := _find_first_spec(options, loaded, record):
         return [f"{name} exists, and its spec is {first}; if {loaded.files[0]} is for another cluster, change metadata.name"]
-    if command.lifecycle != "creates" or not _is_selected(options, loaded):
+    if command.lifecycle != "creates" or record.document or not _is_selected(options, loaded):
         return []
-    if record.document:
-        return describe_left_out_overlays(options, loaded, record)
     files, places = _resolve(loaded.files), list_places(data_root(options))
     return [
         f"metadata.name was {other}: {name} is a second cluster, and {other} stays until `sloth down --cluster {other}`"

@@ -78,7 +78,7 @@ def load_files(
     offline: bool = False,
     texts: Mapping[str, bytes] | None = None,
 ) -> Loaded:
-    """Load a spec; without a version it gets that of its cluster. `offline`: ask no bucket for it. Raises ConfigError."""
+    """Load a spec; without a version it gets that of its cluster. `offline`: ask no bucket for it. Raises SlothError."""
     from sloth.config.load import load as load_spec
 
     return load_spec(files, env=env or None, texts=texts, kept=_Recorded(options, files[0], offline))
@@ -104,6 +104,31 @@ class _Recorded:
     def find_backup_location(self, cluster: str) -> str:
         record = self._read(cluster)
         return str(record.document.get("spec", {}).get("backup", {}).get("to", "")) if record else ""
+
+    def keeps_overlay(self, cluster: str, file: str, derived: str) -> bool:
+        """Raise SlothError if that is unknown: a guess would change the main cluster, or create a second one beside it."""
+        from sloth.runtime.lock_file import peek_lock
+        from sloth.runtime.spec_place import list_applied_files, name_spec_files
+
+        if self.options.selects_main or (self.offline and _state_is_remote(self.options, cluster)):
+            return self.options.selects_main
+        try:
+            record = _open_state(self.options, cluster).load()
+        except SlothError as error:
+            if self.offline or self._read(derived):  # its pipeline needs no access to the main cluster
+                return False
+            error.detail = f"{error.detail}\n{file} sets no metadata.name, so sloth needs the state of {cluster}.".strip()
+            raise
+        applied = list_applied_files(data_root(self.options), record) if record else []
+        lock = peek_lock(self.spec_file)
+        exists = record.founded if record and record.leases else not self.offline and lock.cluster(cluster)
+        if exists and not applied and not (self._read(derived) or lock.cluster(derived)):
+            raise UsageError(
+                "usage/other-cluster",
+                f"sloth cannot tell whether {file} was applied to {cluster}: nothing was changed",
+                hint=f"set metadata.name in {file}: {derived} for a separate cluster, or else {cluster}",
+            )
+        return name_spec_files([str(self.spec_file), file])[1] in applied[1:]
 
     def _read(self, cluster: str) -> Record | None:
         return None if self.offline and _state_is_remote(self.options, cluster) else peek_record(self.options, cluster)
@@ -196,7 +221,7 @@ def find_spec_folder(options: Options, cluster: str) -> Path | None:
 
     if place := find_place(data_root(options), cluster):
         return Path(place.files[0]).resolve().parent
-    return find_spec_files(options)[0].resolve().parent if _peek_selected(options).name == cluster else None
+    return find_spec_files(options)[0].resolve().parent if _peek_selected(options).may_select(cluster) else None
 
 
 def cluster_name(options: Options) -> str:
@@ -239,7 +264,7 @@ def state_address(options: Options, cluster: str) -> str:
         return options.state
     root, address = data_root(options), _find_local_address(options, cluster)
     if address is None:
-        name, address = _peek_selected(options)
+        name, address, _ = _peek_selected(options)
         if address and name != cluster and not state_at(address, root, cluster).exists:
             return ""
     return follow_pointers(address, root, cluster)
@@ -270,7 +295,11 @@ def _peek_selected(options: Options) -> SpecHead:
 
 def state_of(options: Options, name: str) -> StoredState:
     """State of that cluster. Raises UsageError, StateError."""
+    name_cluster(name)
+    return _open_state(options, name)
+
+
+def _open_state(options: Options, name: str) -> StoredState:
     from sloth.state.places import state_at
 
-    name_cluster(name)
     return state_at(state_address(options, name), data_root(options), name)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import glob
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -20,10 +20,9 @@ from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.runtime.lock_file import LOCK
 from sloth.runtime.spec import DEFAULT_SPEC, data_root, load_files
-from sloth.runtime.spec_place import find_place
+from sloth.runtime.spec_place import find_place, name_below, name_spec_files
 from sloth.runtime.spec_references import list_references
 from sloth.runtime.spec_search import find_nearest_spec
-from sloth.state.export_file import is_portable_path
 
 _MAX_BYTES = 32 << 20  # of the files that a spec refers to; an export is encrypted in memory
 _KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
@@ -57,12 +56,6 @@ def collect_files(loaded: Loaded, max_bytes: int) -> SpecFiles:
     for name in _list_referred(loaded):
         collector.add(name)
     return found
-
-
-def name_spec_files(files: Sequence[str]) -> list[str]:
-    """Name a spec and its overlays by their paths below the spec's directory, which are the same on every computer."""
-    paths = [Path(name).resolve() for name in files]
-    return [_relative(path, paths[0].parent) or f"overlay-{number}-{path.name}" for number, path in enumerate(paths)]
 
 
 def find_own_spec(options: Options, cluster: str) -> Loaded | None:
@@ -119,12 +112,6 @@ def _list_secret_files(loaded: Loaded, folder: Path) -> set[str]:
     return {os.path.realpath(folder / os.path.expanduser(name)) for name in names}
 
 
-def _relative(path: Path, folder: Path) -> str:
-    """Return the path below the folder; "" if an export cannot have it."""
-    name = Path(os.path.relpath(path, folder)).as_posix()
-    return name if is_portable_path(name) else ""
-
-
 @dataclass
 class _Collector:
     folder: Path
@@ -158,7 +145,7 @@ class _Collector:
 
     def _add_folder(self, path: Path) -> str:
         real = path.resolve()
-        if not _relative(path / "file", self.folder) or not real.is_relative_to(self.folder):
+        if not name_below(path / "file", self.folder) or not real.is_relative_to(self.folder):
             return "outside the spec's directory, or hidden"
         if path.is_symlink() and any(parent.resolve() == real for parent in path.parents):
             return "a link to a directory above it"
@@ -169,7 +156,7 @@ class _Collector:
         return ""
 
     def _add_file(self, path: Path) -> str:
-        name = _relative(path, self.folder)
+        name = name_below(path, self.folder)
         if not name or not path.resolve().is_relative_to(self.folder):
             return "outside the spec's directory, or hidden"
         if not path.is_file():

@@ -3,13 +3,20 @@
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from sloth.files.durable import replace_file
 from sloth.files.folders import private
+
+if TYPE_CHECKING:
+    from sloth.model.record import Record
+
+SPEC_FILE = "spec file: "  # begins the keys of `Record.applied_values` that only say which files the spec consisted of
 
 
 @dataclass(frozen=True)
@@ -45,6 +52,29 @@ def find_place(root: Path, cluster: str) -> SpecPlace | None:
 def list_places(root: Path) -> dict[str, SpecPlace]:
     """Return the places whose files still exist, by cluster."""
     return {path.stem: place for path in sorted(root.glob("spec-places/*.json")) if (place := find_place(root, path.stem))}
+
+
+def name_spec_files(files: Sequence[str]) -> list[str]:
+    """Name a spec and its overlays by their paths below the spec's directory, which are the same on every computer."""
+    paths = [Path(name).resolve() for name in files]
+    return [name_below(path, paths[0].parent) or f"overlay-{number}-{path.name}" for number, path in enumerate(paths)]
+
+
+def name_below(path: Path, folder: Path) -> str:
+    """Return the path below the folder; "" if an export cannot have it."""
+    from sloth.state.export_file import is_portable_path  # `sloth validate` does without the state's modules
+
+    name = Path(os.path.relpath(path, folder)).as_posix()
+    return name if is_portable_path(name) else ""
+
+
+def list_applied_files(root: Path, record: Record) -> list[str]:
+    """List the files that the cluster was last applied from, with the spec first. The list is empty if that is unknown."""
+    if files := sorted((number, path) for path, number in record.applied_values.items() if path.startswith(SPEC_FILE)):
+        return [path.removeprefix(SPEC_FILE) for _, path in files]
+    # The state of 0.4.0 does not list the files, but the computer that applied them remembers them.
+    place = find_place(root, record.cluster)
+    return name_spec_files(place.files) if place else []
 
 
 def forget_place(root: Path, cluster: str) -> None:

@@ -20,6 +20,10 @@ class SpecHead(NamedTuple):
 
     name: str = ""
     state: str = ""
+    main: str = ""  # set if an overlay has no name: it selects this cluster instead if the state lists it as applied
+
+    def may_select(self, cluster: str) -> bool:
+        return cluster in (self.name, self.main) and bool(cluster)
 
 
 def find_spec_files(options: Options) -> tuple[Path, ...]:
@@ -31,7 +35,7 @@ def find_spec_files(options: Options) -> tuple[Path, ...]:
     if not options.cluster:
         return found
     # Scripts add --cluster to check the name in ./sloth.yaml. If that is broken, no other file takes its place.
-    if nearest == DEFAULT_SPEC and peek_spec(found, options.env).name in ("", options.cluster):
+    if nearest == DEFAULT_SPEC and _may_describe(peek_spec(found, options.env), options.cluster):
         return found
     remembered = find_remembered_spec(options, options.cluster)
     return (remembered[:1] if options.env else remembered) or found
@@ -48,7 +52,11 @@ def find_remembered_spec(options: Options, cluster: str) -> tuple[Path, ...]:
 
     place = find_place(data_dir(options.state_dir), cluster)
     files = tuple(map(Path, place.files)) if place else ()
-    return files if peek_spec(files).name in ("", cluster) else ()
+    return files if _may_describe(peek_spec(files), cluster) else ()
+
+
+def _may_describe(head: SpecHead, cluster: str) -> bool:
+    return not head.name or head.may_select(cluster)
 
 
 def find_nearest_spec() -> Path | None:
@@ -84,25 +92,34 @@ def _ends_search(folder: Path, home: str) -> bool:
 
 def peek_spec(files: Sequence[Path], env: str = "") -> SpecHead:
     """Read the name and the state's address. Both are empty for a broken spec, and for a pipe, which can be read only once."""
-    document = peek_document(files, env)
+    document, main = _peek(files, env)
     try:
-        return SpecHead(str(document["metadata"]["name"]), str(document["spec"].get("state") or ""))
+        return SpecHead(str(document["metadata"]["name"]), str(document["spec"].get("state") or ""), main)
     except (KeyError, TypeError, AttributeError):
         return SpecHead()
 
 
 def peek_document(files: Sequence[Path], env: str = "") -> dict[str, Any]:
     """Read and merge the files without checking them; nothing if they are broken, or a pipe."""
-    if not files or not all(map(os.path.isfile, files)):
-        return {}
-    from functools import reduce
+    return _peek(files, env)[0]
 
+
+def _peek(files: Sequence[Path], env: str) -> tuple[dict[str, Any], str]:
+    """Return the merged document, and `SpecHead.main`."""
+    if not files or not all(map(os.path.isfile, files)):
+        return {}, ""
+    from sloth.config.environments import merge_overlays
     from sloth.config.load import file_bytes, file_names
-    from sloth.config.merge import merge
     from sloth.config.reader import read
 
+    mains: list[str] = []
+
+    def note_main(cluster: str, _file: str, _derived: str) -> bool:
+        mains.append(cluster)
+        return False
+
     try:
-        document = reduce(merge, (read(file_bytes(name), name) for name in file_names(files, env or None))).plain()
+        document = merge_overlays([read(file_bytes(name), name) for name in file_names(files, env or None)], note_main)[0].plain()
     except ConfigError:
-        return {}
-    return document if isinstance(document, dict) else {}
+        return {}, ""
+    return (document, next(iter(mains), "")) if isinstance(document, dict) else ({}, "")

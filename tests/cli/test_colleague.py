@@ -124,6 +124,19 @@ def assert_first_commands_fetch(team):
     assert describe(team.world) == before
 
 
+def test_fetched_state_says_which_overlay_belongs_to_the_main_cluster(team):
+    overlays = team.world.directory / "sloth.d"
+    overlays.mkdir()
+    (overlays / "prod.yaml").write_text("metadata: {name: demo}")
+    team.alice.must("up --env prod")
+    (overlays / "prod.yaml").write_text("{}")  # as 0.5.0 accepted it
+    team.is_admitted = False
+    assert "cannot tell whether sloth.d/prod.yaml was applied" in team.bob("up --env prod").stderr
+    team.is_admitted = True
+    team.bob.must("plan --env prod --exit-code")
+    assert team.bob.record.founded
+
+
 def test_any_first_command_fetches_the_state_and_down_removes_only_its_own_pin(team):
     read_lock(team.lock).pin_cluster("other", {"controlPlane": {}})
     team.alice.must("up")

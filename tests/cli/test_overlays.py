@@ -1,4 +1,4 @@
-"""An overlay selects a cluster only by its name. Without one, it changes the main cluster, and sloth says so."""
+"""A named environment is never the main cluster, unless its overlay says so or has been applied to it."""
 
 import shutil
 from dataclasses import replace
@@ -6,20 +6,21 @@ from dataclasses import replace
 import pytest
 
 from sloth.cli.kube.command import run as run_kube
-from sloth.runtime.prompts import TerminalUser
+from sloth.errors import StateError
+from sloth.runtime.spec import load
+from sloth.state.store import RecordStore
 
-COVERS = ("sloth/runtime/overlays.py", "sloth/runtime/sync/spec_digests.py")
+COVERS = ("sloth/runtime/overlays.py", "sloth/runtime/spec_place.py", "sloth/config/environments.py")
 
-NOTICE = "demo was last applied without sloth.d/test.yaml"
+MORE = "spec: {pools: [{name: work, count: 3}]}\n"
 
 
 @pytest.fixture
 def cluster(world, sloth):
     overlays = world.directory / "sloth.d"
     overlays.mkdir()
-    (overlays / "test.yaml").write_text("spec: {pools: [{name: work, count: 3}]}\n")
+    (overlays / "test.yaml").write_text(MORE)
     (overlays / "staging.yaml").write_text("metadata: {name: staging}\n")
-    (overlays / "named.yaml").write_text("metadata: {name: demo}\nspec: {pools: [{name: work, count: 3}]}\n")
     assert sloth("up").exit_code == 0
     return world
 
@@ -28,40 +29,64 @@ def forget_this_computer(world):
     shutil.rmtree(world.options.state_dir / "spec-places")
 
 
-def test_plan_names_a_new_overlay_in_its_first_line(cluster, sloth, envelope):
+def apply_as_earlier_release(world, sloth, text=MORE):
+    """Leave the state that 0.5.0 wrote for an overlay without a name."""
+    (world.directory / "sloth.d/test.yaml").write_text("metadata: {name: demo}\n" + text)
+    assert sloth("up", "--env", "test", "--yes").exit_code == 0
+    (world.directory / "sloth.d/test.yaml").write_text(text)
+
+
+def select(world, **options):
+    return load(replace(world.options, env="test", **options)).spec.name
+
+
+def test_overlay_without_a_name_selects_its_own_cluster(cluster, sloth, envelope):
+    for words in (["--env", "test"], ["-f", "sloth.yaml", "-f", "sloth.d/test.yaml"]):
+        assert envelope("validate", *words)[1]["data"]["cluster"] == "demo-test"
+    (cluster.directory / "more.yaml").write_text(MORE)
+    assert envelope("validate", "-f", "sloth.yaml", "-f", "more.yaml")[1]["data"]["cluster"] == "demo"
+    before = cluster.state.load()
+    sloth("addons", "apply", "--env", "test", "--yes")
+    assert envelope("down", "--env", "test", "--yes")[1]["errors"][0]["code"] == "down/no-record"  # toy machines have no cluster
+    assert (cluster.state.load(), len(cluster.living())) == (before, 3)
+
+
+def test_applied_overlay_keeps_its_cluster_on_every_computer(cluster, sloth):
+    apply_as_earlier_release(cluster, sloth)
+    assert sloth("plan", "-c", "demo", "--env", "test", "--exit-code").exit_code == 0
     forget_this_computer(cluster)
-    assert sloth("plan", "--env", "test").stdout.startswith(NOTICE)
-    assert sloth("plan", "-f", "sloth.yaml", "-f", "sloth.d/test.yaml").stdout.startswith(NOTICE)
-    assert envelope("plan", "--env", "test")[1]["warnings"][0].startswith(NOTICE)
-    for env in ("staging", "named"):
-        assert "applied without" not in sloth("plan", "--env", env).output
+    assert sloth("up", "--env", "test").exit_code == 0
+    assert (select(cluster), "work-3" in cluster.living()) == ("demo", True)
 
 
-def test_script_continues_with_a_warning_and_the_overlay_is_known_afterwards(cluster, sloth):
-    done = sloth("up", "--env", "test")
-    assert (done.exit_code, NOTICE in done.stderr, "work-3" in cluster.living()) == (0, True, True)
+def test_fresh_runner_finds_the_applied_overlay_in_the_shared_state(world, sloth, monkeypatch, tmp_path):
+    monkeypatch.setenv("SLOTH_PASSPHRASE", "a long passphrase for this test")
+    (tmp_path / "shared").mkdir()
+    (world.directory / "sloth.d").mkdir()
+    apply_as_earlier_release(world, sloth, f"spec: {{state: 'file://{tmp_path}/shared'}}\n")
+    assert select(world, state_dir=tmp_path / "runner") == "demo"
+
+
+def test_unknown_overlay_is_refused(cluster, envelope, monkeypatch):
+    cluster.state.save(replace(cluster.state.load(), applied_values={}))  # as 0.4.0 wrote it
+    assert select(cluster) == "demo-test"
     forget_this_computer(cluster)
-    (cluster.directory / "sloth.d/test.yaml").write_text("spec: {pools: [{name: work, count: 4}]}\n")
-    assert "applied without" not in sloth("plan", "--env", "test").output
-    assert sloth("up", "--yes").exit_code == 0
-    assert sloth("plan", "--env", "test").stdout.startswith(NOTICE)
+    assert envelope("down", "--env", "test", "--yes")[1]["errors"][0]["code"] == "usage/other-cluster"
+
+    def fail(_store):
+        raise StateError("state/denied", "no access", hint="sloth list")
+
+    monkeypatch.setattr(RecordStore, "load", fail)
+    assert "sets no metadata.name" in envelope("up", "--env", "test")[1]["errors"][0]["detail"]
 
 
-@pytest.mark.parametrize("command", ["up", "down", "nodes remove work-1"])
-def test_person_is_asked_before_the_first_change(cluster, sloth, monkeypatch, command):
-    monkeypatch.setattr(TerminalUser, "can_answer", True)
-    done = sloth(*command.split(), "--env", "test", input="n\n")
-    assert (done.exit_code, NOTICE in done.stderr) == (2, True)
-    assert sorted(cluster.living()) == ["cp-1", "work-1", "work-2"]
-    done = sloth("up", "--env", "test", input="y\n")
-    assert (done.exit_code, done.stderr.count(NOTICE)) == (0, 1)
-
-
-def test_state_of_an_earlier_release_lists_no_files(cluster, sloth):
-    cluster.state.save(replace(cluster.state.load(), applied_values={}))
-    assert sloth("plan", "--env", "test").stdout.startswith(NOTICE)
+def test_applied_overlay_is_left_out_only_on_request(cluster, sloth):
+    apply_as_earlier_release(cluster, sloth)
     forget_this_computer(cluster)
-    assert sloth("plan", "--env", "test").stdout.startswith("demo may have been applied without")
+    for command in ("plan", "up --yes", "addons apply"):
+        done = sloth(*command.split())
+        assert (done.exit_code, "add --env test" in done.stderr, "work-3" in cluster.living()) == (2, True, True), command
+    assert sloth("plan", "--file", "sloth.yaml").exit_code == 0
 
 
 @pytest.mark.parametrize("words", ["--env staging get pods", "run web --image web:1 --env A=b --env staging"])
@@ -72,27 +97,17 @@ def test_kube_takes_the_cluster_of_an_overlay(cluster, capsys, words):
     assert "cannot be combined" in capsys.readouterr().err
 
 
-def test_kube_warns_of_a_new_overlay(cluster, capsys):
-    run_kube(["delete", "configmap", "notes", "--env", "test"])
-    assert NOTICE in capsys.readouterr().err
-
-
-@pytest.mark.parametrize("command", ["down --yes", "status", "app deploy"])
-def test_env_and_cluster_must_agree(cluster, envelope, command):
-    code, document = envelope(*command.split(), "--env", "staging", "--cluster", "demo")
-    assert (code, document["errors"][0]["code"], len(cluster.living())) == (2, "usage/other-cluster", 3)
-    assert run_kube(["delete", "configmap", "notes", "--env", "staging", "--cluster", "demo"]) == 2
+def test_env_and_cluster_must_agree(cluster, envelope):
+    for env in ("staging", "test"):
+        for command in ("down --yes", "status", "app deploy"):
+            code, document = envelope(*command.split(), "--env", env, "--cluster", "demo")
+            assert (code, document["errors"][0]["code"], len(cluster.living())) == (2, "usage/other-cluster", 3)
+        assert run_kube(["delete", "configmap", "notes", "--env", env, "--cluster", "demo"]) == 2
 
 
 def test_overlay_lifts_protection_only_after_it_was_applied(cluster, sloth):
     cluster.write(protect="true")
     assert sloth("up").exit_code == 0
-    (cluster.directory / "sloth.d/test.yaml").write_text("spec: {protect: false}\n")
+    (cluster.directory / "sloth.d/test.yaml").write_text("metadata: {name: demo}\nspec: {protect: false}\n")
     assert (sloth("down", "--env", "test", "--yes").exit_code, len(cluster.living())) == (2, 3)
     assert (sloth("up", "--env", "test").exit_code, sloth("down", "--env", "test", "--yes").exit_code) == (0, 0)
-
-
-def test_every_computer_is_told_of_a_forgotten_overlay(cluster, sloth):
-    assert sloth("up", "--env", "test").exit_code == 0
-    forget_this_computer(cluster)
-    assert "last applied with the overlay sloth.d/test.yaml, which is left out" in sloth("plan").stderr

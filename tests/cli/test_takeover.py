@@ -314,7 +314,8 @@ def test_files_of_the_spec_come_along_and_secrets_are_only_named(world, move):
     Path("apps/link").symlink_to(__file__)
     Path("sloth.d").mkdir()
     Path("sloth.d/prod.yaml").write_text(
-        """spec:
+        """metadata: {name: demo}
+spec:
   host: {files: [{path: /etc/motd, content: {file: motd}}]}
   backup: {to: "s3://shop/backups", accessKey: {env: BACKUP_ID}, secretKey: {file: apps/token}}
   addons:

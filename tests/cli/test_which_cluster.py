@@ -91,7 +91,7 @@ def test_relative_paths_start_at_the_spec(world):
 
 def test_name_finds_the_spec_with_its_overlay_and_other_commands_keep_the_record(world, sloth, tmp_path_factory):
     Path("sloth.d").mkdir()
-    Path("sloth.d/prod.yaml").write_text("spec: {protect: true}")
+    Path("sloth.d/prod.yaml").write_text("{metadata: {name: demo}, spec: {protect: true}}")
     enter(world.directory / "below")
     create(world, sloth, "--env", "prod")
     assert "prod.yaml, which is left out" in sloth("plan").stderr

@@ -26,7 +26,6 @@ from sloth.kube.workloads.log_lines import LogOptions
 from sloth.model.options import Options, Outcome
 from sloth.model.words import format_age
 from sloth.operations.addons.app_actions import choose_application, find_cluster
-from sloth.runtime.overlays import confirm_selected_overlays
 
 
 def find_app(
@@ -42,7 +41,6 @@ def find_app(
         apps, installed = list_deployed(target, name), None
     else:
         loaded, record = find_cluster(options)
-        confirm_selected_overlays(options, asks=verb != "logs")
         apps, installed = list_applications(loaded.spec), record.addons if record else {}
         if verb == "psql" and (name or not apps):
             apps += [Application.from_entry(each) for each in loaded.spec.addons if each.enabled and each.use not in ("", APP)]

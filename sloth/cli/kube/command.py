@@ -65,10 +65,12 @@ def _run_verb(parser: Parser, values: dict[str, Any], target: KubeTarget, words:
     verb = parser.verb
     _check_targets(parser, target)
     if target.options.env:
-        from sloth.runtime.overlays import confirm_selected_overlays, refuse_other_cluster
+        from sloth.runtime.missing_record import fetch_main_record
+        from sloth.runtime.overlays import refuse_other_cluster
 
-        refuse_other_cluster(target.options)
-        confirm_selected_overlays(target.options, asks=verb.name not in _READING_VERBS and not values.get("--yes"))
+        fetch_main_record(target.options)
+        if target.options.cluster:
+            refuse_other_cluster(target.options)
     try:
         given = parser.bound(verb.function, values)  # here, where a wrong value is reported as every other failure
         if not verb.many or {"--clusters", "--all-clusters"}.isdisjoint(values):

@@ -52,7 +52,8 @@ def render_spec(document: Document, texts: Mapping[str, bytes]) -> dict[str, byt
         if edit.loaded.raw == wanted.raw:
             return {**texts, **edit.texts}
     first, *overlays = texts
-    return {first: yaml_text(dict(document)).encode(), **dict.fromkeys(overlays, b"spec: {}\n")}
+    emptied = yaml_text({"metadata": {"name": wanted.spec.name}}).encode()  # without a name, it would select another cluster
+    return {first: yaml_text(dict(document)).encode(), **dict.fromkeys(overlays, emptied)}
 
 
 def _pass_on_hosts(pool: Document, imported: Document, edited: Document) -> Document:

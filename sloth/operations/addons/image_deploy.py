@@ -43,7 +43,6 @@ from sloth.phases.unfinished import pass_gate
 from sloth.runtime.applied_spec import index_addons
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.overlays import confirm_new_overlays
 from sloth.runtime.sync.older_spec import describe_edit, find_undone, select_addons
 
 if TYPE_CHECKING:
@@ -91,7 +90,6 @@ def deploy_only_image(
                 return image or (plan.image if plan else app.image), None
             for note in notes:
                 context.warn(note)
-        confirm_new_overlays(options, loaded, context.record)
         pass_gate(context.loaded.spec, context.record, DEPLOY.gate)
         switched = _deploy(context, app, image, yes=yes, lose_volumes=lose_volumes)
     if switched.changed:

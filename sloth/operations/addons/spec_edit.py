@@ -72,7 +72,7 @@ def plan_removal(options: Options, loaded: Loaded, record: Record | None, name: 
     if not is_wanted(with_defaults(loaded.spec, record), name) or name in (CNI, loaded.spec.network.cni):
         return None
     if options.cluster:
-        if peek_spec(find_spec_files(options), options.env).name != options.cluster:
+        if not peek_spec(find_spec_files(options), options.env).may_select(options.cluster):
             return None
         loaded = load(options)
     if not all(map(os.path.isfile, loaded.files)):

@@ -25,7 +25,7 @@ from sloth.node_setup.maintenance.steps import DOWNLOADS
 from sloth.phases.maintenance import InstallMaintenance
 from sloth.runtime.artifacts import do_nodes_download
 from sloth.runtime.maintenance.program import digest_code, pack_code, select_pins
-from sloth.runtime.maintenance.secrets import Content, list_readers, read_backup_keys
+from sloth.runtime.maintenance.secrets import Content, list_inherited_files, list_readers, read_backup_keys
 
 _AT_ONCE = 6  # libraries
 
@@ -37,6 +37,7 @@ class NodeInstaller:
         self.rehearses = rehearses
         only_scales = any(pool.autoscale for pool in loaded.spec.pools) and not loaded.spec.has_rounds
         self.title = "Serve the autoscaler" if only_scales else InstallMaintenance.title
+        self.inherited = list_inherited_files(loaded)
         self._loaded = loaded
         self._archives: dict[tuple[str, int], list[Upload]] = {}
         self._mutex = threading.Lock()

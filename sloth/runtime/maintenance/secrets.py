@@ -21,6 +21,7 @@ from sloth.errors import CredentialsError
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
+from sloth.phases.maintenance import InheritedFile
 from sloth.runtime.lock_file import spec_folder
 from sloth.runtime.spec_references import list_references
 
@@ -44,10 +45,23 @@ def list_readers(loaded: Loaded) -> dict[str, Callable[[], Content]]:
         if _is_needed(field, loaded.spec):
             document: Any = loaded.raw
             source = reduce(getitem, reference.path, document)
-            # With the source in the name, no node keeps the value of a former one.
-            name = re.sub(r"[^\w.]", "-", field, flags=re.ASCII) + "-" + hashlib.sha256(identify(source).encode()).hexdigest()[:8]
-            readers[name] = partial(_read_reference, loaded, field, source)
+            readers[_name_file(field, source)] = partial(_read_reference, loaded, field, source)
     return readers | {f"login-{cloud.name}": partial(_read_login, cloud, loaded.spec) for cloud in list_node_clouds(loaded.spec)}
+
+
+def list_inherited_files(loaded: Loaded) -> dict[str, InheritedFile]:
+    """Map the files of an environment's own variables to the files that nodes have for the main cluster's references."""
+    found = {}
+    for reference in list_references(loaded.raw):
+        if inherited := loaded.environment.replaced.get(reference.target):
+            field, source = ".".join(map(str, reference.path[1:])), {reference.kind: reference.target}
+            found[_name_file(field, source)] = InheritedFile(_name_file(field, inherited), identify(source))
+    return found
+
+
+def _name_file(field: str, source: Mapping[str, Any]) -> str:
+    # With the source in the name, no node keeps the value of a former one.
+    return re.sub(r"[^\w.]", "-", field, flags=re.ASCII) + "-" + hashlib.sha256(identify(source).encode()).hexdigest()[:8]
 
 
 def read_backup_keys(record: Record) -> Content:

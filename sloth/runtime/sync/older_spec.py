@@ -19,8 +19,9 @@ from sloth.runtime.confirmation import PULL_FIRST
 from sloth.runtime.lock_file import LOCK, spec_folder
 from sloth.runtime.open_run import OpenRun
 from sloth.runtime.spec import state_address
+from sloth.runtime.spec_place import SPEC_FILE
 from sloth.runtime.sync.packing import collect_applied
-from sloth.runtime.sync.spec_digests import IN_FILE, SPEC_FILE, digest_document, digest_files
+from sloth.runtime.sync.spec_digests import IN_FILE, digest_document, digest_files
 from sloth.state.owner import whoami
 
 Scope = Callable[[str], bool]  # whether a command applies the value at a path

@@ -15,13 +15,11 @@ import yaml
 
 from sloth.config.differences import flatten_values
 from sloth.config.load import Loaded
-from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.runtime.lock_file import LOCK, peek_lock
-from sloth.runtime.spec_files import name_spec_files
+from sloth.runtime.spec_place import SPEC_FILE, name_spec_files
 
 IN_FILE = ": "  # in the paths of all that is not in the spec itself
-SPEC_FILE = f"spec file{IN_FILE}"  # begins the paths that only say which files the spec consisted of
 _MAX_VALUES_BYTES = 16 << 10  # a longer file of values is one value, so that the record stays small
 
 
@@ -50,12 +48,6 @@ def digest_files(loaded: Loaded, files: Mapping[str, bytes], key: Secret) -> dic
                     document = yaml.load(content, yaml.BaseLoader)  # noqa: S506  it makes only text, lists and mappings
                     values |= dict(flatten_values(document or {}, path, partial(_digest, key)))
     return values
-
-
-def list_applied_spec_files(record: Record) -> list[str]:
-    """List the spec and the overlays that were last applied as a whole. The list is empty if an older sloth did that."""
-    files = sorted((number, path) for path, number in record.applied_values.items() if path.startswith(SPEC_FILE))
-    return [path.removeprefix(SPEC_FILE) for _, path in files]
 
 
 def _list_pins(loaded: Loaded) -> dict[str, str]:

@@ -97,7 +97,7 @@ def test_an_addition_before_the_first_up_says_what_it_did(tmp_path):
     for files, settings, words in (
         ([spec], ["replicas=2"], "added metrics-server, and set replicas\n"),
         ([spec], [], "already has metrics-server"),
-        ([spec, overlay], ["replicas=3"], "set replicas of metrics-server, also for other clusters"),
+        ([spec, overlay], ["replicas=3"], "test.yaml: set replicas of metrics-server\n"),
     ):
         options = Options(files=tuple(files), state_dir=tmp_path / "data")
         assert words in add_addons(options, ["metrics-server"], settings, yes=False, lose_volumes=False).text

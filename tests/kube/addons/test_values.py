@@ -1,5 +1,6 @@
 """Values, secrets and upstream files in an addon's objects."""
 
+import base64
 import json
 from dataclasses import replace
 
@@ -10,7 +11,9 @@ from sloth.artifacts.ensure import ensure
 from sloth.catalogue import folder
 from sloth.catalogue.choice import chosen
 from sloth.catalogue.render import CONFIG, restarting
+from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, CredentialsError
+from sloth.kube.secret_data import as_stored
 from sloth.model.artifact import Artifact, Delivery
 from sloth.operations.addons.actions import show_addon
 from sloth.runtime.spec import load
@@ -47,6 +50,21 @@ def test_a_secret_comes_by_reference_and_reaches_the_cluster_only(world, secreti
     monkeypatch.delenv("HELLO_TOKEN")
     with pytest.raises(CredentialsError):
         up(world)
+
+
+def test_an_environment_keeps_the_key_that_it_has_inherited(world, secretive, fake_client, monkeypatch):
+    world.addons("[{name: hello, values: {token: {env: HELLO_TOKEN}}}]")
+    monkeypatch.setenv("HELLO_TOKEN", TOKEN)
+    up(world)
+    world.spec.write_text(world.spec.read_text().replace("name: demo", "name: live", 1))
+    overlay = world.spec.with_name("test.yaml")
+    overlay.write_text("metadata: {name: demo}")
+    monkeypatch.setenv("HELLO_TOKEN", "the-next-live-token")
+    for expected in (TOKEN, "a-token-of-its-own"):
+        bring_up(replace(world.options, files=(world.spec, overlay)), yes=True)
+        stored = as_stored(fake_client.get("secrets", "hello", "kube-system"))["data"].values()
+        assert {base64.b64decode(value).decode() for value in stored} == {expected, "demo"}
+        monkeypatch.setenv("DEMO_HELLO_TOKEN", "a-token-of-its-own")
 
 
 def test_a_secret_in_the_spec_is_refused(world, secretive):

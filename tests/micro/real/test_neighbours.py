@@ -34,6 +34,7 @@ def test_an_old_gateway_refuses_guests_until_its_owner_is_deployed(shop, client)
     [
         ('broker = "nats://nats.shared:4222"', "micro/shared-broker"),
         ('env.STORE = "postgresql+asyncpg://db.shared/shop"', "micro/shared-database"),
+        ('env.STRIPE_SECRET_KEY = "q8Zr4Lw2Xn7Vb5Tc"', "micro/no-secret"),
         ('env.PGHOST = "db.shared"', "micro/shared-database"),
     ],
 )

@@ -190,6 +190,26 @@ def test_new_servers_get_from_a_node_what_a_colleague_lacks():
     assert secret in sent["c-2"] and secret not in sent["w-1"]
 
 
+def test_environment_keeps_the_inherited_url_on_its_nodes(tmp_path, monkeypatch):
+    [former] = read_secrets()
+    (tmp_path / "sloth.yaml").write_text(json.dumps(describe()))
+    (tmp_path / "other.yaml").write_text("metadata: {name: test}")
+    installer = NodeInstaller(load(["sloth.yaml", "other.yaml"]), rehearses=False)
+    with pytest.raises(CredentialsError, match="TEST_NOTIFY_URL"):
+        run(CheckMaintenance(installer), make_cluster())
+
+    def read_secret(_node, name):
+        yield from ()
+        return json.dumps({"references": {"any": f"value in {name}"}})
+
+    monkeypatch.setattr("sloth.phases.maintenance._read_secret", read_secret)
+    cluster = make_cluster({"c-1": {f"maintain.file.{former}": "0"}})
+    run(CheckMaintenance(installer), cluster)
+    sent = run(InstallMaintenance(installer, make_key), cluster)[1]["c-1"]
+    [secret] = [step for step in sent if isinstance(step, Put) and step.path.startswith(steps.SECRETS)]
+    assert json.loads(secret.content.reveal())["references"] == {'{"env": "TEST_NOTIFY_URL"}': f"value in {former}"}
+
+
 def test_key_is_remembered_until_a_silent_node_has_lost_it():
     cluster = make_cluster({name: {"maintain.installed": "yes"} for name in ("c-1", "w-1")}, notify={})
     cluster = replace(cluster, record=replace(cluster.record, round_key=Secret("key")))

@@ -123,6 +123,7 @@ def _check_neighbours(release: Release, target: Target, shared: gateway.Installe
     neighbours.warn_of_omissions(release, shared)
     neighbours.refuse_inherited_broker(release, target)
     neighbours.refuse_inherited_database(release, target)
+    neighbours.refuse_inherited_secrets(release, target)
 
 
 def _check_events(

@@ -1,9 +1,12 @@
-"""Checks a release against what other deployments have put there: their gateway, broker and database."""
+"""Checks a release against what other deployments have put there: their gateway, broker, database and secrets."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from sloth.errors import ConfigError
 from sloth.micro.routes import GATEWAY_PODS, PEERS_VARIABLE, PROJECT_LABEL
+from sloth.model.redaction import find_secrets
 from sloth.operations.micro.deployment.gateway import Installed
 from sloth.operations.micro.deployment.policies import checks_forwarder
 from sloth.operations.micro.deployment.release import Release
@@ -71,22 +74,44 @@ def refuse_inherited_broker(release: Release, target: Target) -> None:
 
 def refuse_inherited_database(release: Release, target: Target) -> None:
     """Keep a new copy of the project from migrating and writing the database of another. Raises SlothError."""
-    settings, namespace = release.settings, release.namespace
-    own = settings.namespaces.get(namespace, {})
+    namespace = release.namespace
+    for path, variable, value in _list_inherited(release):
+        if not (is_database_address(variable, value) and _is_shared_address(value)):
+            continue
+        if users := _find_earlier_users(release, target, variable, value):
+            raise ConfigError(
+                "micro/shared-database",
+                f"{namespace} would use the database of {', '.join(sorted(users))}: nothing was changed",
+                detail=f"both have the same {variable}",
+                hint=f"set {path}.{variable} in [tool.sloth.micro.deploy.namespaces.{namespace}]",
+            )
+
+
+def refuse_inherited_secrets(release: Release, target: Target) -> None:
+    """Keep a copy of the project from getting a secret that is written in the common `env`. Raises SlothError."""
+    namespace = release.namespace
+    if namespace == (release.settings.namespace or release.project.name):
+        return
+    for path, variable, value in _list_inherited(release):
+        if not any(find_secrets({variable: value})):
+            continue
+        users, hint = _find_users(release, target, variable, value), f"[tool.sloth.micro.deploy.namespaces.{namespace}]"
+        if namespace not in users and (users or namespace in release.settings.namespaces):
+            summary = f"{namespace} does not inherit the secret {variable}: nothing was changed"
+            raise ConfigError("micro/no-secret", summary, hint=f"set {path}.{variable} in {hint}")
+        if namespace in users and namespace in release.settings.namespaces:
+            release.options.user.warn(f"{namespace} keeps the inherited secret {variable}; give it its own in {hint}")
+
+
+def _list_inherited(release: Release) -> Iterator[tuple[str, str, str]]:
+    """Yield the table, name and value of each variable that the namespace's own table does not set."""
+    settings = release.settings
+    own = settings.namespaces.get(release.namespace, {})
     tables = [(settings, own, "env"), (settings.migration, own.get("migration", {}), "migration.env")]
     for name, service in settings.services.items():
         tables.append((service, own.get("services", {}).get(name, {}), f"services.{name}.env"))
     for workload, table, path in tables:
-        for variable, value in workload.env.items():
-            if variable in table.get("env", {}) or not is_database_address(variable, value) or not _is_shared_address(value):
-                continue
-            if users := _find_earlier_users(release, target, variable, value):
-                raise ConfigError(
-                    "micro/shared-database",
-                    f"{namespace} would use the database of {', '.join(sorted(users))}: nothing was changed",
-                    detail=f"both have the same {variable}",
-                    hint=f"set {path}.{variable} in [tool.sloth.micro.deploy.namespaces.{namespace}]",
-                )
+        yield from ((path, variable, value) for variable, value in workload.env.items() if variable not in table.get("env", {}))
 
 
 def _is_shared_address(address: str) -> bool:
@@ -96,11 +121,15 @@ def _is_shared_address(address: str) -> bool:
 
 def _find_earlier_users(release: Release, target: Target, variable: str, value: str) -> set[str]:
     """Return the namespaces in which the project has this variable; none if this copy has it already."""
-    users = {
+    users = _find_users(release, target, variable, value)
+    return set() if release.namespace in users else users
+
+
+def _find_users(release: Release, target: Target, variable: str, value: str) -> set[str]:
+    return {
         workload["metadata"]["namespace"]
         for kind in ("deployments", "jobs")
         for workload in target.list_all(kind) or ()
         if workload["metadata"].get("labels", {}).get(PROJECT_LABEL) == release.project.name
         and list_variables({variable: value})[0] in workload["spec"]["template"]["spec"]["containers"][0].get("env", ())
     }
-    return set() if release.namespace in users else users

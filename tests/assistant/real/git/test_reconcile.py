@@ -365,7 +365,9 @@ def test_a_secret_file_next_to_the_spec_is_found_from_anywhere(running, envelope
 
 def test_a_checkout_without_a_remote_with_an_overlay_and_a_kustomization(served, envelope, client, namespace, monkeypatch):
     require("kubectl")
-    files = {"prod/sloth.d/big.yaml": "spec: {pools: [{name: work, count: 2}], git: {manifests: [../apps]}}\n"}
+    files = {
+        "prod/sloth.d/big.yaml": "metadata: {name: demo}\nspec: {pools: [{name: work, count: 2}], git: {manifests: [../apps]}}\n"
+    }
     files |= {"apps/kustomization.yaml": "resources: [a.yaml]\nnamePrefix: our-\n", "apps/a.yaml": write_settings(namespace)}
     (served.theirs / "elsewhere").symlink_to(served.root)  # not among the cluster's files
     served.commit(files)
