@@ -9,19 +9,29 @@ from sloth.backup.names import cluster_of
 from sloth.health.autoscaling import list_scaling_nodes
 from sloth.health.finding import warning
 from sloth.health.view import RESTORING, View
+from sloth.model import encryption
 from sloth.model.finding import Finding
 from sloth.model.goal import Goal
 from sloth.model.missed import describe_missed
 from sloth.model.record import Record
-from sloth.model.words import name_some
+from sloth.model.words import name_some, printable
 
 _WITH_OWN_ENDING = ("volumes/half-replaced", "backup/restore-unfinished")  # their commands end the goal too
 
 
 def check_unfinished(view: View) -> Iterator[Finding]:
     """Name each operation that is half done, and what silent nodes have missed."""
-    for error in view.unfinished:
-        yield warning("operations", "", error.summary, error.hint, code="operation-unfinished")
+    operations = [(error.summary, error.hint) for error in view.unfinished]
+    keys = encryption.parse(view.record.encryption)
+    if keys and not keys.settled and not (view.record.goal or operations):  # `up` and a restore also change the keys
+        operations.append(("a rotation of the encryption key is not finished", "sloth certs rotate --encryption-key"))
+    if offboarding := view.offboarding:
+        # The rotation at which the removal stopped would lead the user to only one of the remaining steps.
+        operations = [(summary, hint) for summary, hint in operations if hint != f"sloth {offboarding.steps[0]}"]
+        summary = f"the removal of {offboarding.name or 'a colleague'} is not finished; to do: {', '.join(offboarding.steps)}"
+        operations.append((printable(summary), offboarding.command))
+    for summary, hint in operations:
+        yield warning("operations", "", summary, hint, code="operation-unfinished")
     is_named = any(error.code in _WITH_OWN_ENDING for error in view.unfinished)
     if not is_named and not list_scaling_nodes(view) and (summary := describe_goal(view.record)):
         yield warning("operations", "", summary, "sloth up", code="operation-unfinished")

@@ -9,6 +9,7 @@ from ipaddress import IPv4Network
 from types import MappingProxyType
 from typing import Any
 
+from sloth.backup.offboarding import Offboarding
 from sloth.backup.recent import Recent
 from sloth.certificates.file import CertificateFile
 from sloth.errors import SlothError
@@ -137,6 +138,7 @@ class View:
     runs_here: bool = False  # all nodes are on this machine: a cluster for trying things
     export_gap: ExportGap | None = None
     unfinished: Sequence[SlothError] = ()  # for each operation that is half done, what it is and how to finish it
+    offboarding: Offboarding | None = None  # not in `unfinished`, because no command and no repair waits for it
     # Of linked clusters in the same store: the record, why it cannot be read, or None if there is no such cluster.
     linked_records: Mapping[str, Record | SlothError | None] = field(default_factory=dict)
 

@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth import registry
+from sloth.backup.offboarding import read_offboarding
 from sloth.backup.recent import read_recent
 from sloth.backup.revocations import explain_due_rotations
 from sloth.catalogue.ingress import has_ingress
@@ -85,6 +86,7 @@ def complete_view(context: RunContext, view: View) -> View:
         runs_here=not view.managed and all(registry.provider(name).runs_here for name in {pool.provider for pool in spec.pools}),
         export_gap=find_export_gap(context.options, record),
         unfinished=[*(unfinished.error for unfinished in find_unfinished(spec, record)), *explain_due_rotations(record)],
+        offboarding=read_offboarding(data_root(context.options), record),
         linked_records={link.cluster: _read_record(context, link.cluster) for link in spec.mesh.links if not link.file},
     )
     return with_backup_copies(context, view)

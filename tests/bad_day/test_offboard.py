@@ -2,18 +2,22 @@
 
 import json
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
 from sloth.backup.certificate import replaces
+from sloth.backup.offboarding import Offboarding, find_offboarding, with_offboarding, without_backup_step
 from sloth.backup.record import keys_of
-from sloth.cli.offboard import keys
+from sloth.cli.offboard import action, keys
 from sloth.errors import StateError, StepError
+from sloth.model import encryption
+from sloth.model.record import Record
 from sloth.operations.certificates import actions
 from sloth.phases import host_setup
 from sloth.ssh.keys import new_pair
 
-COVERS = ("sloth/cli/offboard",)
+COVERS = ("sloth/cli/offboard", "sloth/backup/offboarding.py")
 ANA, BOB = new_pair("ana@laptop"), new_pair("bob")
 LINES = f'  host:\n    authorizedKeys:\n      - "{ANA.public}"\n      - "{BOB.public}"  # stays\n'
 ROTATIONS = [f"certs rotate --{name}" for name in ("ssh-key", "ca", "service-account-key", "join-tokens", "encryption-key")]
@@ -76,6 +80,89 @@ def test_interrupted_removal_continues_with_the_unfinished_step(world, team):
     assert [text.split()[-1] for text in data["still_valid"] if "SSH key" in text] == ["bob"]
     assert world.state.load().ssh_public_key == second_key
     assert_refused(world, "offboard ana --yes", "offboard/unknown-key")
+
+
+def list_unfinished(world, options=""):
+    status = ask(world, f"status {options}")
+    return [(each["summary"], each["hint"]) for each in status["data"]["findings"] if each["code"] == "operation-unfinished"]
+
+
+def kill_in_ssh_rotation(world):
+    assert world.kill("offboard ana --yes", lambda ticks: ticks[-1] == "saved" and bool(world.state.load().ssh_next))
+
+
+def test_killed_removal_is_reported_until_it_is_finished(world, team):
+    kill_in_ssh_rotation(world)
+    for _ in range(2):
+        status = world.sloth("status")
+        assert status.exit_code and "next: sloth offboard ana" in status.output
+        ((summary, _),) = list_unfinished(world)
+        assert summary.startswith("the removal of ana is not finished") and all(step in summary for step in ROTATIONS)
+        world.must("certs rotate --ssh-key --yes")
+    world.must("offboard ana --yes")
+    assert not list_unfinished(world) and world.state.load().rotated_at
+
+
+def test_another_computer_with_an_outdated_checkout_finishes_the_removal(world, team):
+    other, checkout = world.copy_home(), world.spec.read_text()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(action, "rotate_keys", Mock(side_effect=StepError("step/failed", "cp-1: failed", hint="sloth health")))
+        assert world.sloth("offboard ana --yes").exit_code
+    world.spec.write_text(checkout)
+    ((_, hint),) = list_unfinished(world, other)
+    assert hint == f"sloth offboard {other} ana"
+    steps = ask(world, f"offboard ana --yes {other}")["data"]["steps"]
+    assert steps[0] == ROTATIONS[0] and ANA.public not in world.spec.read_text()
+    assert not list_unfinished(world, other)
+
+
+def test_second_removal_also_checks_the_keys_of_the_first(world, team):
+    team.found = "/root/.ssh/authorized_keys\n"
+    assert world.sloth("offboard ana --yes").exit_code and world.sloth("offboard bob --yes").exit_code
+    assert set(find_offboarding(world.state.load()).keys.values()) == {"ana@laptop", "bob"}
+
+
+def test_steps_of_a_later_removal_are_not_ticked_off(world, team):
+    later, rotate = Offboarding(name="bob", keys={}, steps=ROTATIONS), action.rotate_keys
+
+    def begin_later_removal(options, what, *, yes):
+        if what == ["ca"]:
+            action._save_progress(options, later)
+        return rotate(options, what, yes=yes)
+
+    world.monkeypatch.setattr(action, "rotate_keys", begin_later_removal)
+    world.must("offboard ana --yes")
+    assert find_offboarding(world.state.load()) == later
+
+
+def test_removal_in_the_file_of_an_earlier_release_is_reported_and_finished(world, team):
+    file = world.directory / "data/clusters/shop/offboarding.json"
+    steps = ["kubeconfig --merge", *ROTATIONS[2:]]
+    file.write_text(json.dumps({"name": "carol", "keys": {"AAAA": "carol"}, "steps": steps, "backup_key": False}))
+    assert [hint for _, hint in list_unfinished(world)] == ["sloth offboard carol"]
+    assert ask(world, "offboard carol --yes")["data"]["steps"] == ROTATIONS[2:]
+    assert not file.exists() and not list_unfinished(world)
+
+
+def test_rollback_of_the_state_keeps_the_removal(world, team):
+    revision, team.found = world.state.load().revision, "/root/.ssh/authorized_keys\n"
+    assert world.sloth("offboard ana --yes").exit_code
+    world.must(f"state rollback {revision} --yes")
+    assert find_offboarding(world.state.load()).name == "ana"
+
+
+@pytest.mark.parametrize(("steps", "remains"), [(["backup create"], False), ([ROTATIONS[-1], "backup create"], True)])
+def test_state_in_the_final_backup_has_no_removal(steps, remains):
+    record = with_offboarding(Record(cluster="shop"), Offboarding(name="ana", keys={}, steps=steps))
+    assert bool(find_offboarding(without_backup_step(record))) == remains
+
+
+def test_killed_rotation_of_the_encryption_key_is_reported(world):
+    line = "certs rotate --encryption-key"
+    assert world.kill(f"{line} --yes", lambda _: not encryption.parse(world.state.load().encryption).settled)
+    assert [hint for _, hint in list_unfinished(world)] == [f"sloth {line}"]
+    world.must(f"{line} --yes")
+    assert not list_unfinished(world)
 
 
 def test_a_lock_between_two_steps_repeats_only_the_next_step(world, team):

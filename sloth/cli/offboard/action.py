@@ -1,23 +1,28 @@
-"""Plans the removal of a colleague, asks once, and runs the steps. A file on this computer records the finished steps."""
+"""Plans the removal of a colleague, asks once, and runs the steps. The state records the remaining steps."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
-from pathlib import Path
 
-import msgspec
-
+from sloth.backup.offboarding import (
+    BACKUP_STEP,
+    MERGE_STEP,
+    Offboarding,
+    find_offboarding,
+    locate_progress_file,
+    read_offboarding,
+    with_offboarding,
+)
 from sloth.backup.record import has_backups, keyring
 from sloth.certificates.pod_tokens import require_token_key_rotation
 from sloth.cli.kubeconfig import give_kubeconfig
 from sloth.cli.offboard.keys import FIELD, RequireKeysGone, describe_key, list_keys, refuse_own_key, remove_from_spec, select_keys
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ManyErrors, SlothError, UsageError
-from sloth.files.durable import explain_write_errors, replace_file
-from sloth.files.folders import private
+from sloth.files.durable import explain_write_errors
 from sloth.files.paths import cluster_dir
 from sloth.hints import continue_command
 from sloth.managed.refusals import NO_CERTIFICATES
@@ -37,11 +42,11 @@ from sloth.runtime.spec import data_root, load
 from sloth.runtime.sync.older_spec import list_unapplied
 
 _OFFBOARD = Command("offboard", Gate(Kind.NODES_MISSING), on_managed=NO_CERTIFICATES, artifacts="cached")
-_UP, _MERGE, _BACKUP, _ROTATE = "up", "kubeconfig --merge", "backup create", "certs rotate --"
+_UP, _ROTATE = "up", "certs rotate --"
 _EFFECTS = {
     _UP: "The keys are deleted from the spec and from all nodes.",
-    _MERGE: "Your kubeconfig gets the new certificate, and its context becomes the current context.",
-    _BACKUP: "The restore of an older backup would have to repeat the rotations.",
+    MERGE_STEP: "Your kubeconfig gets the new certificate, and its context becomes the current context.",
+    BACKUP_STEP: "The restore of an older backup would have to repeat the rotations.",
     **{_ROTATE + name: words.asked for name, words in WORDS.items()},
 }
 _KEY_PATH = re.compile(rf"spec(\.pools\[[^]]+\])?\.host(\.{FIELD}(\[#\w+\])?)?")
@@ -56,22 +61,16 @@ _STILL_VALID = (
 )
 
 
-@dataclass
-class _Progress:
-    name: str = ""
-    keys: dict[str, str] = field(default_factory=dict)  # as returned by `list_keys`
-    steps: list[str] = field(default_factory=list)  # the commands that remain
-
-
 def offboard(options: Options, *, name: str | None, yes: bool) -> Outcome:
     """End the access of the colleague whose key has this name. Raises SlothError, ManyErrors."""
     loaded = load(options)
     cluster = loaded.spec.name
-    path = cluster_dir(data_root(options), cluster) / "offboarding.json"
     with run_context(options, loaded, _OFFBOARD, rehearse=True, quiet=True) as context:  # a rehearsal fetches the newest state
-        progress = _plan(context, _read_progress(path), name)
-        lines = [f"remove the SSH key {describe_key(*each)}" for each in progress.keys.items() if _UP in progress.steps]
-        lines += [f"sloth {step}\n  {_EFFECTS[step]}" for step in progress.steps]
+        progress = _plan(context, read_offboarding(data_root(options), context.record), name)
+        steps = _add_merge_step(context, progress.steps)
+        leaving = [each for each in progress.keys.items() if _UP in steps or each[0] in list_keys(loaded.raw)]
+        lines = [f"remove the SSH key {describe_key(*each)}" for each in leaving]
+        lines += [f"sloth {step}\n  {_EFFECTS[step]}" for step in steps]
         lines += ["Logins with certificates and the credentials from `sloth app grant` stop working for everybody."]
         lines += [_SHARED_STATE] if _has_shared_state(context) else []
     outage = announce_restarts(options, asks=True)[0] if f"{_ROTATE}ca" in progress.steps else ""
@@ -82,44 +81,37 @@ def offboard(options: Options, *, name: str | None, yes: bool) -> Outcome:
     else:
         confirm(options.user, f"{plan}Continue?")
     end_dry_run(options)
-    if unfinished := _run_steps(options, progress, path):
+    if unfinished := _run_steps(options, progress, steps):
         return unfinished
-    return _report(cluster, progress, list_keys(load(options).raw))
-
-
-def _read_progress(path: Path) -> _Progress:
-    try:
-        progress = msgspec.json.decode(path.read_bytes(), type=_Progress)
-    except (OSError, msgspec.MsgspecError):  # repeating a step is harmless
-        return _Progress()
-    return progress if set(progress.steps) <= _EFFECTS.keys() else _Progress()
+    return _report(cluster, replace(progress, steps=steps), list_keys(load(options).raw))
 
 
 def _has_shared_state(context: RunContext) -> bool:
     return bool(context.loaded.spec.state or context.options.state)
 
 
-def _plan(context: RunContext, earlier: _Progress, name: str | None) -> _Progress:
+def _plan(context: RunContext, earlier: Offboarding | None, name: str | None) -> Offboarding:
     """Return the keys to remove and the steps that remain. Raises UsageError."""
     record, spec = context.record, context.loaded.spec
     if not record.founded:
         raise UsageError("usage/unknown-cluster", f"{spec.name} has not been created", hint="sloth list")
     require_token_key_rotation(context.tools.distribution)
     applied, written = list_keys(record.document), list_keys(context.loaded.raw)
-    is_resumed = bool(earlier.steps) and earlier.name == (name or "")
+    is_resumed = earlier is not None and earlier.name == (name or "")
     keys = select_keys(applied | written, name or "")
-    if is_resumed and _UP not in earlier.steps and not keys:
+    # Another computer's checkout may still list a key that the nodes no longer have.
+    if earlier and is_resumed and _UP not in earlier.steps and keys.keys() <= earlier.keys.keys() - applied.keys():
         return earlier
-    keys |= earlier.keys if is_resumed else {}
-    if name is not None and not keys:
+    if name is not None and not keys and not (earlier and is_resumed and earlier.keys):
         detail = "\n".join(describe_key(*each) for each in written.items())
         raise UsageError(
             "offboard/unknown-key", f"no key in {FIELD} is named `{name}`", detail=detail, hint="sloth offboard --help"
         )
+    keys |= earlier.keys if earlier else {}  # a second removal repeats all steps, and so finishes the first removal too
     # Nobody confirms the questions of the first step, so that step must apply nothing but the removal.
     others = [path for path in list_unapplied(context.loaded, record) if not _KEY_PATH.fullmatch(path)]
     others += [describe_key(key, (applied | written)[key]) for key in (applied.keys() ^ written.keys()) - keys.keys()]
-    if others or (record.goal and not is_resumed):
+    if others or (record.goal and not (earlier and _UP in earlier.steps)):
         summary = "the spec has other changes that are not applied: nothing was changed"
         raise UsageError("offboard/other-changes", summary, detail="\n".join(others), hint="sloth plan")
     refuse_own_key(context, keys)
@@ -128,42 +120,64 @@ def _plan(context: RunContext, earlier: _Progress, name: str | None) -> _Progres
         f"{_ROTATE}ssh-key": True,
         f"{_ROTATE}backup-key": bool(keyring(record)),  # before the other keys, which later backups contain
         f"{_ROTATE}ca": True,  # before the keys that the old kubeconfig could read
-        _MERGE: bool(remembered_files(cluster_dir(data_root(context.options), spec.name))),
         f"{_ROTATE}service-account-key": True,
         f"{_ROTATE}join-tokens": True,
         f"{_ROTATE}encryption-key": spec.kubernetes.encryption,
-        _BACKUP: has_backups(record),
+        BACKUP_STEP: has_backups(record),
     }
-    return _Progress(name or "", keys, [step for step, is_wanted in wanted.items() if is_wanted])
+    return Offboarding(name=name or "", keys=keys, steps=[step for step, is_wanted in wanted.items() if is_wanted])
 
 
-def _run_steps(options: Options, progress: _Progress, path: Path) -> Outcome | None:
+def _add_merge_step(context: RunContext, steps: Sequence[str]) -> list[str]:
+    """Renew this computer's kubeconfig as soon as the CAs are new. The step is not stored, because it concerns one computer."""
+    if not remembered_files(cluster_dir(data_root(context.options), context.record.cluster)):
+        return list(steps)
+    at = steps.index(f"{_ROTATE}ca") + 1 if f"{_ROTATE}ca" in steps else 0
+    return [*steps[:at], MERGE_STEP, *steps[at:]]
+
+
+def _run_steps(options: Options, progress: Offboarding, steps: Sequence[str]) -> Outcome | None:
     """Run the remaining steps. Return the outcome of a step that has skipped a node. Raises SlothError, ManyErrors."""
     actions: dict[str, Callable[[], Outcome]] = {
         _UP: partial(_remove_keys, options, progress.keys),
-        _MERGE: partial(give_kubeconfig, options, merge=True),
-        _BACKUP: partial(create_backup, options),
+        MERGE_STEP: partial(give_kubeconfig, options, merge=True),
+        BACKUP_STEP: partial(create_backup, options),
         **{_ROTATE + name: partial(rotate_keys, options, [name], yes=True) for name in WORDS},
     }
-    for at, step in enumerate(progress.steps):
-        with explain_write_errors(path):
-            private(path.parent)
-            replace_file(path, msgspec.json.encode(replace(progress, steps=progress.steps[at:])))
-        options.user.notify(f"step {at + 1} of {len(progress.steps)}: sloth {step}")
-        advice = f"the removal is not finished: correct the problem, then run `{continue_command(options) or 'sloth offboard'}`"
-        try:
+    run_later_step(options, partial(_save_progress, options, progress))
+    advice = f"the removal is not finished: correct the problem, then run `{continue_command(options) or progress.command}`"
+    try:
+        if _UP not in steps:
+            remove_from_spec(load(options), progress.keys)
+        for at, step in enumerate(steps):
+            options.user.notify(f"step {at + 1} of {len(steps)}: sloth {step}")
             outcome = run_later_step(options, actions[step])
-        except (SlothError, ManyErrors):
-            options.user.warn(advice)
-            raise
-        if outcome.exit:
-            options.user.warn(advice)
-            return outcome
-    path.unlink()
+            if outcome.exit:
+                options.user.warn(advice)
+                return outcome
+            if step in progress.steps:
+                rest = replace(progress, steps=progress.steps[1:])
+                run_later_step(options, partial(_save_progress, options, rest, replaces=progress))
+                progress = rest
+    except (SlothError, ManyErrors):
+        options.user.warn(advice)
+        raise
     return None
 
 
-def _remove_keys(options: Options, keys: dict[str, str]) -> Outcome:
+def _save_progress(options: Options, progress: Offboarding, *, replaces: Offboarding | None = None) -> None:
+    """Save the remaining steps in the state and its replicas. Raises SlothError."""
+    with run_context(options, load(options), _OFFBOARD, quiet=True) as context:
+        stored = find_offboarding(context.record)
+        if replaces in (None, stored):  # otherwise a later removal has taken over, and its steps must stay
+            context.save(with_offboarding(context.record, progress))
+    if stored is None:
+        path = locate_progress_file(data_root(options), context.record.cluster)
+        with explain_write_errors(path):
+            path.unlink(missing_ok=True)
+
+
+def _remove_keys(options: Options, keys: Mapping[str, str]) -> Outcome:
     remove_from_spec(load(options), keys)
     outcome = bring_up(options, yes=True)
     if not outcome.exit:
@@ -172,7 +186,7 @@ def _remove_keys(options: Options, keys: dict[str, str]) -> Outcome:
     return outcome
 
 
-def _report(cluster: str, progress: _Progress, kept: dict[str, str]) -> Outcome:
+def _report(cluster: str, progress: Offboarding, kept: dict[str, str]) -> Outcome:
     # A colleague's second key may have another comment, or none.
     valid = [*_STILL_VALID, *(f"the SSH key {describe_key(*each)}" for each in kept.items())]
     todo = [

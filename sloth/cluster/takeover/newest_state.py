@@ -11,6 +11,7 @@ from pathlib import Path
 from sloth.backup.catalogue import choose
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE
+from sloth.backup.offboarding import without_backup_step
 from sloth.backup.record import full_history, keyring, list_predecessors, unfinished_restore, with_restoring
 from sloth.backup.way_back import with_way_back
 from sloth.cluster.takeover.update_folder import FolderUpdate, plan_folder
@@ -155,7 +156,7 @@ def _read_copy(context: RunContext, manifest: Manifest, *, allowed: bool | None)
         context.options.user.warn(f"{error.summary}, so that of this computer stays")
         return None, None
     # A scheduled backup may have run during a restore. Clear that restore, so that it does not resume unexpectedly.
-    return replace(copy, record=with_way_back(with_restoring(copy.record, None), None)), files
+    return replace(copy, record=without_backup_step(with_way_back(with_restoring(copy.record, None), None))), files
 
 
 def read_packed(archive: Path, backup: str) -> dict[str, bytes]:

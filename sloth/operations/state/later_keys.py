@@ -10,6 +10,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from sloth.backup.offboarding import find_offboarding, with_offboarding
 from sloth.backup.record import is_unchecked_import, unfinished_restore, with_restoring
 from sloth.backup.way_back import way_back, with_way_back
 from sloth.contracts.state import StoredState
@@ -128,7 +129,7 @@ def _rank_encryption(record: Record) -> tuple[int, bool]:
 
 def _with_rotations(record: Record, later: Record) -> Record:
     return replace(
-        record,
+        with_offboarding(record, find_offboarding(later)),
         authorities=later.authorities,
         join_tokens=later.join_tokens,
         service_account_key=later.service_account_key,
