@@ -15,6 +15,7 @@ from sloth.model.words import pluralize
 LOST = "What is lost"  # the title of a section
 OUTAGE = "Outage"  # another
 RISKS, CHANGES = "Risks", "Changes"  # those of a dry run
+REPETITION = "Repetition"  # the kind of a plan that the server writes for a command without a preview
 # A dry run has only text. What is not known as a plain change counts as a risk, such as a stop or lost files.
 _CHANGE = re.compile(r"the spec is edited: |\S+: (version |the migration `|(create|change|run) [A-Z]\w+ \S+$)")
 
@@ -41,9 +42,21 @@ class PlanView:
 
 
 def present_plan(envelope: dict[str, Any]) -> PlanView | None:
-    kinds = {"Plan": _present_up, "UpgradePlan": _present_upgrade, "AddonsPlan": _present_addons, "DryRun": _present_dry_run}
+    kinds = {
+        "Plan": _present_up,
+        "UpgradePlan": _present_upgrade,
+        "AddonsPlan": _present_addons,
+        "DryRun": _present_dry_run,
+        REPETITION: _present_repetition,
+    }
     present = kinds.get(envelope.get("kind", ""))
     return present(envelope["data"]) if present else None
+
+
+def _present_repetition(data: dict[str, Any]) -> PlanView:
+    sections = {RISKS: [PlanRow(action="warns", what=risk) for risk in data["risks"]]} if data["risks"] else {}
+    sections[CHANGES] = [PlanRow(action="run", what=line) for line in data["lines"]]
+    return PlanView(summary="The command runs again.", sections=sections, can_apply=True)
 
 
 def _present_dry_run(data: dict[str, Any]) -> PlanView:

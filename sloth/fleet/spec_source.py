@@ -12,11 +12,9 @@ from typing import Any, Literal
 
 from sloth.cluster.plan_file import spec_digests
 from sloth.cluster.spec_file import write_back
-from sloth.config.edit import Edit, edit_file
-from sloth.config.edit_values import edit_values
-from sloth.config.load import Loaded, file_bytes, from_document, load
+from sloth.config.edit import Edit
+from sloth.config.load import Loaded, from_document
 from sloth.errors import ConfigError, SlothError, UsageError
-from sloth.files.yaml_edit import Edited
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.runtime.spec import data_root, load_files, state_of
@@ -59,10 +57,10 @@ class Source:
 
 @dataclass(frozen=True)
 class Change:
-    """A verb's change of the spec. Its preview gets `overlay`; `edit` is written once that is confirmed."""
+    """A verb's change of the spec. Only the preview gets `overlay`, because the verb's command edits the file itself."""
 
     overlay: Mapping[str, Any] = field(default_factory=dict)
-    edit: Edit | None = None
+    edited: Loaded | None = None  # the spec after the command
     notes: tuple[str, ...] = ()
 
 
@@ -122,48 +120,12 @@ def list_edits(loaded: Loaded, record: Record) -> list[str]:
     """Paths of the fields in which the file differs from what was applied."""
     if not record.document:
         return []
-    # `sloth addons remove` leaves the record's spec as it was.
-    removed = {each.name for each in loaded.spec.addons if not each.enabled and each.name not in record.addons}
-    now, then = (
-        spec_digests({**raw, "spec": {**raw["spec"], "addons": [x for x in list_addons(raw) if x["name"] not in removed]}})
-        for raw in (loaded.raw, from_document(record.document).raw)
-    )
+    now, then = spec_digests(loaded.raw), spec_digests(from_document(record.document).raw)
     return sorted(path for path in {*now, *then} if now.get(path) != then.get(path))
 
 
 def list_addons(raw: Mapping[str, Any]) -> list[dict[str, Any]]:
     return [{"name": each} if isinstance(each, str) else dict(each) for each in raw["spec"].get("addons", ())]
-
-
-def switch_addon(loaded: Loaded, name: str, *, enabled: bool) -> Change:
-    """Raises ConfigError, also for an addon that is not in the catalogue."""
-    addons = list_addons(loaded.raw)
-    at = next((at for at, each in enumerate(addons) if each["name"] == name), len(addons))
-    if at < len(addons) and addons[at].get("enabled", True) == enabled:
-        return Change()
-    mark = loaded.origins.get(("spec", "addons"))
-    file = mark.file if mark else loaded.files[0]  # a list of an overlay replaces earlier ones
-    if loaded.is_shared(file):
-        edit = edit_values(loaded, {f"addons.{name}.enabled": enabled})
-        return Change({"addons": edit.loaded.raw["spec"]["addons"]}, edit, edit.notes)
-    before = file_bytes(file)
-    entry = name if enabled else {"name": name, "enabled": False}
-
-    def switch(document: Edited) -> None:
-        if isinstance(document.get("spec", "addons", at), dict):
-            document.put(("spec", "addons", at, "enabled"), enabled)
-        elif addons:
-            document.put(("spec", "addons", at), entry)
-        else:
-            document.put(("spec", "addons"), [entry])
-
-    hint = f"write `{{name: {name}, enabled: {json.dumps(enabled)}}}` in spec.addons by hand, then try again"
-    texts = {file: edit_file(file, before, switch, hint)}
-    after = load(loaded.files, texts=texts, kept=loaded)
-    notes = (f"{file}: {name} will be {'enabled' if enabled else 'disabled'} in spec.addons",)
-    return Change(
-        {"addons": after.raw["spec"]["addons"]}, Edit(texts=texts, before={file: before}, loaded=after, notes=notes), notes
-    )
 
 
 def write_edit(options: Options, cluster: str, edit: Edit, verb: str) -> None:

@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import TypeAlias
 
 from sloth.config.edit import Edit
+from sloth.config.edit_addons import enable_addons
 from sloth.config.edit_values import edit_values
 from sloth.config.load import Loaded, load
 from sloth.config.retype import decode_text, encode_like
 from sloth.errors import ConfigError, UsageError
 from sloth.files.yaml_text import write_editable
 from sloth.fleet.changes.merge import merge, strip
-from sloth.fleet.spec_source import switch_addon
 from sloth.git.copy import FILE, Blob
 from sloth.gitops.documents import keep_order, refuse_writing, rewrite_object
 from sloth.kube import Client
@@ -88,7 +88,7 @@ class _Writer:
         else:
             before = self._files.loaded
             edit = _edit_spec(load(before.files, home=self._files.source.home, kept=before), change)
-            for name, text in edit.texts.items() if edit else ():
+            for name, text in edit.texts.items():
                 Path(name).write_bytes(text)  # the next edit begins there
                 self._save(Path(name).relative_to(self._files.root).as_posix(), text)
 
@@ -156,14 +156,14 @@ class _Writer:
             self._texts[file] = text or b""
 
 
-def _edit_spec(loaded: Loaded, change: EditSpec | RunOperation) -> Edit | None:
+def _edit_spec(loaded: Loaded, change: EditSpec | RunOperation) -> Edit:
     if isinstance(change, EditSpec):
         return edit_values(loaded, change.values)
     counts = {pool.name: pool.count for pool in loaded.spec.pools}
     if change.verb == "nodes-add" and (pool := change.values["pool"]) in counts:
         return edit_values(loaded, {f"pools.{pool}.count": counts[pool] + change.values["count"]})
     if change.verb == "addons-install":
-        return switch_addon(loaded, str(change.values["name"]), enabled=True).edit
+        return enable_addons(loaded, [str(change.values["name"])], {})
     raise refuse_writing(f"`{change.verb.replace('-', ' ')}` is an operation: no file describes it")
 
 

@@ -73,6 +73,11 @@ class Operation:
     on_application: bool = False  # only a plan starts it, which also checks the user's right to the application's workloads
     needs_typed_name: bool = False  # only a button plans it, and its approval must repeat the application's name
 
+    @property
+    def has_preview(self) -> bool:
+        """Whether a command can show what the operation would do."""
+        return bool(self.plan_command) or self.asks
+
 
 _NODES = Parameter("nodes", Annotated[list[Name], Meta(min_length=1, max_length=MAX_NAMES)], required=True)
 _REPLACE = Parameter("replace", Annotated[list[Name], Meta(max_length=MAX_NAMES)], "--replace")
@@ -129,11 +134,11 @@ _TABLE = (
               title="Reboot {nodes}", parameters=(_NODES, _BUDGETS), right="nodes", command="nodes reboot"),
     Operation(verb="addons-install", about="Install an addon. One of the catalogue that the spec lacks is added to its file.",
               title="Install {name}", parameters=(_NAME,), right="addons",
-              command="addons apply", plan_command="addons plan", plan_takes=("name",), loses_volumes=True, spec="needed"),
+              command="addons add", plan_command="addons plan", plan_takes=("name",), loses_volumes=True, spec="needed"),
     Operation(verb="addons-upgrade", about="Upgrade an addon.",
               title="Upgrade {name}", parameters=(_NAME, replace(_VERSION, required=True)), right="addons",
               command="addons upgrade", plan_command="addons plan", plan_takes=("name",), loses_volumes=True, spec="needed"),
-    Operation(verb="addons-remove", about="Disable an addon in the spec's file, and delete it.",
+    Operation(verb="addons-remove", about="Take an addon out of the spec's file, and delete it.",
               title="Remove {name}", parameters=(_NAME,), right="addons",
               command="addons remove", asks=True, loses_volumes=True, spec="needed"),
     Operation(verb="addons-rollback", about="Go back to an addon's previous version.",

@@ -33,7 +33,14 @@ from sloth.fleet.plans.operations import LOSS_CODES, Request, read_request
 from sloth.fleet.plans.part import Command, Part, refuse_change
 from sloth.fleet.plans.price import describe_price
 from sloth.fleet.plans.shown import list_shown_losses
-from sloth.fleet.plans.spec_edits import count_pool, locate_application, open_source, plan_change, require_nodes
+from sloth.fleet.plans.spec_edits import (
+    count_pool,
+    list_machine_keys,
+    locate_application,
+    open_source,
+    plan_change,
+    require_nodes,
+)
 from sloth.fleet.plans.spec_fields import check_edit, is_resize
 from sloth.fleet.plans.spec_guesses import check_planned_values, refuse_text_beside_secrets
 from sloth.fleet.preview import CHANGES, LOST, OUTAGE, RISKS, present_plan
@@ -79,13 +86,13 @@ async def _try_request(scope: Scope, request: Request, scratch: Path) -> Part:
     spec_change = await asyncio.to_thread(plan_change, source, request)
     if request.verb == "up":
         return await _try_up(scope, source, scratch, None, {})
-    if request.verb == "upgrade":
-        return await _try_upgrade(scope, source, request)
-    if request.operation.on_application or request.operation.plan_command:
-        try_it = _try_application if request.operation.on_application else _try_addon
-        return await try_it(scope, source, scratch, request, spec_change)
+    if request.verb == "upgrade" or request.operation.on_application:
+        try_it = _try_application if request.operation.on_application else _try_upgrade
+        return await try_it(scope, source, request)
+    if request.operation.plan_command:
+        return await _try_addon(scope, source, scratch, request, spec_change)
     if request.operation.asks:
-        return await _try_question(scope, source, scratch, request, spec_change)
+        return await _try_question(scope, source, request)
     command = _build_command(source, request.build_command())
     if request.values.nodes:
         return replace(await describe_maintenance(scope.client, request.verb, request.values), command=command)
@@ -97,15 +104,9 @@ async def find_continuation(scope: Scope, command: Command) -> Command | None:
     source = await _find_source(scope, "needed" if command.spec_after else "optional")
     if command.spec_after and (source.basis == command.basis or _digest_spec(source.loaded) != command.spec_after):
         return None
-    if old := [name for name, keys in command.machines.items() if _list_keys(source, name) == list(keys)]:
+    if old := [name for name, keys in command.machines.items() if list_machine_keys(source, name) == list(keys)]:
         return replace_fields(command, words=["nodes", "replace", *command.again[1:], "--", *old])
     return replace_fields(command, words=command.again) if command.again else None
-
-
-def _list_keys(source: Source, name: str) -> list[str]:
-    """They tell a node's machine from its successor."""
-    node = source.record.node(name)
-    return [*node.host_keys, node.mesh_public_key]
 
 
 async def _find_source(scope: Scope, need: Need) -> Source:
@@ -159,12 +160,12 @@ async def _try_addon(scope: Scope, source: Source, scratch: Path, request: Reque
     envelope = await _rehearse(scope, source, request.build_plan_command(), change.overlay, scratch / "overlay.yaml")
     view = present_plan(envelope)
     words = request.build_command(lose_volumes=bool(view and view.loses_volumes))
-    after = _digest_spec(change.edit.loaded if change.edit else source.loaded)
+    after = _digest_spec(change.edited or source.loaded)
     command = _build_command(source, words, spec_after=after)
-    return _describe_rehearsal(scope, envelope, command, change.edit)
+    return _describe_rehearsal(scope, envelope, command, None, change.notes)
 
 
-async def _try_application(scope: Scope, source: Source, scratch: Path, request: Request, change: Change) -> Part:
+async def _try_application(scope: Scope, source: Source, request: Request) -> Part:
     namespace = locate_application(source, request.values.name)
     if not namespace:
         raise refuse_change(f"application {request.values.name} not found in the spec")
@@ -179,7 +180,7 @@ async def _try_application(scope: Scope, source: Source, scratch: Path, request:
     try:
         if not request.operation.asks:
             return await _try_dry_run(scope, source, request)
-        part = await _try_question(scope, source, scratch, request, change)
+        part = await _try_question(scope, source, request)
     except SlothError as error:  # the user has named a workload, and not this command
         error.detail = f"{error.detail}\nin the dry run of `{request.command_line}`".strip()
         raise
@@ -297,16 +298,14 @@ def _describe_rehearsal(
     )
 
 
-async def _try_question(
-    scope: Scope, source: Source, scratch: Path, request: Request, change: Change, *, lose_volumes: bool = False
-) -> Part:
+async def _try_question(scope: Scope, source: Source, request: Request, *, lose_volumes: bool = False) -> Part:
     """Run a command up to its question. It checks quorum and volumes before that, and changes nothing."""
     words = request.build_command(lose_volumes=lose_volumes)
     try:
-        await _rehearse(scope, source, words, change.overlay, scratch / "overlay.yaml")
+        await run_command(scope.options, _build_command(source, words))
     except SlothError as error:
         if error.code in LOSS_CODES and not lose_volumes:
-            part = await _try_question(scope, source, scratch, request, change, lose_volumes=True)
+            part = await _try_question(scope, source, request, lose_volumes=True)
             return replace(part, risks=[*part.risks, f"data is lost: {'; '.join(error.detail.splitlines())}"])
         if error.code != "usage/no-terminal":
             raise
@@ -320,10 +319,9 @@ async def _try_question(
     elif request.verb != "certs-rotate":  # what is left after an interruption is another question
         command = replace_fields(command, again=[])
     return Part(
-        lines=[*change.notes, *lines],
+        lines=lines,
         risks=[f"the machine of {name} is deleted with its disk" for name in (*request.values.nodes, *request.values.replace)],
         marks=[question, command.spec_after],
-        carry_out=partial(_write_edit, scope, change.edit),
         command=command,
         loses_data=lose_volumes,
     )
@@ -337,5 +335,5 @@ def _add_continuation(source: Source, request: Request, command: Command) -> Com
     after = source.spec
     if request.verb == "nodes-remove" and (edit := request_removal(after, source.record, nodes).edit):
         after = edit.loaded
-    machines = {name: _list_keys(source, name) for name in nodes if request.verb == "nodes-replace"}
+    machines = {name: list_machine_keys(source, name) for name in nodes if request.verb == "nodes-replace"}
     return replace_fields(command, again=_continue_by_up(command.words), machines=machines, spec_after=_digest_spec(after))

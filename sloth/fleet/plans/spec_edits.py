@@ -7,11 +7,12 @@ from contextvars import copy_context
 
 from sloth.applications.application import list_applications
 from sloth.config.edit import edit
+from sloth.config.edit_addons import enable_addons
 from sloth.config.load import Loaded
 from sloth.fleet.plans.operations import Request
 from sloth.fleet.plans.part import refuse_change
 from sloth.fleet.plans.spec_fields import note_open_fields
-from sloth.fleet.spec_source import Change, Need, Source, choose_source, list_addons, switch_addon
+from sloth.fleet.spec_source import Change, Need, Source, choose_source, list_addons
 from sloth.model.options import Options
 
 
@@ -34,14 +35,14 @@ def plan_change(source: Source, request: Request) -> Change:
     if loaded is None:
         return Change()
     match request.verb:
-        case "nodes-add":  # the command writes the file itself, under the cluster's lock
+        case "nodes-add":
             pool, count = count_pool(loaded, request)
             return Change({"pools": [{"name": pool, "count": count}]}, notes=edit(loaded, {pool: count}).notes)
         case "addons-install":
-            return switch_addon(loaded, values.name, enabled=True)
+            added = enable_addons(loaded, [values.name], {})
+            return Change({"addons": added.loaded.raw["spec"]["addons"]} if added.texts else {}, added.loaded, added.notes)
         case "addons-remove":
             _require_known([values.name], list(source.record.addons), "installed addon")
-            return switch_addon(loaded, values.name, enabled=False)
         case "addons-upgrade":
             addons = {addon["name"]: addon for addon in list_addons(loaded.raw)}
             addons.setdefault(values.name, {"name": values.name})["version"] = values.to
@@ -70,6 +71,12 @@ def count_pool(loaded: Loaded, request: Request) -> tuple[str, int]:
     if values.count > counts[name]:
         raise refuse_change(f"pool {name} has only {counts[name]} nodes")
     return name, counts[name] - values.count
+
+
+def list_machine_keys(source: Source, name: str) -> list[str]:
+    """List the public keys that distinguish a node's machine from its replacement."""
+    node = source.record.node(name)
+    return [*node.host_keys, node.mesh_public_key]
 
 
 def require_nodes(source: Source, request: Request) -> None:

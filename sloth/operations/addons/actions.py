@@ -39,7 +39,7 @@ from sloth.operations.addons.flow import apply, compare, deploy, describe_remova
 from sloth.operations.addons.spec_edit import describe_edit, editing_spec, is_wanted, plan_addition, plan_removal, write_only
 from sloth.operations.addons.target import cluster_of, known, list_changes, load_with_addons, with_consent
 from sloth.runtime.applied_spec import with_applied_addons
-from sloth.runtime.context import run_context
+from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.lock_file import spec_folder
 from sloth.runtime.silent_ending import name_silent
@@ -275,12 +275,7 @@ def remove_addon(
                 hint=f"write `{{name: {name}, enabled: false}}` in spec.addons, then run the same command again",
             )
         if name not in context.record.addons and not kinds:
-            if edit and edit.texts:
-                return write_only(options, edit, "AddonRemoved", {"addon": name}, ending=f"{name} was not installed")
-            have = ", ".join(context.record.addons) or "none"
-            raise UsageError(
-                "addons/not-installed", f"{name} is not installed", detail=f"installed: {have}", hint="sloth addons list"
-            )
+            return _remove_entry(context, name, edit or Edit(texts={}, before={}, loaded=loaded, notes=()))
         found: list[RemovalPreview] = []
         context.run(describe_removal(context.tools, name, kinds, found.append, hooks=hooks), context.cluster(as_recorded=True))
         more = f", and all {', '.join(kinds)} of all users" if kinds else ""
@@ -293,11 +288,26 @@ def remove_addon(
         keeps_servers = name == AUTOSCALER and _scaled_on_nodes(context.record)
         write_spec()
         context.run(remove(context.tools, name, kinds, hooks=hooks), cluster)
-        if edit and options.dry_run is None:  # or a command that works from the applied spec would install it again
+        if options.dry_run is None:  # or a command that works from the applied spec would install it again
             context.save_applied(with_applied_addons(context.record, loaded, [name]), select_addons([name]))
     data = {"cluster": loaded.spec.name, "addon": name, "spec": list(edit.notes) if edit else []}
     left = "\nthe control plane still has the autoscaler's server and the clouds' keys\nnext: sloth up" if keeps_servers else ""
     return Outcome("AddonRemoved", data=data, text=f"{loaded.spec.name}: {name} removed{left}")
+
+
+def _remove_entry(context: RunContext, name: str, edit: Edit) -> Outcome:
+    """Take an addon that is not installed out of the spec file and the applied spec. Raises SlothError."""
+    record = context.record
+    is_applied = bool(record.document) and is_wanted(with_defaults(from_document(record.document).spec, record), name)
+    if not (edit.texts or is_applied):
+        have = ", ".join(record.addons) or "none"
+        raise UsageError(
+            "addons/not-installed", f"{name} is not installed", detail=f"installed: {have}", hint="sloth addons list"
+        )
+    outcome = write_only(context.options, edit, "AddonRemoved", {"addon": name}, ending=f"{name} was not installed")
+    if is_applied:
+        context.save_applied(with_applied_addons(record, edit.loaded, [name]), select_addons([name]))
+    return outcome
 
 
 def _scaled_on_nodes(record: Record) -> bool:

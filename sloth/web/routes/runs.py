@@ -19,8 +19,9 @@ from sloth.web.callers import Caller
 from sloth.web.depends import CallerDep, ClusterDep, Page, PagingDep, ServerDep
 from sloth.web.runs.access import RunDetail, authorize, open_run, read_detail, require_record
 from sloth.web.runs.board import parse_line
+from sloth.web.runs.continuation import choose_continuation, describe_repetition
 from sloth.web.runs.folder import RunFolder, Start
-from sloth.web.runs.launcher import Launcher, choose_continuation, choose_question
+from sloth.web.runs.launcher import Launcher, choose_question
 from sloth.web.runs.requests import RunRequest, find_right, parse_request
 from sloth.web.runs.simulated import DemoLauncher
 from sloth.web.runs.store import Run, RunStore, describe_run
@@ -93,9 +94,9 @@ async def list_runs(server: ServerDep, caller: CallerDep, cluster: ClusterDep, p
 
 
 @router.get("/runs/{run}")
-async def get_run(found: RunDep) -> RunDetail:
+async def get_run(server: ServerDep, found: RunDep) -> RunDetail:
     """A run with its plan, question, result or errors."""
-    return await to_thread(read_detail, *found)
+    return await to_thread(read_detail, server, *found)
 
 
 @router.get("/runs/{run}/lines")
@@ -126,7 +127,7 @@ async def preview_question(found: RunDep, launcher: LauncherDep, by: UserDep) ->
     """For a preview that stopped at its losses, start one that names them in its question. It changes nothing."""
     start = found[1]
     request = choose_question(await to_thread(describe_run, *found), start)
-    return await to_thread(launcher.start, start.cluster, request, by, with_losses=True)
+    return await to_thread(launcher.start, start.cluster, request, by, with_losses=True, continues=start.continues)
 
 
 @router.post("/runs/{run}/stop", status_code=202, dependencies=[Depends(_authorize_change)])
@@ -137,8 +138,15 @@ async def stop_run(found: RunDep, launcher: LauncherDep, by: UserDep) -> Run:
 
 @router.post("/runs/{run}/continue", status_code=202, dependencies=[Depends(_authorize_change)])
 async def continue_run(server: ServerDep, caller: CallerDep, found: RunDep, launcher: LauncherDep, by: UserDep) -> Run:
-    """Start what continues a run that did not succeed: the same verb, or `up` after a half-done change of nodes."""
-    start = found[1]
-    request = await to_thread(choose_continuation, server.clusters.options, await to_thread(describe_run, *found), start)
+    """Plan the rest of a run that did not succeed: the same verb, or `up` after a half-done change of nodes.
+
+    The result is a preview, so nothing changes until you confirm it.
+    """
+    folder, start = found
+    request = await to_thread(choose_continuation, server, await to_thread(describe_run, *found), start)
     await _authorize_request(server, caller, start.cluster, request)
-    return await to_thread(launcher.start, start.cluster, request, by)
+    first = start.continues or folder.id
+    if request.operation.has_preview:
+        return await to_thread(launcher.start, start.cluster, request, by, continues=first)
+    plan = await describe_repetition(server, caller, start.cluster, request)
+    return await to_thread(launcher.offer_repetition, start.cluster, request, by, plan, continues=first)

@@ -13,6 +13,7 @@ from sloth.model.flags import allows_data_loss
 from sloth.web import rights
 from sloth.web.callers import Caller
 from sloth.web.failures import Refusal
+from sloth.web.runs.continuation import find_sequel
 from sloth.web.runs.folder import RunFolder, Start
 from sloth.web.runs.store import Run, RunStore, describe_run
 from sloth.web.server import Server
@@ -28,6 +29,9 @@ class RunDetail(Run):
     plan: PlanView | None
     needs_pull_request: bool = Field(
         default=False, description="It plans an edit of a spec that Git rules, and cannot be confirmed."
+    )
+    is_finished: bool = Field(
+        default=False, description="It did not succeed, but nothing is left to continue. `next` is the run that has continued it."
     )
     asks_with_losses: bool = Field(description="Its question names lost data, so its confirmation needs `lose_volumes`.")
 
@@ -53,12 +57,14 @@ async def open_run(server: Server, caller: Caller, run: str) -> tuple[RunFolder,
     return folder, start
 
 
-def read_detail(folder: RunFolder, start: Start) -> RunDetail:
+def read_detail(server: Server, folder: RunFolder, start: Start) -> RunDetail:
     """Raises OSError."""
     run = describe_run(folder, start)
     envelope = {} if run.state == "running" else folder.read_result()
+    sequel = find_sequel(server, run, start)
     return RunDetail(
-        **dict(run),
+        **dict(run) | {"next": sequel.next},
+        is_finished=sequel.is_finished,
         request=start.request,
         notes=start.notes,
         warnings=envelope.get("warnings", []),

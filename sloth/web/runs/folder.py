@@ -39,6 +39,9 @@ class Start(msgspec.Struct, frozen=True, kw_only=True):
     new_spec: str = ""  # the file that a confirmation creates
     edited_spec: str = ""  # the file that a confirmation rewrites
     needs_pull_request: bool = False
+    continues: str = ""  # the first run of the work that this run continues
+    pool_size: int = 0  # the count that `nodes-add` gives its pool
+    machines: dict[str, list[str]] = {}  # node -> the keys of the machine that `nodes-replace` deletes
 
 
 class End(msgspec.Struct, frozen=True):

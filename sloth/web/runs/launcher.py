@@ -25,14 +25,15 @@ from sloth.fleet.plans.operations import LOSS_CODES, Request
 from sloth.fleet.plans.part import Command
 from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.shown import list_shown_losses
-from sloth.fleet.plans.spec_edits import count_pool, open_source, plan_change
+from sloth.fleet.plans.spec_edits import count_pool, list_machine_keys, open_source, plan_change
 from sloth.fleet.plans.spec_text import FileText, prepare_edit
 from sloth.fleet.plans.store import Origin, PlanStore, StoredPlan
+from sloth.fleet.preview import REPETITION
 from sloth.fleet.spec_source import Source, list_edits, write_edit, write_overlay
 from sloth.model.flags import allows_data_loss
 from sloth.model.options import Options
 from sloth.model.user import digest_question
-from sloth.runtime.spec import data_root, peek_record
+from sloth.runtime.spec import data_root
 from sloth.runtime.spec_place import SpecPlace, remember_place
 from sloth.web.failures import Refusal
 from sloth.web.runs.audit import log_start, log_stop
@@ -55,12 +56,19 @@ class Launcher:
         self._lock = threading.Lock()
 
     def start(
-        self, cluster: str, request: Request, by: str, *, with_losses: bool = False, approved: Command | None = None
+        self,
+        cluster: str,
+        request: Request,
+        by: str,
+        *,
+        with_losses: bool = False,
+        approved: Command | None = None,
+        continues: str = "",
     ) -> Run:
         """Start the verb's plan, or the verb itself if it has none.
 
         `with_losses` lets it go on to its question. That is no consent: the confirmation still needs `lose_volumes`.
-        `approved` is the command of a button's plan, which needs no further one.
+        `approved` is the command of a button's plan, which needs no further one. `continues` is as in `Start`.
         """
         source = self._choose_source(cluster, request)
         try:
@@ -69,12 +77,16 @@ class Launcher:
             if error.code != "assistant/bad-change":
                 raise
             raise Refusal(422, "web/invalid-request", error.summary, detail=error.detail, hint="choose a known one") from None
+        pool_size = 0
         if request.verb == "nodes-add" and source.loaded:
-            request = request.with_values(pool=count_pool(source.loaded, request)[0])
+            pool, pool_size = count_pool(source.loaded, request)
+            request = request.with_values(pool=pool)
+        machines = {name: list_machine_keys(source, name) for name in request.values.nodes if request.verb == "nodes-replace"}
         with self._prepare() as folder:
             planning = request.build_plan_command(str(folder.path / "plan.json"))
             start = _describe(cluster, request, by, planning or request.build_command(lose_volumes=with_losses))
-            start = replace(start, preview=bool(planning) or request.operation.asks, basis=source.basis, notes=list(change.notes))
+            start = replace(start, preview=request.operation.has_preview, basis=source.basis, notes=list(change.notes))
+            start = replace(start, continues=continues, pool_size=pool_size, machines=machines)
             if approved:
                 losses = None if approved.shown_losses is None else list(approved.shown_losses)
                 start = replace(start, words=list(approved.words), confirmed=list(approved.confirmed), shown_losses=losses)
@@ -84,6 +96,20 @@ class Launcher:
                 create_file(folder.path / "overlay.yaml", write_overlay(cluster, change.overlay))
                 place = SpecPlace([*place.files, str(folder.path / "overlay.yaml")], place.folder)
             return self._spawn(folder, start, place)
+
+    def offer_repetition(self, cluster: str, request: Request, by: str, plan: dict[str, list[str]], *, continues: str) -> Run:
+        """Store a preview with this plan, for a verb whose command has no preview. No process is started."""
+        source = self._choose_source(cluster, request)
+        with self._prepare() as folder:
+            start = _describe(cluster, request, by, request.build_command())
+            start = replace(start, preview=True, basis=source.basis, continues=continues)
+            start = replace(start, digest=self._add_plan(folder.id, start))
+            result = json.dumps({"kind": REPETITION, "data": plan, "errors": []}).encode()
+            for name, content in (("lock", b""), ("lines.jsonl", b""), ("result.json", result)):
+                create_file(folder.path / name, content)
+            folder.write_end(0)
+            folder.write_start(start)
+            return describe_run(folder, start)
 
     def start_new(self, text: str, by: str) -> Run:
         """Start the plan of a new cluster. Its spec is saved when that is confirmed."""
@@ -120,13 +146,16 @@ class Launcher:
         with self._prepare() as folder, ExitStack() as stack:
             run = describe_run(earlier, then)
             _require_open(run)
+            if then.continues and (later := self.store.find_successor(earlier.id, then)):
+                raise Refusal(409, "web/run-state", "this work was continued already", hint=f"open the run {later.id}")
             stored = self._claim_plan(stack, then)
             start = replace(then, by=by, at=datetime.now(UTC), preview=False, new_spec="", edited_spec="")
             start = replace(start, lose_volumes=request.operation.loses_volumes and (then.lose_volumes or lose_volumes))
             if run.state == "planned":
                 start = _with_plan(start, request, earlier.read_result()["data"])
             start = replace(start, confirmed=[*then.confirmed, *(digest_question(each.detail) for each in run.errors)])
-            start = replace(start, shown_losses=[*(then.shown_losses or ()), *list_shown_losses(earlier.read_result())])
+            if earlier.read_result().get("kind") != REPETITION:  # that command keeps the limits of its first run
+                start = replace(start, shown_losses=[*(then.shown_losses or ()), *list_shown_losses(earlier.read_result())])
             source = self._save_spec(earlier, then, request, stored, by_owner=by_owner)
             plan_file = start.plan["saved"]["file"] if request.operation.saves_plan else ""
             words = parse_request(start.request).build_command(plan_file, lose_volumes=start.lose_volumes)
@@ -171,7 +200,7 @@ class Launcher:
         return stored
 
     def _save_spec(self, earlier: RunFolder, then: Start, request: Request, stored: StoredPlan, *, by_owner: bool) -> Source:
-        """Write what the preview announced, unless its grounds have changed."""
+        """Check that the plan still holds, and write a spec that the user has typed. Commands make all other edits."""
         if then.new_spec:
             file = Path(then.new_spec)
             create_spec(self._options, then.cluster, file, (earlier.path / "sloth.yaml").read_bytes())
@@ -185,7 +214,6 @@ class Launcher:
         if stored.is_stale([source.basis]):
             summary = "the spec or the cluster has changed since this plan; nothing was changed"
             raise StateError("plan/moved", summary, hint="start again for a new plan")
-        edit = edit or plan_change(source, request).edit
         if edit:
             write_edit(self._options, then.cluster, edit, "ui")
             return self._choose_source(then.cluster, request)  # a further question rests on the edit
@@ -233,20 +261,6 @@ class Launcher:
                 check=False,
             )
         return describe_run(folder, start)
-
-
-def choose_continuation(options: Options, run: Run, start: Start) -> Request:
-    """The request that continues a run. Raises Refusal."""
-    if run.state in ("running", "succeeded") or start.new_spec or start.edited_spec:
-        raise Refusal(409, "web/run-state", "this run cannot be continued", hint="start a new run")
-    request = parse_request(start.request)
-    if request.operation.needs_typed_name:  # the confirmation of a run asks for no name
-        hint = "choose the same backup or time in the application's tab Data"
-        raise Refusal(409, "web/run-state", "a restore is repeated only with a new plan", hint=hint)
-    record = peek_record(options, start.cluster) if request.operation.continued_by_up and run.state != "asking" else None
-    # The page starts no command for nodes while the spec has an edit that is not applied, and `up` shows what is left.
-    has_begun = record and record.goal and any(each.startswith(request.operation.command) for each in record.goal.commands)
-    return _UP if has_begun else request
 
 
 def choose_question(run: Run, start: Start) -> Request:

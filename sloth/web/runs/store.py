@@ -74,6 +74,19 @@ class RunStore:
                     found.append(describe_run(folder, start))
         return found
 
+    def find_successor(self, run: str, start: Start) -> Run | None:
+        """Return the later run that has finished the work of this run, or else the newest run that continues the work."""
+        found = []
+        for folder, later in self.read_all():
+            is_continuation = later.continues == (start.continues or run)
+            if later.at > start.at and (is_continuation or _name_work(later) == _name_work(start)):
+                with suppress(OSError):
+                    other = describe_run(folder, later)
+                    if other.state == "succeeded" or (is_continuation and not other.preview):
+                        found.append(other)
+        succeeded = [each for each in reversed(found) if each.state == "succeeded"]
+        return next(iter(succeeded or found), None)
+
     def read_all(self) -> Iterator[tuple[RunFolder, Start]]:
         """Newest first. Folders that cannot be read are passed over."""
         found = []
@@ -95,6 +108,10 @@ class RunStore:
                 elif surplus or datetime.now(UTC) - start.at > KEPT_FOR:
                     shutil.rmtree(folder.path)
         return running
+
+
+def _name_work(start: Start) -> tuple[str, dict[str, Any]]:
+    return start.cluster, {key: value for key, value in start.request.items() if value and key != "force_budgets"}
 
 
 def describe_run(folder: RunFolder, start: Start) -> Run:

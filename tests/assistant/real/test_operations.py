@@ -168,13 +168,29 @@ def test_killed_replacement_is_continued(toys):
     assert [name for name in old if old[name] != new[name]] == ["work-1"]
 
 
+def test_stopped_approval_shows_its_plan_again_before_it_continues(toys):
+    plan = ask(toys, "replace node work-1")
+    toys.hold("evict work-1")
+    started = {"id": toys.http.post(f"/clusters/demo/proposals/{plan['digest']}/approve").json()["run"]}
+    toys.wait_until_held()
+    toys.post(f"/runs/{started['id']}/stop")
+    toys.release()
+    assert not toys.finish(started)["is_finished"]
+    before = look(toys)
+    preview = toys.finish(toys.post(f"/runs/{started['id']}/continue"))
+    assert [row["what"] for row in preview["plan"]["sections"]["Changes"]] == plan["lines"] and look(toys) == before
+    done = toys.confirm(preview)
+    assert done["state"] == "succeeded" and toys.finish(started)["next"] == done["id"]
+
+
 def test_addon_is_installed_and_removed(toys, client):
     plan = ask(toys, "install hello")
     assert any("create ConfigMap hello" in each for each in plan["lines"])
     assert approve(toys, plan)["state"] == "succeeded"
     assert client.get("configmaps", "hello", "kube-system") and b"hello" in toys.world.spec.read_bytes()
     assert approve(toys, propose_operation(toys, "addons-remove", name="hello"))["errors"] == []
-    assert not toys.world.state.load().addons and b"enabled: false" in toys.world.spec.read_bytes()
+    assert not toys.world.state.load().addons and b"hello" not in toys.world.spec.read_bytes()
+    assert not toys.world.state.load().document["spec"].get("addons")
 
 
 def test_addon_is_upgraded_and_rolled_back(toys, tmp_path):

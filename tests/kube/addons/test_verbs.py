@@ -106,6 +106,17 @@ def test_an_addon_that_left_the_spec_stays_until_it_is_removed(world, fake_clien
     assert caught.value.code == "addons/not-installed"
 
 
+@pytest.mark.parametrize("is_installed", [True, False])
+def test_removal_after_an_edit_by_hand_updates_the_applied_spec(world, is_installed):
+    world.addons("[hello]")
+    up(world)
+    if not is_installed:  # as after a kill between the deletion and the last save
+        world.state.save(replace(world.state.load(), addons={}))
+    world.addons("[]")
+    remove_addon(world.options, "hello", yes=True)
+    assert not world.state.load().document["spec"].get("addons")
+
+
 def test_a_default_addon_comes_with_new_clusters_only_and_can_be_switched_off(world, hello, fake, fake_client, monkeypatch):
     world.write(control=1, workers=1)
     up(world)

@@ -9,10 +9,10 @@ from hypothesis import strategies as st
 
 from sloth.cluster.spec_file import write_back
 from sloth.config.edit import edit
+from sloth.config.edit_addons import enable_addons
 from sloth.config.edit_values import edit_values
 from sloth.config.load import load
 from sloth.errors import ConfigError, UsageError
-from sloth.fleet.spec_source import switch_addon
 
 COVERS = ("sloth/cluster/spec_file.py",)
 
@@ -84,7 +84,7 @@ def test_every_edit_keeps_the_encoding_the_line_endings_and_the_comments(spec, m
     path = spec(encode(BLOCK))
     loaded, wanted = load([path]), {str(path): encode(BLOCK.replace("nothing else\n", "nothing else\n      count: 4\n"))}
     assert edit(loaded, {"work": 4}).texts == edit_values(loaded, {"pools.work.count": 4}).texts == wanted
-    assert switch_addon(loaded, "kured", enabled=True).edit.texts == {str(path): encode(f"{BLOCK}  addons:\n  - kured\n")}
+    assert enable_addons(loaded, ["kured"], {}).texts == {str(path): encode(f"{BLOCK}  addons:\n  - kured\n")}
     assert edit(load([spec(encode(HOSTS))]), {}, [("metal", "rack2")]).texts == {
         str(path): encode(HOSTS.replace("        - {name: rack2, address: 203.0.113.11}\n", ""))
     }

@@ -204,6 +204,6 @@ def test_addon_gets_consent_only_for_losses_that_its_plan_shows(world, monkeypat
     part = asyncio.run(
         rehearsals.try_operation(world.scope, RunOperation(verb="addons-install", values={"name": "db"}), tmp_path)
     )
-    assert part.command.words == ["addons", "apply", *options, "--", "db"]
+    assert part.command.words == ["addons", "add", *options, "--", "db"]
     assert is_unseen("data goes", part.command.shown_losses) == (not losses)
     assert len(part.risks) == len(losses)

@@ -7,9 +7,11 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from msgspec.structs import replace
 
+from sloth.cluster.up_action import bring_up
 from sloth.fleet import ClusterManager
 from sloth.kube.audit.auditor import person
 from sloth.kube.audit.reading import entries, verify
+from sloth.runtime.applied_spec import index_addons
 from sloth.runtime.spec_place import forget_place
 from sloth.web.runs import store
 from sloth.web.runs.folder import Start
@@ -30,6 +32,27 @@ def toys(monkeypatch, tmp_path):
 
 def list_nodes(toys):
     return [lease.name for lease in toys.world.state.load().leases]
+
+
+def list_applied_addons(toys):
+    return list(index_addons(toys.world.state.load().document))
+
+
+def stop_at(toys, step, start):
+    toys.hold(step)
+    started = start()
+    toys.wait_until_held()
+    toys.post(f"/runs/{started['id']}/stop")
+    toys.release()
+    stopped = toys.finish(started)
+    assert (stopped["state"], stopped["is_finished"]) == ("stopped", False)
+    return stopped
+
+
+def assert_finished(toys, run, by=""):
+    now = toys.finish(run)
+    assert (now["is_finished"], now["next"]) == (True, by)
+    assert code_of(toys.http.post(f"/runs/{run['id']}/continue")) == (409, "web/run-state")
 
 
 def list_codes(run):
@@ -142,10 +165,11 @@ def test_addon_is_written_to_the_spec_only_after_its_plan(monkeypatch, tmp_path,
         assert {each["name"]: each["installed"] for each in offers if each["installed"]} == {"hello": "v1.2.0"}
 
         question = toys.finish(toys.start("addons-remove", name="hello"))
-        assert question["errors"][0]["detail"] == "Delete hello and its objects from demo?"
-        assert b"enabled" not in toys.world.spec.read_bytes()
+        assert question["errors"][0]["detail"].endswith("switched hello off\nDelete hello and its objects from demo?")
+        assert b"hello" in toys.world.spec.read_bytes() and list_applied_addons(toys) == ["hello"]
         assert toys.confirm(question)["state"] == "succeeded"
-        assert b"enabled: false" in toys.world.spec.read_bytes() and not toys.world.state.load().addons
+        assert b"hello" not in toys.world.spec.read_bytes() and not toys.world.state.load().addons
+        assert not list_applied_addons(toys), "a repair would install the addon again"
         assert toys.http.get("/clusters/demo/spec").json()["edits"] == []
         assert code_of(toys.http.post(RUNS, json={"verb": "addons-install", "name": "helo"}))[0] == 422
 
@@ -164,12 +188,49 @@ def test_stopped_run_is_continued_and_all_of_it_is_audited(toys):
     assert (stopped["state"], stopped["exit"]) == ("stopped", 130)
     rest = toys.finish(toys.post(f"/runs/{started['id']}/continue"))
     assert rest["verb"] == "up", "the same command would add another node"
-    assert toys.confirm(rest)["result"]["nodes"] == ["cp-1", "work-1", "work-2", "work-3"]
+    done = toys.confirm(rest)
+    assert done["result"]["nodes"] == ["cp-1", "work-1", "work-2", "work-3"]
+    assert_finished(toys, started, by=done["id"])
 
     log = toys.world.directory / "data" / "audit"
     logged = {(each["verb"], each["by"], each["result"]["word"]) for each in entries(log) if each["name"] == started["id"]}
     assert logged == {("nodes-add", person(), "run/interrupted"), ("stop", person(), "ok")}
     assert verify(log).finding is None
+
+
+def test_continued_drain_waits_for_a_confirmation_and_runs_once(toys):
+    stopped = stop_at(toys, ": ", lambda: toys.start("nodes-drain", nodes=["work-1"]))
+    first, second = (toys.finish(toys.post(f"/runs/{stopped['id']}/continue")) for _ in range(2))
+    assert (first["state"], first["preview"]) == ("planned", True) and "work-1" in first["plan"]["sections"]["Changes"][0]["what"]
+    assert [each["id"] for each in toys.http.get(RUNS).json()["items"]] == [stopped["id"]]
+    assert not toys.finish(stopped)["next"], "a plan that nobody has confirmed continues nothing"
+
+    done = toys.confirm(first)
+    assert (done["state"], done["command"]) == ("succeeded", "sloth nodes drain work-1")
+    assert code_of(toys.http.post(f"/runs/{second['id']}/confirm")) == (409, "web/run-state")
+    assert_finished(toys, stopped, by=done["id"])
+
+
+def test_run_is_finished_by_the_same_request_but_not_by_another(toys):
+    stopped = stop_at(toys, ": ", lambda: toys.start("nodes-drain", nodes=["work-1"]))
+    assert toys.finish(toys.start("nodes-drain", nodes=["work-2"]))["state"] == "succeeded"
+    assert not toys.finish(stopped)["is_finished"]
+    assert_finished(toys, stopped, by=toys.finish(toys.start("nodes-drain", nodes=["work-1"]))["id"])
+
+
+@pytest.mark.parametrize(
+    ("step", "body"),
+    [
+        ("work-3: ", {"verb": "nodes-add", "pool": "work"}),
+        ("evict work-2", {"verb": "nodes-remove", "nodes": ["work-2"]}),
+        ("evict work-2", {"verb": "nodes-replace", "nodes": ["work-2"]}),
+    ],
+)
+def test_work_that_a_terminal_has_finished_is_not_continued(toys, step, body):
+    plan = toys.finish(toys.start(**body))
+    stopped = stop_at(toys, step, lambda: toys.post(f"/runs/{plan['id']}/confirm"))
+    bring_up(toys.world.options, yes=True)
+    assert_finished(toys, stopped)
 
 
 def test_new_server_finds_runs_that_ended_or_were_killed(monkeypatch, tmp_path):

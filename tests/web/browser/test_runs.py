@@ -50,6 +50,11 @@ def test_upgrade_is_planned_watched_stopped_and_continued(monkeypatch, tmp_path,
         page.get_by_role("link", name="Activity", exact=True).click()
         expect(page.get_by_role("row")).to_contain_text(["State", "Succeeded", "Stopped"])
         check_screen(page, "runs")
+        page.get_by_role("row").filter(has_text="Stopped").get_by_role("link").click()
+        expect(page.get_by_text("Nothing is left to continue.")).to_be_visible()
+        expect(page.get_by_role("button", name="Continue")).to_have_count(0)
+        page.get_by_role("link", name="Open the run that followed").click()
+        expect(page.get_by_text("All nodes run v1.36")).to_be_visible()
 
 
 def test_blocked_drain_names_its_pod_as_text(monkeypatch, tmp_path, kube, client, page):
@@ -66,6 +71,9 @@ def test_blocked_drain_names_its_pod_as_text(monkeypatch, tmp_path, kube, client
         expect(page.get_by_role("alert")).to_contain_text("node/drain-blocked")
         expect(page.locator("main img")).to_have_count(0)
         check_screen(page, "run-blocked")
+        press(page, "Continue")
+        expect(page.get_by_role("region", name="Plan")).to_contain_text("Node work-1: spec.unschedulable")
+        page.go_back()
         press(page, "Override the budget")
         expect(page.get_by_role("list", name="Risks")).to_contain_text("shop/web is overruled")
         press(page, "Start")

@@ -1,10 +1,10 @@
 // One run, live.
-import { path, request, useAction } from "../lib/api.js"
+import { path, request, useAction, useApi } from "../lib/api.js"
 import { Ago, Dialog, Failed, Header, Loading, useClock } from "../lib/parts.js"
 import { navigate } from "../lib/router.js"
 import { Beads, Blockers, describeResult, Notes, Phases, Steps } from "../runs/board.js"
 import { awaitsPerson, Decision, Errors } from "../runs/decision.js"
-import { formatElapsed, measureRun, RunState, useRun } from "../runs/follow.js"
+import { formatElapsed, isUnsuccessful, measureRun, RunState, useRun } from "../runs/follow.js"
 import { Simulated } from "../runs/list.js"
 import { OtherRun } from "../runs/start.js"
 import { html, useEffect, useState } from "../vendor/ui.js"
@@ -36,6 +36,18 @@ function StopButton({ run }) {
     }`
 }
 
+/** @param {Run} run */
+const canContinue = (run) => isUnsuccessful(run) && !run.next && !run.is_finished
+
+/** Says what has become of the work of a run that did not succeed. @param {{run: Run}} props */
+function Sequel({ run }) {
+  if (!isUnsuccessful(run) || canContinue(run)) return null
+  return html`<div class="notice neutral" role="status"><p>
+    ${run.is_finished ? "Nothing is left to continue." : "This run was continued."}${" "}
+    ${run.next && html`<a href=${path`/runs/${run.next}`}>Open the run that followed</a>`}
+  </p></div>`
+}
+
 /** @param {{run: Run}} props */
 function Outcome({ run }) {
   if (run.state === "running") return null
@@ -45,7 +57,7 @@ function Outcome({ run }) {
     </section>`
   }
   if (run.state === "stopped")
-    return html`<div class="notice warning">The run was stopped. What it has done stays; Continue does the rest.</div>`
+    return html`<div class="notice warning">The run was stopped. What it has done stays${canContinue(run) ? "; Continue does the rest" : ""}.</div>`
   if (run.state === "succeeded") {
     return html`<div class="notice good" role="status"><p>${describeResult(run)}</p></div>
       ${run.warnings.map((text) => html`<div class="notice warning">${text}</div>`)}`
@@ -57,7 +69,10 @@ function Outcome({ run }) {
 /** @param {import("../pages.js").PageProps & {showCluster: (name: string) => void}} props */
 export default function RunPage({ me, params, showCluster }) {
   useClock(1)
-  const { run, board, events, now, phase, failure, retry } = useRun(params.run)
+  const { run: followed, board, events, now, phase, failure, retry } = useRun(params.run)
+  // The feed ends with the run, but somebody may finish its work while this page is open.
+  const isOpen = followed && isUnsuccessful(followed) && !followed.is_finished
+  const run = useApi(isOpen ? path`/runs/${params.run}` : null, { every: 10 }).data ?? followed
   const resume = useAction(async () => navigate(path`/runs/${(await request("POST", path`/runs/${params.run}/continue`)).id}`))
   useEffect(() => {
     if (run) showCluster(run.cluster)
@@ -72,7 +87,7 @@ export default function RunPage({ me, params, showCluster }) {
   return html`<${Header} title=${run.preview ? `Plan: ${run.title}` : run.title} about=${about}>
       ${run.state === "running" && html`<${StopButton} run=${run} />`}
       ${
-        ["failed", "stopped", "killed"].includes(run.state) &&
+        canContinue(run) &&
         html`<button type="button" class="primary writes" disabled=${resume.busy} onClick=${() => resume.run()}>Continue</button>`
       }
     <//>
@@ -80,6 +95,7 @@ export default function RunPage({ me, params, showCluster }) {
     <${Failed} failure=${failure} retry=${retry} />
     <${Failed} failure=${resume.failure} />
     <${Simulated} me=${me} />
+    <${Sequel} run=${run} />
     <${Outcome} run=${run} />
     <${Blockers} ...${shown} />
     ${!awaitsPerson(run) && html`<${Beads} ...${shown} /><${Phases} ...${shown} />`}

@@ -35,7 +35,7 @@ export function Blockers({ run, board, now }) {
   )
   if (run.state === "succeeded" || !(waits.length + board.held.length)) return null
   const budgets = [...new Set(board.held.flatMap(({ pod, budget }) => (budget ? `${pod.split("/")[0]}/${budget}` : [])))]
-  const canForce = !running && budgets.length > 0 && ["nodes-drain", "nodes-reboot"].includes(run.verb)
+  const canForce = !running && !run.is_finished && budgets.length > 0 && ["nodes-drain", "nodes-reboot"].includes(run.verb)
   return html`<section class="notice warning run-blockers">
     <h2>${running ? "What it waits for" : "What it waited for"}</h2>
     <ul>${board.held.map((held) => drawHeld(run.cluster, held))}${waits}</ul>

@@ -8,7 +8,7 @@ await loadStyle("styles/runs.css")
 /** @typedef {{id: string, cluster: string, verb: string, title: string, command: string, by: string, preview: boolean,
  * state: string, stopping: boolean, started: string, ended: string | null, exit: number | null, next: string,
  * errors: import("../lib/api.js").Problem[], request: any, notes: string[], warnings: string[], result: any, plan: any,
- * needs_pull_request: boolean, asks_with_losses: boolean}} Run */
+ * needs_pull_request: boolean, asks_with_losses: boolean, is_finished: boolean}} Run */
 
 const KEPT_EVENTS = 1000
 
@@ -23,9 +23,13 @@ const STATES = {
   killed: ["bad", "Killed"],
 }
 
+/** @param {Run} run */
+export const isUnsuccessful = (run) => ["failed", "stopped", "killed"].includes(run.state)
+
 /** @param {{run: Run}} props */
 export function RunState({ run }) {
-  const [tone, words] = run.next ? ["neutral", "Confirmed"] : run.stopping ? ["warning", "Stopping"] : STATES[run.state]
+  const isConfirmed = run.next && !isUnsuccessful(run)
+  const [tone, words] = isConfirmed ? ["neutral", "Confirmed"] : run.stopping ? ["warning", "Stopping"] : STATES[run.state]
   return html`<span class="run-state ${run.state}"><${Status} tone=${tone}>${words}<//></span>`
 }
 
