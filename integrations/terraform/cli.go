@@ -92,7 +92,18 @@ func (c cli) check(summary string, err error) bool {
 	return err == nil
 }
 
-// lostLock reports whether sloth failed because another run holds the cluster's lock.
-func lostLock(diags diag.Diagnostics) bool {
-	return slices.ContainsFunc(diags, func(d diag.Diagnostic) bool { return strings.HasSuffix(d.Detail(), " state/locked") })
+// upWithSavedPlan applies a spec that takes back an edit from another computer, which sloth accepts only from a saved plan.
+func (c cli) upWithSavedPlan(ctx context.Context, spec string, up []string) bool {
+	directory, err := os.MkdirTemp("", "sloth-plan-")
+	if !c.check("Cannot create a temporary directory", err) {
+		return false
+	}
+	defer os.RemoveAll(directory)
+	file := filepath.Join(directory, "change.plan")
+	return c.withSpec(ctx, spec, nil, "plan", "--out", file) && c.withSpec(ctx, spec, nil, append(up, file)...)
+}
+
+// failedWith reports whether sloth failed with this error code.
+func failedWith(diags diag.Diagnostics, code string) bool {
+	return slices.ContainsFunc(diags, func(d diag.Diagnostic) bool { return strings.HasSuffix(d.Detail(), " "+code) })
 }

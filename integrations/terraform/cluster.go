@@ -38,7 +38,7 @@ func (r *clusterResource) Create(ctx context.Context, req resource.CreateRequest
 	complete := sloth.withSpec(ctx, state.Spec.ValueString(), nil, "up")
 	ctx = context.WithoutCancel(ctx) // machines may exist now, and Terraform must learn of them even after Ctrl-C
 	if !complete {
-		if lostLock(resp.Diagnostics) {
+		if failedWith(resp.Diagnostics, "state/locked") {
 			return // the cluster belongs to whoever holds the lock
 		}
 		if exists, ok := sloth.exists(ctx, name); ok && !exists {
@@ -92,7 +92,17 @@ func (r *clusterResource) Update(ctx context.Context, req resource.UpdateRequest
 			args = append(args, "--allow-data-loss")
 		}
 	}
-	if resp.Diagnostics.HasError() || !sloth.withSpec(ctx, plan.Spec.ValueString(), nil, args...) {
+	if resp.Diagnostics.HasError() {
+		return
+	}
+	var attempt diag.Diagnostics
+	applied := r.sloth(plan, &attempt).withSpec(ctx, plan.Spec.ValueString(), nil, args...)
+	if failedWith(attempt, "state/outdated-spec") && !plan.Nodes.IsUnknown() { // Terraform's plan has shown the change
+		applied = sloth.upWithSavedPlan(ctx, plan.Spec.ValueString(), args)
+	} else {
+		resp.Diagnostics.Append(attempt...)
+	}
+	if !applied {
 		return
 	}
 	state := plan

@@ -109,9 +109,10 @@ class TemplateAddon(ExternalAddon):
         main = self._fetcher.read_main_values([entry.env_file, *(each.get("env", "") for each in entry.secrets.values())])
         if shared := sorted(name for name, value in secrets.variables.items() if value in main):
             warn(f"these secrets equal the main cluster's: {', '.join(shared)}")
-        self._outdated = list_outdated(entry, secrets, client, replaced=self._journal.replaced_secrets, key=self._key)
-        if entry.is_deploy:
-            secrets, self._outdated = keep_newer_secrets(entry, secrets, self._outdated, client, warn), []
+        outdated = list_outdated(entry, secrets, client, replaced=self._journal.replaced_secrets, key=self._key)
+        outdated = [name for name in outdated if not source.app_secrets.may_restore(name)]
+        if outdated or entry.is_deploy:
+            secrets = keep_newer_secrets(entry, secrets, outdated, client, warn)
         layout = read_layout(claim, self._live_web, folders) if folders else {}
         return render_entry(
             entry.with_image(IMAGE_PLACEHOLDER) if self._app.image else entry, secrets.variables, secrets.files, layout
@@ -233,9 +234,6 @@ class TemplateAddon(ExternalAddon):
         for left in (change.entry for change in claims if change.action == "keep" and change.entry.name in created):
             text = f"{_CLAIM} {left.name} starts empty in {self._namespace}: its data stays in {left.namespace}"
             losses.append(AddonLoss(kind=_CLAIM, namespace=left.namespace, name=left.name, text=text, needs="lose-volumes"))
-        for name in self._outdated:
-            text = f"{name} gets back a value that has been replaced: this computer's copy may be outdated"
-            losses.append(AddonLoss(kind="Secret", namespace=self._namespace, name=self._name, text=text, is_question=True))
         stops = self._stops(proposal)
         return (*losses, *list_deploy_losses(self._app, proposal, self._client, stops=stops, is_new_build=self._must_pull))
 

@@ -15,11 +15,14 @@ from sloth.catalogue.source import AppSecrets, Object
 from sloth.errors import SlothError
 from sloth.kube.losses.fields import is_foreign_value
 from sloth.kube.secret_data import as_stored
+from sloth.model.flags import RESTORE_SECRET
 from sloth.model.redaction import learn_secrets
 from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
     from sloth.kube import Client
+
+_DELETED = "-"  # before the digest of a value that was deleted instead of overwritten
 
 
 @dataclass(frozen=True)
@@ -64,27 +67,31 @@ def list_outdated(entry: AddonSpec, local: CompleteSecrets, client: Client, *, r
     """
     values = [("env", name, name, value.encode()) for name, value in local.variables.items()]
     values += [("files", path, name_file_key(path), content) for path, content in local.files.items()]
-    return [
-        title
-        for part, title, name, value in values
-        if _digest_value(key, f"{entry.name}-{part}", name, base64.b64encode(value).decode()) in replaced
-        and _read_own(entry, part, client).get(name) != value
-    ]
+    outdated = []
+    for part, title, name, value in values:
+        digest = _digest_value(key, f"{entry.name}-{part}", name, base64.b64encode(value).decode())
+        # `up` may add a deleted variable again, because that overwrites nothing.
+        is_former = digest in replaced or (entry.is_deploy and _DELETED + digest in replaced)
+        if is_former and _read_own(entry, part, client).get(name) != value:
+            outdated.append(title)
+    return outdated
 
 
 def keep_newer_secrets(
     entry: AddonSpec, local: CompleteSecrets, outdated: Collection[str], client: Client, warn: Callable[[str], None]
 ) -> CompleteSecrets:
-    """Return the secrets for a deploy, which deletes no variable and applies no outdated value. Raises ApiError."""
+    """Return the secrets for a deploy or an outdated copy, which deletes no variable and applies no old value."""
     variables = {name: value.decode() for name, value in _read_own(entry, "env", client).items()}
     live_files = _read_own(entry, "files", client)
     kept_files = {
-        path: live_files[key] for path in local.files if path in outdated and (key := name_file_key(path)) in live_files
+        path: live_files[key] for path in outdated if path in local.files and (key := name_file_key(path)) in live_files
     }
-    kept = [*kept_files, *(name for name in {**variables, **local.variables} if name in outdated or name not in local.variables)]
-    if kept:
-        names = ", ".join(sorted(kept))
-        warn(f"this computer's copy of {names} is missing or outdated, so only `sloth up` would apply it")
+    if outdated:
+        flags = " ".join(f"{RESTORE_SECRET} {entry.name}/{name.lstrip('/')}" for name in outdated)
+        names = ", ".join(outdated)
+        warn(f"this computer's value of {names} has been replaced, and is not applied; to return to it: sloth up {flags}")
+    if missing := ", ".join(sorted(variables.keys() - local.variables.keys())):
+        warn(f"this computer lacks {missing}, which only `sloth up` with up-to-date secrets deletes")
     variables |= {name: value for name, value in local.variables.items() if name not in outdated}
     learn_secrets(variables)
     return CompleteSecrets(variables, local.files | kept_files)
@@ -94,7 +101,7 @@ def list_replaced(objects: Sequence[Object], client: Client, key: str) -> list[s
     """Return a digest of each secret value in the cluster that these objects overwrite or delete. Raises ApiError."""
     secrets = [as_stored(item) for item in objects if item["kind"] == "Secret"]
     return [
-        _digest_value(key, name_of(item), name, value)
+        ("" if name in (item.get("data") or {}) else _DELETED) + _digest_value(key, name_of(item), name, value)
         for item, live in zip(secrets, look_up(secrets, client), strict=True)
         for name, value in ((live or {}).get("data") or {}).items()
         if (item.get("data") or {}).get(name) != value

@@ -172,10 +172,9 @@ class Revisions:
         app = self._app
         objects = self.read(chosen_one(self.complete, self._set, target.number), read_deployed(target.build))
         objects = with_present_policies(objects, self.read(self.complete[0]))
-        if not entry.written_image:
-            return objects
         data = find_marker_data(app.name, objects)
-        if configuration := read_configuration(data):  # `sloth up` keeps a deployed image while the spec names this one
+        # `sloth up` keeps a deployed image while the spec names this one.
+        if entry.written_image and (configuration := read_configuration(data)):
             kept = replace(configuration, application=replace(configuration.application, image=entry.written_image))
             marker = render_marker(app, data | {CONFIGURATION: kept.encode()})
             objects = [marker if is_marker(app.name, item) else item for item in objects]

@@ -68,6 +68,7 @@ class AppSecrets:
     variables: Mapping[str, str | SlothError] = field(default_factory=dict)
     files: Mapping[str, bytes | SlothError] = field(default_factory=dict)  # by their paths in the container
     env_file_error: SlothError | None = None
+    may_restore: Callable[[str], bool] = lambda _: False  # whether a variable or file may get back a replaced value
 
 
 @dataclass(frozen=True, kw_only=True)

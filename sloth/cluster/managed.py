@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -28,7 +28,6 @@ from sloth.runtime.addon_paths import require_addon_paths
 from sloth.runtime.confirmation import make_confirm
 from sloth.runtime.context import RunContext
 from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.sync.older_spec import announce_undone
 
 
 def phases(
@@ -73,7 +72,6 @@ def run_up(
     consent: Consent,
     *,
     as_planned: bool = False,
-    unedited: Mapping[str, Any] | None = None,
     raises_schema: bool = False,
 ) -> tuple[dict[str, Any], list[dict[str, str]]]:
     """Run the workflow, and return the result data and a table row for each node. Raises SlothError."""
@@ -82,7 +80,6 @@ def run_up(
         if not (existed or losses):  # a new cluster has no data yet
             return context.options.shown_losses
         question = "\n".join([*losses, "Continue?"]) if losses else ""
-        question = announce_undone(context, question, yes=consent.yes, document=unedited)
         return ask_once(context, Loss(addons=addons), question, yes=consent.yes, allowed=allowed, outages=context.outages)
 
     allowed = consent.allows_data_loss

@@ -52,7 +52,7 @@ from sloth.runtime.artifacts import refuse_unbuildable
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.spec import peek_record
 from sloth.runtime.sync.key_storage import describe_first_storage
-from sloth.runtime.sync.older_spec import describe_undone, find_undone
+from sloth.runtime.sync.older_spec import warn_of_outdated
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
@@ -139,8 +139,7 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = (), *, r
 
 def _warn_of_side_effects(context: RunContext, loaded: Loaded, cluster: Cluster, after: Record) -> None:
     """Warn about the effects of `up` that no step of the plan shows, and about spec values that `up` will not apply."""
-    for text in describe_undone(find_undone(context.options, loaded, cluster.record)):
-        context.warn(text)
+    warn_of_outdated(context, document=loaded.raw)
     for name, kept in after.deployed_images.items():
         context.warn(f"{name} keeps {kept.image} from `sloth app` until `image` is edited; the spec has {kept.written}")
     if lacking := context.guard.list_without_copy():

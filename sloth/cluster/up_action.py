@@ -55,6 +55,7 @@ def bring_up(
         order="remove-first" if remove_first else "default",
         targets=targets,
     )
+    options = replace(options, has_saved_plan=plan is not None)
     consent = Consent(yes=yes or plan is not None, allows_data_loss=lose_volumes, covers_addons=not to_replace)
     with write_summary(summary, "up") as page:
         loaded = load(options)

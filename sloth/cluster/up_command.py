@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import os
 from collections.abc import Mapping
 from functools import partial
@@ -14,7 +15,7 @@ from sloth.errors import StateError, UsageError
 from sloth.model.options import YAML_SUFFIXES, Options, Outcome
 from sloth.runtime.command import SummaryFile, take_spec_argument, verb
 from sloth.runtime.destructive import refuse_summary, run_destructive
-from sloth.runtime.flags import AllowDataLoss, Targets, dry_run_flag, yes_flag
+from sloth.runtime.flags import AllowDataLoss, RestoredSecrets, Targets, dry_run_flag, yes_flag
 
 PlanFile = Annotated[
     Path | None,
@@ -54,11 +55,13 @@ def register(app: typer.Typer) -> None:
         replace: Replace = None,
         remove_first: RemoveFirst = False,
         trust_import: TrustImport = False,
+        restore_secret: RestoredSecrets = None,
         summary: SummaryFile = None,
     ) -> Outcome:
         """Create or update the cluster as the spec says. You can run it again at any time."""
         from sloth.cluster.up_action import bring_up
 
+        options = dataclasses.replace(options, restored_secrets=frozenset(restore_secret or ()))
         if dry_run and plan is None and not replace and not remove_first:
             from sloth.cluster.plan_action import show_plan
 

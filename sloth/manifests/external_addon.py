@@ -41,7 +41,10 @@ class ExternalAddons:
         cluster: ClusterSpec | None = None,
         warn: Callable[[str], None] = lambda _: None,
         replaced: Mapping[str, Mapping[str, Any]] = EMPTY,
+        *,
+        may_restore: Callable[[AddonSpec, str], bool] = lambda _entry, _name: False,
     ) -> None:
+        self._may_restore = may_restore
         self.replaced = replaced
         self._present: dict[tuple[str, str], str] = {}  # by addon and variable
         self._below, self._pins, self._cluster, self._warn = below, pins or SourcePins(), cluster or ClusterSpec(name=""), warn
@@ -74,7 +77,8 @@ class ExternalAddons:
         from sloth.manifests.template_source import read_template_source
 
         if spec.use:
-            return read_template_source(spec, lambda path: self._locate(spec, path), partial(self.secret, spec))
+            locate = partial(self._locate, spec)
+            return read_template_source(spec, locate, partial(self.secret, spec), partial(self._may_restore, spec))
         self._folders.append(folder := tempfile.mkdtemp(prefix="sloth-addon-"))
         source = AddonSource(
             spec=spec,
@@ -122,7 +126,7 @@ class ExternalAddons:
         """Return the value of an addon's secret, without the newline after a single line. Raises CredentialsError."""
         variable = str(reference.get("env"))
         present = self._present.get((spec.name, variable))
-        read = partial(self._read_secret, reference)
+        read = partial(self.read_secret, reference)
         try:
             return self.plan_secrets.get_value(spec, reference, read, can_keep=bool(spec.use or present))
         except CredentialsError as error:
@@ -147,10 +151,11 @@ class ExternalAddons:
                 if source.endswith(".env") and reference and self._below:
                     found |= {*read_secret_file(self._below / Path(reference["file"]).expanduser()).values()}
                 elif reference.keys() & {"env", "file"}:  # the other kinds run a program or ask a server
-                    found.add(self._read_secret(reference))
+                    found.add(self.read_secret(reference))
         return found
 
-    def _read_secret(self, reference: Mapping[str, Any]) -> str:
+    def read_secret(self, reference: Mapping[str, Any]) -> str:
+        """Read a secret once for the run. Raises CredentialsError."""
         with self._lock:  # a password manager asks its owner once
             if repr(reference) not in self._secrets:
                 located = next_to_spec(reference, self._below, self._warn) if self._below else reference

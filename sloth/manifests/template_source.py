@@ -21,7 +21,9 @@ Locate = Callable[[str], Path]
 _MAX_FILE_BYTES = 256 << 10  # together; a revision stores them again, encrypted, in an object of at most 1 MiB
 
 
-def read_template_source(entry: AddonSpec, locate: Locate, reveal: Callable[[Mapping[str, Any]], str]) -> Source:
+def read_template_source(
+    entry: AddonSpec, locate: Locate, reveal: Callable[[Mapping[str, Any]], str], may_restore: Callable[[str], bool]
+) -> Source:
     """Return its objects, without the secrets that this computer lacks. Raises ConfigError."""
     env_file = _find_file(entry, entry.env_file, locate) if entry.env_file else None
     variables: dict[str, str | SlothError] = {}
@@ -36,7 +38,8 @@ def read_template_source(entry: AddonSpec, locate: Locate, reveal: Callable[[Map
         except CredentialsError as error:
             variables[name] = error
     files = _read_files(entry, locate)
-    secrets = AppSecrets(variables=variables, files=files, env_file_error=env_file if isinstance(env_file, SlothError) else None)
+    missing = env_file if isinstance(env_file, SlothError) else None
+    secrets = AppSecrets(variables=variables, files=files, env_file_error=missing, may_restore=may_restore)
     overridden = {*entry.values.get("env", {}), *([DATABASE_URL] if name_database(entry) else [])} & variables.keys()
     objects = render_entry(
         entry,

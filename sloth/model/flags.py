@@ -10,6 +10,7 @@ NODE = ("--node", "--target")
 OUTPUT_FORMAT = ("--output", "-o")
 JSON = ("--json",)
 OUTPUT_PATH = ("--out",)
+RESTORE_SECRET = "--put-back"  # noqa: S105  a flag; with "secret" in its name, the argument would be masked in hints
 
 ALLOW_DATA_LOSS = DATA_LOSS[0]  # the one spelling in hints
 

@@ -52,6 +52,8 @@ class Options:
     shown_losses: frozenset[str] | None = None  # digests of what a plan or the run itself has listed: no flag allows another loss
     askable_flags: frozenset[str] = frozenset()  # of the command, if a person on a terminal can be asked in their place
     takes_cluster_state: bool = False  # `state refresh --yes`
+    has_saved_plan: bool = False  # the run applies one, which the user has reviewed
+    restored_secrets: frozenset[str] = frozenset()  # `--put-back`
     dry_run: DryRunReport | None = field(default=None, compare=False, repr=False)
 
     @property

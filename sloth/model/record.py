@@ -14,7 +14,7 @@ from sloth.model.invitation import Invitation
 from sloth.model.node import Lease
 from sloth.model.run_history import RunHistory
 from sloth.model.secret import Secret
-from sloth.model.spec_edits import SpecEdit
+from sloth.model.spec_edits import SecretHistory, SpecEdit
 from sloth.model.updates import UpdateProgress
 
 FIRST_SCHEMA = 1  # of all releases up to 0.5.0: sloth.state.migrations
@@ -164,6 +164,7 @@ class Record:
     spec_edits: tuple[SpecEdit, ...] = ()  # oldest first
     # path -> keyed digest, of what is applied and not in `document`: sloth.runtime.sync.older_spec
     applied_values: Mapping[str, str] = field(default_factory=lambda: EMPTY)
+    secret_histories: Mapping[str, SecretHistory] = field(default_factory=lambda: EMPTY)  # sloth.runtime.sync.replaced_secrets
     runs: tuple[Mapping[str, Any], ...] = field(default_factory=tuple)  # last ten: verb, start, end, outcome
 
     @property

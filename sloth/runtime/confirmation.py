@@ -11,8 +11,6 @@ from sloth.model import flags
 from sloth.model.options import Options
 from sloth.model.user import AcceptingUser, User
 
-PULL_FIRST = "To keep that, get the newer files first, as with `git pull`."  # in a question that would undo others' work
-
 
 def can_ask(options: Options) -> bool:
     """Tell whether a person is there for a question that `--yes` does not answer."""
@@ -27,7 +25,7 @@ def require_answers(user: User, question: str) -> None:
             "usage/no-terminal",
             "a confirmation is needed, but there is no terminal: nothing was changed",
             detail=question,
-            hint=_advise(question),
+            hint="add --yes",
         )
 
 
@@ -50,11 +48,7 @@ def ask(user: User, question: str) -> bool:
 def confirm(user: User, question: str) -> None:
     """Continue only after a yes. Raises UsageError."""
     if not ask(user, question):
-        raise UsageError("usage/not-confirmed", "not confirmed: nothing was changed", hint=_advise(question))
-
-
-def _advise(question: str) -> str:
-    return "get the newer files with `git pull`; to undo that change, add --yes" if PULL_FIRST in question else "add --yes"
+        raise UsageError("usage/not-confirmed", "not confirmed: nothing was changed", hint="add --yes")
 
 
 def make_confirm(user: User, *, yes: bool) -> Callable[[str], None]:

@@ -26,7 +26,6 @@ from sloth.files.durable import explain_read_errors
 from sloth.managed.refusals import NO_MACHINES, NO_MESH, refuse_managed
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.manifests.seal import RecordSeal
-from sloth.manifests.source_pins import SourcePins
 from sloth.mesh.links_export import describe
 from sloth.model.artifact import Delivery
 from sloth.model.cluster import Cluster
@@ -58,7 +57,7 @@ from sloth.runtime.earlier_runs import resume_journal
 from sloth.runtime.kept_images import KeptImages
 from sloth.runtime.kept_version import version_of, with_kept_minor
 from sloth.runtime.linked_clusters import other_record, read_export
-from sloth.runtime.lock_file import lock_path, spec_folder
+from sloth.runtime.lock_file import spec_folder
 from sloth.runtime.logins import login_for, make_key, make_seed
 from sloth.runtime.machines import are_all_stopped, make_machines, warn_if_recorded
 from sloth.runtime.maintenance import make_installer
@@ -68,14 +67,14 @@ from sloth.runtime.run_errors import completing_errors, hide_failure
 from sloth.runtime.run_events import open_events
 from sloth.runtime.run_start import settle_spec, spec_warnings, with_offered_minor
 from sloth.runtime.spec import copies_folder, data_root, state_address, state_of
-from sloth.runtime.spec_place import forget_place, remember_place
+from sloth.runtime.spec_place import forget_place, remember_applied
 from sloth.runtime.sync.first_fetch import follow_repository
 from sloth.runtime.sync.guard import StateGuard
 from sloth.runtime.sync.older_spec import Scope, is_any, is_in_spec, with_edits
 from sloth.runtime.sync.own_key import uses_own_key
 from sloth.runtime.sync.packing import collect_applied
 from sloth.runtime.sync.server_pins import write_pin
-from sloth.runtime.sync.wiring import guarded_by, is_idle_up, make_guard
+from sloth.runtime.sync.wiring import guarded_by, is_idle_up, make_fetcher, make_guard
 from sloth.runtime.transfer_progress import view_transfers
 from sloth.runtime.waivers import ask_waiver
 from sloth.state.import_note import forget_import_note
@@ -173,8 +172,7 @@ class RunContext:
     @cached_property
     def fetcher(self) -> ExternalAddons:
         """Reads the sources of addons, once for the run."""
-        pins = SourcePins(lock_path(self.loaded), write=self.rehearsal is None and not self.command.is_preview)
-        return ExternalAddons(spec_folder(self.loaded), pins, self.loaded.spec, self.warn, self.loaded.environment.replaced)
+        return make_fetcher(self)
 
     def warn(self, text: str) -> None:
         self.adapters.emit(Event(kind="warning", title=text))
@@ -290,10 +288,9 @@ class RunContext:
         pin_images(self.loaded, self.record)
         write_pin(self)
         self.loaded = with_kept_minor(self.loaded, self.record)  # an upgrade has moved it
-        if not self.loaded.copied:
-            remember_place(data_root(self.options), self.loaded.spec.name, self.loaded.files)
         record = with_applied_spec(self.record, self.loaded, applied or self.loaded.raw)
         self.save_applied(record, is_in_spec if applied else is_any)
+        remember_applied(data_root(self.options), self.loaded, () if applied else self.record.spec_edits)
 
     def save_applied(self, record: Record, scope: Scope = is_any) -> None:
         """Save the record after the spec's files were applied, so that the nodes get those too. Raises StateError."""

@@ -41,4 +41,10 @@ DryRun = Annotated[bool, dry_run_flag("Show what would be changed and lost; chan
 Yes = Annotated[bool, yes_flag("Do not ask for confirmation.")]
 Nodes = Annotated[list[str] | None, node_flag("Only this node; can be repeated.")]
 Targets = Annotated[list[str] | None, node_flag("Only this node; can be repeated. Other nodes stay as they are.")]
+RestoredSecrets = Annotated[
+    list[str] | None,
+    _make_declaration((flags.RESTORE_SECRET,), metavar="NAME", show_default=False)(
+        "Put back a replaced value of this secret on purpose; can be repeated."
+    ),
+]
 Json = Annotated[bool, _make_declaration(flags.JSON)("Same as --output json.")]

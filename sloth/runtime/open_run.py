@@ -20,6 +20,7 @@ from sloth.runtime.counting_transport import CountingTransport
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
+    from sloth.manifests.external_addon import ExternalAddons
     from sloth.pulumi.managed import EngineService
 
 
@@ -43,6 +44,12 @@ class OpenRun(Protocol):
 
     @property
     def tools(self) -> Tools: ...
+
+    @property
+    def elapsed(self) -> float: ...
+
+    @property
+    def fetcher(self) -> ExternalAddons: ...
 
     @property
     def service(self) -> EngineService: ...

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import filecmp
 import os
 from collections.abc import Iterable
 from dataclasses import replace
@@ -13,10 +14,12 @@ from sloth.errors import UsageError
 from sloth.model.command_needs import Command
 from sloth.model.options import Options
 from sloth.model.record import Record
-from sloth.runtime.confirmation import can_ask, confirm
+from sloth.runtime.confirmation import can_ask
+from sloth.runtime.lock_file import LOCK
 from sloth.runtime.spec import data_root, peek_record, state_address, state_of
 from sloth.runtime.spec_place import find_place, list_places, remember_place
 from sloth.runtime.spec_search import find_remembered_spec, find_spec_files, peek_document
+from sloth.runtime.sync.older_spec import SAVE_PLAN
 from sloth.state.places import follow_pointers, is_same_store
 
 if TYPE_CHECKING:
@@ -43,20 +46,43 @@ def guard_protection(options: Options, loaded: Loaded, consequence: str, *, code
 
 
 def settle_place(options: Options, loaded: Loaded, record: Record, *, changes: bool) -> Loaded:
-    """Ask before a second spec `changes` the cluster, and return the spec for the run. Raises SlothError."""
+    """Refuse a second project that `changes` the cluster, and return the spec for the run. Raises SlothError."""
     name = loaded.spec.name
-    if changes and loaded.spec.state and not (options.state or can_ask(options)):
+    if changes and loaded.spec.state and not options.state:
         _refuse_other_store(options, loaded)
-    if changes and (first := _find_first_spec(options, loaded, record)):
-        if not loaded.spec.protect:
-            guard_protection(options, loaded, "a second spec cannot lift that")
-        if can_ask(options):
-            confirm(options.user, f"{name} exists, and its spec is {first}. Use {Path(loaded.files[0]).resolve()} from now on?")
-            remember_place(data_root(options), name, loaded.files)
+    if changes:
+        refuse_second_spec(options, loaded, record)
     if record.managed and _is_protection_held(options, loaded, record):  # its guard is in a phase, which sees only the spec
         options.user.warn(f"{name} stays protected until `sloth up` has applied this spec without a loss of pools")
         return replace(loaded, spec=replace(loaded.spec, protect=True))
     return loaded
+
+
+def refuse_second_spec(options: Options, loaded: Loaded, record: Record) -> None:
+    """Raise SlothError if this computer knows the cluster from another project, or if a copy would lift `protect`."""
+    first = _find_first_spec(options, loaded, record)
+    if first and not loaded.spec.protect:
+        guard_protection(options, loaded, "a second spec cannot lift that")
+    if first and not options.has_saved_plan and not _is_copy(first.resolve(), Path(loaded.files[0]).resolve()):
+        raise UsageError(
+            "usage/other-cluster",
+            f"{loaded.spec.name} exists, and its spec is {first}: nothing was changed",
+            detail=f"For another cluster, change metadata.name. If this is an older copy of that spec, pull first. {SAVE_PLAN}",
+            hint="sloth plan",
+        )
+
+
+def _is_copy(first: Path, second: Path) -> bool:
+    """Tell whether two specs belong to one project: by their Git repository, or else by their sloth.lock."""
+    from sloth.git.history import read_history  # rarely needed
+
+    if first.name != second.name:
+        return False
+    one, other = read_history(first.parent), read_history(second.parent)
+    if one and other:
+        return one.is_same_project(other)
+    name = LOCK if first.with_name(LOCK).is_file() else first.name
+    return second.with_name(name).is_file() and filecmp.cmp(first.with_name(name), second.with_name(name), shallow=False)
 
 
 def remember_unapplied(options: Options, loaded: Loaded) -> None:

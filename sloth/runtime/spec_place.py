@@ -12,6 +12,10 @@ from typing import TYPE_CHECKING
 
 from sloth.files.durable import replace_file
 from sloth.files.folders import private
+from sloth.model.spec_edits import SpecEdit
+
+if TYPE_CHECKING:
+    from sloth.config.load import Loaded
 
 if TYPE_CHECKING:
     from sloth.model.record import Record
@@ -25,19 +29,28 @@ class SpecPlace:
 
     files: Sequence[str]
     folder: str
+    last_edit: str = ""  # the ID of an applied edit that the files have contained, with all earlier edits
 
 
-def remember_place(root: Path, cluster: str, files: Sequence[str], folder: Path | None = None) -> None:
-    """Note the files of a spec that came from files. A run does not fail for this."""
+def remember_place(
+    root: Path, cluster: str, files: Sequence[str], folder: Path | None = None, *, edits: Sequence[SpecEdit] = ()
+) -> None:
+    """Note the files of a spec that came from files, and that contain the applied `edits`. A run does not fail for this."""
     with suppress(OSError):
         if all(Path(name).is_file() for name in files):
             # A subfolder in which the command ran may be gone tomorrow, so neither path leads through it.
             paths = [Path(name).parent.resolve() / Path(name).name for name in files]
             folder = folder or (paths[0].parent if Path.cwd().is_relative_to(paths[0].parent) else Path.cwd())
-            place = SpecPlace([str(path) for path in paths], str(folder))
+            place = SpecPlace([str(path) for path in paths], str(folder), edits[-1].id if edits else "")
             if place != find_place(root, cluster):
                 private(_path(root, cluster).parent)
                 replace_file(_path(root, cluster), json.dumps(asdict(place)).encode())
+
+
+def remember_applied(root: Path, loaded: Loaded, edits: Sequence[SpecEdit]) -> None:
+    """Note the files of a spec that a run has applied, unless they are a temporary copy."""
+    if not loaded.copied:
+        remember_place(root, loaded.spec.name, loaded.files, edits=edits)
 
 
 def find_place(root: Path, cluster: str) -> SpecPlace | None:

@@ -11,7 +11,7 @@ from sloth.model.record import Record
 from sloth.model.redaction import hide_secrets
 from sloth.model.secret import Secret, mask
 
-_OF_EVERY_SAVE = ("revision", "runs", "history", "spec_edits", "applied_values")
+_OF_EVERY_SAVE = ("revision", "runs", "history", "spec_edits", "applied_values", "secret_histories")
 Path = tuple[str, ...]
 
 

@@ -15,9 +15,15 @@ from typing import Any
 from sloth.model.record import SCHEMA, NodeRecord, Record
 from sloth.model.redaction import hide_secrets
 from sloth.model.secret import Secret, mask
+from sloth.model.spec_edits import SpecEdit
 from sloth.state.migrations import ALWAYS_WRITTEN, ALWAYS_WRITTEN_FOR_NODES, migrate_state
 
 _SECRET = "$secret"  # noqa: S105  a marker, not a secret
+_ALWAYS_WRITTEN: dict[type, frozenset[str]] = {
+    Record: ALWAYS_WRITTEN,
+    NodeRecord: ALWAYS_WRITTEN_FOR_NODES,
+    SpecEdit: frozenset({"former", "by", "at", "folder", "is_foreign"}),
+}
 
 
 class NewerRecord(Exception):
@@ -82,7 +88,7 @@ def _plain(value: Any) -> Any:
 
 
 def _is_written(holder: Any, field: Field[Any]) -> bool:
-    always = {Record: ALWAYS_WRITTEN, NodeRecord: ALWAYS_WRITTEN_FOR_NODES}.get(type(holder))
+    always = _ALWAYS_WRITTEN.get(type(holder))
     return always is None or field.name in always or getattr(holder, field.name) != _default(field)
 
 

@@ -231,7 +231,7 @@ def test_older_checkout_moves_the_server_back_only_with_a_saved_plan(world):
     world.edit(*RENAME)
     world.must("up --yes")
     said = flatten(world.sloth("up -f older/sloth.yaml --yes"))
-    assert "plan/move-blocked" in said and "the spec undoes the change" in said
+    assert "pull first" in said
     assert_moved(world, NEW)
     world.must("plan -f older/sloth.yaml --out saved")
     world.must("up -f older/sloth.yaml saved")

@@ -1,8 +1,11 @@
-"""A spec that is older than the applied one is named before it undoes a colleague's change."""
+"""A spec that is older than the applied one undoes no change, and a replaced secret does not come back."""
 
 import json
-import shutil
+import os
+import subprocess
+import time
 from dataclasses import replace
+from itertools import count, repeat
 from types import SimpleNamespace
 
 import pytest
@@ -12,13 +15,16 @@ from typer.testing import CliRunner
 from sloth.cli.main import app
 from sloth.cluster.summary import plain
 from sloth.config.load import load
+from sloth.errors import CredentialsError
 from sloth.fleet.remedies import repair_nodes
+from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.options import Options
 from sloth.model.record import NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.operations.backup import action_prune
 from sloth.runtime.prompts import TerminalUser
 from sloth.runtime.sync.older_spec import describe_undone, find_undone, is_any, select_addons, with_edits
+from sloth.runtime.sync.replaced_secrets import list_replaced, refuse_older_revision, with_secrets
 from sloth.state.owner import whoami
 from sloth.state.record_json import dump, parse
 from tests.cli.test_two_computers import describe, team  # noqa: F401
@@ -26,11 +32,15 @@ from tests.cli.test_two_computers import describe, team  # noqa: F401
 COVERS = (
     "sloth/runtime/sync/older_spec.py",
     "sloth/runtime/sync/spec_digests.py",
+    "sloth/runtime/sync/edit_origin.py",
+    "sloth/runtime/sync/replaced_secrets.py",
+    "sloth/git/history.py",
     "sloth/model/spec_edits.py",
     "sloth/operations/backup/action_prune.py",
 )
 
 OLDER = "the spec undoes"
+OUTDATED = "state/outdated-spec"
 
 
 @pytest.fixture
@@ -45,17 +55,19 @@ def behind(world, team):  # noqa: F811
     return laptop, desktop
 
 
-def test_every_command_names_the_change_and_stops(world, behind):
+def test_every_command_names_the_change_and_stops(world, behind, monkeypatch):
     desktop, before = behind[1], (describe(world), world.spec.read_text())
     page, saved = world.directory / "page.md", world.directory / "saved.plan"
     (warning,) = json.loads(desktop.must(f"plan --json --summary {page} --out {saved}").stdout)["warnings"]
     assert whoami() in warning
     assert warning.endswith(": spec.backup.keep.last")
     assert plain(warning) in page.read_text() and "❌" not in page.read_text()
-    assert warning in desktop.must("plan").output
-    for line in ("up", "nodes add work", "nodes replace work-1", "backup schedule"):
-        error = desktop.fails(line)
-        assert (error["code"], warning in error["detail"]) == ("usage/no-terminal", True), line
+    monkeypatch.setattr(TerminalUser, "ask", lambda _, question: pytest.fail(question))
+    for has_terminal in (False, True):
+        monkeypatch.setattr(TerminalUser, "can_answer", has_terminal)
+        for line in ("up", "up --yes", "nodes add work", "nodes replace work-1 --yes", "backup schedule --yes"):
+            error = desktop.fails(line)
+            assert (error["code"], "spec.backup.keep.last" in error["detail"]) == (OUTDATED, True), line
     assert (describe(world), world.spec.read_text()) == before
     assert warning in desktop.must(f"up {saved}").output
     record = desktop.record
@@ -63,23 +75,190 @@ def test_every_command_names_the_change_and_stops(world, behind):
     assert desktop.record == record
 
 
-def test_terminal_gets_one_question(world, team, monkeypatch):  # noqa: F811
-    (laptop, desktop), questions = team(), []
-    laptop.must("nodes add work")
-    assert OLDER not in desktop.fails("nodes remove work-2")["detail"]
-    world.write(workers=1)
-    monkeypatch.setattr(TerminalUser, "can_answer", True)
-    monkeypatch.setattr(TerminalUser, "ask", lambda _, question: not questions.append(question))
-    desktop.must("up")
-    assert [("spec.pools[work].count" in text, "deleted: work-2" in text) for text in questions] == [(True, True)]
-
-
-def test_own_store_is_silent_in_its_folder_and_warns_in_another(world, behind):
+def test_without_git_only_a_directory_that_had_the_edit_takes_it_back(world, behind):
     laptop, desktop = behind
-    desktop.must("nodes cordon work-1")
+    old = world.spec.read_text()
+    os.utime(world.spec, (1, 1))  # as from an archive
+    assert laptop.fails("up --yes")["code"] == OUTDATED
+    world.spec.write_text(old)
     assert OLDER not in laptop.must("plan").output
-    (world.directory / "clone").mkdir()
-    assert OLDER in laptop.must(f"up -f {shutil.copy(world.spec, world.directory / 'clone')}").output
+    world.spec.write_text(old.replace("last: 2", "last: 30"))
+    desktop.must("up")
+    world.spec.write_text(old)
+    desktop.must("up")
+    assert desktop.record.document["spec"]["backup"]["keep"]["last"] == 2
+
+
+def git(folder, *words, age=0):
+    """`age` is in seconds. Git's times have no fractions, so tests say which commit is older."""
+    env = os.environ | dict.fromkeys(("GIT_AUTHOR_DATE", "GIT_COMMITTER_DATE"), f"{int(time.time()) - age} +0000")
+    person = ("-c", "user.name=test", "-c", "user.email=test@example.com")
+    return subprocess.run(
+        ["git", *person, *words], cwd=folder, env=env, check=True, capture_output=True, text=True
+    ).stdout.strip()
+
+
+class Repository:
+    """A checkout whose first commit is applied, and clones of it on the same computer."""
+
+    def __init__(self, world, sloth):
+        world.write(workers=1)
+        self.world, self.sloth, self.main, self.text = world, sloth, world.directory / "main", world.spec.read_text()
+        self.main.mkdir()
+        git(self.main, "init", "-q", "-b", "main")
+        self.first = self.commit(2, age=900)
+        assert self.up() == 2
+
+    def write(self, last, folder=None):
+        ((folder or self.main) / "sloth.yaml").write_text(f"{self.text}  backup: {{keep: {{last: {last}}}}}\n")
+
+    def commit(self, last=None, folder=None, age=-5):
+        folder = folder or self.main
+        if last:
+            self.write(last, folder)
+        git(folder, "add", "--all")
+        git(folder, "commit", "-q", "--allow-empty", "-m", "Edit", age=age)
+        return git(folder, "rev-parse", "HEAD")
+
+    def check_out(self, commit, name="job", depth=()):
+        """Fetch a commit as a pipeline does, into a directory that may exist."""
+        folder = self.world.directory / name
+        git(self.world.directory, "init", "-q", name)
+        git(folder, "config", "remote.origin.url", self.main.as_uri())
+        git(self.main, "config", "remote.origin.url", self.main.as_uri())
+        git(folder, "fetch", "-q", *depth, "origin", commit)
+        git(folder, "checkout", "-q", "--force", commit)
+        return folder
+
+    def up(self, folder=None):
+        """Return the applied value, or the code of the refusal."""
+        done = self.sloth("up", "--yes", "--json", "-f", str((folder or self.main) / "sloth.yaml"))
+        if done.exit_code:
+            return json.loads(done.stdout)["errors"][0]["code"]
+        return self.world.state.load().document["spec"]["backup"]["keep"]["last"]
+
+
+@pytest.fixture
+def repository(world, sloth):
+    return Repository(world, sloth)
+
+
+@pytest.mark.parametrize("depth", [(), ("--depth=1",)], ids=["full", "shallow"])
+@pytest.mark.parametrize("reuses_path", [False, True])
+def test_pipeline_applies_a_revert_and_refuses_an_old_job(repository, depth, reuses_path):
+    names = repeat("job") if reuses_path else (f"job-{number}" for number in count())
+
+    def run_job(commit):
+        return repository.up(repository.check_out(commit, next(names), depth))
+
+    skipped, edit = repository.commit(7, age=800), repository.commit(30, age=700)
+    assert [run_job(each) for each in (edit, repository.first, skipped)] == [30, OUTDATED, OUTDATED]
+    git(repository.main, "checkout", "-q", "-b", "side", skipped)
+    assert run_job(repository.commit(2, age=650)) == OUTDATED
+    git(repository.main, "checkout", "-q", "main")
+    repository.commit(age=600)  # no job runs for this one
+    assert [run_job(each) for each in (repository.commit(2, age=500), edit)] == [2, OUTDATED]
+
+
+@pytest.mark.parametrize("commits_first", [False, True])
+def test_own_checkout_edits_a_value_back_but_is_refused_after_a_reset(repository, commits_first):
+    repository.write(30)
+    assert repository.up() == 30
+    git(repository.main, "checkout", "sloth.yaml")
+    assert repository.up() == 2
+    (repository.commit if commits_first else repository.write)(31)
+    assert repository.up() == 31
+    edit = repository.commit()
+    git(repository.main, "reset", "-q", "--hard", repository.first)
+    assert repository.up() == OUTDATED
+    git(repository.main, "reset", "-q", "--hard", edit)
+    repository.write(2)
+    assert repository.up() == 2
+
+
+@pytest.mark.parametrize("depth", [(), ("--depth=1",)], ids=["full", "shallow"])
+def test_colleague_takes_back_an_uncommitted_edit_only_after_pulling_it(repository, depth):
+    repository.write(30)
+    assert repository.up() == 30
+    clone = repository.check_out(repository.first, depth=depth)
+    repository.commit(folder=clone)
+    assert repository.up(clone) == OUTDATED
+    repository.check_out(repository.commit(), depth=depth)
+    repository.write(2, clone)
+    assert repository.up(clone) == 2
+
+
+def test_squashed_edit_can_be_reverted(repository):
+    git(repository.main, "checkout", "-q", "-b", "side")
+    repository.commit(30, age=800)
+    assert repository.up() == 30
+    git(repository.main, "checkout", "-q", "main")
+    repository.text += "# merged with another change\n"
+    repository.commit(30, age=700)
+    assert repository.up(repository.check_out(repository.commit(2, age=600))) == 2
+
+
+def test_other_repository_is_a_second_project(repository):
+    other = repository.world.directory / "other"
+    git(repository.world.directory, "init", "-q", "other")
+    repository.commit(2, other)
+    assert repository.up(other) == "usage/other-cluster"
+
+
+def test_replaced_secret_comes_back_only_with_the_flag(world, team, monkeypatch):  # noqa: F811
+    laptop, desktop = team()
+    login = "{registry.example.com: {username: ci, password: {env: PASSWORD}}}"
+    document = yaml.safe_load(world.spec.read_text())
+    document["spec"].setdefault("kubernetes", {})["registries"] = {"logins": yaml.safe_load(login)}
+    world.spec.write_text(yaml.safe_dump(document))
+    for value in ("leaked-password", "rotated-password"):
+        monkeypatch.setenv("PASSWORD", value)
+        laptop.must("up")
+    monkeypatch.setenv("PASSWORD", "leaked-password")
+    name, before = "kubernetes.registries.logins.registry.example.com", describe(world)
+    assert f"{name} has been replaced, which stops `sloth up`" in laptop.must("plan --out saved.plan --json").stdout
+    assert laptop.fails("up saved.plan")["code"] == "credentials/replaced"
+    for line in ("up --yes", "nodes add work", "nodes replace work-1 --yes"):
+        assert desktop.fails(line)["code"] == "credentials/replaced", line
+    assert describe(world) == before
+    assert f"sloth up --put-back {name}" in desktop.fails("up")["detail"]
+    laptop.must(f"up --put-back {name}")
+    desktop.must("up")
+    monkeypatch.setenv("PASSWORD", "rotated-password")
+    assert desktop.fails("up")["code"] == "credentials/replaced"
+
+
+@pytest.mark.parametrize(
+    ("fields", "name"),
+    [
+        ("notify: {url: REF}", "notify.url"),
+        ("backup: {to: 's3://b?region=r', accessKey: {env: HOME}, secretKey: REF}", "backup.secretKey"),
+        ("host: {commands: [{name: join, run: 'true', env: {KEY: REF}}]}", "host.commands.join.KEY"),
+        ("addons: [{name: web, chart: 'oci://example.com/web', version: 1.0.0, secrets: {db.key: REF}}]", "web/db.key"),
+        ("addons: [{name: monitoring, values: {receiver: slack, receiverSecret: REF}}]", "monitoring/receiverSecret"),
+    ],
+)
+def test_every_kind_of_stored_secret_is_remembered(tmp_path, monkeypatch, fields, name):
+    head = "apiVersion: sloth.dev/v1\nkind: Cluster\nmetadata: {name: x}\nspec:\n"
+    pools = "  pools: [{name: cp, role: control-plane, provider: local}]\n"
+    (tmp_path / "sloth.yaml").write_text(f"{head}{pools}  {fields.replace('REF', '{env: VALUE}')}\n")
+    record, found = Record(cluster="x", mesh_seed=Secret("seed of the test")), []
+    for value in ("leaked", "rotated", "leaked"):
+        monkeypatch.setenv("VALUE", f"https://example.com/{value}")
+        run = make_run(record, load([tmp_path / "sloth.yaml"]))
+        found.append(list_replaced(run, is_any))
+        record = parse(dump(with_secrets(run, record, is_any)))
+    assert found == [[], [], [name]] == [[], [], list_replaced(make_run(record, run.loaded), is_any)]
+    assert b"example.com" not in dump(record)
+    assert with_secrets(run, Record(cluster="x", schema=1, mesh_seed=record.mesh_seed), is_any).secret_histories == {}
+    if "/" in name:
+        refuse_older_revision(make_run(record, run.loaded), name.partition("/")[0], "2100-01-01T00:00:00Z")
+        with pytest.raises(CredentialsError, match=name):
+            refuse_older_revision(make_run(record, run.loaded), name.partition("/")[0], "2020-01-01T00:00:00Z")
+
+
+def make_run(record, loaded):
+    return SimpleNamespace(record=record, loaded=loaded, options=Options(), elapsed=0, fetcher=ExternalAddons(None))
 
 
 def test_prune_keeps_what_the_applied_spec_keeps(behind, monkeypatch):
@@ -91,7 +270,8 @@ def test_prune_keeps_what_the_applied_spec_keeps(behind, monkeypatch):
 
 def test_standard_input_and_python_callers_survive_catching_up(world, behind):
     laptop, desktop = behind
-    done = CliRunner().invoke(app, ["up", "--yes", "-f", "-", "--state-dir", str(desktop.home)], input=world.spec.read_text())
+    edited = world.spec.read_text().replace("last: 2", "last: 31")
+    done = CliRunner().invoke(app, ["up", "--yes", "-f", "-", "--state-dir", str(desktop.home)], input=edited)
     assert (done.exit_code, "caught up" in done.output) == (0, True), done.output
     repair_nodes(laptop.options, dry_run=True)
     assert laptop.record.history == desktop.record.history
@@ -135,7 +315,7 @@ def test_only_former_values_undo_an_edit(tmp_path, applied, mine, path):
     record = Record(cluster="x", mesh_seed=Secret("seed of the test"), nodes={"cp-1": NodeRecord(joined=True)})
     for fields in ({}, {}, *applied):
         loaded = write_project(tmp_path / "theirs", **fields)
-        run = SimpleNamespace(record=record, loaded=loaded)
+        run = make_run(record, loaded)
         record = parse(dump(with_edits(run, replace(record, document=dict(loaded.raw)), is_any)))
     assert b"hunter2" not in dump(record)
     loaded = write_project(tmp_path / "mine", **mine)

@@ -137,17 +137,13 @@ def test_unapplied_spec_lifts_no_protection(world, sloth, monkeypatch, way):
     assert sloth("down", "--yes").exit_code == 0
 
 
-def test_second_spec_is_named_and_asked_about_once(world, sloth, monkeypatch):
-    enter(world.directory / "other", create(world, sloth))
-    monkeypatch.setattr(TerminalUser, "can_answer", True)
-    assert f"its spec is {world.spec}" in sloth("plan").stderr
-    assert "usage/not-confirmed" in sloth("up", input="n\n").stderr
-    assert sloth("up", input="y\n").exit_code == 0
+def test_second_project_stops_until_a_saved_plan_is_applied(world, sloth):
+    enter(world.directory / "other", create(world, sloth) + "# another project\n")
+    assert f"its spec is {world.spec}" in sloth("plan", "--out", "saved.plan").stderr
+    for line in ("up", "up --yes", "down --yes"):
+        assert "usage/other-cluster" in sloth(*line.split()).stderr
+    assert sloth("up", "saved.plan").exit_code == 0
     assert "its spec is" not in sloth("up").output
-    os.chdir(world.directory)
-    monkeypatch.setattr(TerminalUser, "can_answer", False)
-    done = sloth("up")
-    assert done.exit_code == 0 and "its spec is" in done.stderr
 
 
 def test_plan_mentions_the_former_name(world, sloth):

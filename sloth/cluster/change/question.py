@@ -13,7 +13,6 @@ from sloth.config.differences import describe_edits, list_edited_settings
 from sloth.model.event import Event
 from sloth.phases.plan import list_leaving
 from sloth.runtime.context import RunContext
-from sloth.runtime.sync.older_spec import announce_undone
 
 
 def require_consent(context: RunContext, change: Change, review: Review, consent: Consent) -> None:
@@ -30,7 +29,6 @@ def require_consent(context: RunContext, change: Change, review: Review, consent
     question = "" if is_agreed else " ".join(filter(None, [request.repairs, describe_removals(context, change), "Continue?"]))
     if not request.is_repair:
         question = _announce_handover(context, question, consent)
-        question = announce_undone(context, question, yes=consent.yes, document=request.unedited)
     loss = review.loss
     if consent.covers_addons and not change.going and review.compared is None:
         if not question or request.is_repair:

@@ -20,6 +20,7 @@ from sloth.runtime.admission import remember_admitted
 from sloth.runtime.context import RunContext
 from sloth.runtime.kubeconfig_update import track_api_address, update_kubeconfigs
 from sloth.runtime.outages import describe_outage
+from sloth.runtime.sync.older_spec import refuse_outdated
 
 
 def change_nodes(context: RunContext, request: Request, consent: Consent) -> Result:
@@ -27,6 +28,8 @@ def change_nodes(context: RunContext, request: Request, consent: Consent) -> Res
 
     Raises SlothError or ManyErrors. Repeating the request, or running `up`, resumes a failed change.
     """
+    if not request.is_repair:
+        refuse_outdated(context, document=request.unedited)
     if context.is_managed:
         return _change_managed(context, request, consent)
     change = plan_change(context, drop_done(request, context.record), consent)
@@ -66,14 +69,7 @@ def _change_managed(context: RunContext, request: Request, consent: Consent) -> 
         save_goal(context, request)
     track_api_address(context.options, context.record)
     before = context.record
-    data, rows = run_up(
-        context,
-        request.replace,
-        consent,
-        as_planned=request.as_planned,
-        unedited=request.unedited,
-        raises_schema=request.raises_schema,
-    )
+    data, rows = run_up(context, request.replace, consent, as_planned=request.as_planned, raises_schema=request.raises_schema)
     result = Result(
         data=data | describe_outage(context),
         nodes=rows,

@@ -22,7 +22,6 @@ from sloth.phases.server_move import explain_blocked, explain_lost_server, list_
 from sloth.phases.sizes import ReadPlacement
 from sloth.runtime.context import RunContext
 from sloth.runtime.second_spec import guard_protection
-from sloth.runtime.sync.older_spec import describe_undone, find_undone, select_below
 
 _PLACEMENT = ("size", "location")
 _MACHINE = ("provider", "image", *_PLACEMENT)
@@ -128,10 +127,6 @@ def require_intent(context: RunContext, request: Request, turns: Sequence[Turn],
         raise explain_blocked(name, "the spec replaces this server, and only a plain `sloth up` applies that edit", "sloth plan")
     guard_protection(context.options, context.loaded, f"{name} cannot move to a new server")
     if request.command == UP and yes and not request.as_planned:
-        scope = select_below("spec.pools", "spec.providers")
-        if undone := describe_undone(find_undone(context.options, context.loaded, context.record, scope)):
-            advice = "Get the newer files, as with `git pull`. If you want the move, omit --yes or apply a saved plan."
-            raise explain_blocked(name, "the spec may be out of date", "sloth plan", "\n".join([*undone, advice]))
         _refuse_mere_rename(context, name)
 
 

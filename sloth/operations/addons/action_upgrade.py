@@ -20,7 +20,8 @@ from sloth.runtime.context import run_context
 from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.lock_retry import run_later_step
 from sloth.runtime.silent_ending import name_silent
-from sloth.runtime.sync.older_spec import announce_undone, select_below
+from sloth.runtime.sync.older_spec import refuse_outdated, select_addons, select_below
+from sloth.runtime.sync.replaced_secrets import refuse_older_revision, with_secrets
 
 
 def list_outdated(options: Options) -> Outcome:
@@ -54,10 +55,11 @@ def upgrade_addon(options: Options, name: str, *, to: str, back: bool, yes: bool
     try:
         with run_context(options, wanted, APPLY_ADDONS) as context:
             cluster = with_consent(context.cluster(), options, yes=yes, lose_volumes=lose_volumes)
-            question = announce_undone(context, yes=yes, scope=select_below(f"spec.addons[{name}]"))
-            asking = list_addon_losses(context, [name], question, yes=yes, allowed=lose_volumes)
+            refuse_outdated(context, select_below(f"spec.addons[{name}]"))
+            asking = list_addon_losses(context, [name], yes=yes, allowed=lose_volumes)
             cluster = context.run(apply(context.tools, [name], asking), cluster)
             end_dry_run(options, *list_changes(cluster))
+            context.save(with_secrets(context, context.record, select_addons([name])))
     except (SlothError, ManyErrors) as error:
         first = flat([error])[0]
         # The new version is saved before the first change, at which the run may still meet a lock or a newer state.
@@ -154,7 +156,7 @@ def roll_back(
     """Go back to that revision of an addon, or to the previous one. Raises SlothError.
 
     `keeps_image`: an application keeps that revision's image, as it does anyway if its image is from `sloth app`.
-    `secrets`: its secret variables return to the values of that revision even then.
+    `secrets`: its secret variables return to the values of that revision.
     """
     loaded = load_with_addons(options, [name])
     addon_spec = _find_addon_spec(loaded, name)
@@ -164,6 +166,7 @@ def roll_back(
     with run_context(options, loaded, replace(COMPARE, artifacts="none") if addon_spec.use else COMPARE, lock=False) as context:
         context.run(find_previous(context.tools, addon_spec, to, found.update, secrets=secrets), context.cluster())
         target, losses = found["target"], found["losses"]
+        refuse_older_revision(context, name, target.when)
         question = f"Go back to {name} {target.version}, as it was on {target.when} (revision {target.number})?"
         question = "\n".join(filter(None, [*(loss.text for loss in losses if not loss.needs), target.note, question]))
         shown = ask_once(context, Loss(addons={name: losses}), question, yes=yes, allowed=lose_volumes)
@@ -180,7 +183,7 @@ def roll_back(
         warnings.append(f"`sloth up` undoes this unless you also put back the source and values of {name}")
     if _names_other_version(addon_spec, target.version):
         warnings.append(f"the spec asks for {name} {addon_spec.version}, which `sloth up` installs again")
-    if addon_spec.written_image and not secrets:
+    if addon_spec.use == APP and not secrets:
         warnings.append("secret variables keep their present values; `sloth app rollback --secrets` also restores those")
     text = "\n".join([f"{loaded.spec.name}: {name} is as it was on {target.when}", *warnings])
     again = f"sloth addons rollback {name} --to {target.number}"  # `up` would undo it

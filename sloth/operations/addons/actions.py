@@ -44,7 +44,7 @@ from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.lock_file import spec_folder
 from sloth.runtime.silent_ending import name_silent
 from sloth.runtime.spec import known_spec, load_to_show, state_of
-from sloth.runtime.sync.older_spec import announce_undone, select_addons
+from sloth.runtime.sync.older_spec import refuse_outdated, select_addons, warn_of_outdated
 
 APPLY_ADDONS = Command("addons", Gate(Kind.RESTORE), artifacts="fetched", applies_addons=True)
 DEPLOY = Command("app-deploy", Gate(Kind.RESTORE))  # nodes pull an application's image themselves
@@ -156,7 +156,7 @@ def plan_addons(options: Options, names: Sequence[str]) -> Outcome:
     names = with_needed_names(names, loaded.spec)
     with run_context(options, loaded, COMPARE, lock=False) as context:
         context.run(compare(context.tools, names, plans.append), context.cluster())
-        announce_undone(context, yes=True, scope=select_addons(names))
+        warn_of_outdated(context, select_addons(names))
     addon_specs = [
         addon_spec for addon_spec in loaded.spec.addons if addon_spec.enabled and (not names or addon_spec.name in names)
     ]
@@ -221,9 +221,9 @@ def apply_loaded(
     only_api = is_deploy and are_applied(options, loaded, set(needed) - set(names))
     names = names if only_api else needed
     with run_context(options, loaded, DEPLOY if only_api else APPLY_ADDONS) as context, editing_spec(context, edit) as write_spec:
-        question = announce_undone(context, yes=yes, scope=select_addons(names))
+        refuse_outdated(context, select_addons(names))
         cluster = with_consent(context.cluster(), options, yes=yes, lose_volumes=lose_volumes)
-        asking = list_addon_losses(context, names, question, yes=yes, allowed=lose_volumes)
+        asking = list_addon_losses(context, names, yes=yes, allowed=lose_volumes)
 
         def agree(losses: AddonLosses) -> frozenset[str] | None:
             shown = asking.agree(losses) if asking.agree else None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from typing import Annotated
 
@@ -10,7 +11,7 @@ import typer
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
 from sloth.runtime.destructive import run_destructive
-from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
+from sloth.runtime.flags import AllowDataLoss, DryRun, RestoredSecrets, Yes
 
 Name = Annotated[str, typer.Argument(metavar="NAME", help="An installed addon.")]
 To = Annotated[str, typer.Option("--to", metavar="VERSION", help="Default: the newest for the cluster's Kubernetes version.")]
@@ -70,9 +71,11 @@ def register(group: typer.Typer) -> None:
         dry_run: DryRun = False,
         yes: Yes = False,
         lose_volumes: AllowDataLoss = False,
+        restore_secret: RestoredSecrets = None,
     ) -> Outcome:
         """Go back to an earlier revision of an addon, with the version and settings that it had."""
         from sloth.operations.addons.action_upgrade import roll_back
 
+        options = replace(options, restored_secrets=frozenset(restore_secret or ()))
         work = partial(roll_back, name=name, to=to, yes=yes, lose_volumes=lose_volumes)
         return run_destructive(options, work, dry_run=dry_run)

@@ -43,6 +43,7 @@ from sloth.phases.unfinished import pass_gate
 from sloth.runtime.applied_spec import index_addons
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.destructive import end_dry_run
+from sloth.runtime.second_spec import refuse_second_spec
 from sloth.runtime.sync.older_spec import describe_edit, find_undone, select_addons
 
 if TYPE_CHECKING:
@@ -75,8 +76,10 @@ def deploy_only_image(
     """
     app, name = Application.from_entry(entry), entry.name
     with run_context(options, with_entry(loaded, entry), DEPLOY, lock=False) as context:
+        if options.dry_run is None:
+            refuse_second_spec(options, loaded, context.record)
         context.guard.ask_cluster()
-        undone = find_undone(options, loaded, context.record, select_addons([name]), own=True)
+        undone = find_undone(options, loaded, context.record, select_addons([name]), reverts=True)
         if undone:
             warning = f"{ONLY_IMAGE}, because this spec lacks {'; '.join(map(describe_edit, undone))}"
             context.warn(warning)

@@ -14,11 +14,10 @@ from sloth.model.command_needs import Command, Gate, Kind
 from sloth.model.options import Options, Outcome
 from sloth.operations.backup.flow import schedule
 from sloth.operations.backup.phase_schedule import ReadTimers
-from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import run_context
 from sloth.runtime.silent_ending import name_silent
 from sloth.runtime.spec import known_spec, state_address
-from sloth.runtime.sync.older_spec import announce_undone, select_below, with_edits
+from sloth.runtime.sync.older_spec import refuse_outdated, select_below, with_edits
 
 _SCHEDULE = Command("backup", Gate(Kind.NOTHING), on_managed=NO_BACKUP, writes_backups=True)
 
@@ -44,15 +43,14 @@ def turn_on_versioning(options: Options) -> Outcome:
     return Outcome("BackupVersioning", data={"cluster": spec.name, "place": place.address}, text="\n".join(lines))
 
 
-def schedule_backups(options: Options, *, yes: bool = False) -> Outcome:
+def schedule_backups(options: Options) -> Outcome:
     """Install the backup timers and report their status. Raises SlothError."""
     loaded = known_spec(options)
     spec = loaded.spec
     phase = ReadTimers()
     with run_context(options, loaded, _SCHEDULE) as context:
         scope = select_below("spec.backup")
-        if question := announce_undone(context, yes=yes, scope=scope):
-            confirm(options.user, question)
+        refuse_outdated(context, scope)
         place = place_of(options, spec)
         if spec.backup.schedule:  # what `up` only warns of is an error here
             require_backups(context.tools.distribution)

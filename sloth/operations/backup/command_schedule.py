@@ -9,17 +9,20 @@ import typer
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
-from sloth.runtime.flags import Yes
+from sloth.runtime.flags import yes_flag
 
 Policy = Annotated[bool, typer.Option("--policy", help="Only print the policy for the key with which nodes upload.")]
 Versioning = Annotated[bool, typer.Option("--enable-versioning", help="Only turn on versioning, for the whole bucket.")]
+Yes = Annotated[bool, yes_flag("Has no effect, because the command asks nothing.")]
 
 
 def register(group: typer.Typer) -> None:
     """Add the verb."""
 
     @verb(group, "schedule")
-    def schedule(options: Options, *, policy: Policy = False, enable_versioning: Versioning = False, yes: Yes = False) -> Outcome:
+    def schedule(
+        options: Options, *, policy: Policy = False, enable_versioning: Versioning = False, _yes: Yes = False
+    ) -> Outcome:
         """Install the spec's backup schedule on the control plane, and show its state."""
         from sloth.operations.backup.action_schedule import print_policy, schedule_backups, turn_on_versioning
 
@@ -28,4 +31,4 @@ def register(group: typer.Typer) -> None:
             raise UsageError("usage/not-together", summary, hint="sloth backup schedule --help")
         if enable_versioning:
             return turn_on_versioning(options)
-        return print_policy(options) if policy else schedule_backups(options, yes=yes)
+        return print_policy(options) if policy else schedule_backups(options)

@@ -48,6 +48,8 @@ from sloth.phases.unfinished import explain_unchecked_import, find_blocker, find
 from sloth.phases.volume_guard import describe_return
 from sloth.runtime.applied_spec import find_applied, index_addons
 from sloth.runtime.context import RunContext, run_context
+from sloth.runtime.sync.older_spec import is_any, is_in_spec
+from sloth.runtime.sync.replaced_secrets import refuse_replaced
 
 # A diagnosis needs no download: `_cure` fetches for the repairs that prepare nodes.
 _RECOVER = Command("recover", READING, on_managed=NO_RECOVERY, artifacts="cached", secrets=ALL_SECRETS, applies_nodes=True)
@@ -246,6 +248,8 @@ def _cure(context: RunContext, plan: Sequence[Problem], to_replace: Sequence[str
 
     consent = Consent(allows_data_loss=lose_volumes, removals=frozenset([*_losing_disks(context, plan), *to_replace]))
     prepares_nodes = any(map(of, APPLYING_RECORD))
+    if prepares_nodes or of("services"):  # a repair works from the applied spec, but with this computer's secrets
+        refuse_replaced(context, is_any if prepares_nodes else is_in_spec)
     if prepares_nodes:
         context.require_artifacts()
     broken: list[str] = []

@@ -190,7 +190,7 @@ def import_record(options: Options, file: Path, *, yes: bool, passphrase_file: P
         marked = with_fresh_join_tokens(record if is_in_use else transfer.mark_imported(record))
         saved = state.restore(with_newer_rotations(marked, peek_record(options, name)))
         write_engine_state(name, data_root(options), state_address(options, name), export.stacks)
-    more = [*transfer.unpack_files(options, name, unpacking), *describe_restarted_rotation(record, saved)]
+    more = [*transfer.unpack_files(options, saved, unpacking), *describe_restarted_rotation(record, saved)]
     if not transfer.needs_key_file(file):
         transfer.note_export(options, export, file)
     data = {"cluster": name, "revision": saved.revision, "from": record.revision, **({"files": written} if written else {})}

@@ -108,15 +108,16 @@ def mark_imported(record: Record) -> Record:
     return replace(record, imported_at=int(time.time())) if record.founded else record
 
 
-def unpack_files(options: Options, cluster: str, unpacking: Unpacking) -> list[str]:
+def unpack_files(options: Options, record: Record, unpacking: Unpacking) -> list[str]:
     """Write the files, and return warnings. A folder that cannot be written does not undo the import."""
     warnings = []
     try:
         write_new_files(unpacking)
     except SlothError as error:
         warnings.append(f"the spec's files were not all written: {error.summary}")
-    if unpacking.spec and not find_remembered_spec(options, cluster):
-        remember_place(data_root(options), cluster, [str(path) for path in unpacking.spec])
+    if unpacking.spec and not find_remembered_spec(options, record.cluster):
+        edits = () if unpacking.differing else record.spec_edits
+        remember_place(data_root(options), record.cluster, [str(path) for path in unpacking.spec], edits=edits)
     elsewhere = "import in an empty directory to get those of the export"
     if unpacking.differing:
         warnings.append(f"kept, although they differ: {name_some([str(path) for path in unpacking.differing])}; {elsewhere}")

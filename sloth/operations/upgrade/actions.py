@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -40,7 +41,7 @@ from sloth.runtime.kept_version import untested_warnings, with_kept_minor
 from sloth.runtime.runtime_patches import describe_patches, find_runtime_patches, with_runtimes
 from sloth.runtime.silent_ending import name_silent
 from sloth.runtime.spec import known_spec
-from sloth.runtime.sync.older_spec import announce_undone, is_in_spec, with_edits
+from sloth.runtime.sync.older_spec import is_in_spec, refuse_outdated, warn_of_outdated, with_edits
 from sloth.runtime.versions import available_versions
 from sloth.versions.removed_apis import between
 
@@ -64,7 +65,7 @@ def show_plan(options: Options, *, to: str = "", exit_code: bool = False, canary
         else:
             towards = _towards(context, _target(context, to) or _proposed(context))
             if towards.version != context.record.kubernetes_version:
-                _announce_edits(context)
+                warn_of_outdated(context, is_in_spec, _announce_edits(context))
             prediction = PredictUpgrade(choose_pace(loaded.spec, canary=canary, batch=batch))
             cluster = context.run([*plan_phases(context.tools), prediction], towards)
             _mention_reserve(context, cluster)
@@ -103,7 +104,8 @@ def _upgrade_nodes(context: RunContext, loaded: Loaded, wanted: str, how: Pace, 
     context.loaded = with_runtimes(context.loaded, patches)
     if patches:
         context.options.user.notify(f"the nodes also get {describe_patches(patches)}")
-    question = _announce_edits(context, f"Upgrade {loaded.spec.name} from {running} to {wanted}?", yes=yes)
+    refuse_outdated(context, is_in_spec, _announce_edits(context))
+    question = f"Upgrade {loaded.spec.name} from {running} to {wanted}?"
     prediction = PredictUpgrade(how, warns=yes)
     if not yes:
         _agree(context, wanted, prediction, question)
@@ -131,7 +133,7 @@ def _patch_runtime(context: RunContext, written: Loaded, patches: Components, *,
     name, running, words = context.loaded.spec.name, context.record.kubernetes_version, describe_patches(patches)
     question = f"Install {words} on the nodes of {name}, one at a time? Pods keep running."
     document = with_applied_runtimes(context.record, context.loaded).document
-    question = announce_undone(context, question, yes=yes, scope=is_in_spec, document=document)
+    refuse_outdated(context, is_in_spec, document)
     if not yes:
         confirm(context.options.user, question)
     supply_version(context, running)
@@ -153,13 +155,13 @@ def _mention_reserve(context: RunContext, cluster: Cluster) -> None:
         context.warn(advice)
 
 
-def _announce_edits(context: RunContext, question: str = "", *, yes: bool = True) -> str:
-    """Name the edits of the file that reach the nodes with the new version, and complete the question."""
+def _announce_edits(context: RunContext) -> Mapping[str, Any]:
+    """Name the edits of the file that reach the nodes with the new version, and return the spec that they then have."""
     document = select_upgraded(context.loaded.raw, context.record)
     edits = list_edited_settings(context.record.document, document)
     if edits := [path for path in edits if not path.startswith(("spec.kubernetes.version", "spec.upgrade"))]:
         context.warn(describe_edits(edits))
-    return announce_undone(context, question, yes=yes, scope=is_in_spec, document=document)
+    return document
 
 
 def _known(context: RunContext, *asked: str) -> list[str]:

@@ -21,7 +21,6 @@ from sloth.runtime.sync.packing import unpack
 from sloth.runtime.sync.private_parts import add_private_parts
 from sloth.runtime.sync.servers import Servers
 from sloth.runtime.sync.stamped_state import derive_first_id
-from sloth.runtime.sync.vetting import require_consent
 from sloth.state.differences import differences, lines
 from sloth.state.export_file import Export
 
@@ -74,6 +73,8 @@ def take_copy(options: Options, state: State, copy: Export, *, asks: bool = Fals
 
     What it would newly do on this computer needs `options.takes_cluster_state`, or with `asks` the user's answer.
     """
+    from sloth.runtime.sync.vetting import require_consent  # most runs have the newest state
+
     own = state.load() or Record(cluster=copy.record.cluster)
     require_consent(options, copy, own, asks=asks)
     # The record comes last, so that a run which is killed in between is still behind.

@@ -1,4 +1,4 @@
-"""Records the edits that a run has applied, and names those that an older file would undo."""
+"""Records the edits that a run has applied, and refuses outdated files that would undo them."""
 
 from __future__ import annotations
 
@@ -6,27 +6,34 @@ import re
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 from sloth.config.load import Loaded
+from sloth.errors import StateError
 from sloth.files.durable import explain_read_errors
 from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.model.record import FIRST_SCHEMA, Record
 from sloth.model.secret import Secret
 from sloth.model.spec_edits import SpecEdit
 from sloth.model.words import format_moment, printable
-from sloth.runtime.confirmation import PULL_FIRST
 from sloth.runtime.lock_file import LOCK, spec_folder
 from sloth.runtime.open_run import OpenRun
-from sloth.runtime.spec import state_address
-from sloth.runtime.spec_place import SPEC_FILE
+from sloth.runtime.spec import data_root, state_address
+from sloth.runtime.spec_place import SPEC_FILE, find_place
 from sloth.runtime.sync.packing import collect_applied
-from sloth.runtime.sync.spec_digests import IN_FILE, digest_document, digest_files
+from sloth.runtime.sync.replaced_secrets import list_replaced, refuse_replaced, with_secrets
+from sloth.runtime.sync.spec_digests import IN_FILE, digest_document, digest_files, drop_nested
 from sloth.state.owner import whoami
+
+if TYPE_CHECKING:
+    from sloth.runtime.sync.edit_origin import WorkingCopy
 
 Scope = Callable[[str], bool]  # whether a command applies the value at a path
 Document = Mapping[str, Any]
 MAX_EDITS = 50
+SAVE_PLAN = "To apply these files on purpose, run `sloth plan --out FILE` and `sloth up FILE`."
+_OPTIONAL = re.compile(rf"({LOCK}|spec\.host|spec\.addons\[[^]]+]\.files){IN_FILE}")
 _MAX_SHOWN = 12  # paths of one edit
 
 
@@ -49,19 +56,23 @@ def select_addons(names: Collection[str]) -> Scope:
 
 
 def with_edits(context: OpenRun, record: Record, scope: Scope, document: Document | None = None) -> Record:
-    """Return the run's next record with what it has applied of `document`, or of that record's spec. Raises StateError."""
-    previous, key = context.record, record.mesh_seed
+    """Return the run's next record with what it has applied of `document`, or of that record's spec. Raises SlothError."""
+    previous, key, loaded = context.record, record.mesh_seed, context.loaded
     if key is None or not previous.document:
         return record
-    before, after = _digest_both(context.loaded, previous, key, scope, document or record.document)
+    before, after = _digest_both(loaded, previous, key, scope, document or record.document)
     # Without `applied_values`, the files are seen for the first time.
     former = {path: before.get(path, "") for path in _list_changed(before, after) if previous.applied_values or is_in_spec(path)}
+    has_origin = record.schema > FIRST_SCHEMA
+    if has_origin and not previous.spec_edits:  # the first entries count as an edit, which another project would undo
+        former = {path: "" for path in after if scope(path) and re.fullmatch(r"spec\.addons\[[^]]+]", path)} | former
     if former and previous.founded:
-        edit = SpecEdit(former=former, by=whoami(), at=int(time.time()), folder=_name_folder(context.loaded))
+        origin = _open_copy(loaded, record, key, after).describe_origin(former) if has_origin else None
+        edit = SpecEdit(former=former, by=whoami(), at=int(time.time()), folder=_name_folder(loaded), origin=origin)
         record = replace(record, spec_edits=(*record.spec_edits, edit)[-MAX_EDITS:])
     implied = digest_document(record.document, key)
     values = {path: after.get(path, "") for path in implied | after if implied.get(path) != after.get(path)}
-    return replace(record, applied_values=values)
+    return with_secrets(context, replace(record, applied_values=values), scope)
 
 
 def find_undone(
@@ -71,31 +82,47 @@ def find_undone(
     scope: Scope = is_any,
     document: Document | None = None,
     *,
-    own: bool = False,
+    reverts: bool = False,
 ) -> list[SpecEdit]:
-    """List the edits from elsewhere that the files take back, each with only those paths. Raises StateError.
+    """List the edits that the files take back without ever having contained them, each with only those paths.
 
-    With `own`, the edits that were applied from this folder count too.
+    With `reverts`, the edits that were taken back on purpose count too. Raises SlothError.
     """
-    edits, folder = record.spec_edits, _name_folder(loaded)
-
-    def is_own(edit: SpecEdit) -> bool:
-        # A laptop's name may change with its network, so it counts only where computers share the store.
-        return not own and (
-            not edit.is_foreign and edit.folder == folder and (not state_address(options, record.cluster) or edit.by == whoami())
-        )
-
-    if loaded.copied or record.mesh_seed is None or all(map(is_own, edits)):  # Git's history orders its own commits
+    edits, key = record.spec_edits, record.mesh_seed
+    if loaded.copied or key is None or not edits:  # `reconcile` checks the order of its commits itself
         return []
-    before, after = _digest_both(loaded, record, record.mesh_seed, scope, document or loaded.raw)
-    changed = _drop_nested(_list_changed(before, after))
-    # A value from before an edit also undoes the later edits of its path.
-    since = {path: at for at, edit in enumerate(edits) for path in changed if edit.former.get(path) == after.get(path, "")}
-    undone = [
-        replace(edit, former={path: value for path, value in edit.former.items() if path in since and since[path] <= at})
-        for at, edit in enumerate(edits)
-    ]
-    return [edit for edit in undone if edit.former and not is_own(edit)]
+    before, after = _digest_both(loaded, record, key, scope, document or loaded.raw)
+    latest = {path: edit for path in drop_nested(_list_changed(before, after)) for edit in edits if path in edit.former}
+    if not latest:
+        return []
+    copy, undone = _open_copy(loaded, record, key, before), []
+    known = {path for path in latest for edit in edits if edit.former.get(path) == after.get(path, "")}
+    for edit in edits:
+        paths = [path for path, last in latest.items() if last is edit]
+        taken_back = [path for path in paths if path in known]
+        # Git also recognizes an outdated commit whose value was never applied.
+        doubtful = paths if paths and edit.origin and edit.origin.commit and copy.history else taken_back
+        if doubtful and not copy.has_seen(edit, doubtful, is_own=_is_own(options, loaded, record, edit)):
+            undone.append(replace(edit, former={path: edit.former[path] for path in doubtful}))
+        elif reverts and taken_back:
+            undone.append(replace(edit, former={path: edit.former[path] for path in taken_back}))
+    return undone
+
+
+def _is_own(options: Options, loaded: Loaded, record: Record, edit: SpecEdit) -> bool:
+    """Tell whether this directory has applied the edit, or has applied the whole spec since."""
+    folder, place = _name_folder(loaded), find_place(data_root(options), record.cluster)
+    ids = [each.id for each in record.spec_edits]
+    if place and folder == str(Path(place.files[0]).resolve().parent) and place.last_edit in ids[ids.index(edit.id) :]:
+        return True
+    # A laptop's name may change with its network, so it counts only where computers share the store.
+    return not edit.is_foreign and edit.folder == folder and (not state_address(options, record.cluster) or edit.by == whoami())
+
+
+def _open_copy(loaded: Loaded, record: Record, key: Secret, applied: Mapping[str, str]) -> WorkingCopy:
+    from sloth.runtime.sync.edit_origin import WorkingCopy  # an idle run does not need Git
+
+    return WorkingCopy(loaded, record, key, applied)
 
 
 def list_unapplied(loaded: Loaded, record: Record) -> list[str]:
@@ -114,18 +141,25 @@ def describe_edit(edit: SpecEdit) -> str:
     return printable(f"the change by {edit.by}{where}, {format_moment(edit.at)}: {', '.join(paths[:_MAX_SHOWN])}{more}")
 
 
-def announce_undone(
-    context: OpenRun, question: str = "", *, yes: bool, scope: Scope = is_any, document: Document | None = None
-) -> str:
-    """Return the run's question with the edits that it undoes. Where they need no answer, warn of them instead."""
-    edits = find_undone(context.options, context.loaded, context.record, scope, document)
-    lines = describe_undone(edits)
-    # A pipeline with shared state must be able to apply a reverted commit.
-    if edits and not yes and (context.options.user.can_answer or any(edit.is_foreign for edit in edits)):
-        return "\n".join([*lines, PULL_FIRST, question or "Continue?"])
-    for line in lines:
-        context.warn(line)
-    return question
+def refuse_outdated(context: OpenRun, scope: Scope = is_any, document: Document | None = None) -> None:
+    """Raise SlothError if the run would undo an applied edit that its files have never contained, or a change of a secret."""
+    options = context.options
+    if not options.has_saved_plan and (edits := find_undone(options, context.loaded, context.record, scope, document)):
+        raise StateError(
+            "state/outdated-spec",
+            f"these files are older than those of {context.record.cluster}, so pull first: nothing was changed",
+            detail="\n".join([*describe_undone(edits), f"Get the newer files, as with `git pull`. {SAVE_PLAN}"]),
+            hint="sloth plan",
+        )
+    refuse_replaced(context, scope)
+
+
+def warn_of_outdated(context: OpenRun, scope: Scope = is_any, document: Document | None = None) -> None:
+    """Say in a plan what `refuse_outdated` refuses. Raises SlothError."""
+    for line in describe_undone(find_undone(context.options, context.loaded, context.record, scope, document)):
+        context.warn(f"pull first, or apply a saved plan: {line}")
+    for name in list_replaced(context, scope):
+        context.warn(f"this computer's value of {name} has been replaced, which stops `sloth up`")
 
 
 def _digest_both(
@@ -146,13 +180,8 @@ def _digest_both(
 
 def _list_changed(before: Mapping[str, str], after: Mapping[str, str]) -> list[str]:
     paths = [path for path in {**before, **after} if before.get(path) != after.get(path) and not path.startswith(SPEC_FILE)]
-    return [path for path in paths if not path.startswith(LOCK) or (path in before and path in after)]  # sloth adds missing pins
-
-
-def _drop_nested(paths: Sequence[str]) -> list[str]:
-    """Leave out the parts of what comes or goes as a whole."""
-    known = set(paths)
-    return [path for path in paths if not any(path[: step.start()] in known for step in re.finditer(r"[.\[:]", path))]
+    # sloth adds missing pins, and a computer may lack a file that is copied to pods or hosts.
+    return [path for path in paths if not _OPTIONAL.match(path) or (path in before and path in after)]
 
 
 def _name_folder(loaded: Loaded) -> str:

@@ -1,4 +1,4 @@
-"""Gives a run its guard."""
+"""Gives a run its guards against an outdated state and against replaced secrets."""
 
 from __future__ import annotations
 
@@ -12,13 +12,17 @@ from functools import partial
 from sloth import registry
 from sloth.contracts.lifecycle import HasKubectl
 from sloth.errors import Interrupted, ManyErrors, SlothError
+from sloth.manifests.external_addon import ExternalAddons
+from sloth.manifests.source_pins import SourcePins
 from sloth.model.options import Options
 from sloth.node_setup.state_copy import Caller
 from sloth.runtime.admission import readmit_operator
+from sloth.runtime.lock_file import lock_path, spec_folder
 from sloth.runtime.open_run import OpenRun
 from sloth.runtime.spec import data_root
 from sloth.runtime.sync.guard import StateGuard
 from sloth.runtime.sync.node_guard import NodeGuard, RunTraits
+from sloth.runtime.sync.replaced_secrets import may_restore
 from sloth.runtime.sync.server_finder import ServerFinder
 from sloth.runtime.sync.servers import Servers
 from sloth.state.owner import EXPIRY, place, this_process
@@ -45,6 +49,14 @@ def make_guard(context: OpenRun, *, changes: bool, rehearses: bool, quiet: bool,
 
         context.adapters = replace(context.adapters, lender=Lender(context, guard))
     return guard
+
+
+def make_fetcher(context: OpenRun) -> ExternalAddons:
+    """Make the reader of the addons' sources and secrets."""
+    loaded, may_put_back = context.loaded, partial(may_restore, context)
+    pins = SourcePins(lock_path(loaded), write=context.rehearsal is None and not context.command.is_preview)
+    replaced = loaded.environment.replaced
+    return ExternalAddons(spec_folder(loaded), pins, loaded.spec, context.warn, replaced, may_restore=may_put_back)
 
 
 @contextmanager

@@ -204,6 +204,14 @@ NOT_HERE = {
         "it takes a second computer",
         "cli/test_two_computers.py::test_diverged_copies_stop_and_one_refresh_joins_them",
     ),
+    "state/outdated-spec": (
+        "it takes a second computer",
+        "cli/test_older_spec.py::test_every_command_names_the_change_and_stops",
+    ),
+    "credentials/replaced": (
+        "it takes a second computer",
+        "cli/test_older_spec.py::test_replaced_secret_comes_back_only_with_the_flag",
+    ),
     "state/unapproved": ("it takes a second computer", "cli/test_incoming_state.py::test_new_command_waits_for_consent"),
     "state/unchecked": (
         "it takes a second computer",

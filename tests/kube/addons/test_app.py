@@ -25,6 +25,8 @@ def test_migration_precedes_the_pods_and_a_second_run_changes_nothing(app):
     assert up(app.world)["changed_addons"] == show_plan(app.world.options).data["steps"] == []
     assert app.runner.ran["served"] == [set(), {"shop:1"}]
     assert {read_image(item) for item in app.client.list("deployments", app.name)} == {"shop:2"}
+    variables = ("secrets", f"{app.name}-env")
+    before[variables] = app.read()[variables]  # a rollback keeps the newer secret
     roll_back(app.world.options, app.name, yes=True)
     assert app.read() == before
 

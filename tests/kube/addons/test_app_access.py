@@ -3,7 +3,6 @@
 import base64
 import json
 import time
-from dataclasses import replace
 
 import pytest
 from typer.testing import CliRunner
@@ -18,9 +17,8 @@ from sloth.errors import SlothError
 from sloth.kube import ApiError, Client
 from sloth.kube.audit.reading import entries
 from sloth.kube.kubeconfig import load
-from sloth.model.user import User
 from sloth.operations.addons.action_upgrade import show_history
-from sloth.operations.addons.app_actions import deploy_app, roll_back_app
+from sloth.operations.addons.app_actions import roll_back_app
 from tests.kube.addons.test_app_deploys import deploy, read_images
 from tests.kube.addons.test_verbs import up
 
@@ -128,13 +126,8 @@ def test_edited_revision_is_not_applied_with_more_permissions(app, kubeconfig, a
 
 
 def test_deploy_applies_only_secret_values_that_are_new_to_the_cluster(app):
-    class Refusing(User):
-        can_answer = True
-
     file = app.world.directory / "production.env"
     file.write_text("TOKEN=second-token\nMAIL=mail-key\n")
-    with pytest.raises(SlothError, match="not confirmed"):
-        deploy_app(replace(app.world.options, user=Refusing()), "", "shop:2", yes=False, lose_volumes=False)
     deploy(app, "shop:2")
     file.write_text("TOKEN=first-token\n")
     deploy(app, "shop:3")

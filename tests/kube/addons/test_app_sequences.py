@@ -2,17 +2,19 @@
 
 import base64
 from contextlib import suppress
+from dataclasses import replace
 
 import pytest
 
 from sloth.applications.application import Application
 from sloth.applications.credentials import issue_token, revoke_tokens
 from sloth.applications.stopping import pause_jobs
-from sloth.cluster.plan_action import show_plan
+from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, ManyErrors, SlothError
 from sloth.kube import Client
 from sloth.operations.addons import image_deploy
 from sloth.operations.addons.app_actions import roll_back_app
+from tests.cli.test_older_spec import git
 from tests.kube.addons import toy
 from tests.kube.addons.test_app_access import read_variables
 from tests.kube.addons.test_app_deploys import deploy, read_images
@@ -52,13 +54,29 @@ def test_deploy_applies_again_what_a_rollback_has_removed(app):
     assert list(map(base64.b64decode, app.read()["secrets", f"{app.name}-files"].values())) == [b"rotated-key"]
 
 
-def test_plan_names_a_secret_that_gets_back_a_replaced_value(app):
-    def is_named(token):
-        app.write(token=token)
-        return "TOKEN gets back a value that has been replaced" in str(show_plan(app.world.options).data)
+def test_up_keeps_newer_secrets_unless_one_is_restored_on_purpose(app):
+    file = app.world.directory / "production.env"
+    file.write_text("TOKEN=second-token\nMAIL=mail-key\n")
+    bring_up(app.world.options, yes=True)
+    app.deploy()
+    assert read_variables(app) == {"TOKEN": "second-token", "MAIL": "mail-key"}
+    bring_up(replace(app.world.options, restored_secrets=frozenset([f"{app.name}/TOKEN"])), yes=True)
+    assert read_variables(app) == {"TOKEN": "first-token"}
+    file.write_text("TOKEN=first-token\nMAIL=mail-key\n")
+    bring_up(app.world.options, yes=True)
+    assert read_variables(app) == {"TOKEN": "first-token", "MAIL": "mail-key"}
 
-    app.deploy(token="second-token")
-    assert [is_named(f"{each}-token") for each in ("first", "second", "third")] == [True, False, False]
+
+@pytest.mark.parametrize("is_committed", [False, True])
+def test_only_a_file_in_git_gets_its_earlier_content_back(app, is_committed):
+    folder = app.world.directory
+    for content in ("first", "second", "first"):
+        (folder / "shop.ini").write_text(content)
+        for words in ("init -q", "add shop.ini", "commit -qm Edit") if is_committed else ():
+            git(folder, *words.split())
+        app.deploy(files={"/etc/shop.ini": "shop.ini"})
+    (stored,) = app.read()["secrets", f"{app.name}-files"].values()
+    assert base64.b64decode(stored) == (b"first" if is_committed else b"second")
 
 
 def test_waiting_deploy_without_an_image_keeps_the_newer_image(app, monkeypatch):

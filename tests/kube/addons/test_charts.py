@@ -3,15 +3,17 @@
 import base64
 import gzip
 import json
+from dataclasses import replace
+from functools import partial
 from unittest.mock import Mock
 
 import pytest
 
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
-from sloth.errors import KubernetesError, SlothError, StateError, UsageError
+from sloth.errors import CredentialsError, KubernetesError, SlothError, StateError, UsageError
 from sloth.operations.addons.action_upgrade import roll_back
-from sloth.operations.addons.actions import plan_addons, remove_addon
+from sloth.operations.addons.actions import apply_addons, plan_addons, remove_addon
 from tests.kube.addons.shop import CONFIG, DEPLOYMENT, HOOK, LOOKUP, ONCE, RANDOM, install_without_release
 from tests.kube.addons.test_catalogue import definition
 from tests.kube.addons.test_verbs import up
@@ -196,6 +198,20 @@ def test_secret_references_are_never_shown_and_belong_to_a_saved_plan(shop, monk
     text = json.dumps(shown) + "".join(capsys.readouterr())
     assert "data.text" in text
     assert not [each for each in ("first", "other ", base64.b64encode(b"user:").decode()[:6]) if each in text]
+
+
+def test_replaced_secret_stops_up_and_a_rollback(shop, monkeypatch):
+    shop.write(CONFIG % '"{{ .Values.word }}"')
+    shop.specify(secrets={"word": {"env": "WORD"}})
+    for value in ("first", "other"):
+        monkeypatch.setenv("WORD", value)
+        up(shop.world)
+    monkeypatch.setenv("WORD", "first")
+    options = shop.world.options
+    for command in (bring_up, partial(apply_addons, names=()), partial(roll_back, name=shop.name)):
+        with pytest.raises(CredentialsError, match="has been replaced"):
+            command(options, yes=True)
+    roll_back(replace(options, restored_secrets=frozenset([f"{shop.name}/word"])), shop.name, yes=True)
 
 
 def test_users_kubeconfig_and_helm_settings_have_no_effect(shop, monkeypatch):

@@ -8,7 +8,6 @@ from sloth.cluster.commands import UP
 from sloth.errors import ConnectError, Interrupted, StateError
 from sloth.model.options import Options
 from sloth.runtime.context import run_context
-from sloth.runtime.prompts import TerminalUser
 from sloth.runtime.spec import load
 from sloth.runtime.sync.managed_guard import NAME, NAMESPACE, ManagedGuard
 from sloth.state.owner import whoami
@@ -109,7 +108,7 @@ def test_without_an_answer_no_node_goes_except_by_down(copied, monkeypatch):
     assert copied.cloud.plan is None
 
 
-def test_older_files_are_asked_about(shop, client, monkeypatch):
+def test_older_files_are_refused(shop, client):
     manifest = "{apiVersion: v1, kind: ConfigMap, metadata: {name: older, namespace: default}, data: {a: %s}}"
     for value in ("first", "second"):
         shop.write(addons=[{"name": "older", "path": "site.yaml"}], kubernetes={"admins": [f"role/{value}"]})
@@ -117,12 +116,8 @@ def test_older_files_are_asked_about(shop, client, monkeypatch):
         shop.data("up")
         if value == "first":
             shutil.copytree(shop.folder, shop.folder / "clone", ignore=shutil.ignore_patterns("data"))
-    questions = []
-    monkeypatch.setattr(TerminalUser, "can_answer", True)
-    monkeypatch.setattr(TerminalUser, "ask", lambda _, question: "from now on" in question or questions.append(question))
-    for line in ("up", "addons apply"):
-        error = shop.error(f"{line} -f clone/sloth.yaml")
-        assert error["code"] == "usage/not-confirmed", error["summary"] + error["detail"]
-    named = [("site.yaml" in text, "admins" in text) for text in questions if "the spec undoes" in text]
-    assert named == [(True, True), (True, False)]
+    shutil.rmtree(shop.folder / "data/spec-places")  # as on a colleague's computer
+    errors = [shop.error(f"{line} --yes -f clone/sloth.yaml") for line in ("up", "addons apply")]
+    assert {error["code"] for error in errors} == {"state/outdated-spec"}
+    assert [("site.yaml" in error["detail"], "admins" in error["detail"]) for error in errors] == [(True, True), (True, False)]
     assert client.get("configmaps", "older", "default")["data"] == {"a": "second"}

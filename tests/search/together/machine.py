@@ -154,6 +154,8 @@ class Together(RuleBasedStateMachine):
             if each.must_succeed and len(started) == 1 and not (run.signal or self.is_disturbed):
                 assert run.code == 0 and each.has_worked(), f"`{run.title}` has failed without a cause"
             for key, value in each.sets.items() if run.code == 0 else ():
+                if key[1] == "token" and f"--put-back {key[0]}/TOKEN" in run.output:
+                    continue  # the cluster has kept its newer value
                 assert len(started) > 1 or self.shop.read_settings(key[0])[key[1]] == value, f"`{run.title}` has not set {key}"
                 acknowledged[key] = min(value, acknowledged.get(key, value))
             if run.code == 0:
@@ -162,9 +164,7 @@ class Together(RuleBasedStateMachine):
         for each in started:
             if each.run.signal == signal.SIGKILL or (each.run.code and self.is_disturbed):
                 self.half_switched |= set(each.switches)
-            # A script has agreed to what sloth has announced.
-            warned = re.findall(r"(\w+): TOKEN gets back a value that has been replaced", each.run.output)
-            self.floors |= dict.fromkeys([*each.gives_up, *((app, "token") for app in warned)], 0)
+            self.floors |= dict.fromkeys(each.gives_up, 0)
             self.displaced |= {row for row, claim in self.owed.items() if {claim, "*"} & set(each.displaces)}
             self.is_disturbed |= bool(each.run.signal or each.displaces or (len(started) > 1 and each.run.code))
 

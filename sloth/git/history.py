@@ -1,0 +1,69 @@
+"""Reads the history of the checkout that a spec is in, without contacting a remote."""
+
+from __future__ import annotations
+
+import io
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from sloth.errors import SlothError
+from sloth.git.program import run_git, try_git
+
+_MAX_COMMITS = 10_000
+_MAX_VERSIONS = 100
+
+
+@dataclass(frozen=True)
+class History:
+    """The commits of the current branch. File names are relative to `folder`. All methods raise SlothError."""
+
+    folder: Path
+    commits: Sequence[str]  # abbreviated, HEAD first; in a shallow clone, HEAD's parents count too
+    committed_at: int  # Unix seconds, of HEAD
+    is_shallow: bool
+
+    def list_changes(self, names: Sequence[str], since: float, *, anywhere: bool = False) -> list[str]:
+        """List the commits that have changed these files since that time, oldest first.
+
+        With `anywhere`, commits that HEAD has left count too, such as those before a reset.
+        """
+        words = ["--full-history", "--reverse", f"--max-age={int(since)}", "--reflog" if anywhere else "HEAD"]
+        return [abbreviate(each) for each in run_git(self.folder, "rev-list", *words, "--", *names).split()[:_MAX_VERSIONS]]
+
+    def read_files(self, commit: str, names: Sequence[str]) -> dict[str, bytes]:
+        """Return those of the files that the commit has."""
+        wanted = "".join(f"{commit}:./{name}\n" for name in names).encode()
+        stream = io.BytesIO(try_git(self.folder, "cat-file", "--batch", given=wanted).stdout)
+        found: dict[str, bytes] = {}
+        for name in names:
+            if head := re.fullmatch(rb"[0-9a-f]+ (\w+) (\d+)\n", stream.readline()):
+                content = stream.read(int(head[2]) + 1)[:-1]
+                found |= {name: content} if head[1] == b"blob" else {}
+        return found
+
+    def is_same_project(self, other: History) -> bool:
+        """Tell whether both are the same directory of one repository."""
+        places = {run_git(each.folder, "rev-parse", "--show-prefix") for each in (self, other)}
+        remotes = {try_git(each.folder, "remote", "get-url", "origin").stdout.rpartition(b"@")[2] for each in (self, other)}
+        return len(places) == 1 and (not set(self.commits).isdisjoint(other.commits) or (len(remotes) == 1 and all(remotes)))
+
+
+def read_history(folder: Path | None) -> History | None:
+    """Return None unless the directory is in a checkout with a commit, and Git can read it."""
+    with suppress(SlothError):
+        if folder:
+            commits = run_git(folder, "rev-list", "--topo-order", f"--max-count={_MAX_COMMITS}", "HEAD", "--").split()
+            # `rev-list` hides the parents of a shallow clone's commit, but the commit itself names them.
+            header = run_git(folder, "cat-file", "commit", "HEAD").partition("\n\n")[0]
+            commits += re.findall(r"(?m)^parent (\w+)$", header)
+            (seconds,) = re.findall(r"(?m)^committer .* (\d+) \S+$", header)
+            is_shallow = run_git(folder, "rev-parse", "--is-shallow-repository") == "true"
+            return History(folder, list(dict.fromkeys(map(abbreviate, commits))), int(seconds), is_shallow)
+    return None
+
+
+def abbreviate(commit: str) -> str:
+    return commit[:12]

@@ -1,0 +1,105 @@
+"""Tells a deliberate revert from an outdated copy, by finding out whether the files have ever contained an applied edit."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+import time
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+
+from sloth.config.load import Loaded, load
+from sloth.errors import ManyErrors, SlothError
+from sloth.git.history import History, abbreviate, read_history
+from sloth.model.record import Record
+from sloth.model.secret import Secret
+from sloth.model.spec_edits import EditOrigin, SpecEdit
+from sloth.runtime.lock_file import LOCK, spec_folder
+from sloth.runtime.spec_place import SPEC_FILE, name_spec_files
+from sloth.runtime.sync.packing import collect_applied
+from sloth.runtime.sync.spec_digests import IN_FILE, digest_document, digest_files, drop_nested
+from sloth.state.export_file import is_portable_path
+
+_MAX_EARLIER = 10  # commits
+
+
+@dataclass
+class WorkingCopy:
+    """The directory of a run's spec. `applied` maps paths to the digests of their applied values. Methods raise SlothError."""
+
+    loaded: Loaded
+    record: Record
+    key: Secret
+    applied: Mapping[str, str]
+
+    @cached_property
+    def history(self) -> History | None:
+        return read_history(spec_folder(self.loaded))
+
+    def describe_origin(self, paths: Collection[str]) -> EditOrigin:
+        """Return the origin of an edit of these paths, which the run has just applied."""
+        if self.loaded.copied:
+            return EditOrigin(written_at=time.time(), commit=abbreviate(self.record.commit))
+        # The run itself may have changed pins, which a pipeline never commits.
+        paths = [path for path in paths if not path.startswith(LOCK)] or paths
+        commits = self.history.commits if self.history else ()
+        if self.history and self._has_applied_values(self.history, commits[0], paths):
+            return EditOrigin(written_at=self.history.committed_at, commit=commits[0], earlier=tuple(commits[1:_MAX_EARLIER]))
+        return EditOrigin(written_at=self._find_last_write(paths), earlier=tuple(commits[:_MAX_EARLIER]))
+
+    def has_seen(self, edit: SpecEdit, paths: Collection[str], *, is_own: bool) -> bool:
+        """Tell whether the files have contained the edit of these paths. `is_own`: the edit was applied from this directory."""
+        origin, history = edit.origin or EditOrigin(written_at=edit.at), self.history
+        if edit.origin and not origin.commit and self._find_last_write(edit.former) < origin.written_at:
+            is_own = False  # older files have been copied into the directory
+        if history is None:
+            return is_own
+        if origin.commit in history.commits or self._finds_version(history, origin, paths):
+            return True
+        # An edit that was never committed is deliberately discarded, unless the checkout has gone back or has left its commit.
+        is_discarded = is_own and not origin.commit and set(origin.earlier[:1]) <= set(history.commits)
+        if is_discarded:
+            return not self._finds_version(history, origin, paths, anywhere=True)
+        if not history.is_shallow and (origin.commit or origin.earlier):
+            return False
+        # The history cannot tell, so the time decides, unless the checkout branches off before the edit.
+        before = self.record.spec_edits[: self.record.spec_edits.index(edit)]
+        earlier = {*origin.earlier, *(each.origin.commit for each in before if each.origin and history.is_shallow)}
+        return earlier.isdisjoint(history.commits) and history.committed_at > origin.written_at
+
+    def _finds_version(self, history: History, origin: EditOrigin, paths: Collection[str], *, anywhere: bool = False) -> bool:
+        """Look for the edit in later commits, because it may have been committed afterwards, rebased or squashed."""
+        commits = history.list_changes(self._name_files(paths), origin.written_at, anywhere=anywhere)
+        return any(self._has_applied_values(history, commit, paths) for commit in commits if commit not in origin.earlier)
+
+    def _has_applied_values(self, history: History, commit: str, paths: Collection[str]) -> bool:
+        names = self._name_files(paths)
+        committed, spec = history.read_files(commit, names), name_spec_files(self.loaded.files)
+        present = collect_applied(self.loaded).export.files
+        others = {name: content for name, content in present.items() if name not in names or name in spec[1:]}
+        with tempfile.TemporaryDirectory(prefix="sloth-commit-") as folder, suppress(SlothError, ManyErrors):
+            for name, content in (others | committed).items():
+                (Path(folder) / name).parent.mkdir(parents=True, exist_ok=True)
+                (Path(folder) / name).write_bytes(content)
+            then = load([Path(folder) / name for name in spec], home=history.folder, kept=self.loaded)
+            values = digest_document(then.raw, self.key) | digest_files(then, collect_applied(then).export.files, self.key)
+            return bool(committed) and all(values.get(path) == self.applied.get(path) for path in paths)
+        return False
+
+    def _name_files(self, paths: Collection[str]) -> Sequence[str]:
+        """List the spec's files, and the other files that contain these paths."""
+        names = {LOCK if path.startswith(LOCK) else path.partition(IN_FILE)[2] for path in paths} - {""}
+        return [*name_spec_files(self.loaded.files), *filter(is_portable_path, drop_nested(sorted(names)))]
+
+    def _find_last_write(self, paths: Collection[str]) -> float:
+        """Return when those files were last written, which an unpacked archive or a copy of a backup often preserves."""
+        folder = spec_folder(self.loaded)
+        if folder is None:
+            return time.time()
+        # An overlay may be left out. For a deleted file, its directory has the time.
+        applied = [path.removeprefix(SPEC_FILE) for path in self.applied if path.startswith(SPEC_FILE)]
+        files = [folder / name for name in (*self._name_files(paths), *applied)]
+        return max(os.path.getmtime(next(filter(os.path.exists, (file, *file.parents)))) for file in files)
