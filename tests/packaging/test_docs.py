@@ -87,7 +87,14 @@ def test_every_page_of_docs_is_linked():
     assert [named(path) for path in (ROOT / "docs").rglob("*.md") if path not in linked] == []
 
 
-@pytest.mark.parametrize(("index", "folder"), [("docs/README.md", "docs/guide"), ("docs/reference/README.md", "docs/reference")])
+@pytest.mark.parametrize(
+    ("index", "folder"),
+    [
+        ("docs/README.md", "docs/guide"),
+        ("docs/reference/README.md", "docs/reference"),
+        ("docs/decisions/README.md", "docs/decisions"),
+    ],
+)
 def test_indexes_list_every_page(index, folder):
     page = ROOT / index
     listed = {page, *(page.parent / link for link in LINK.findall(prose(page)))}
