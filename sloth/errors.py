@@ -2,6 +2,7 @@
 
     SlothError                    code, summary, detail, where, hint, exit
     ├── UsageError          2     invalid command line
+    ├── NotWorking          4     a run has applied its change, and the result does not work
     ├── ConfigError        10     invalid cluster spec (with all problems found)
     ├── CredentialsError   11     missing or rejected credentials
     ├── MachinesError      12     a machine could not be created, found or deleted
@@ -71,6 +72,17 @@ class UsageError(SlothError):
     """Invalid command line."""
 
     exit = 2
+
+
+class NotWorking(SlothError):
+    """A run has applied its change, and the result does not work."""
+
+    exit = 4
+
+    @classmethod
+    def from_error(cls, error: SlothError) -> Self:
+        """Return another error's code and texts with this exit code."""
+        return cls(error.code, error.summary, detail=error.detail, where=error.where, hint=error.hint)
 
 
 class ConfigError(SlothError):

@@ -292,7 +292,7 @@ class TemplateAddon(ExternalAddon):
         try:
             switch.run(self._version, prepare, find_last_good)
         finally:
-            self.failure = switch.failure
+            self.failure, self.is_rolled_back = switch.failure, switch.is_rolled_back
         return entries
 
 

@@ -62,7 +62,7 @@ def with_site_addons(spec: ClusterSpec) -> ClusterSpec:
     applications = list(filter(is_application, spec.addons))
     for name in dict.fromkeys(name for entry in applications for name in list_needed(entry)):
         if not is_provided(CAPABILITIES[name], spec, spec.kubernetes.version):
-            entries.setdefault(name, AddonSpec(name=name))
+            entries.setdefault(name, AddonSpec(name=name, is_implied=True))
     if TRAEFIK in entries and (ports := {port for entry in applications for port in list_public_ports(entry.values)}):
         values = entries[TRAEFIK].values
         entries[TRAEFIK] = replace(

@@ -82,6 +82,7 @@ class Switch:
         self._has_begun = False
         self._previous_log: tuple[str, ...] = ()
         self.failure: FailedDeploy | None = None  # set when `run` has failed
+        self.is_rolled_back = False
         self.deployed = read_marker(app, client)  # as it was before the switch
 
     def pull(self, objects: Sequence[Object], *, again: bool = False) -> Build:
@@ -229,6 +230,7 @@ class Switch:
             result, is_back = f"the earlier version has not come back: {flat([second])[0].summary}", False
         seconds = 0 if self._stopped_at is None else max(1, round(time.monotonic() - self._stopped_at))
         if not isinstance(error, Interrupted):
+            self.is_rolled_back = self._has_begun and is_back
             self.failure = FailedDeploy(
                 version=title,
                 at=int(time.time()),

@@ -318,6 +318,7 @@ def with_defaults(spec: ClusterSpec, record: Record | None, pinned: Mapping[str,
     if supports_snapshots(spec) and needs_snapshots and SNAPSHOTS not in named:
         more.append(AddonSpec(name=SNAPSHOTS))
     have = {**(pinned or {}), **(record.addons if record else {})}
+    more = [replace(addon_spec, is_implied=True) for addon_spec in more]
     return replace(spec, addons=tuple(_kept(addon_spec, have.get(addon_spec.name, "")) for addon_spec in (*spec.addons, *more)))
 
 

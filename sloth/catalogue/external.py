@@ -60,6 +60,7 @@ class ExternalAddon:
     """Its objects for one cluster at one moment. Creating it fetches and renders; raises SlothError."""
 
     failure: FailedDeploy | None = None  # for the record, after `install` has failed
+    is_rolled_back = False  # whether that failure has replaced the new version with the earlier version
     deployed_plan: AddonPlan | None = None  # what `install` has done, if `compare` could not know all of it
 
     def __init__(self, wanted: ExternalInstallation, client: Client, earlier: Earlier) -> None:

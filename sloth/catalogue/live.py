@@ -21,7 +21,7 @@ from sloth.catalogue.installation import Earlier, ExternalInstallation, Installa
 from sloth.catalogue.last_applied import find_last_applied
 from sloth.catalogue.readiness import await_all_kinds, await_object, await_probe, describe_held_rollouts
 from sloth.catalogue.source import Object, Say
-from sloth.errors import KubernetesError, SlothError, raise_all
+from sloth.errors import KubernetesError, NotWorking, SlothError, raise_all
 from sloth.kube.threads import outcomes
 from sloth.kube.well_known import KINDS_WITH_CONTENT
 from sloth.model.addon_plan import AddonLoss, AddonPlan, ObjectChange
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from sloth.kube.applying.inventory import Entry
     from sloth.kube.applying.redact_secrets import Seal
 
-PATIENCE, INSISTING = 45.0, 300.0  # seconds that addons may take to become ready
+PATIENCE, INSISTING = 45.0, 300.0  # seconds to wait for addons, before a note and before a failure
 _EVERY = 1.0  # seconds between two looks for a kind, or at an object
 _SOON = 0.25  # seconds between two looks at an addon that was applied earlier, and is about to be ready
 _SLOW = ("kube/not-healthy", "kube/not-so", "addons/not-ready")  # of `client.wait`, and of probes
@@ -139,6 +139,9 @@ class Installer:
     consent: Consent = field(default_factory=Consent)
     failed: dict[str, FailedDeploy] = field(default_factory=dict, init=False)  # applications
     applied: dict[str, AddonPlan] = field(default_factory=dict)
+    collects_failures: bool = False  # an addon that does not become ready goes into `broken`
+    broken: dict[str, NotWorking] = field(default_factory=dict, init=False)
+    rolled_back: set[str] = field(default_factory=set, init=False)  # those of `failed` whose earlier version runs again
     silent: Sequence[str] = ()  # nodes whose pods are not waited for
     said: set[str] = field(default_factory=set)  # notes that are not repeated
 
@@ -163,22 +166,32 @@ class Installer:
         """Apply these and wait until they are ready. Raises what `compare` does, and KubernetesError."""
         entries = self._apply_all(wanted, client, say, partial(_await_if_required, client, self.silent))
         waits = []
+        limit = stretched(INSISTING) if self.collects_failures else self._seconds
         for addon in wanted:
             if addon.spec.wait is None:
-                seconds = stretched(addon.spec.timeout) or self._seconds
+                seconds = stretched(addon.spec.timeout) or limit
                 every = _EVERY if self.applied[addon.name].changes else _SOON
                 wait = partial(await_object, every=every, silent=self.silent)
-                waits += [partial(wait, entry, seconds, client) for entry in entries[addon.name]]
-                waits += [partial(await_probe, addon.name, probe, seconds, client) for probe in _list_probes(addon)]
-        for error in outcomes(waits, KubernetesError):
+                waits += [(addon.name, partial(wait, entry, seconds, client)) for entry in entries[addon.name]]
+                waits += [(addon.name, partial(await_probe, addon.name, each, seconds, client)) for each in _list_probes(addon)]
+        for (name, _), error in zip(waits, outcomes([call for _, call in waits], KubernetesError), strict=True):
             if isinstance(error, KubernetesError):
-                if self.insist or error.code not in _SLOW:
-                    raise error
-                say(f"{error.summary}\n{error.detail}\nthey go on: sloth health")
+                self._report_unready(name, error, say)
         for addon in wanted:
             for text in describe_held_rollouts(entries[addon.name], self.silent, client):
                 self._say_once(say, f"{addon.name}: {text}")
         return True
+
+    def _report_unready(self, name: str, error: KubernetesError, say: Say) -> None:
+        """Raise the error of a wait, keep it for the end of the run, or only show it."""
+        if self.insist or error.code not in _SLOW:
+            raise error
+        if not self.collects_failures:
+            say(f"{error.summary}\n{error.detail}\nthey go on: sloth health")
+            return
+        earlier = self.broken[name].detail if name in self.broken else ""
+        detail = "\n".join(filter(None, [earlier, error.summary, error.detail]))
+        self.broken[name] = NotWorking("addons/not-ready", f"{name} has not become ready", detail=detail, hint="sloth health")
 
     def _apply_all(self, wanted: Wanted, client: Client, say: Say, wait: _Wait) -> dict[str, list[Entry]]:
         own = [each for each in wanted if isinstance(each, Installation)]
@@ -212,6 +225,7 @@ class Installer:
                 entries = addon.install(comparison, self.seal, self.consent, say, partial(wait, wanted))
             finally:
                 self.failed |= {wanted.name: addon.failure} if addon.failure else {}
+                self.rolled_back |= {wanted.name} if addon.is_rolled_back else set()
         self.applied[wanted.name] = addon.deployed_plan or comparison.plan
         return entries
 

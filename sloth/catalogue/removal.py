@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from sloth.catalogue.apply_set import SPACE, delete_object, set_name
+from sloth.catalogue.comparison import describe_changes
 from sloth.catalogue.consent import Consent
 from sloth.catalogue.folder import in_catalogue, is_catalogue_chart
 from sloth.catalogue.generated import SecretKey, find_volumes, list_values
@@ -23,7 +24,7 @@ from sloth.errors import KubernetesError, UsageError
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.losses import Write, find_all_losses
 from sloth.kube.resource import title_of
-from sloth.model.addon_plan import AddonLoss
+from sloth.model.addon_plan import AddonLoss, ObjectChange
 from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
@@ -96,9 +97,10 @@ def _list_delete_hooks(stored: Sequence[Release]) -> dict[str, list[Object]]:
 class RemovalPreview:
     """What the user sees before a removal."""
 
-    objects: Sequence[str]  # titles of those that are deleted
+    objects: Sequence[ObjectChange]  # those that are deleted
     losses: Sequence[AddonLoss]
-    notes: Sequence[str]  # hooks, losses that need no consent, and what stays
+    hooks: Sequence[str]  # a sentence for each event
+    notes: Sequence[str]  # losses that need no consent, and what stays
 
 
 def describe_removal(
@@ -107,14 +109,14 @@ def describe_removal(
     """Find what `remove` would do. Raises UsageError for a kind that the addon does not have; ApiError."""
     stored = [] if in_catalogue(name) else Releases(name, key, client).read()
     removal = _plan_removal(name, kinds, stored, client)
-    losses, notes = list(removal.losses), []
+    losses, hook_notes = list(removal.losses), []
     for event, found in _list_delete_hooks(stored if hooks else ()).items():
         if found:
-            notes.append(f"These {event} hooks of its chart will run: {name_hooks(found)}")
+            hook_notes.append(f"These {event} hooks of its chart will run: {name_hooks(found)}")
             losses += judge_replacements(stored[-1].identity, found, client).losses
-    notes += [*(loss.text for loss in losses if not loss.needs), *name_kept(removal.proposal)]
-    objects = [title_of(change.live) for change in removal.proposal.changes if change.action == "delete" and change.live]
-    return RemovalPreview(objects=objects, losses=losses, notes=notes)
+    notes = [*(loss.text for loss in losses if not loss.needs), *name_kept(removal.proposal)]
+    deleted = [change for change in removal.proposal.changes if change.action == "delete" and change.live]
+    return RemovalPreview(objects=describe_changes(deleted), losses=losses, hooks=hook_notes, notes=notes)
 
 
 def remove_release(

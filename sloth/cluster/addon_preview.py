@@ -23,7 +23,7 @@ from sloth.model.cluster import Cluster
 
 
 def preview_addons(cluster: Cluster, before: Cluster, fetcher: Fetcher, warn: Callable[[str], None]) -> list[AddonPlan]:
-    """List the addons that a dry run would install or change. Raises SlothError.
+    """List the addons that a dry run would install, change or uninstall. Raises SlothError.
 
     `before` and `cluster` describe the cluster before and after the dry run.
     """
@@ -35,7 +35,7 @@ def preview_addons(cluster: Cluster, before: Cluster, fetcher: Fetcher, warn: Ca
             predict = partial(_predict_external, warn=warn) if addon.spec.external else _predict_own
             plan = predict(plan, addon, cluster, fetcher, action)
         found += [replace(plan, tested=addon.addon.tested)] if plan else []
-    return found
+    return [*found, *(plan for name, plan in cluster.addon_plans.items() if name not in cluster.record.addons)]
 
 
 def _predict_own(plan: AddonPlan, addon: Chosen, cluster: Cluster, fetcher: Fetcher, action: str) -> AddonPlan:

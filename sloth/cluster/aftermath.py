@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from sloth.backup.claim_notes import list_loss_notes
 from sloth.cluster.claims.after_loss import mark_kept_folders, restore_noted_claims
 from sloth.cluster.volume_loss import find_loss
+from sloth.errors import SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.event import Event
 from sloth.model.options import Outcome
@@ -18,6 +19,7 @@ from sloth.model.record import Record
 from sloth.model.volume import Volume, reset_command
 from sloth.model.volume_view import Sources, VolumeView, advise, find_pool_mounts, is_on_pool_volume
 from sloth.phases.unfinished import find_waiting_copies
+from sloth.runtime.silent_ending import with_errors
 from sloth.runtime.volume_views import FoundCopies, search_backups, view_volumes
 
 if TYPE_CHECKING:
@@ -75,6 +77,7 @@ class Aftermath:
     lost: Sequence[VolumeView] = ()
     results: Sequence[ClaimResult] = ()
     in_doubt: Collection[str] = ()  # names of the lost volumes that may have a backup although none was found
+    errors: Sequence[SlothError] = ()  # of the restores that have failed, and of restored databases that do not start
 
     @property
     def without_data(self) -> list[VolumeView]:
@@ -104,7 +107,7 @@ def restore_lost(context: RunContext, lost: Sequence[Volume]) -> Aftermath:
     Also warns about volume copies that are still waiting for their node.
     """
     earlier = {note.claim: note.as_volume() for note in list_loss_notes(context.record)}
-    results = restore_noted_claims(context)
+    results, errors = restore_noted_claims(context)
     failed = {result.claim for result in results if result.error} - {volume.id for volume in lost}
     lost = [*lost, *(volume for claim, volume in earlier.items() if claim in failed)]
     waiting = find_waiting_copies(context.loaded.spec, context.record)
@@ -114,7 +117,10 @@ def restore_lost(context: RunContext, lost: Sequence[Volume]) -> Aftermath:
     backups = search_backups(context) if lost else FoundCopies()
     sources = Sources(machines=machines, waiting=waiting, backups=backups.copies)
     in_doubt = {volume.name for volume in lost if backups.find_doubt(volume)}
-    return Aftermath([sources.view(volume) for volume in lost], results, in_doubt)
+    after = Aftermath([sources.view(volume) for volume in lost], results, in_doubt, errors)
+    for error in errors:  # the errors are printed last, and must not contradict the advice above them
+        error.hint = after.restore_command or error.hint
+    return after
 
 
 def with_advice(outcome: Outcome, after: Aftermath, usual: str) -> Outcome:
@@ -122,6 +128,7 @@ def with_advice(outcome: Outcome, after: Aftermath, usual: str) -> Outcome:
 
     `usual` is the command to suggest if no volume was lost or restored.
     """
+    outcome = with_errors(outcome, after.errors)
     if not (after.lost or after.results):
         return replace(outcome, text=f"{outcome.text}\nnext: {usual}") if usual else outcome
     lines = []

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -73,8 +73,8 @@ def run_up(
     *,
     as_planned: bool = False,
     raises_schema: bool = False,
-) -> tuple[dict[str, Any], list[dict[str, str]]]:
-    """Run the workflow, and return the result data and a table row for each node. Raises SlothError."""
+) -> tuple[dict[str, Any], list[dict[str, str]], Mapping[str, Exception]]:
+    """Run the workflow. Return the result data, a table row for each node, and the errors of addons. Raises SlothError."""
 
     def agree(losses: Sequence[str], addons: AddonLosses) -> frozenset[str] | None:
         if not (existed or losses):  # a new cluster has no data yet
@@ -109,9 +109,8 @@ def run_up(
         "round_trips": {},
         "seconds": round(context.elapsed, 1),
     }
-    return data, [
-        {"node": x.name, "role": "worker", "provider": provider, "address": x.address} for x in cluster.members if x.ready
-    ]
+    rows = [{"node": x.name, "role": "worker", "provider": provider, "address": x.address} for x in cluster.members if x.ready]
+    return data, rows, cluster.broken_addons
 
 
 def with_pools(plan: UpPlan, before: Cluster, after: Cluster, losses: Sequence[str]) -> UpPlan:

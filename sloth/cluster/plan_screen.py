@@ -130,7 +130,7 @@ def installs_addons(step: PlannedStep, plan: UpPlan) -> bool:
         return False
     verb, _, titles = step.title.partition(" ")
     names = {title.partition(" ")[0] for title in titles.split(", ")}
-    return verb in ("install", "start") and names <= {addon.name for addon in plan.addons}
+    return verb in ("install", "start", "remove") and names <= {addon.name for addon in plan.addons}
 
 
 def _join(separator: str, *parts: str) -> str:

@@ -18,7 +18,6 @@ from sloth.cluster.consent import Consent
 from sloth.cluster.open_change import admit_first, open_change
 from sloth.cluster.summary_file import write_summary
 from sloth.config.load import Loaded
-from sloth.errors import SlothError
 from sloth.managed.refusals import NO_REMOVE_FIRST, refuse_managed
 from sloth.manifests.plan_secrets import PlanSecrets
 from sloth.model.goal import name_request
@@ -26,12 +25,12 @@ from sloth.model.options import Options, Outcome
 from sloth.runtime.applied_spec import is_replaced_reference
 from sloth.runtime.lock_retry import require_unlocked, retry_while_locked
 from sloth.runtime.second_spec import settle_place
-from sloth.runtime.silent_ending import explain_silence
 from sloth.runtime.spec import load, peek_record
 from sloth.runtime.state_move import offer_move
 
 if TYPE_CHECKING:
     from sloth.cluster.rehearsal import Rehearsed
+    from sloth.runtime.context import RunContext
 
 
 def bring_up(
@@ -63,20 +62,18 @@ def bring_up(
         if remove_first:
             refuse_managed(loaded.spec, NO_REMOVE_FIRST)
         change = partial(_change, options, loaded, request, consent, plan)
-        result, refusal = retry_while_locked(options, change)  # retry inside the summary, which then reports only one attempt
+        result = retry_while_locked(options, change)  # retry inside the summary, which then reports only one attempt
+        outcome = describe_result(options, result)
         if summary:  # import only when needed, because the table code is slow to load
             from sloth.cluster.summary import up_lines, volume_lines
 
-            page.failure = explain_silence(result.cluster, beside=refusal)
+            page.failure = outcome.failure
             page.lines = [*up_lines(result.data, result.nodes, result.cluster.silent), *volume_lines(result.volumes)]
-    outcome = describe_result(options, result)
-    return replace(outcome, failure=refusal, reports_failure=True, exit=refusal.exit) if refusal else outcome
+    return outcome
 
 
-def _change(
-    options: Options, loaded: Loaded, request: Request, consent: Consent, plan: Path | None
-) -> tuple[Result, SlothError | None]:
-    """Run the change, and return the result along with the error if the cloud refused the load balancer. Raises SlothError."""
+def _change(options: Options, loaded: Loaded, request: Request, consent: Consent, plan: Path | None) -> Result:
+    """Check a saved plan or the targets, and run the change. Raises SlothError."""
     if loaded.spec.state and (record := peek_record(options, loaded.spec.name)):
         # Check this first, so that a second spec cannot move the state.
         settle_place(options, loaded, record, changes=options.dry_run is None)
@@ -92,14 +89,19 @@ def _change(
             context.fetcher.require(checked.fetcher)
         else:
             context.fetcher.plan_secrets = PlanSecrets(is_replaced=partial(is_replaced_reference, context.record, context.loaded))
-        result = change_nodes(context, request, consent)
-        refusal = None
-        has_sites = any(entry.enabled and entry.use and entry.values.get("domain") for entry in loaded.spec.addons)
-        if has_sites or list_balanced_addons(loaded.spec):
-            from sloth.cluster.change.sites import finish_up  # imported late because it loads the Kubernetes client
+        result = check_sites(context, change_nodes(context, request, consent), waits=request.finishes_goal)
+    return replace(result, has_moved_state=has_moved_state)
 
-            result, refusal = finish_up(context, result, waits=request.finishes_goal)
-    return replace(result, has_moved_state=has_moved_state), refusal
+
+def check_sites(context: RunContext, result: Result, *, waits: bool) -> Result:
+    """Test the spec's sites and, with `waits`, wait for the load balancer. Raises SlothError."""
+    spec = context.loaded.spec
+    has_sites = any(entry.enabled and entry.has_domain for entry in spec.addons)
+    if not (has_sites or list_balanced_addons(spec)):
+        return result
+    from sloth.cluster.change.sites import finish_up  # imported late because it loads the Kubernetes client
+
+    return finish_up(context, result, waits=waits)
 
 
 def _rehearse_first(options: Options, loaded: Loaded, plan: Path | None, targets: Sequence[str]) -> Rehearsed | None:

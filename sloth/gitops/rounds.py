@@ -48,12 +48,13 @@ def run_round(
         "waiting": waiting and {"lines": waiting.lines, "risks": waiting.risks, "digest": plan.digest if plan else ""},
     }
     data |= {"silent": list(result.silent)} if result.silent else {}
+    data |= {"held": list(result.held)} if result.held else {}
     data |= {"pruned_backups": list(result.pruned)} if prune else {}
     text = printable("\n".join(_write_text(result, plan, dry_run=dry_run)), lines=True)
     failure = result.failure
-    if result.silence:
-        errors = [*flat([failure] if failure else []), *result.silence]
-        failure = errors[0] if len(errors) == 1 else ManyErrors("nodes do not respond", errors)
+    if result.errors:
+        errors = [*flat([failure] if failure else []), *result.errors]
+        failure = errors[0] if len(errors) == 1 else ManyErrors("the cluster is not as the commit says", errors)
     code = failure.exit if failure else WAITS if waiting else 0
     return Outcome(
         "Reconcile", data=data, text=text, exit=code, warnings=(*result.warnings, *result.backup_notes), failure=failure
@@ -94,11 +95,11 @@ def watch_rounds(
 
 
 def has_failed(result: Outcome | Exception) -> bool:
-    """A silent node is no reason to wait longer for the next commit."""
+    """A silent node, or a deploy that is not repeated, is no reason to wait longer for the next commit."""
     if not isinstance(result, Outcome):
         return True
-    if silent := result.data.get("silent"):
-        return len(flat([result.failure])) > len(silent)
+    if excused := [*result.data.get("silent", ()), *result.data.get("held", ())]:
+        return len(flat([result.failure])) > len(excused)
     return result.exit not in (0, WAITS)
 
 
@@ -135,7 +136,7 @@ def _write_text(result: Reconciled, plan: Plan | None, *, dry_run: bool) -> list
     source, waiting = result.source, result.waiting
     changes = [*result.spec, *(line for each in result.objects for line in each.lines)]
     done = ("would be applied" if dry_run else "applied") if changes else "nothing to change"
-    if waiting or result.failure:
+    if waiting or result.failure or result.held:
         done = f"{done} in part" if changes else "nothing was changed"
     if result.failure and result.warnings and not changes:  # they name the objects whose outcome is unknown
         done = "may be applied in part"
@@ -145,9 +146,9 @@ def _write_text(result: Reconciled, plan: Plan | None, *, dry_run: bool) -> list
     for error in flat([result.failure] if result.failure else []):
         lines += [f"manifests failed ({error.code}): {' '.join(filter(None, (error.where, error.summary)))}"]
         lines += [f"  {line}" for line in error.detail.splitlines()]
-    for error in result.silence:
+    for error in result.errors:
         lines += [*error.summary.splitlines(), *(f"  {line}" for line in error.detail.splitlines())]
-    lines += [f"next: {hint}" for hint in dict.fromkeys(error.hint for error in result.silence)]
+    lines += [f"next: {hint}" for hint in dict.fromkeys(error.hint for error in result.errors)]
     if plan:
         lines += ["", format_plan(plan, ""), f"next: sloth approve {plan.digest[:SHORT]}"]
     elif waiting:

@@ -8,6 +8,7 @@ from typing import Any, Literal
 
 Needs = Literal["", "yes", "lose-volumes"]  # the option that allows a loss; a confirmation is as good as `--yes`
 TESTED = {"run": "run", "rendered": "rendered, not run"}  # `tested` of an addon.yaml, as plans and docs write it
+WHOLE_ADDON = "Addon"  # in place of an object's kind, where an addon is uninstalled
 _PAST = {
     "create": "created",
     "change": "changed",
@@ -67,10 +68,11 @@ class Compared:
     inputs: object  # as of its order
     found: Mapping[str, Any]  # a `Comparison` for each addon
     notes: frozenset[str]  # that the user has seen
+    plans: Mapping[str, AddonPlan]  # of the addons that the run applies or uninstalls
 
     @property
     def losses(self) -> AddonLosses:
-        return {name: comparison.plan.losses for name, comparison in self.found.items()}
+        return {name: plan.losses for name, plan in self.plans.items()}
 
 
 @dataclass(frozen=True, kw_only=True)

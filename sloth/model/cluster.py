@@ -47,6 +47,8 @@ class Cluster:
     changed_names: frozenset[str] = frozenset()  # DNS names that this run published, moved or deleted
     new_hosts: frozenset[str] = frozenset()  # nodes that got their host set-up in this run, before they joined
     addon_plans: Mapping[str, AddonPlan] = field(default_factory=lambda: EMPTY)  # of the addons that this run installs
+    broken_addons: Mapping[str, Exception] = field(default_factory=lambda: EMPTY)  # the run goes on, and fails at its end
+    repeats_deploys: bool = True  # as in `Options`
     compared: Compared | None = None  # the addons, when their losses were listed
     as_planned: bool = False  # a saved plan is applied: no machine may get another size or location
     shows_bill: bool = False  # the run ends with a plan, which has the prices

@@ -51,6 +51,7 @@ class Options:
     user: User = field(default_factory=User, compare=False, repr=False)  # sees progress and answers questions
     shown_losses: frozenset[str] | None = None  # digests of what a plan or the run itself has listed: no flag allows another loss
     askable_flags: frozenset[str] = frozenset()  # of the command, if a person on a terminal can be asked in their place
+    repeats_deploys: bool = True  # off in `reconcile`, which leaves a deploy that was rolled back until its entry changes
     takes_cluster_state: bool = False  # `state refresh --yes`
     has_saved_plan: bool = False  # the run applies one, which the user has reviewed
     restored_secrets: frozenset[str] = frozenset()  # `--put-back`

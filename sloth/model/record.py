@@ -137,6 +137,10 @@ class Record:
     hardening_under_way: bool = False  # some nodes may still have the former one
     addons: Mapping[str, str] = field(default_factory=lambda: EMPTY)  # installed ones -> version
     rolled_back_addons: tuple[str, ...] = ()  # until they are as in the spec again
+    # The next three need schema 2. Only `with_entry_notes` adds to them.
+    specified_addons: tuple[str, ...] = ()  # installed from an entry, and so uninstalled when that entry is deleted
+    unproven_addons: tuple[str, ...] = ()  # changed, and not seen to work since
+    rolled_back_deploys: Mapping[str, str] = field(default_factory=lambda: EMPTY)  # application -> digest of the failed entry
     deployed_images: Mapping[str, DeployedImage] = field(default_factory=lambda: EMPTY)
     failed_deploys: Mapping[str, FailedDeploy] = field(default_factory=lambda: EMPTY)
     links: tuple[Mapping[str, Any], ...] = ()  # as last read: sloth.model.link
@@ -224,7 +228,24 @@ class Record:
         if image and image.image != image.written:
             images[name] = image
         failures = {other: failure for other, failure in self.failed_deploys.items() if other != name}
-        return replace(self, deployed_images=images, failed_deploys=failures)
+        digests = {other: digest for other, digest in self.rolled_back_deploys.items() if other != name}
+        return replace(self, deployed_images=images, failed_deploys=failures, rolled_back_deploys=digests)
+
+    def with_entry_notes(self, **fields: Any) -> Record:
+        """Set fields about the spec's addons, unless an older release, which would refuse them, may still read this state."""
+        return replace(self, **fields) if self.schema > FIRST_SCHEMA else self
+
+    def with_unproven(self, names: Collection[str] = (), *, proven: Collection[str] = ()) -> Record:
+        """Note that these addons have changed and are not known to work, and that the `proven` addons work."""
+        return self.with_entry_notes(unproven_addons=tuple(sorted({*self.unproven_addons, *names}.difference(proven))))
+
+    def without_addon(self, name: str) -> Record:
+        """Forget an addon that has been uninstalled."""
+        return replace(
+            self.without_rollbacks([name]).with_deploy(name, None).with_unproven(proven=[name]),
+            addons={other: version for other, version in self.addons.items() if other != name},
+            specified_addons=tuple(other for other in self.specified_addons if other != name),
+        )
 
     def architecture(self, name: str) -> str:
         """That of the node's machine type, else what the node last reported."""

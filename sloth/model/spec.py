@@ -299,6 +299,7 @@ class AddonSpec:
     name: str
     enabled: bool = True
     version: str = ""  # "" = the installed one, else the newest
+    is_implied: bool = field(default=False, compare=False)  # a default, or needed by another entry; not in the file
     version_is_kept: bool = False  # `version` is from the record or sloth.lock, not from the file
     values: Mapping[str, Any] = field(default_factory=lambda: EMPTY)  # over the addon's defaults
     patches: tuple[Mapping[str, Any], ...] = ()  # `kind`, `name`, `patch`: changes to its objects
@@ -336,6 +337,11 @@ class AddonSpec:
     def external(self) -> bool:
         """Whether it has a source, and so a name and namespace of its own."""
         return bool(self.use or self.chart or self.path or self.git or self.oci)
+
+    @property
+    def has_domain(self) -> bool:
+        """Whether it is an application with a site."""
+        return bool(self.use and self.values.get("domain"))
 
     @property
     def has_local_chart(self) -> bool:

@@ -12,7 +12,7 @@ from sloth.errors import Interrupted, ManyErrors, SlothError
 from sloth.model.addon_plan import AddonLosses, Compared
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Order, Phase, PhaseRun
-from sloth.phases.addons import digest_key, had_api, order_comparison
+from sloth.phases.addons import digest_key, had_api, list_dropped, list_held_deploys, order_comparison
 from sloth.phases.keyless_addons import has_identity
 from sloth.phases.mesh import with_mtu
 from sloth.phases.server import working_server
@@ -34,6 +34,7 @@ class ListAddonLosses:
     agree: Callable[[AddonLosses], frozenset[str] | None] | None = None
     only: Collection[str] = ()  # the addons to compare; empty means all
     reach: Sequence[Phase] = ()  # phases that connect to the API, if earlier phases have not
+    with_removals: bool = True  # False if the run does not uninstall the entries that have left the spec
     title: str = "Find losses of addons"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -55,7 +56,8 @@ class ListAddonLosses:
     def _compare(self, cluster: Cluster) -> Generator[Order, Any, Compared | None]:
         wanted = [each for each in chosen(cluster.spec, cluster.version) if not self.only or each.name in self.only]
         wanted = [each for each in wanted if has_identity(each, cluster)]
-        if not wanted or cluster.record.kubeconfig is None:
+        dropped = list_dropped(cluster) if self.with_removals and not self.only else []
+        if not (wanted or dropped) or cluster.record.kubeconfig is None:
             return None
         for phase in self.reach:
             cluster = yield from phase.run(cluster)
@@ -77,4 +79,10 @@ class ListAddonLosses:
 
         order = order_comparison(wanted, server, cluster, work)
         found = yield order
-        return Compared(inputs=order.inputs, found=found, notes=frozenset(notes))
+        held = list_held_deploys(wanted, found, cluster)
+        plans = {name: comparison.plan for name, comparison in found.items() if name not in held}
+        if dropped:
+            from sloth.phases.addon_removal import plan_removals  # slow to import
+
+            plans |= yield from plan_removals(dropped, key, cluster)
+        return Compared(inputs=order.inputs, found=found, notes=frozenset(notes), plans=plans)

@@ -1,4 +1,4 @@
-"""Installs the addons in the spec, and corrects objects that have drifted from them."""
+"""Installs the addons in the spec, corrects objects that have drifted from them, and uninstalls deleted entries."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from sloth.applications.application import list_applications
 from sloth.backup.claim_notes import list_loss_notes
 from sloth.catalogue.choice import Chosen, chosen, waves
 from sloth.catalogue.consent import Consent
-from sloth.catalogue.folder import name_image_version
+from sloth.catalogue.folder import CNI, STAGES, catalogue, name_image_version
 from sloth.catalogue.installation import Installation
 from sloth.catalogue.source import Fetcher
-from sloth.errors import ManyErrors, SlothError
+from sloth.errors import ManyErrors, NotWorking, SlothError
 from sloth.model.addon_plan import AddonPlan, describe_kept_rollback
 from sloth.model.bundled import has_bundled_ingress
 from sloth.model.cluster import Cluster
@@ -40,20 +40,36 @@ class Addons:
     seal: Seal | None
     fetcher: Fetcher
     only: Collection[str] = ()  # the addons to install; empty means all
-    insist: bool = False  # fail unless the addons become ready; otherwise a slow addon only causes a note
+    insist: bool = False  # stop unless the addons become ready; otherwise a slow addon only causes a note
+    is_part_of_up: bool = False
     title: str = "Addons"
     wait: bool = True  # if False, only create the addons' objects
     may_need_nodes: bool = True  # False if later phases still have to finish setting up the nodes
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Install or update the addons.
+        """Install or update the addons. Raises KubernetesError if the API is unreachable.
 
-        Only `sloth addons remove` removes them. Raises KubernetesError if the API is unreachable.
+        Deleted entries are uninstalled last, so that they keep serving if the deploy of a successor fails.
         """
+        dropped = list_dropped(cluster) if self._follows_spec(cluster) else []
+        if dropped:  # the applied spec may lose these entries before the removal has succeeded
+            yield UpdateRecord(change=partial(_with_specified, dropped[::-1], ()))
+        cluster = yield from self._apply(cluster)
+        if dropped and had_api(working_server(cluster), cluster):  # otherwise no plan could list what the removal deletes
+            from sloth.phases.addon_removal import remove_dropped  # slow to import
+
+            cluster = yield from remove_dropped(dropped, digest_key(cluster.record), cluster)
+        if not self.only:
+            yield from _name_leftovers(cluster)
+        return cluster
+
+    def _follows_spec(self, cluster: Cluster) -> bool:
+        """Return whether this is `up` or `reconcile`. Repairs and changes of nodes have the same phases, but no `confirm`."""
+        return self.is_part_of_up and cluster.confirm is not None
+
+    def _apply(self, cluster: Cluster) -> PhaseRun:
         wanted = [each for each in chosen(cluster.spec, cluster.version) if not self.only or each.name in self.only]
         server = working_server(cluster)
-        if not self.only:
-            yield from _name_leftovers(cluster, wanted)
         wanted = yield from hold_back_keyless(wanted, cluster, insist=self.insist)
         wanted = yield from _skip_applications(wanted, cluster)
         if not wanted:
@@ -65,11 +81,15 @@ class Addons:
         key = digest_key(cluster.record)
         made = {each.name: each.at(cluster).installation(cluster.delivery, key, self.fetcher) for each in wanted}
         installer, found = Installer(self.seal, self.insist, Consent.of(cluster), silent=cluster.silent_members), {}
+        installer.collects_failures = self._follows_spec(cluster)
         installer.said.update(cluster.compared.notes if cluster.compared else ())
         if had_api(server, cluster):
             work = partial(installer.compare, [made[each.name] for each in wanted if each.has_files(cluster.delivery)])
             found = yield from _compare(order_comparison(wanted, server, cluster, work), cluster)
         wanted = [_with_image(each, found[each.name].plan.image) if each.name in found else each for each in wanted]
+        held = {name: _explain_held(name, cluster.record) for name in list_held_deploys(wanted, found, cluster)}
+        wanted = [each for each in wanted if each.name not in held]
+        found = {name: comparison for name, comparison in found.items() if name not in held}
         if cluster.confirm:
             installer.consent.require_all({name: comparison.plan.losses for name, comparison in found.items()})
         wanted = yield from self._skip_rolled_back(wanted, found, cluster)
@@ -81,7 +101,7 @@ class Addons:
                 wanted = [addon for addon in wanted if addon.name != name]
         yield from AddonPackages().run(cluster)
         plans: dict[str, AddonPlan] = {}
-        unready = _find_unready(wanted, found) if self.wait and cluster.confirm else []
+        unready = _find_unready(wanted, found, cluster.record) if self.wait and cluster.confirm else []
         done = {name for name, comparison in found.items() if comparison.settled and not self.insist}.difference(unready)
         yield from _name_unready(cluster, unready)
         for group in waves(wanted):
@@ -89,15 +109,22 @@ class Addons:
                 # Save the versions first, so that the next run can complete an interrupted upgrade and a failed installation can
                 # be removed. An application keeps its old version if its deploy fails.
                 begun = [each for each in changing if not (each.spec.use and each.name in cluster.record.addons)]
-                yield UpdateRecord(change=partial(_with_versions, begun))
+                unproven = [each.name for each in changing if not self.insist and each.spec.wait is not False]
+                yield UpdateRecord(change=partial(_begin_changes, begun, unproven))
                 title = f"{'install' if self.wait else 'start'} {', '.join(each.title for each in changing)}"
                 install = partial(installer.install if self.wait else installer.start, [made[each.name] for each in changing])
                 order = api_order(title, server, cluster, install, awaits=True)
-                yield from _install(replace(order, may_need_nodes=self.wait and self.may_need_nodes), installer, changing)
+                order = replace(order, may_need_nodes=self.wait and self.may_need_nodes)
+                yield from _install(order, installer, changing, found if self.is_part_of_up else {})
                 changing = [each for each in changing if each.name not in unready]
                 plans |= {each.name: found[each.name].plan if each.name in found else _not_compared(each) for each in changing}
         cluster = _with_plans(cluster, (plans | installer.applied).values())  # in a dry run, `applied` is empty
-        return replace(cluster, record=(yield UpdateRecord(change=partial(_installed, wanted))))
+        broken = held | installer.broken
+        has_waited = self.insist or self._follows_spec(cluster)
+        # A site is proven only by a request, which `up` sends at its end.
+        proven = [each.name for each in wanted if has_waited and each.name not in broken and not each.spec.has_domain]
+        record = yield UpdateRecord(change=lambda old: _installed(wanted, old).with_unproven(proven=proven))
+        return replace(cluster, record=record, broken_addons=broken)
 
     def _skip_rolled_back(
         self, wanted: list[Chosen], found: Mapping[str, Comparison], cluster: Cluster
@@ -152,7 +179,7 @@ class DomainOwners:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Write the policy if the policy is missing or outdated."""
-        may_route = cluster.record.addons or has_bundled_ingress(cluster.spec) or cluster.direct is not None
+        may_route = cluster.record.addons or cluster.addon_plans or has_bundled_ingress(cluster.spec) or cluster.direct
         if self.is_part_of_up and not (cluster.confirm and may_route):  # a repair or a change of nodes skips the applications
             return cluster
         from sloth.applications.owners import enforce_owners, list_outdated  # slow to import
@@ -171,7 +198,7 @@ class DomainOwners:
 
 def addon_phases(seal: Seal | None, fetcher: Fetcher) -> list[Phase]:
     """List the phases with which `up` applies all addons."""
-    return [Addons(seal, fetcher), DomainOwners(is_part_of_up=True)]
+    return [Addons(seal, fetcher, is_part_of_up=True), DomainOwners(is_part_of_up=True)]
 
 
 def _with_image(addon: Chosen, image: str) -> Chosen:
@@ -236,18 +263,60 @@ def _find_rolled_back(wanted: Iterable[Chosen], found: Mapping[str, Comparison],
     return [name for name in names if name not in found or found[name].plan.changes]
 
 
-def _find_unready(wanted: Iterable[Chosen], found: Mapping[str, Comparison]) -> list[str]:
-    """List the unchanged addons that have `wait` set but are not ready.
+def _find_unready(wanted: Iterable[Chosen], found: Mapping[str, Comparison], record: Record) -> list[str]:
+    """List the unchanged addons that are not ready, and either have `wait` set or have not worked since their last change.
 
     Without this check, the run after a failed run would succeed immediately.
     """
-    required = {addon.name for addon in wanted if addon.spec.wait}
-    return [name for name, comparison in found.items() if name in required and comparison.settled and not comparison.ready]
+    unready = []
+    for each in (each for each in wanted if each.name in found and found[each.name].settled):
+        is_unproven = each.spec.wait is not False and each.name in record.unproven_addons
+        is_unknown = is_unproven and bool(each.addon.ready)  # a comparison sends none of the addon's test requests
+        if is_unknown or ((is_unproven or each.spec.wait) and not found[each.name].ready):
+            unready.append(each.name)
+    return unready
+
+
+def list_held_deploys(wanted: Iterable[Chosen], found: Mapping[str, Comparison], cluster: Cluster) -> list[str]:
+    """List the applications that `reconcile` skips, because a deploy of the same entry was rolled back."""
+    failed = {} if cluster.repeats_deploys else cluster.record.rolled_back_deploys
+    changing = [each for each in wanted if each.name in failed and each.name in found and not found[each.name].settled]
+    return [each.name for each in changing if failed[each.name] == _digest_entry(each, found[each.name])]
+
+
+def _digest_entry(entry: Chosen, comparison: Comparison) -> str:
+    """Identify what a deploy applies, including its files and secrets. A longer `timeout` can also correct a deploy."""
+    return f"{comparison.plan.digest}/{entry.spec.timeout:g}"
+
+
+def _explain_held(name: str, record: Record) -> NotWorking:
+    return NotWorking(
+        "addons/not-ready",
+        f"{name}: its deploy was rolled back, and is not repeated until its entry changes",
+        detail=f"{record.failed_deploys[name].summary}\nTo repeat the same deploy, run `sloth up`.",
+        hint=f"sloth app logs {name} --failed",
+    )
+
+
+def list_dropped(cluster: Cluster) -> list[str]:
+    """List the installed addons whose entry was deleted or disabled since it was applied, in the order of their removal.
+
+    The pod network and addons that never had an entry stay, because workloads outside the spec may depend on them.
+    """
+    record, entries = cluster.record, cluster.spec.addons
+    written = [{"name": each} if isinstance(each, str) else each for each in record.document.get("spec", {}).get("addons", ())]
+    was_enabled = {entry["name"]: entry.get("enabled", True) for entry in written}
+    names = [name for name, is_enabled in was_enabled.items() if is_enabled]
+    names += [*record.specified_addons, *(entry.name for entry in entries if not entry.enabled and entry.name not in was_enabled)]
+    staying = {CNI, cluster.spec.network.cni, *(entry.name for entry in entries if entry.enabled)}
+    dropped = [name for name in dict.fromkeys(names) if name in record.addons and name not in staying]
+    stages = {each.name: STAGES.index(each.stage) for each in catalogue()} if dropped else {}
+    return sorted(dropped, key=lambda name: stages.get(name, len(STAGES)))[::-1]
 
 
 def _name_unready(cluster: Cluster, names: Iterable[str]) -> PhaseRun:
     for name in names:
-        yield Say(text=f"{name} is unchanged, but not ready", warning=True)
+        yield Say(text=f"{name} is unchanged, but has not become ready", warning=True)
     return cluster
 
 
@@ -263,23 +332,28 @@ def _with_plans(cluster: Cluster, plans: Iterable[AddonPlan]) -> Cluster:
     return replace(cluster, addon_plans={**cluster.addon_plans, **new})
 
 
-def _name_leftovers(cluster: Cluster, wanted: Iterable[Chosen]) -> PhaseRun:
-    """Warn about installed addons that are no longer in the spec."""
-    for name in sorted(set(cluster.record.addons) - {each.name for each in wanted}):
+def _name_leftovers(cluster: Cluster) -> PhaseRun:
+    """Warn about the addons that stay installed although the spec does not ask for them."""
+    for name in sorted(set(cluster.record.addons) - {each.name for each in chosen(cluster.spec, cluster.version)}):
         yield Say(text=f"{name} is installed, but no longer in the spec: sloth addons remove {name}", warning=True)
     return cluster
 
 
-def _install(order: Api, installer: Installer, addons: Sequence[Chosen]) -> Generator[Order, Any, None]:
+def _install(
+    order: Api, installer: Installer, addons: Sequence[Chosen], found: Mapping[str, Comparison]
+) -> Generator[Order, Any, None]:
     """Run the installation request. If a deploy fails, save the failure and the earlier successful deploys in the state."""
     try:
         yield order
     except (SlothError, ManyErrors):
         if installer.failed:
             deployed = [each for each in addons if each.spec.use and each.name in installer.applied]
+            rolled_back = [each for each in addons if each.name in installer.rolled_back and each.name in found]
+            digests = {each.name: _digest_entry(each, found[each.name]) for each in rolled_back}
 
             def note(record: Record) -> Record:
                 record = _installed(deployed, record)
+                record = record.with_entry_notes(rolled_back_deploys={**record.rolled_back_deploys, **digests})
                 return replace(record, failed_deploys={**record.failed_deploys, **installer.failed})
 
             yield UpdateRecord(change=note)
@@ -293,6 +367,17 @@ def _installed(addons: Sequence[Chosen], record: Record) -> Record:
     return _with_versions(addons, record)
 
 
-def _with_versions(addons: Iterable[Chosen], record: Record) -> Record:
+def _begin_changes(addons: Sequence[Chosen], unproven: Collection[str], record: Record) -> Record:
+    return _with_versions(addons, record).with_unproven(unproven)
+
+
+def _with_specified(names: Iterable[str], implied: Collection[str], record: Record) -> Record:
+    """Note which addons have an entry, because the applied spec does not list the entries of a run that has failed."""
+    specified = dict.fromkeys([*record.specified_addons, *names])
+    return record.with_entry_notes(specified_addons=tuple(name for name in specified if name not in implied))
+
+
+def _with_versions(addons: Sequence[Chosen], record: Record) -> Record:
     versions = {each.name: each.release.version for each in addons}
+    record = _with_specified(versions, [each.name for each in addons if each.spec.is_implied], record)
     return replace(record.without_rollbacks(versions), addons={**record.addons, **versions})

@@ -255,15 +255,15 @@ class RunContext:
         """The cluster before any phase has run. `as_recorded` = ignore changes in the spec."""
         spec = self.loaded.spec
         read_references(self.loaded, self.command)
-        node_plan = Plan(leases=self.record.leases) if as_recorded or self.is_managed else plan(spec, self.record)
         return Cluster(
             spec=spec,
             record=self.record,
-            plan=node_plan,
+            plan=Plan(leases=self.record.leases) if as_recorded or self.is_managed else plan(spec, self.record),
             delivery=self.delivery,
             deliveries=self.deliveries,
             version=version_of(spec, self.record, next(iter(self.deliveries), "")),
             shown_losses=self.options.shown_losses,
+            repeats_deploys=self.options.repeats_deploys,
             ask_waiver=partial(ask_waiver, self.options),
         )
 

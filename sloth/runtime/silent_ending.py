@@ -1,8 +1,8 @@
-"""The ending of every command that has done its work without some nodes."""
+"""The ending of every command that has done its work without some nodes, or whose result does not work."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -14,6 +14,14 @@ from sloth.model.gone_node import REPLACING_DELETES, advise_giving_up
 from sloth.model.missed import PERHAPS, describe_missed, is_shut_out
 from sloth.model.options import Options, Outcome
 from sloth.model.words import name_all, printable
+
+
+def with_errors(outcome: Outcome, errors: Sequence[SlothError]) -> Outcome:
+    """Make a command fail with these errors, after it has shown what it has done."""
+    if not errors:
+        return outcome
+    failure = errors[0] if len(errors) == 1 else ManyErrors("changes do not work", errors)
+    return replace(outcome, failure=failure, reports_failure=True, exit=failure.exit)
 
 
 def name_silent(outcome: Outcome, cluster: Cluster, *, then: str = "sloth up") -> Outcome:

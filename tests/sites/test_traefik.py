@@ -209,8 +209,9 @@ def test_up_says_that_browsers_refuse_a_site_without_a_certificate(stage, app, h
     if not has_certificate:
         stage.publish(app.name, app.server_port, domain=f"new.{app.name}.test")
     seen = stage.observe(app.name)
-    address = sites._describe_address(app.name, seen, seen.site, f"127.0.0.1:{stage.https}", is_public=True)
+    address, error = sites._describe_address(app.name, seen, seen.site, f"127.0.0.1:{stage.https}", is_public=True)
     assert address.summary.endswith("responds with 200" if has_certificate else "until it has a certificate")
+    assert error is None
 
 
 def test_a_controller_that_cannot_serve_or_be_read_is_not_healthy(stage, app, monkeypatch):
@@ -268,6 +269,6 @@ def test_dns_is_not_pointed_at_a_node_while_the_balancer_is_missing(stage, app, 
     monkeypatch.setattr(sites, "read_ingress_balancer", lambda *_: [])
     monkeypatch.setattr(sites, "_observe_settled", lambda *_: {app.name: seen})
     context = Mock(record=made.record, options=Mock(dry_run=None))
-    (site,) = sites.finish_up(context, Result(data={}, nodes=(), cluster=made), waits=False)[0].sites
+    (site,) = sites.finish_up(context, Result(data={}, nodes=(), cluster=made), waits=False).sites
     assert site.summary.endswith("200 inside the cluster")
     assert ("record" in "".join(site.problems)) != is_balanced

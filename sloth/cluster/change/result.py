@@ -8,6 +8,7 @@ from typing import Any
 
 from sloth.cluster.aftermath import Aftermath
 from sloth.config.differences import list_edited_settings
+from sloth.errors import SlothError, flat
 from sloth.model.cluster import Cluster
 from sloth.model.record import Record
 from sloth.runtime.context import RunContext
@@ -44,6 +45,12 @@ class Result:
     kubeconfig: KubeconfigUpdate = field(default_factory=KubeconfigUpdate)
     sites: Sequence[SiteAddress] = ()
     balancer: Sequence[str] = ()  # addresses of the ingress controller's load balancer
+    site_errors: Sequence[SlothError] = ()  # of the load balancer and the sites
+
+    @property
+    def errors(self) -> list[SlothError]:
+        """List what the run has changed that does not work."""
+        return [*flat(list(self.cluster.broken_addons.values())), *self.site_errors, *self.volumes.errors]
 
 
 def collect_result(context: RunContext, before: Record, runs: Sequence[Cluster], volumes: Aftermath) -> Result:

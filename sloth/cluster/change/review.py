@@ -195,5 +195,5 @@ def _has_work_before_addons(context: RunContext, change: Change) -> bool:
     """
     cluster = context.cluster(as_recorded=True)
     is_edited = context.record.document != dict(context.loaded.raw)
-    has_addons = context.record.kubeconfig is not None and bool(chosen(cluster.spec, cluster.version))
+    has_addons = context.record.kubeconfig is not None and bool(context.record.addons or chosen(cluster.spec, cluster.version))
     return has_addons and (is_edited or any(turn.plan.changes for turn in change.turns))

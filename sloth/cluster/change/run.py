@@ -69,11 +69,13 @@ def _change_managed(context: RunContext, request: Request, consent: Consent) -> 
         save_goal(context, request)
     track_api_address(context.options, context.record)
     before = context.record
-    data, rows = run_up(context, request.replace, consent, as_planned=request.as_planned, raises_schema=request.raises_schema)
+    data, rows, broken = run_up(
+        context, request.replace, consent, as_planned=request.as_planned, raises_schema=request.raises_schema
+    )
     result = Result(
         data=data | describe_outage(context),
         nodes=rows,
-        cluster=context.cluster(as_recorded=True),
+        cluster=replace(context.cluster(as_recorded=True), broken_addons=broken),
         is_new=before.kubeconfig is None,
         edits=list_edited_settings(before.document, context.record.document),
         has_raised_schema=context.record.schema > before.schema,

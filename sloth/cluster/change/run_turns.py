@@ -53,6 +53,7 @@ def run_turns(context: RunContext, change: Change, review: Review, consent: Cons
             compared=None if number else review.compared,
             kept_volumes=frozenset(volume.name for volume in review.loss.kept if volume.nodes[0] in turn.going),
             lost_volumes=lost,
+            broken_addons=runs[-1].broken_addons if runs else {},
         )
         checks = _list_last_checks(context, request, review, consent)
         phases = list_phases(context.tools, request, turn, checks)

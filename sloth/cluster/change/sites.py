@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection
 from dataclasses import replace
 from functools import partial
 from time import sleep, time
@@ -12,7 +12,7 @@ from sloth.catalogue.ingress import list_balanced_addons, list_transient_address
 from sloth.cluster.change.public_route import PublicRoute, check_public_route
 from sloth.cluster.change.result import Result, SiteAddress
 from sloth.cluster.ingress_balancer import await_ingress_balancer, read_ingress_balancer
-from sloth.errors import KubernetesError
+from sloth.errors import NotWorking
 from sloth.health.addons import list_applications
 from sloth.health.applications.rule import check_site, describe_site
 from sloth.health.observation import Observation, Site
@@ -23,20 +23,21 @@ from sloth.runtime.context import RunContext
 from sloth.runtime.health_view import find_local_ingress
 
 _RETRIES = 3
-_RETRIES_AFTER_MOVE = 60
+_RETRIES_WHILE_STARTING = 60
 _RELOAD_SECONDS = 2  # Traefik's default for `providersThrottleDuration`
 
 
-def finish_up(context: RunContext, result: Result, *, waits: bool) -> tuple[Result, KubernetesError | None]:
-    """Return the result with the site addresses added, and an error if the cloud refused the load balancer. Raises SlothError."""
+def finish_up(context: RunContext, result: Result, *, waits: bool) -> Result:
+    """Add the addresses and the errors of the load balancer and the sites to the result. Raises SlothError."""
     refusal = await_ingress_balancer(context, result.cluster) if waits else None
-    return _with_addresses(context, result) if context.options.dry_run is None else result, refusal
+    result = replace(result, site_errors=[refusal] if refusal else [])
+    return _with_addresses(context, result) if context.options.dry_run is None else result
 
 
 def _with_addresses(context: RunContext, result: Result) -> Result:
     """Add the sites and the load balancer to the result.
 
-    A site that does not work is reported, but does not fail the command. Raises Interrupted.
+    Only a site that has not worked since its last change fails the command. Raises Interrupted.
     """
     cluster = replace(result.cluster, record=context.record)
     published = read_ingress_balancer(context, cluster)
@@ -45,7 +46,10 @@ def _with_addresses(context: RunContext, result: Result) -> Result:
     # K3s and RKE2 publish the addresses of their nodes, including mesh addresses.
     nodes = {address: node.machine.address for node in cluster.nodes for address in (node.mesh_address, node.machine.address)}
     balancer = [address for address in published if address not in nodes]
-    observed = _observe_settled(context, cluster, [addon["name"] for addon in result.data.get("addons", ())])
+    changed = {*cluster.record.unproven_addons, *(addon["name"] for addon in result.data.get("addons", ()))}
+    judged = changed & {entry.name for entry in cluster.spec.addons if entry.wait is not False and entry.has_domain}
+    judged -= cluster.broken_addons.keys()
+    observed = _observe_settled(context, cluster, judged)
     local = (find_local_ingress(context) or {}).get("https", "") if observed and not context.is_managed else ""
     stopped = _list_stopped(cluster)
     transient = list_transient_addresses(cluster)
@@ -59,17 +63,22 @@ def _with_addresses(context: RunContext, result: Result) -> Result:
             )
         elif seen.error:
             context.options.user.warn(f"{name} could not be checked: {seen.error}")
-    return replace(result, sites=together(checks), balancer=balancer)
+    checked = together(checks)
+    errors = {site.name: error for site, error in checked if error and site.name in judged}
+    unchecked = {name for name, seen in observed.items() if seen.error}
+    context.save(context.record.with_unproven(proven=judged - unchecked - errors.keys()))
+    sites = [site for site, _ in checked]
+    return replace(result, sites=sites, balancer=balancer, site_errors=[*result.site_errors, *errors.values()])
 
 
-def _observe_settled(context: RunContext, cluster: Cluster, deployed: Sequence[str]) -> dict[str, Observation]:
-    """Check the applications, retrying while Traefik loads new deployments, or while the pods of migrated volumes start."""
+def _observe_settled(context: RunContext, cluster: Cluster, deployed: Collection[str]) -> dict[str, Observation]:
+    """Check the applications, retrying while Traefik loads new deployments, or while new pods start."""
     if not list_applications(cluster.spec, cluster.record):
         return {}
     observed = observe_applications(context, cluster, {})
     # Any site may depend on a migrated volume, because applications can share a database.
-    restarted = observed.keys() - _list_stopped(cluster) if cluster.moved_volumes else set()
-    for retry in range(_RETRIES_AFTER_MOVE):
+    restarted = set(observed if cluster.moved_volumes else deployed) - _list_stopped(cluster)
+    for retry in range(_RETRIES_WHILE_STARTING):
         is_loading = retry < _RETRIES and any(_list_problems(name, seen) for name, seen in observed.items() if name in deployed)
         if not (is_loading or any(_is_starting(seen) for name, seen in observed.items() if name in restarted)):
             break
@@ -91,7 +100,10 @@ def _list_problems(name: str, seen: Observation) -> list[str]:
     return [f"{each.summary}: {each.hint}" for each in check_site(name, seen, time())]
 
 
-def _describe_address(name: str, seen: Observation, site: Site, local: str, *, is_public: bool) -> SiteAddress:
+def _describe_address(
+    name: str, seen: Observation, site: Site, local: str, *, is_public: bool
+) -> tuple[SiteAddress, NotWorking | None]:
+    """Return a site's address, and an error if a request has reached the cluster and failed. DNS plays no part in that."""
     route = check_public_route(site, local) if is_public or local else PublicRoute(site.url)
     visit = site.visit or route.visit
     problems = [*route.problems, *_list_problems(name, replace(seen, site=replace(site, visit=visit)))]
@@ -102,4 +114,7 @@ def _describe_address(name: str, seen: Observation, site: Site, local: str, *, i
     else:
         summary = route.url if problems else describe_site(site)
     status = visit.status if visit and visit.status else None
-    return SiteAddress(name=name, url=route.url, status=status, summary=summary, records=route.records, problems=problems)
+    address = SiteAddress(name=name, url=route.url, status=status, summary=summary, records=route.records, problems=problems)
+    if not (visit and visit.failure):
+        return address, None
+    return address, NotWorking("addons/not-ready", f"{name}: {route.url} {visit.failure}", hint=f"sloth app logs {name}")

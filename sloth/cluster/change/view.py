@@ -15,7 +15,7 @@ from sloth.model.outage import read_pending
 from sloth.model.words import name_all, pluralize
 from sloth.runtime.export_gap import find_export_gap
 from sloth.runtime.kubeconfig_update import MERGE
-from sloth.runtime.silent_ending import name_silent
+from sloth.runtime.silent_ending import name_silent, with_errors
 
 _NAMED = 10  # how many changes the final line lists; the JSON output has all of them
 
@@ -30,7 +30,7 @@ def with_ending(outcome: Outcome, result: Result, usual: str = "") -> Outcome:
     """Append the messages about the API's address and about volumes, and suggest a next command, which defaults to `usual`."""
     lines = result.kubeconfig.lines
     outcome = replace(outcome, text="\n".join([outcome.text, *lines]), warnings=(*outcome.warnings, *lines))
-    return with_advice(outcome, result.volumes, MERGE if result.kubeconfig.needs_merge else usual)
+    return with_errors(with_advice(outcome, result.volumes, MERGE if result.kubeconfig.needs_merge else usual), result.errors)
 
 
 def _describe(options: Options, result: Result) -> Outcome:

@@ -4,29 +4,31 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sloth.applications.application import has_own_database, name_database
 from sloth.backup.claim_notes import list_loss_notes, without_loss_notes
-from sloth.errors import Interrupted, ManyErrors, SlothError, flat
+from sloth.errors import Interrupted, ManyErrors, NotWorking, SlothError, flat
 
 if TYPE_CHECKING:
     from sloth.cluster.claims.request import ClaimResult
     from sloth.runtime.context import RunContext
 
 
-def restore_noted_claims(context: RunContext) -> list[ClaimResult]:
+def restore_noted_claims(context: RunContext) -> tuple[list[ClaimResult], list[NotWorking]]:
     """Restore the PVCs that this run, or an interrupted run, has marked as lost in the state.
 
-    A failure only causes a warning, and the next run tries again.
+    Errors are returned, so that the run can finish before it fails. The next run tries again.
     """
     if context.rehearsal or not list_loss_notes(context.record):
-        return []
+        return [], []
     try:
-        return _restore(context)
+        results, errors = _restore(context)
     except Interrupted:
         raise
     except (SlothError, ManyErrors) as error:
-        context.warn(f"PVCs of lost nodes are not restored: {flat([error])[0].summary}; to try again: sloth up")
+        context.warn("PVCs of lost nodes are not restored; to try again: sloth up")
         context.record = context.adapters.state.load() or context.record
-        return []
+        results, errors = [], flat([error])
+    return results, list(map(NotWorking.from_error, errors))
 
 
 def mark_kept_folders(context: RunContext) -> None:
@@ -46,7 +48,7 @@ def mark_kept_folders(context: RunContext) -> None:
         context.warn(f"the nodes have not recorded the directories of PVCs: {problem}; a backup does: sloth backup create")
 
 
-def _restore(context: RunContext) -> list[ClaimResult]:
+def _restore(context: RunContext) -> tuple[list[ClaimResult], list[SlothError]]:
     from sloth.cluster.claims.copies import read_copies
     from sloth.cluster.claims.databases import finish_databases
     from sloth.cluster.claims.request import Wanted
@@ -71,6 +73,15 @@ def _restore(context: RunContext) -> list[ClaimResult]:
     undecided |= {name for name, result in results.items() if result.error}
     undecided |= {note.volume for note in list_loss_notes(context.record) if note.successor}
     context.record = context.adapters.state.save(without_loss_notes(context.record, noted - undecided))
-    for error in finish_databases(context, list(results.values())):
-        context.warn(f"{error.summary}: {error.hint}")
-    return [result for result in results.values() if result.action != "kept"]
+    changed = [result for result in results.values() if result.action != "kept"]
+    database_errors = finish_databases(context, changed)
+    if database_errors:  # the next `up` then fails too, until the databases start
+        context.save(context.record.with_unproven(_list_database_entries(context, changed)))
+    return changed, [*(result.error for result in changed if result.error), *database_errors]
+
+
+def _list_database_entries(context: RunContext, results: list[ClaimResult]) -> list[str]:
+    """List the entries whose database is on one of these PVCs."""
+    claims = {result.claim for result in results}
+    owners = filter(has_own_database, context.loaded.spec.addons)
+    return [entry.name for entry in owners if f"{entry.namespace}/{name_database(entry)}" in claims]

@@ -127,6 +127,7 @@ def unused_fields(context: RuleContext) -> Iterator[Finding]:
         if addon_spec.use:
             unused["releaseName"] = "delete `releaseName`"
             unused["version"] = f"set it in its values: sloth addons show {addon_spec.use}"
+        if addon_spec.use and (addon_spec.wait or not addon_spec.has_domain):  # `false` ignores a site that fails
             unused["wait"] = "delete `wait`: a deploy always waits for its pods"
         if addon_spec.use == POSTGRES:
             unused["secrets"] = "delete `secrets`: sloth generates the password"

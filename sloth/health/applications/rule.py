@@ -68,7 +68,7 @@ def check_parts(name: str, seen: Observation) -> Iterator[Finding]:
 
 
 def check_last_deploy(name: str, record: Record, now: float, seen: Observation | None = None) -> Iterator[Finding]:
-    """Yield an unfinished deploy, and a failed one for a day or while the `up` that has run it is not finished."""
+    """Yield an unfinished deploy, and a failed one for a day or while the entry that has failed is still to be applied."""
     seen = seen or Observation()
     if seen.unfinished_image and not seen.is_deploying:
         summary = (
@@ -77,7 +77,8 @@ def check_last_deploy(name: str, record: Record, now: float, seen: Observation |
         unfinished = warning(AREA, name, summary, f"sloth app rollback {name} --dry-run", code="deploy-unfinished")
         yield replace(unfinished, brief="Deploy has not finished")
     failed = max(filter(None, (record.failed_deploys.get(name), seen.failure)), key=lambda each: each.at, default=None)
-    if not failed or failed.at < seen.deployed_at or (now - failed.at > DAY and not record.goal):
+    is_pending = record.goal or name in record.rolled_back_deploys
+    if not failed or failed.at < seen.deployed_at or (now - failed.at > DAY and not is_pending):
         return
     outage = f"it was down for {format_age(failed.down_seconds)}" if failed.down_seconds else "it stopped no pod"
     if failed.is_still_down:

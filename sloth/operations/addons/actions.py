@@ -230,7 +230,8 @@ def apply_loaded(
             write_spec()
             return shown
 
-        cluster = context.run((deploy if only_api else apply)(context.tools, names, replace(asking, agree=agree)), cluster)
+        listing = replace(asking, agree=agree, with_removals=False)
+        cluster = context.run((deploy if only_api else apply)(context.tools, names, listing), cluster)
         end_dry_run(options, *list_changes(cluster))
         context.save_applied(with_applied_addons(context.record, loaded, names), select_addons(names))
     installed = {name: version for name, version in cluster.record.addons.items() if not names or name in names}
@@ -280,9 +281,11 @@ def remove_addon(
         context.run(describe_removal(context.tools, name, kinds, found.append, hooks=hooks), context.cluster(as_recorded=True))
         more = f", and all {', '.join(kinds)} of all users" if kinds else ""
         edits = describe_edit(edit) if edit and options.dry_run is None else []  # a dry run hears it from `write_spec`
-        question = "\n".join([*found[0].notes, *edits, f"Delete {name} and its objects from {loaded.spec.name}{more}?"])
+        question = "\n".join(
+            [*found[0].hooks, *found[0].notes, *edits, f"Delete {name} and its objects from {loaded.spec.name}{more}?"]
+        )
         if options.dry_run is not None:
-            options.dry_run.add("\n  ".join(["These objects are deleted:", *found[0].objects]))
+            options.dry_run.add("\n  ".join(["These objects are deleted:", *(each.title for each in found[0].objects)]))
         ask_once(context, Loss(addons={name: found[0].losses}), question, yes=yes, allowed=lose_volumes)
         cluster = with_consent(context.cluster(as_recorded=True), options, yes=True, lose_volumes=lose_volumes)
         keeps_servers = name == AUTOSCALER and _scaled_on_nodes(context.record)

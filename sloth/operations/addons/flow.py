@@ -16,7 +16,6 @@ from sloth.operations.addons.phase_remove import DescribeRemoval, RemoveAddon
 from sloth.operations.addons.phase_versions import FindPrevious, ListRevisions, RollBack
 from sloth.phases.addons import Addons, DomainOwners
 from sloth.phases.connect import Connect
-from sloth.phases.crossplane_guard import CrossplaneGuard
 from sloth.phases.inspect import Inspect
 from sloth.phases.looks import api_phases, connect_phases
 from sloth.phases.prepare import Prepare
@@ -89,4 +88,4 @@ def describe_removal(
 
 def remove(tools: Tools, name: str, kinds: Collection[str], *, hooks: bool = True) -> list[Phase]:
     """Delete an addon's objects, and these custom kinds with all of theirs."""
-    return [*api_phases(tools, checked=True), CrossplaneGuard(name), RemoveAddon(name, kinds, hooks), DomainOwners()]
+    return [*api_phases(tools, checked=True), RemoveAddon(name, kinds, hooks), DomainOwners()]

@@ -3,17 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from dataclasses import dataclass, replace
-from functools import partial
+from dataclasses import dataclass
 
-from sloth.catalogue.consent import Consent
-from sloth.catalogue.folder import in_catalogue
-from sloth.catalogue.removal import RemovalPreview, describe_removal, remove, remove_release
+from sloth.catalogue.removal import RemovalPreview
 from sloth.model.cluster import Cluster
-from sloth.model.phase import PhaseRun, UpdateRecord
-from sloth.model.record import Record
+from sloth.model.phase import PhaseRun
+from sloth.phases.addon_removal import preview_removal, remove_addon
 from sloth.phases.addons import digest_key
-from sloth.phases.server import api_order
 
 
 @dataclass(frozen=True)
@@ -27,9 +23,7 @@ class DescribeRemoval:
     title: str = "Plan the removal"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        key = digest_key(cluster.record)
-        work = partial(describe_removal, self.name, self.kinds, key, hooks=self.hooks)
-        self.report((yield api_order("find what is deleted", None, cluster, work, changes=False)))
+        self.report((yield from preview_removal(self.name, digest_key(cluster.record), cluster, self.kinds, hooks=self.hooks)))
         return cluster
 
 
@@ -43,13 +37,4 @@ class RemoveAddon:
     title: str = "Remove the addon"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        consent = Consent.of(cluster)
-        work = partial(remove, self.name, self.kinds, consent=consent)
-        if not in_catalogue(self.name):
-            work = partial(remove_release, self.name, self.kinds, digest_key(cluster.record), consent=consent, hooks=self.hooks)
-        yield api_order(f"remove {self.name}", None, cluster, work, awaits=True)
-        return replace(cluster, record=(yield UpdateRecord(change=self._forgotten)))
-
-    def _forgotten(self, record: Record) -> Record:
-        record = record.without_rollbacks([self.name]).with_deploy(self.name, None)
-        return replace(record, addons={name: version for name, version in record.addons.items() if name != self.name})
+        return (yield from remove_addon(self.name, digest_key(cluster.record), cluster, self.kinds, hooks=self.hooks))

@@ -11,6 +11,7 @@ from sloth.cluster.change.run import change_nodes
 from sloth.cluster.change.view import describe_result
 from sloth.cluster.consent import Consent
 from sloth.cluster.open_change import open_change
+from sloth.cluster.up_action import check_sites
 from sloth.config.load import Loaded
 from sloth.contracts.state import State
 from sloth.errors import Interrupted, ManyErrors, SlothError, StateError, flat
@@ -29,7 +30,7 @@ from sloth.operations.reconcile.preview import ObjectPreview, Run, SpecPreview, 
 from sloth.runtime.context import run_context
 from sloth.runtime.git_source import GitSource
 from sloth.runtime.second_spec import remember_unapplied
-from sloth.runtime.silent_ending import name_silent
+from sloth.runtime.silent_ending import name_silent, with_errors
 from sloth.runtime.spec import data_root
 
 Prune = Callable[[Options, Loaded], Outcome]
@@ -46,7 +47,8 @@ class Reconciled:
     warnings: list[str] = field(default_factory=list)
     failure: SlothError | ManyErrors | None = None
     silent: Sequence[Mapping[str, object]] = ()  # as in the result of `up`
-    silence: Sequence[SlothError] = ()  # the errors of those nodes
+    held: Sequence[str] = ()  # applications whose deploy is not repeated
+    errors: Sequence[SlothError] = ()  # of those nodes and applications, and of applied changes that do not work
     pruned: Sequence[str] = ()  # backups
     backup_notes: Sequence[str] = ()
 
@@ -70,14 +72,16 @@ def reconcile(
             check_before_spec(run.files, run.client, spec.rehearsed.plan)
         agreed = _check_approval(run, spec, approved) if approved else []
         spec = replace(spec, risks=()) if approved else spec
-        result = Reconciled(source=source, spec=() if spec.risks else spec.lines)
+        held = spec.rehearsed.cluster.broken_addons
+        result = Reconciled(source=source, spec=() if spec.risks else spec.lines, held=list(held))
         if not dry_run and not options.cluster:  # `sloth approve` and a timer find the checkout by it
             remember_unapplied(options, source.known)
-        _note_silent(result, name_silent(Outcome("Plan", data={}), spec.rehearsed.cluster))
+        planned = with_errors(Outcome("Plan", data={}), flat(list(held.values())))
+        _note_errors(result, name_silent(planned, spec.rehearsed.cluster))
         if not dry_run and result.spec:
             applied = _apply_spec(run, spec, accept)
             result.warnings += applied.warnings
-            _note_silent(result, applied)  # a rehearsal takes new machines for answering
+            _note_errors(result, applied)  # a rehearsal takes new machines for answering
         elif not dry_run and accept and run.record.commit != source.commit:
             with _hold_lock(run, accept):
                 pass
@@ -114,11 +118,11 @@ def _prune_backups(run: Run, result: Reconciled, prune: Prune) -> Reconciled:
     return result
 
 
-def _note_silent(result: Reconciled, outcome: Outcome) -> None:
-    """Take the silent nodes from an outcome of `up`. That command is no hint here: it applies the working files."""
+def _note_errors(result: Reconciled, outcome: Outcome) -> None:
+    """Take the errors from an outcome of `up`. That command is no hint here: it applies the working files."""
     result.silent = outcome.data.get("silent", ())
-    result.silence = flat([outcome.failure] if outcome.failure else [])
-    for error in result.silence:
+    result.errors = flat([outcome.failure] if outcome.failure else [])
+    for error in result.errors:
         if error.hint == "sloth up":
             error.hint = "sloth reconcile"
 
@@ -157,7 +161,7 @@ def _apply_spec(run: Run, spec: SpecPreview, accept: str) -> Outcome:
             context.fetcher.require(planned.fetcher)
             context.record = _note_commit(context.adapters.state, context.record, run.files.source, accept)
             begun = True
-            return describe_result(options, change_nodes(context, request, consent))
+            return describe_result(options, check_sites(context, change_nodes(context, request, consent), waits=False))
     except (SlothError, ManyErrors) as failure:
         if begun:
             last = flat([failure])[-1]

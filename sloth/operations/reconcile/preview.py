@@ -17,6 +17,7 @@ from sloth.kube.applying.consent import add_losses
 from sloth.kube.applying.plan import Change
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.losses.loss import destroys_data
+from sloth.model.addon_plan import WHOLE_ADDON
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.redaction import redact_field
@@ -97,6 +98,9 @@ class Run:
         lines = list_spec_lines(rehearsed.plan)
         if not lines and dict(with_kept_minor(self.files.loaded, self.record).raw) != self.record.document:
             lines = ["State: save the spec"]
+        applied = {entry.name for entry in rehearsed.cluster.spec.addons if entry.enabled and entry.wait is not False}
+        unproven = applied.intersection(self.record.unproven_addons).difference(rehearsed.cluster.broken_addons)
+        lines = lines or [f"Addons: check that {name} works" for name in sorted(unproven)]
         return SpecPreview(rehearsed=rehearsed, lines=lines, risks=list_spec_risks(rehearsed.plan))
 
     def preview_objects(self) -> tuple[Proposal | None, list[ObjectPreview]]:
@@ -161,7 +165,7 @@ def open_run(options: Options, accept: str = "", *, admits: bool = False, source
         if admits and record.commit != source.commit:
             admit_first(options, files.loaded)
         with open_client(options, source.cluster) as client:
-            yield Run(options=options, files=files, record=record, client=client)
+            yield Run(options=replace(options, repeats_deploys=False), files=files, record=record, client=client)
 
 
 def find_waiting(options: Options) -> Waiting | None:
@@ -211,7 +215,8 @@ def list_spec_risks(plan: UpPlan) -> list[str]:
     if plan.managed:
         risks += plan.managed.losses
     risks += [f"data is lost: {volume.title}" for volume in plan.volumes]
-    risks += [f"addon {addon.name}: {loss.text}" for addon in plan.addons for loss in addon.losses if loss.needs]
+    for addon in plan.addons:  # the commit is consent enough for an uninstallation that destroys no data
+        risks += [f"addon {addon.name}: {loss.text}" for loss in addon.losses if loss.needs and loss.kind != WHOLE_ADDON]
     return risks
 
 

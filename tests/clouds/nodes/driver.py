@@ -140,7 +140,8 @@ def serve_addons(patch, url):
         return api_order(title, server, cluster, work_at_fake, **how)
 
     patch.setattr(addons, "api_order", order_at_fake)
-    patch.setattr("sloth.catalogue.live.PATIENCE", 0.0)
+    for wait in ("await_object", "await_probe"):  # no pod runs here
+        patch.setattr(f"sloth.catalogue.live.{wait}", lambda *_, **__: None)
 
 
 def kill_after_save(patch, last):

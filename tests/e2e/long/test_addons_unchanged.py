@@ -26,7 +26,8 @@ def test_each_node_is_asked_once_and_nothing_is_applied(tmp_path, monkeypatch, r
     world = AddonWorld(tmp_path).install(monkeypatch).served(server, monkeypatch)
     monkeypatch.setattr("sloth.kube.threads.WIDE", WIDE)  # as users have them
     monkeypatch.setattr("sloth.kube.threads.time", time)
-    monkeypatch.setattr("sloth.catalogue.live.PATIENCE", 0.1)  # no pod runs here
+    for wait in ("await_object", "await_probe"):  # no pod runs here
+        monkeypatch.setattr(f"sloth.catalogue.live.{wait}", lambda *_, **__: None)
     world.addons(EIGHT)
     parts = [delivery(each, tmp_path / "files") for each in chosen(load(world.options).spec, MINOR)]
     images, files = sum((each.artifacts for each in parts), ()), sum((each.files for each in parts), ())

@@ -169,7 +169,8 @@ def test_a_stopped_database(server):
 
 
 def test_an_image_that_responds_only_with_500(server):
-    assert "responds with 500" in server.deploy("only-500")
+    server.write_spec("only-500")
+    assert "responds with 500" in server.laptop.type("sloth up --yes", code=4)
     command = server.expect_one_message("responds with 500")
     assert "responds with 500" in server.laptop.type(command, code=None)
     assert "responds with 500" in server.laptop.type("sloth status", code=15)

@@ -83,6 +83,7 @@ def run_helm(admin_kubeconfig, real_helm, tmp_path):
 @pytest.fixture
 def shop(real_world, admin, monkeypatch):
     monkeypatch.setattr("sloth.catalogue.live.PATIENCE", 0.0)  # no controller runs here
+    monkeypatch.setattr("sloth.catalogue.live.await_object", lambda *_, **__: None)
     return Shop(real_world, admin)
 
 

@@ -147,7 +147,7 @@ def test_a_certificate_has_no_name_that_its_wildcard_covers(read):
         ([app(env={"A": {"database": "url", "from": "db"}})], "no entry above"),
         ([{"name": "db", "use": "postgres"}, app(env={"A": {"database": "url", "from": "db"}})], "namespace"),
         ([app(workers={"mail": {"command": "run", "env": {"A": {"database": "url"}}}})], "no `database`"),
-        ([app() | {"wait": False}], "no effect"),
+        ([app() | {"wait": True}], "no effect"),
         ([app() | {"path": "deploy"}], "several sources"),
     ],
 )

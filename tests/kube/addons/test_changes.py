@@ -200,7 +200,7 @@ def test_restore_leaves_the_objects_of_the_backup_until_up(shop, fake_client):
     # The spec and the record of an export that is older than the backup.
     specify(shop, "shop")
     write(shop, config("shop", "older"))
-    shop.state.save(replace(shop.state.load(), addons={"shop": "folder"}))
+    shop.state.save(replace(shop.state.load(), addons={"shop": "folder"}, specified_addons=("shop",)))
     assert [line.split()[1] for line in finish_restore(shop)] == ["shop", "blog"]
     add_nodes(shop.options, "work", 1, yes=True)
     assert [fake_client.get("configmaps", name, "shop")["data"] for name in ("shop", "orders")] == [{"text": "one"}] * 2
@@ -296,7 +296,7 @@ def test_expired_job_runs_again_only_when_it_changes(shop, fake_client, monkeypa
         spec = {"ttlSecondsAfterFinished": 0, "template": {"spec": pod}}
         return {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "migrate"}, "spec": spec}
 
-    monkeypatch.setattr("sloth.catalogue.live.PATIENCE", 0.0)
+    monkeypatch.setattr("sloth.catalogue.live.await_object", lambda *_, **__: None)  # no controller runs here
     write(shop, job("one"))
     up(shop)
     fake_client.delete("jobs", "migrate", "shop")

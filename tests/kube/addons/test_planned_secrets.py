@@ -2,6 +2,7 @@
 
 import base64
 import json
+from dataclasses import replace
 
 import pytest
 from typer.testing import CliRunner
@@ -77,9 +78,10 @@ def test_chart_is_planned_without_a_new_secret_but_needs_an_applied_one(shop, sl
 
 
 def test_summary_has_every_warning_of_the_terminal(app, sloth):
-    app.world.addons("[]")
+    record = app.world.state.load()
+    app.world.state.save(replace(record, addons={**record.addons, "older": "1"}))
     done = CliRunner().invoke(command_line, ["plan", "--summary", "plan.md"], prog_name="sloth")
     shown = [line.partition("warning: ")[2] for line in done.stderr.splitlines() if "warning: " in line]
-    assert any(f"sloth addons remove {app.name}" in text for text in shown)
+    assert any("sloth addons remove older" in text for text in shown)
     summary = (app.world.directory / "plan.md").read_text().replace("\\", "")
     assert [text for text in shown if text not in summary] == []

@@ -88,7 +88,7 @@ def test_what_others_installed_is_not_taken_over(world, fake_client):
     assert "data" not in fake_client.get("configmaps", "hello", "kube-system")
 
 
-def test_an_addon_that_left_the_spec_stays_until_it_is_removed(world, fake_client, capsys):
+def test_a_disabled_addon_is_removed(world, fake_client):
     world.addons("[hello]")
     up(world)
     with pytest.raises(UsageError) as caught:
@@ -96,9 +96,6 @@ def test_an_addon_that_left_the_spec_stays_until_it_is_removed(world, fake_clien
     assert caught.value.code == "usage/no-terminal"
     world.addons("[{name: hello, enabled: false}]")
     up(world)
-    assert "sloth addons remove hello" in notes(world, capsys)
-    assert text(fake_client) == "hello"
-    remove_addon(world.options, "hello", yes=True)
     assert [each["metadata"]["name"] for each in fake_client.list("configmaps", "kube-system")] == []
     assert world.state.load().addons == {}
     with pytest.raises(UsageError) as caught:
@@ -134,7 +131,6 @@ def test_a_default_addon_comes_with_new_clusters_only_and_can_be_switched_off(wo
     again = up(world)
     assert again["changed"] == again["changed_addons"] == []
     world.addons("[{name: hello, enabled: false}]")
-    remove_addon(world.options, "hello", yes=True)
     up(world)
     with pytest.raises(ApiError):
         text(fake_client)

@@ -75,6 +75,7 @@ def test_replace(run, client, space):
     assert run("replace", "--force", "-f", "-", "-o", "name", stdin=text)[:2] == (0, "configmap/a\n")
     assert client.get("cm", "a", space)["metadata"]["uid"] != uid
     assert run("replace")[0] == 2
+    assert run("replace", "-f", "-", stdin="")[0] == 15
 
 
 def test_version(run, kubectl):

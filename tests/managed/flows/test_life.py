@@ -211,7 +211,8 @@ def test_addons_are_installed_without_nodes_by_digest(shop, client, controller):
     assert {x["action"] for x in shop.data("addons plan")["changes"]} == {"same"}
     assert "addons" in [x["area"] for x in shop.data("health")["findings"]]
     shop.write()
-    shop.text("addons remove node-problem-detector --yes")
+    assert "node-problem-detector is no longer in the spec" in shop.text("plan")
+    shop.text("up --yes")
     assert not client.list("daemonsets", "*")
 
 

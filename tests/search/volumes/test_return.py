@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 
+from sloth.errors import KubernetesError
 from tests.search.volumes import test_cases
 from tests.search.volumes.machine import hint_in, kill_at
 from tests.search.volumes.test_cases import refused
@@ -71,12 +72,26 @@ def test_up_finishes_the_restore_of_a_killed_removal(shop, moment):
     assert "lost_volumes" not in shop.world.state.load().backup
 
 
+def test_restored_database_that_does_not_start_fails_the_run_and_is_checked_again(shop, monkeypatch):
+    error = KubernetesError("volumes/database-not-ready", "orders does not accept connections", hint="sloth health")
+    monkeypatch.setattr("sloth.cluster.claims.databases.finish_databases", lambda *_: [error])
+    shop.run(BACK_UP)
+    shop.break_kubelet("work-2")
+    shop.world.spec.write_text(
+        f"{shop.world.spec.read_text()}  addons: [{{name: orders, use: postgres, namespace: default, enabled: false}}]\n"
+    )
+    done = shop.run("nodes remove work-2 --allow-data-loss --yes")
+    assert (done.exit_code, shop.read("orders")) == (4, shop.files) and error.summary in done.output
+    assert shop.world.state.load().unproven_addons == ("orders",)
+
+
 def test_claim_that_fits_no_node_waits_and_is_never_reset(shop):
     shop.run(BACK_UP)
     for name in ("cp-1", "work-1"):
         shop.api.cordon(name)
-    output = shop.run("nodes remove work-2 --allow-data-loss --yes").output
-    assert "work-1: it is cordoned" in output and "volumes reset" not in output
+    done = shop.run("nodes remove work-2 --allow-data-loss --yes")
+    output = done.output
+    assert done.exit_code == 4 and "work-1: it is cordoned" in output and "volumes reset" not in output
     assert hint_in(refused(shop, "volumes reset default/orders", "volumes/would-be-lost")) == hint_in(output)
     shop.api.uncordon("work-1")
     assert shop.run(hint_in(output)).exit_code == 0 and shop.read("orders") == shop.files

@@ -39,7 +39,8 @@ def test_site_is_reported_once_its_pod_has_started(monkeypatch):
         ([500], {}),
         ([503], {"moves": ()}),
         ([503], {"replicas": 0}),
-        ([503] * 4, {"moves": (), "deployed": ["shop"]}),
+        ([500] * 4, {"moves": (), "deployed": ["shop"]}),
+        ([503] * 61, {"moves": (), "deployed": ["shop"]}),
     ],
 )
 def test_wait_is_bounded_and_only_for_sites_that_may_be_starting(monkeypatch, statuses, case):

@@ -60,11 +60,7 @@ def replace(
     }
     refuse_if(problems, _HINT)
     sources = given.sources(target)
-    found = manifests(target, sources)
-    if forcing.force:
-        require_objects(found, "replace")
-    elif not found:
-        target.say("Warning: the input has no objects")
+    found = require_objects(manifests(target, sources), "replace")
     if given.below is None:
         warn_of_subfolders(target, sources, found)
     results = writing.results(target)
