@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -16,6 +16,7 @@ from sloth.model.options import Options, Outcome
 from sloth.model.user import UNLISTED
 from sloth.operations.tenants import live, storage, table
 from sloth.operations.tenants.confinement import check_domains, list_gaps
+from sloth.operations.tenants.edit import edit_tenant, read_settings
 from sloth.operations.tenants.level import with_level
 from sloth.operations.tenants.spec import tenant
 from sloth.runtime import api_access
@@ -31,8 +32,10 @@ def _client(options: Options) -> Iterator[Client]:
         yield client
 
 
-def create_tenant(options: Options, name: str, file: Path | None, flags: Mapping[str, Any], *, yes: bool) -> Outcome:
-    """Create or change a tenant. Raises SlothError."""
+def create_tenant(
+    options: Options, name: str, file: Path | None, flags: Mapping[str, Any], *, yes: bool, removals: Sequence[str] = ()
+) -> Outcome:
+    """Create or change a tenant. A file replaces all settings, whereas flags change only what they name. Raises SlothError."""
     wanted = tenant(name, file, flags)
     warnings: list[str] = []
 
@@ -42,6 +45,9 @@ def create_tenant(options: Options, name: str, file: Path | None, flags: Mapping
 
     with _client(options) as opened:
         client = opened.with_warnings(warn)
+        if file is None:
+            named = [key for key, value in flags.items() if value is not None]
+            wanted = edit_tenant(wanted, named, read_settings(client, name), removals)
         plan = live.compare(client, with_level(client, wanted, warn))
         check_domains(client, wanted)
         for gap in list_gaps(client, wanted):

@@ -8,6 +8,7 @@ from typing import Annotated
 
 import typer
 
+from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import verb
 from sloth.runtime.destructive import run_destructive
@@ -15,7 +16,7 @@ from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
 Name = Annotated[str, typer.Argument(metavar="NAME", help="The tenant, and its namespace.")]
 From = Annotated[
-    Path | None, typer.Option("--from", metavar="FILE", help="Read the tenant from this YAML file.", show_default=False)
+    Path | None, typer.Option("--from", metavar="FILE", help="Replace all settings with this YAML file.", show_default=False)
 ]
 Cpu = Annotated[str | None, typer.Option("--cpu", help="CPUs for all its pods. Default: 4.", show_default=False)]
 Memory = Annotated[str | None, typer.Option("--memory", help="Memory for all its pods. Default: 8Gi.", show_default=False)]
@@ -40,6 +41,15 @@ Ingress = Annotated[
 ]
 Internet = Annotated[
     bool | None, typer.Option("--internet/--no-internet", help="Let pods connect to the internet.", show_default=False)
+]
+Removals = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--remove",
+        metavar="SETTING[=ITEM]",
+        help="Remove an item, as in developers=ana, or reset a setting, as in domains; can be repeated.",
+        show_default=False,
+    ),
 ]
 Template = Annotated[str, typer.Argument(metavar="[TEMPLATE]", help="Print this one as a manifest.", show_default=False)]
 
@@ -98,17 +108,21 @@ def _register_create(group: typer.Typer) -> None:
         domain: Domains = None,
         ingress: Ingress = None,
         internet: Internet = None,
+        remove: Removals = None,
         yes: Yes = False,
         dry_run: DryRun = False,
         allow_data_loss: AllowDataLoss = False,
     ) -> Outcome:
-        """Create a tenant, or change it to what the file and the flags say. Everything else gets its default."""
+        """Create a tenant, or change the settings that the flags name. Members and domains are added to the present ones."""
         from sloth.operations.tenants.actions import create_tenant
 
+        if source and remove:
+            summary = "--from replaces all settings, so --remove cannot be used with it"
+            raise UsageError("usage/not-together", summary, hint="sloth tenants create --help")
         flags = {
             "cpu": cpu, "memory": memory, "storage": storage, "pods": pods, "viewers": viewer or None,
             "developers": developer or None, "operators": operator or None, "allowFrom": allow_from or None, "internet": internet,
             "ingress": ingress, "domains": domain or None,
         }  # fmt: skip
-        work = partial(create_tenant, name=name, file=source, flags=flags, yes=yes)
+        work = partial(create_tenant, name=name, file=source, flags=flags, yes=yes, removals=remove or ())
         return run_destructive(options, work, dry_run=dry_run, accepted=allow_data_loss)

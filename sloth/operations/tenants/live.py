@@ -84,13 +84,18 @@ def described(client: Client, name: str) -> dict[str, Any]:
     """One tenant with its members and open networks. Raises UsageError if there is none, ApiError."""
     space = existing(client, name)
     [quota] = client.look_up([(client.resource("resourcequotas"), name, QUOTA)])
-    bindings = {each["metadata"]["name"]: each for each in client.list("rolebindings", name, labels=LABEL)}
-    people = {
-        members: [_member(each) for each in (bindings.get(members) or {}).get("subjects") or ()] for members in ROLES.values()
-    }
+    people = read_members(client, name)
     policies = [each["metadata"]["name"] for each in client.list("networkpolicies", name)]
     domains = read_tenant_domains(space["metadata"])
     return {**_row(name, space, quota or {}), **people, "networkPolicies": policies, "domains": domains}
+
+
+def read_members(client: Client, name: str) -> dict[str, list[str]]:
+    """Return the users and groups of each role. Raises ApiError."""
+    bindings = {each["metadata"]["name"]: each.get("subjects") or () for each in client.list("rolebindings", name, labels=LABEL)}
+    return {
+        role: [_member(each) for each in bindings.get(role, ()) if each["kind"] != "ServiceAccount"] for role in ROLES.values()
+    }
 
 
 def _member(subject: Object) -> str:

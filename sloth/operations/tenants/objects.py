@@ -12,6 +12,10 @@ from sloth.security.tenant_roles import read_rules
 
 LABEL = TENANT_LABEL
 QUOTA = "tenant"
+QUOTA_KEYS = {
+    "requests.cpu": "cpu", "requests.memory": "memory", "requests.storage": "storage",
+    "pods": "pods", "services.loadbalancers": "loadBalancers",
+}  # fmt: skip
 ROLES = {"viewer": "viewers", "developer": "developers", "operator": "operators"}  # each can also do what those before it can
 _RBAC = "rbac.authorization.k8s.io"
 # Not the internet: RFC 1918 (pods, services and the mesh are there), RFC 6598, and link-local with the clouds' metadata services.
@@ -46,10 +50,7 @@ def _namespace(tenant: Tenant) -> Object:
 
 def _limits(tenant: Tenant) -> Iterator[Object]:
     spec = tenant.spec
-    hard = {
-        "requests.cpu": spec["cpu"], "requests.memory": spec["memory"], "requests.storage": spec["storage"],
-        "pods": str(spec["pods"]), "services.loadbalancers": str(spec["loadBalancers"]),
-    }  # fmt: skip
+    hard = {key: str(spec[setting]) for key, setting in QUOTA_KEYS.items()}
     yield _object(tenant, "v1", "ResourceQuota", QUOTA, spec={"hard": hard})
     # With a quota the API refuses containers that name no requests, so they get these.
     most = {"memory": spec["memory"]}

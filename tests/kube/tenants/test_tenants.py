@@ -23,8 +23,8 @@ def shop(server, monkeypatch):
     return f"shop-{secrets.token_hex(3)}"
 
 
-def create(name, file=None, **flags):
-    return create_tenant(Options(), name, file, flags, yes=True).data["changes"]
+def create(name, file=None, remove=(), **flags):
+    return create_tenant(Options(), name, file, flags, yes=True, removals=remove).data["changes"]
 
 
 def test_a_tenant_is_created_once_and_then_changed(shop, client, tmp_path):
@@ -39,8 +39,40 @@ def test_a_tenant_is_created_once_and_then_changed(shop, client, tmp_path):
     assert (change["kind"], change["fields"]) == (
         "ResourceQuota", [{"path": "spec.hard.requests.cpu", "before": "8", "after": "6"}]
     )  # fmt: skip
-    gone = {(each["action"], each["name"]) for each in create(shop) if each["action"] == "delete"}
+    file.write_text("cpu: 6\n")
+    gone = {(each["action"], each["name"]) for each in create(shop, file) if each["action"] == "delete"}
     assert gone == {("delete", "developers"), ("delete", "allow-internet")}
+
+
+def test_flags_change_only_what_they_name(shop, tmp_path):
+    settings = {
+        "cpu": 0.5, "memory": "1.5Gi", "storage": "1Ti", "pods": 1000, "loadBalancers": 2, "podSecurity": "restricted",
+        "container": {"cpu": "50m", "memory": "64Mi"}, "viewers": ["group:All Staff"], "developers": ["ana"],
+        "operators": ["olga"], "domains": [f"{shop}.test"], "allowFrom": ["default"], "ingress": True, "internet": True,
+    }  # fmt: skip
+    file = tmp_path / "shop.yaml"
+    file.write_text(yaml_text(settings))
+    create(shop, file)
+    assert create(shop) == []
+    assert [each["name"] for each in create(shop, developers=["bob"])] == ["developers"]
+    assert [(each["action"], each["name"]) for each in create(shop, internet=False)] == [("delete", "allow-internet")]
+    create(shop, viewers=["ana"], domains=[f"www.{shop}.test"])
+    shown = show_tenant(Options(), shop).data
+    assert (shown["viewers"], shown["developers"], shown["operators"]) == (["group:All Staff", "ana"], ["bob"], ["olga"])
+    assert shown["domains"] == [f"{shop}.test", f"www.{shop}.test"]
+
+
+def test_members_and_settings_are_removed_by_name(shop):
+    create(shop, developers=["ana", "CN=bob"], domains=[f"{shop}.test"], pods=3)
+    for mistyped in ("developers=anna", "developer=ana", "viewers=ana", "pods=3", "member"):
+        with pytest.raises(UsageError, match="to remove"):
+            create(shop, remove=[mistyped])
+    create(shop, remove=["developers=CN=bob", f"domains={shop}.test", "pods"])
+    shown = show_tenant(Options(), shop).data
+    assert (shown["developers"], shown["domains"], shown["quota"]["pods"]["hard"]) == (["ana"], [], "50")
+    create(shop, remove=["domains", "developers"], developers=["carl"])
+    shown = show_tenant(Options(), shop).data
+    assert (shown["developers"], shown["domains"]) == (["carl"], None)
 
 
 def test_tenants_are_listed_and_shown(shop):
