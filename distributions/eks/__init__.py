@@ -57,6 +57,7 @@ class Eks(Managed):
     }
     has_pod_network = False
     has_snapshots = True
+    unencrypted_class = ("ebs-csi-default-sc", {"encrypted": "true"})  # the driver's addon has no setting for its parameters
     updates_images = False
     pool_fields = (
         "securityGroups",

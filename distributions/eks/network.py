@@ -1,4 +1,4 @@
-"""Declares who reaches the API of EKS, and the further security groups of its nodes."""
+"""Declares who reaches the API of EKS, and the launch templates of its nodes."""
 
 from __future__ import annotations
 
@@ -32,23 +32,26 @@ def declare_access(plan: ManagedPlan, vpc: Any) -> dict[str, Any]:
 
 
 def declare_template(plan: ManagedPlan, cluster: Any, pool: NodePool, disk: int) -> dict[str, Any]:
-    """Declare the launch template without which a node group has only EKS's own security group; return its reference."""
+    """Declare the launch template that encrypts a node group's disks and adds its security groups; return its reference."""
     name = f"{pool.name}-template"
-    # Another disk needs another node group, so from then on the disks are the owners', who may encrypt them.
+    # Another disk needs another node group, so from then on the disks are the owners', who may choose their own key.
     ignored = ["blockDeviceMappings"] if pool.name in plan.counts else []
+    # EKS adds its group only to a template without any (EKS user guide, launch-templates).
+    groups = [cluster.vpc_config.cluster_security_group_id, *pool.security_groups] if pool.security_groups else None
     template = aws.ec2.LaunchTemplate(
         name,
         name=plan.named(name),
-        # EKS adds its group only to a template without any (EKS user guide, launch-templates).
-        vpc_security_group_ids=[cluster.vpc_config.cluster_security_group_id, *pool.security_groups],
-        block_device_mappings=[{"device_name": "/dev/xvda", "ebs": {"volume_size": disk, "volume_type": "gp3"}}],
+        vpc_security_group_ids=groups,
+        block_device_mappings=[
+            {"device_name": "/dev/xvda", "ebs": {"volume_size": disk, "volume_type": "gp3", "encrypted": "true"}}
+        ],
         metadata_options={"http_tokens": "required", "http_put_response_hop_limit": 1},  # pods do not get the node's role
         tags={**plan.labels, "Name": plan.named(name)},
         opts=pulumi.ResourceOptions(ignore_changes=ignored),
     )
     # A restored value would only be in a new version, which the node group does not use.
     metadata = ["metadataOptions.httpTokens", "metadataOptions.httpPutResponseHopLimit"]
-    owning(template, shared=["vpcSecurityGroupIds"], defaults=metadata)
+    owning(template, shared=["vpcSecurityGroupIds"] if groups else [], defaults=metadata)
     return {"id": template.id, "version": template.latest_version.apply(lambda number: str(int(number)))}
 
 

@@ -36,9 +36,12 @@ def observe(cloud: Cloud, spec: ClusterSpec, cluster: Any, authority: str) -> di
     return found
 
 
-def observe_addons(addons: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the `configuredAddons`: the names of those that have values."""
-    return {"configuredAddons": sorted(name for name, addon in addons.items() if addon.configuration_values)}
+def observe_parts(addons: Mapping[str, Any], pools: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the names of the `configuredAddons`, which have values, and of the `plainPools`, which have no launch template."""
+    return {
+        "configuredAddons": sorted(name for name, addon in addons.items() if addon.configuration_values),
+        "plainPools": sorted(name for name, pool in pools.items() if not pool.launch_templates),
+    }
 
 
 def _read_key(cloud: Cloud, spec: ClusterSpec) -> str:

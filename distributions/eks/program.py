@@ -131,7 +131,8 @@ def _pool(plan: ManagedPlan, cluster: Any, pool: NodePool, subnets: Shared, *, r
     sizes, ignored = _scaling(plan, pool)
     disk = pool.disk or 40
     template: Any = None
-    if pool.security_groups:
+    # A node group cannot get a template later, and Crossplane's node group cannot refer to one.
+    if pool.name not in plan.observed.get("plainPools", ()) and not plan.observed.get("isExport"):
         template = declare_template(plan, cluster, pool, disk)
         ignored.append("launchTemplate.version")  # another one would restart all nodes without a question
     processor = "ARM_64" if pool.architecture == "arm64" else "x86_64"

@@ -28,7 +28,7 @@ from sloth.api import (
 from . import ADDONS, PLUGIN, ROLES, attachment_name, pool_part, role_name
 from .associations import find_associations
 from .identities import list_identities
-from .observed import observe, observe_addons
+from .observed import observe, observe_parts
 from .settings import public_access
 
 _ABSENT = "NotFound|not found|couldn't find|NoSuchEntity"
@@ -82,7 +82,7 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
     if shared_vpc and group and not pools:  # there, only the cluster's security group shows whose an interface is
         leaked += [replace(item, parent=spec.name) for item in _interfaces(spec.name, [shared_vpc], group)]
     seen = _cluster(cluster, pools)
-    seen = replace(seen, settings=observe(cloud, spec, cluster, seen.authority) | observe_addons(addons))
+    seen = replace(seen, settings=observe(cloud, spec, cluster, seen.authority) | observe_parts(addons, pools))
     if seen.is_private and public_access(spec.kubernetes.options) is None:
         seen = replace(seen, repeated=("vpcConfig.endpointPublicAccess",))
     return Seen(cluster=seen, resources=tuple(found), leaked=tuple(leaked), caller=caller)

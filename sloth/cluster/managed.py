@@ -12,6 +12,7 @@ from sloth.cluster.consent import Consent, ask_once
 from sloth.cluster.schema import list_schema_phases
 from sloth.cluster.volume_loss import Loss
 from sloth.managed.cloud import Agree, Build, Decide, FindCluster
+from sloth.managed.default_class import EncryptDefaultClass
 from sloth.managed.images import PinImages
 from sloth.managed.layout import describe, layout_of, minor_of, plugins_of
 from sloth.managed.pools import Pools
@@ -44,6 +45,7 @@ def phases(
         Build(),
         Reach(building=True),
         Pools(),
+        EncryptDefaultClass(),
         context.pin_images,
         *addon_phases(tools.seal, tools.fetcher),
     ]

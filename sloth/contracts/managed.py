@@ -61,6 +61,8 @@ class Managed(Distribution):
     keeps_disks: ClassVar[bool] = True
     # Set if the clusters have a snapshot controller and its CRDs. They then get the addon `volume-snapshots`.
     has_snapshots: ClassVar[bool] = False
+    # The name of the service's default StorageClass if its disks are not encrypted, and the parameters that encrypt them.
+    unencrypted_class: ClassVar[tuple[str, Mapping[str, str]] | None] = None
     keeps_snapshots: ClassVar[bool] = True  # if False, the snapshots of the disks cannot outlive the cluster
     drivers: ClassVar[Sequence[str]] = ()  # the CSI drivers that the service runs in addition to the cloud's disk driver
     pools_first: ClassVar[bool] = True  # if False, `down` deletes only the cluster, and the cloud deletes the pools with it

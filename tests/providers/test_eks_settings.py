@@ -94,13 +94,14 @@ class TestLife:
         assert set(network(bed)["securityGroupIds"]) == {group["GroupId"], bed.api.their_group}
         assert network(bed)["publicAccessCidrs"] == HERE
 
-    def test_only_the_pool_with_further_groups_has_a_template(self, bed):
+    def test_each_template_encrypts_and_has_the_groups_of_its_pool(self, bed):
         groups = {item["nodegroupName"]: item.get("launchTemplate") for item in bed.api.eks.list_items("nodegroup", "shop")}
-        assert groups["work1"] is None
+        assert groups["work1"]["id"] != groups["db1"]["id"]
         which = {"LaunchTemplateId": groups["db1"]["id"], "Versions": [groups["db1"]["version"]]}
         (version,) = bed.api.client("ec2").describe_launch_template_versions(**which)["LaunchTemplateVersions"]
         data = version["LaunchTemplateData"]
         assert set(data["SecurityGroupIds"]) == {bed.own_group, bed.api.their_group}
+        assert data["BlockDeviceMappings"][0]["Ebs"]["Encrypted"] is True
         assert data["MetadataOptions"]["HttpPutResponseHopLimit"] == 1
         with patch.dict(bed.pool("work"), securityGroups=[bed.api.their_group]):
             assert refusal(bed, "up", "--yes")["hint"] == "sloth up --replace work"

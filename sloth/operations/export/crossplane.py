@@ -44,7 +44,7 @@ def export_to_crossplane(options: Options, *, composed: bool) -> Outcome:
         summary = "a manifest cannot follow this machine's address, which `auto` stands for"
         raise ConfigError("export/incomplete", summary, where="spec.access.api", hint="list networks in spec.access.api")
     plan = plan_of(spec, layout if exists else first_layout(spec, spec.access.api, _CREATED))
-    plan = replace(plan, running=layout.version, cluster_id=id_of(record))
+    plan = replace(plan, running=layout.version, cluster_id=id_of(record), observed={"isExport": True})
     export = partial(managed_resources, service, cloud, observe=exists)
     objects = composition(export, plan) if composed else list(export(plan).values())
     warnings = [f"sloth runs {spec.name}, so Crossplane only observes it"] if exists else []

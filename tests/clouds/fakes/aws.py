@@ -28,6 +28,7 @@ IMAGES = {
     "ami-0debian12arm": "debian-12-arm64-20260901-2100",
     "ami-0debian13arm": "debian-13-arm64-20260901-2100",
 }
+TEMPLATE = "aws:ec2/launchTemplate:LaunchTemplate"
 SPREAD_SIZE = 7  # instances of a spread placement group in one zone
 ACCOUNT = "123456789012"
 # Kind -> how its ARN goes on; those without one are not told by the tagging service.
@@ -35,7 +36,7 @@ ARNS = {
     VPC: "ec2:vpc", SUBNET: "ec2:subnet", INTERNET: "ec2:internet-gateway", TABLE: "ec2:route-table", GROUP: "ec2:security-group",
     KEY: "ec2:key-pair", SPREAD: "ec2:placement-group", INSTANCE: "ec2:instance", VOLUME: "ec2:volume",
     ADDRESS: "ec2:elastic-ip", NAT: "ec2:natgateway", BALANCER: "elasticloadbalancing:loadbalancer/net",
-    TARGETS: "elasticloadbalancing:targetgroup",
+    TARGETS: "elasticloadbalancing:targetgroup", TEMPLATE: "ec2:launch-template",
 }  # fmt: skip
 
 

@@ -77,6 +77,7 @@ def _why_no_pool(fake: Fake, item: Item) -> str:
     return _first({
         "A nodegroup must get the cluster's version": moves and item["version"] != cluster["version"],
         "releaseVersion is not valid for the version": release and not release.startswith(f"{item['version']}."),
+        "Disk size must be specified within the launch template": item["launchTemplate"] and item.inputs.get("diskSize"),
         "maxSize must be at least 1": item["scalingConfig"]["maxSize"] < 1,
         "the instance type is not valid for the amiType": arm != ("ARM" in item["amiType"]),
         "Ec2SubnetInvalidConfiguration: no public IP addresses": any(not each["mapPublicIpOnLaunch"] for each in public),
@@ -166,8 +167,13 @@ class Fake(Service, aws.Fake):
             known={"instanceTypes[]": "instance type"}, size="instanceTypes[]",
             replaces=frozenset({
                 "clusterName", "instanceTypes", "amiType", "capacityType", "diskSize", "subnetIds", "nodeRoleArn",
-                "nodeGroupName", "remoteAccess",
+                "nodeGroupName", "remoteAccess", "launchTemplate.id",
             }),
+        ),
+        # source: botocore's model `ec2`, CreateLaunchTemplate
+        aws.TEMPLATE: Rules(
+            id=lambda fake, item: f"lt-{fake.number():017x}", outputs=lambda fake, item: {"latestVersion": 1},
+            unique="name", replaces=frozenset({"name"}),
         ),
         ADDON: Rules(
             id=lambda fake, item: f"{item['clusterName']}:{item['addonName']}", refs=_IN_CLUSTER, checks=_why_no_addon,
@@ -295,7 +301,8 @@ class Fake(Service, aws.Fake):
             POOL, f"{args['clusterName']}:{args['nodeGroupName']}", "version", "scalingConfig", "amiType", "releaseVersion"
         )
         scaling = told.pop("scalingConfig")
-        return {**told, "status": "ACTIVE", "scalingConfigs": [scaling]}
+        template = self.items[POOL, told["id"]]["launchTemplate"]
+        return {**told, "status": "ACTIVE", "scalingConfigs": [scaling], "launchTemplates": [template] if template else []}
 
     def _get_parameter(self, args: Mapping[str, Any]) -> dict[str, Any]:
         # source: [G] retrieve-ami-id
@@ -335,6 +342,7 @@ class Fake(Service, aws.Fake):
         "aws:eks/getCluster:getCluster": _get_cluster,
         "aws:eks/getNodeGroups:getNodeGroups": lambda fake, args: {"names": [pool.name for pool in fake.pools()]},
         "aws:eks/getNodeGroup:getNodeGroup": _get_pool,
+        "aws:ec2/getLaunchTemplate:getLaunchTemplate": lambda fake, args: fake._item(aws.TEMPLATE, args["id"]),
         "aws:ssm/getParameter:getParameter": _get_parameter,
         "aws:eks/getAddon:getAddon": lambda fake, args: fake._item(ADDON, f"{args['clusterName']}:{args['addonName']}"),
         "aws:eks/getAddonVersion:getAddonVersion": lambda fake, args: {"version": f"v{args['kubernetesVersion']}.0-eksbuild.1"},

@@ -8,8 +8,8 @@ import pytest
 
 from sloth.model.managed import SeenCluster
 from sloth.model.spec import AccessSpec, KubernetesSpec
-from tests.clouds.fakes import eks
-from tests.managed.services.samples import HERE, declare, plan, plugins, spec, survey
+from tests.clouds.fakes import aws, eks
+from tests.managed.services.samples import HERE, declare, plan, plugins, pool, spec, survey
 
 CLOSED = {"clusterEndpoints": {"publicAccess": False}}
 KEY = "arn:aws:kms:eu-central-1:111122223333:key/1"
@@ -88,3 +88,16 @@ def test_only_the_spec_opens_a_closed_endpoint(name, fake, settings):
     config = fake.cluster["vpcConfig"]
     assert (config["endpointPublicAccess"], config.get("publicAccessCidrs")) == ((True, [HERE]) if settings else (False, None))
     assert survey(name, fake).cluster.repeated == (() if settings else ("vpcConfig.endpointPublicAccess",))
+
+
+@pytest.mark.parametrize("name", ["eks"])
+def test_a_new_pool_is_encrypted_and_a_pool_of_an_earlier_release_stays(name, fake):
+    old, new = pool(name), pool(name, "jobs1", disk=80)
+    declare(name, fake, plan(name, old, observed={"plainPools": [old.name]}))
+    before = dict(fake.all(eks.POOL)[0].inputs)
+    for _ in range(2):
+        declare(name, fake, plan(name, old, new, observed=survey(name, fake).cluster.settings))
+        groups = {item["nodeGroupName"]: item.inputs for item in fake.all(eks.POOL)}
+        (template,) = fake.all(aws.TEMPLATE)
+        assert (groups[old.name], groups[new.name]["launchTemplate"]["id"]) == (before, template.id)
+        assert template["blockDeviceMappings"][0]["ebs"] == {"volumeSize": 80, "volumeType": "gp3", "encrypted": "true"}

@@ -13,7 +13,7 @@ from tests.clouds.runs.gate import Moment
 from tests.managed.services.test_life import secrets_of
 
 EVERY = bool(os.environ.get("SLOTH_ALL_MOMENTS"))
-CREATES = {"aks": 3, "eks": 26, "gke": 6}
+CREATES = {"aks": 3, "eks": 27, "gke": 6}
 SAMPLE = {"aks": ("Pool",), "eks": ("Cluster", "NodeGroup"), "gke": ("Cluster",)}
 MOMENTS = [
     pytest.param(name, Moment("create", number, after=True, kind=kind), id=f"{name}-{kind or number}")

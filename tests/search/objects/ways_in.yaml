@@ -71,6 +71,8 @@
     applications/switch, cli/app/one_off, cli/app/pods, fleet/plans/applications]
 - reason: They write only the Pod Security level of an application's namespace, and the admission policy for the owners of domains.
   modules: [applications/addon, applications/namespace_level, applications/owners]
+- reason: It creates one StorageClass, and changes an annotation of another. See tests/managed/flows/test_default_class.py.
+  modules: [managed/default_class]
 - reason: It adds and removes only the finalizer of the user's own controller.
   modules: [fleet/controller]
 - reason: It writes one ConfigMap of sloth's own. See tests/managed/flows/test_old_state.py.

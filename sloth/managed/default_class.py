@@ -1,0 +1,53 @@
+"""Replaces a service's default StorageClass with an encrypted copy, because the parameters of a class are immutable."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from sloth.managed.layout import plugins_of
+from sloth.model.cluster import Cluster
+from sloth.model.phase import PhaseRun
+from sloth.phases.addons import had_api
+from sloth.phases.server import api_order
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+ENCRYPTED = "default-encrypted"
+_DEFAULT = "storageclass.kubernetes.io/is-default-class"
+
+
+@dataclass(frozen=True)
+class EncryptDefaultClass:
+    """A phase that makes the copy the default. The original class stays for the PVCs that name it."""
+
+    title: str = "Default StorageClass"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        """Raises ApiError."""
+        unencrypted = plugins_of(cluster.spec)[0].unencrypted_class
+        if unencrypted and had_api(None, cluster):
+            name, parameters = unencrypted
+            read = api_order("read the StorageClasses", None, cluster, lambda api, _: find_original(name, api), changes=False)
+            if original := (yield read):
+                title = f"make the StorageClass {ENCRYPTED} the default"
+                yield api_order(title, None, cluster, lambda api, _: replace_default(original, parameters, api))
+        return cluster
+
+
+def find_original(name: str, client: Client) -> dict[str, Any] | None:
+    """Return the service's class if it must be replaced. A default that the user has chosen stays."""
+    classes = {item["metadata"]["name"]: item for item in client.list("storageclasses")}
+    defaults = {key for key, item in classes.items() if (item["metadata"].get("annotations") or {}).get(_DEFAULT) == "true"}
+    return classes[name] if defaults == {name, ENCRYPTED} & classes.keys() and name in defaults else None
+
+
+def replace_default(original: Mapping[str, Any], parameters: Mapping[str, str], client: Client) -> bool:
+    """Create the copy first. Of two defaults Kubernetes uses the newer, so the copy wins even if both are marked."""
+    metadata = {"name": ENCRYPTED, "annotations": {_DEFAULT: "true"}}
+    copy = {**original, "metadata": metadata, "parameters": {**original.get("parameters", {}), **parameters}}
+    client.apply({**copy, "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass"})
+    client.patch("storageclasses", original["metadata"]["name"], {"metadata": {"annotations": {_DEFAULT: "false"}}})
+    return True
