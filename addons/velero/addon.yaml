@@ -41,6 +41,7 @@ values:
     checksum: {enum: [CRC32, SHA256, ""], description: "Checksum of uploads. Empty for servers that refuse it, such as Ceph.", default: CRC32}
     accessKey: {description: Access key of the bucket., secret: true}
     secretKey: {description: Secret key of the bucket., secret: true}
+    password: {description: Password of the backups of volumes. By default it is derived from `secretKey`., secret: true}
     schedule: {type: string, description: "When all namespaces are backed up, as a cron line. Empty: never.", default: "0 3 * * *"}
     keep: {type: string, description: How long scheduled backups are kept., pattern: "^[1-9][0-9]*h$", default: 720h}
     volumes: {type: boolean, description: Whether files of volumes are backed up as well., default: true}

@@ -19,7 +19,7 @@ from sloth.applications.build import Build, with_build, with_image
 from sloth.applications.pods import find_web, get_container
 from sloth.applications.service_wait import with_wait
 from sloth.catalogue.placement import identify
-from sloth.catalogue.render import labelled
+from sloth.catalogue.render import MARKER_SUFFIX, labelled
 from sloth.catalogue.source import Object
 from sloth.model.addon_settings import ServiceWait
 from sloth.model.images import is_image_reference
@@ -64,7 +64,7 @@ class Configuration:
 
 
 def name_marker(name: str) -> str:
-    return f"{name}-deployed"
+    return name + MARKER_SUFFIX
 
 
 def render_marker(app: Application, data: Mapping[str, str]) -> Object:

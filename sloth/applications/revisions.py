@@ -72,7 +72,8 @@ class Revisions:
         """Return what applying these objects would change."""
         client = self._client
         sent = keep_ignored(without_filled_keys(objects, client), self._app.ignore, client)
-        return keep_data(retry_until_admitted(lambda _: plan_set(self._app.name, "", sent, client, lambda _: None)), client)
+        proposal = retry_until_admitted(lambda _: plan_set(self._app.name, "", sent, client, lambda _: None, seal=self._seal))
+        return keep_data(proposal, client)
 
     def list_losses(self, objects: Sequence[Object], *, is_new_build: bool = False) -> list[AddonLoss]:
         """List what a switch to these objects would destroy."""

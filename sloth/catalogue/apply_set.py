@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, TypeVar
 from sloth.applications.postgres import refuse_other_major
 from sloth.catalogue.placement import look_up
 from sloth.catalogue.release_identity import ReleaseIdentity
-from sloth.catalogue.render import LABEL, RELEASE_NAME, RELEASE_NAMESPACE
+from sloth.catalogue.render import LABEL, MARKER_SUFFIX, RELEASE_NAME, RELEASE_NAMESPACE
 from sloth.catalogue.source import Object, Say, with_changes
 from sloth.catalogue.strategy import strategy_refused, with_strategy_type
 from sloth.errors import KubernetesError, ManyErrors, SlothError, flat
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from sloth.kube.applying.inventory import Entry
     from sloth.kube.applying.plan import Change
     from sloth.kube.applying.proposal import Proposal
+    from sloth.kube.applying.redact_secrets import Seal
 
 # Words of notes that the plan of a deploy recognizes.
 ONLY_IMAGE = "only the image is deployed"
@@ -75,7 +76,14 @@ def read_members(addon: str, client: Client) -> list[Object]:
 
 
 def plan_set(
-    addon: str, version: str, objects: Sequence[Object], client: Client, say: Say, *, take_over: Sequence[str] = ()
+    addon: str,
+    version: str,
+    objects: Sequence[Object],
+    client: Client,
+    say: Say,
+    *,
+    seal: Seal | None,
+    take_over: Sequence[str] = (),
 ) -> Proposal:
     """What applying these would change. `say` names who changed fields that go back. Raises ApiError, KubernetesError."""
     from sloth.catalogue.placeholders import without_filled_keys  # loads sloth.kube, which `sloth validate` does without
@@ -90,13 +98,57 @@ def plan_set(
         problems = flat([error])
         _refuse_lost_versions(addon, version, problems)
         if strategy_refused(problems) and (typed := [with_strategy_type(each) for each in objects]) != list(objects):
-            return plan_set(addon, version, typed, client, say, take_over=take_over)
+            return plan_set(addon, version, typed, client, say, seal=seal, take_over=take_over)
         if any(each.code != "kube/owned" for each in problems):
             raise
         found = plan(force=True)
         for each in problems if found.plan.before else ():
             say(f"{addon}: {UNDONE_EDITS}:\n{indent(each.detail, '    ')}")
-    return replace(_without_expired_jobs(addon, found, client), why=version)
+    return replace(_without_expired_jobs(addon, found, client, seal), why=version, public=select_public)
+
+
+def select_public(objects: Sequence[Object]) -> list[Object]:
+    """Return what a deploy with only a kubeconfig reads from a revision: an application's marker, and its domains."""
+    plain = [item for item in objects if RELEASE_NAME not in (item["metadata"].get("annotations") or {})]
+    markers = [item for item in plain if (item["kind"], item["metadata"]["name"]) == ("ConfigMap", _name_marker(item))]
+    sites = [
+        {
+            "kind": "Ingress",
+            "metadata": {key: item["metadata"].get(key) for key in ("name", "namespace")},
+            "spec": {"rules": [{"host": rule.get("host")} for rule in item.get("spec", {}).get("rules") or ()]},
+        }
+        for item in plain
+        if markers and item["kind"] == "Ingress"
+    ]
+    return [*markers, *sites]
+
+
+def _name_marker(item: Object) -> str:
+    return str((item["metadata"].get("labels") or {}).get(LABEL)) + MARKER_SUFFIX
+
+
+def list_unsealed_sets(client: Client) -> list[str]:
+    """Return the addons' sets that have a revision which an earlier release has stored without encryption. Raises ApiError."""
+    from sloth.kube.applying.history import NOT_SEALED
+
+    names = {part["metadata"]["name"].rpartition(".apply-")[0] for part in client.list("configmaps", SPACE, labels=NOT_SEALED)}
+    return sorted(name for name in names if name.startswith(PREFIX))
+
+
+def seal_revisions(client: Client, seal: Seal) -> bool:
+    """Encrypt those revisions. Returns whether there were any. Raises ApiError, CredentialsError."""
+    from sloth.kube.applying.history import seal_stored
+    from sloth.kube.applying.plan import ApplySet
+
+    names = list_unsealed_sets(client)
+    for name in names:
+        for revision in client.manifests.history(name, SPACE):
+            written, deleted = seal_stored(revision, ApplySet(name, SPACE), seal, select_public)
+            for part in written:
+                client.apply(part, force=True)
+            for part in deleted:
+                delete_object(client, "configmaps", part["metadata"]["name"], SPACE)
+    return bool(names)
 
 
 def _refuse_lost_versions(addon: str, version: str, problems: Sequence[SlothError]) -> None:
@@ -194,7 +246,7 @@ def _is_marked(addon: str, item: Object) -> bool:
     return bool(labels[LABEL] == addon if LABEL in labels else labels.get(PART_OF) == set_id(set_name(addon), SPACE))
 
 
-def _without_expired_jobs(addon: str, proposal: Proposal, client: Client) -> Proposal:
+def _without_expired_jobs(addon: str, proposal: Proposal, client: Client, seal: Seal | None) -> Proposal:
     """A Job that has outlived its `ttlSecondsAfterFinished` runs again only when its manifest changes."""
     from sloth.kube.applying.history import public_objects
     from sloth.kube.applying.plan import ApplySet
@@ -208,7 +260,7 @@ def _without_expired_jobs(addon: str, proposal: Proposal, client: Client) -> Pro
     if not any(map(expired, proposal.changes)):
         return proposal
     last = next((each for each in client.manifests.history(set_name(addon), SPACE) if each.note.done), None)
-    applied = public_objects(last, ApplySet(set_name(addon), SPACE)) if last else []
+    applied = public_objects(last, ApplySet(set_name(addon), SPACE), seal) if last else []
     entries = {each.key: each for each in proposal.plan.before}
     changes = [
         replace(each, action="same", settled=True, entry=entries[each.entry.key])

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.adoption import is_helm_installation, plan_adoption
+from sloth.catalogue.adoption import Adoption, is_helm_installation, plan_adoption
 from sloth.catalogue.apply_set import SPACE, read_members, set_name
 from sloth.catalogue.baseline import Baseline
 from sloth.catalogue.chart_renderer import ChartRenderer
@@ -16,20 +16,20 @@ from sloth.catalogue.fingerprint import convert_fingerprint
 from sloth.catalogue.generated import (
     SecretKey,
     find_generated,
-    find_passwords_elsewhere,
     find_renewed,
     find_volumes,
     list_values,
     read_values,
 )
 from sloth.catalogue.guard import describe_renewals
-from sloth.catalogue.hooks import find_running_hook
-from sloth.catalogue.ignored_fields import without_ignored
+from sloth.catalogue.hooks import events_of, find_running_hook
+from sloth.catalogue.ignored_fields import keep_ignored, without_ignored
 from sloth.catalogue.installation import has_written_secrets
+from sloth.catalogue.kept_values import KeptValues
 from sloth.catalogue.last_applied import find_last_applied
 from sloth.catalogue.namespaces import DEFAULT
 from sloth.catalogue.patches import patched
-from sloth.catalogue.placement import identify
+from sloth.catalogue.placement import identify, look_up
 from sloth.catalogue.releases import DEPLOYED, UNINSTALLED, Origin, Release, Releases, State, list_installed
 from sloth.catalogue.render import LABEL, RELEASE_NAME
 from sloth.catalogue.renderings import RANDOM_NAME, blank_fields, could_render, find_differences, find_random
@@ -46,6 +46,7 @@ from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
     from sloth.kube import Client
+    from sloth.kube.applying.redact_secrets import Seal
 
 _DOUBT = "an object that its chart looks up may have changed since it was rendered; to render it again, change one of its values"
 
@@ -62,6 +63,7 @@ class ChartRelease:
     client: Client
     coming: Sequence[Object]  # definitions that earlier addons are about to install
     samples: dict[str, Sample]  # as in `Fetcher`
+    seal: Seal | None
 
     @property
     def namespace(self) -> str:
@@ -168,60 +170,75 @@ class ChartRelease:
             return ("adopt", 1) if history[0].note.why == self.version else ("upgrade", 2)
         return "install", 1
 
-    def _render_next(self, history: Sequence[Kept]) -> tuple[Sample, Revision]:
-        """Return a new rendering, and the revision that has it."""
+    def _render_next(self, history: Sequence[Kept]) -> tuple[Sample, str, Adoption | None]:
+        """Return a new rendering, the operation that applies it, and the release that Helm has installed, if there is one."""
         if not is_helm_installation(self._renderer, self._installed):
             operation, number = self._choose_operation(history)
-            sample = self._sample(number)
-            return sample, self._make_revision(sample, operation, number)
-        number = self._installed[-1].revision + 1 if self._installed else 2
-        sample = self._sample(number)
+            return self._sample(number), operation, None
+        sample = self._sample(self._installed[-1].revision + 1 if self._installed else 2)
         adoption = plan_adoption(self._renderer, self._installed, sample)
         if history and any(release.state and not release.state.adopted for release in self._installed):
             adoption = replace(adoption, differences=adoption.differences or ["an earlier upgrade was applied in part"])
-        fresh = self._make_revision(sample, "upgrade" if adoption.differences else "adopt", number)
-        return sample, replace(fresh, adoption=adoption, digest=keyed_digest(self.key, [fresh.digest, adoption.revision]))
+        return sample, "upgrade" if adoption.differences else "adopt", adoption
+
+    def _read_previous(self, sample: Sample, adoption: Adoption | None) -> list[Object]:
+        """Return the objects that have the generated values so far. Later objects take precedence.
+
+        A signed revision counts more than the cluster, except for its hooks, which may never have run.
+        """
+        releases = sorted(self._current, key=lambda release: release.succeeded or release.status == UNINSTALLED)
+        hooks = [hook for release in releases for hook in release.hooks]
+        own_hooks = set(map(identify, sample.first.objects if adoption else hooks))
+        wanted = [*sample.first.objects, *(adoption.objects if adoption else ())]
+        live = [
+            item
+            for item in filter(None, look_up(wanted, self.client))
+            if self._renderer.identity.owns(item) or (events_of(item) and identify(item) in own_hooks)
+        ]
+        stored = keep_ignored([item for release in releases for item in release.objects], self.spec.ignore, self.client)
+        return [*hooks, *(() if self._current else self._members), *live, *stored]
 
     def _next_revision(self) -> Revision:
         moved = self._read_elsewhere()
         history = self.client.manifests.history(set_name(self.spec.name), SPACE)
-        sample, fresh = self._render_next(history)
-        operation = fresh.operation
-        running = fresh.adoption.objects if fresh.adoption else ()
-        random = find_generated(fresh.list_all(), self._renderer.finish_all(sample.second.objects))
+        sample, operation, adoption = self._render_next(history)
+        previous = self._read_previous(sample, adoption)
+        fresh, kept = self._make_revision(sample, operation, previous)
+        if adoption:
+            fresh = replace(fresh, adoption=adoption, digest=keyed_digest(self.key, [fresh.digest, adoption.revision]))
+        running = adoption.objects if adoption else ()
+        random = find_generated(*(self._renderer.finish_all(each.objects) for each in (sample.first, sample.second)))
         present = read_values([*fresh.list_all(), *running], self.client)
-        if fresh.adoption:  # applications add keys of their own, which stay
-            rendered = fresh.adoption.list_keys() | list_values(fresh.list_all()).keys()
+        if adoption:  # applications add keys of their own, which stay
+            rendered = adoption.list_keys() | list_values(fresh.list_all()).keys()
             present = {key: value for key, value in present.items() if key in rendered}
         generated = random | self._find_generated_earlier(present)
         present = self._recall_values(fresh, random, generated) | present
+        # These keys keep their generated value, even if the text around that value changes.
+        intact = kept.intact & {key for key, value in list_values(previous).items() if present.get(key) == value}
         revision = fresh
-        if fresh.adoption and operation == "adopt":
+        if adoption and operation == "adopt":
             revision = self._keep_rendering(fresh, self._renderer.finish(running, whole=False)[1])
         elif fresh.random or find_renewed(fresh.list_written(), present, generated) or self._has_running_hook(operation):
             revision = self._adopt(fresh) if operation == "adopt" else self._repeat(fresh, present)
-        if operation == "install":
-            revision = self._keep_secrets_of_hooks(revision, present, generated)
-        renewed = self._find_renewed(revision, present, generated)
+        lost = kept.lost
+        if revision.release is not fresh.release:
+            lost, intact = set(), intact - find_renewed(revision.list_all(), list_values(fresh.list_all()), intact)
+        renewed = self._find_renewed(revision, present, generated - intact) | lost
         if revision.release is fresh.release:
-            elsewhere = find_passwords_elsewhere(revision.release.objects, revision.random)
-            generated = random | elsewhere | (generated - renewed)
-            before = [item for release in self._current for item in release.objects] if self._current else self._members
-            titles = set(map(title_of, (*before, *running)))
-            renewed |= {(title, path) for title, path in elsewhere if title in titles}
+            generated = random | (generated - renewed)
         release = revision.release
         assert release.state  # noqa: S101  it is new, or one of sloth's
-        previous = next(filter(self._has_same_inputs, reversed(self._current)), self._current[-1] if self._current else None)
-        former = previous.objects if previous and (history or not running) else running or self._members
+        last = next(filter(self._has_same_inputs, reversed(self._current)), self._current[-1] if self._current else None)
+        former = last.objects if last and (history or not running) else running or self._members
         release = replace(
             release,
             objects=without_needless_restarts(release.objects, former),
             state=replace(release.state, first_apply=history[0].number + 1 if history else 1),
             origin=replace(release.origin, generated=sorted(generated), version=self.version, timeout=self.spec.timeout),
         )
-        return replace(
-            revision, release=release, earlier=[*moved, *self._stored], renewals=self._describe_renewals(revision, renewed)
-        )
+        renewals = self._describe_renewals(revision, renewed, unasked=bool(lost))
+        return replace(revision, release=release, earlier=[*moved, *self._stored], renewals=renewals)
 
     def _read_elsewhere(self) -> list[Release]:
         """Return the addon's revisions in its former namespace. Raises KubernetesError if they have another name."""
@@ -260,12 +277,16 @@ class ChartRelease:
             return renewed
         return renewed - (ignored & read_values(written, self.client).keys())
 
-    def _make_revision(self, sample: Sample, operation: str, number: int) -> Revision:
-        """Return the revision that has the new rendering."""
-        first, second = sample.first, sample.second
+    def _make_revision(self, sample: Sample, operation: str, previous: Sequence[Object]) -> tuple[Revision, KeptValues]:
+        """Return the revision that has the new rendering with the generated values of the `previous` objects."""
+        first, second, number = sample.first, sample.second, sample.revision
+        kept = KeptValues(first.objects, second.objects, previous)
+        is_random = bool(find_random(first.objects, second.objects))
+        second = replace(second, objects=KeptValues(second.objects, first.objects, previous).objects)
+        first = replace(first, objects=kept.objects, details={**first.details, "notes": kept.carry_into(first.details["notes"])})
         definitions, objects, hooks = self._renderer.finish(first.objects)
         random = find_random([*objects, *hooks], self._renderer.finish_all(second.objects))
-        secret = self.source.confidential or bool(self.source.secrets()) or has_written_secrets(self.spec) or bool(random)
+        secret = self.source.confidential or bool(self.source.secrets()) or has_written_secrets(self.spec) or is_random
         state = State(inputs=self._inputs, rendered_as=number, confidential=secret, adopted=operation == "adopt")
         release = Release(
             addon=self.spec.name,
@@ -282,13 +303,13 @@ class ChartRelease:
             blank_fields(first.objects, find_differences(first.objects, second.objects)),
             self._renderer.definitions,
         ]
-        if random and lookups:
+        if is_random and lookups:
             parts.append(lookups)
         states = [earlier.state for earlier in self._installed[-2:]]
         had_secrets = any(not earlier or earlier.confidential for earlier in states)
         adopting = operation != "install" and not any(earlier.succeeded for earlier in self._installed)
         origin = Origin(lookups=keyed_digest(self.key, lookups), chart_version=release.chart_version)
-        return Revision(
+        revision = Revision(
             release=replace(release, state=state, origin=origin),
             definitions=self._renderer.own_definitions(definitions),
             operation=operation,
@@ -296,6 +317,7 @@ class ChartRelease:
             random=random,
             confidential=secret or had_secrets or adopting,
         )
+        return revision, kept
 
     def _repeat(self, fresh: Revision, present: Mapping[SecretKey, str]) -> Revision:
         """Return the revision with the stored rendering of the same inputs, if there is one that still holds.
@@ -321,7 +343,8 @@ class ChartRelease:
         if self._renderer.templates is None:
             return fresh
         first, second = (self._renderer.finish(objects, whole=False)[1] for objects in self._renderer.templates)
-        applied = find_last_applied(self.spec.name, first, second, fresh.release.details.get("config"), self.client)
+        values = fresh.release.details.get("config")
+        applied = find_last_applied(self.spec.name, first, second, values, self.client, seal=self.seal)
         if applied is None:
             return fresh
         objects = [
@@ -335,16 +358,6 @@ class ChartRelease:
         # The random values of a new hook would not be those of the old objects.
         hooks = [hook for hook in fresh.release.hooks if fresh.random.get(identify(hook)) in (None, [RANDOM_NAME])]
         return replace(fresh, release=replace(fresh.release, objects=objects, hooks=hooks), random={})
-
-    def _keep_secrets_of_hooks(
-        self, revision: Revision, present: Mapping[SecretKey, str], generated: Collection[SecretKey]
-    ) -> Revision:
-        """Skip install hooks that would replace the password of a volume, if no other object can have their new value."""
-        renewed = {title for title, _ in find_renewed(revision.release.hooks, present, generated)}
-        others = [item for item in revision.list_written() if title_of(item) not in renewed]
-        if not renewed or any(identify(item) in revision.random for item in others) or not self._find_volumes(revision):
-            return revision
-        return replace(revision, kept_hooks=renewed)
 
     def _find_generated_earlier(self, present: Mapping[SecretKey, str]) -> set[SecretKey]:
         """Return the keys that were generated before. A chart that looks them up renders the same values twice."""
@@ -376,13 +389,14 @@ class ChartRelease:
         leaving = {key: value for (title, key), value in stored.items() if title not in titles and (title, key) in generated}
         return {(title, key): leaving[key] for title, key in random if key in leaving} | stored
 
-    def _describe_renewals(self, revision: Revision, renewed: Collection[SecretKey]) -> list[AddonLoss]:
+    def _describe_renewals(self, revision: Revision, renewed: Collection[SecretKey], *, unasked: bool) -> list[AddonLoss]:
         if not renewed:
             return []
         deployed = self._current[0] if self._current else None
-        unasked = deployed is not None and deployed.succeeded and self._has_same_inputs(deployed)
+        is_unedited = deployed is not None and deployed.succeeded and self._has_same_inputs(deployed)
         # An adoption promises to renew nothing. So does a changed `lookup` if the generated keys are unknown.
-        promised = bool(revision.adoption) or (unasked and deployed is not None and deployed.origin.generated is None)
+        is_unknown = is_unedited and deployed is not None and deployed.origin.generated is None
+        promised = unasked or is_unknown or bool(revision.adoption)
         return describe_renewals(revision.list_written(), renewed, self._find_volumes(revision), promised=promised)
 
     def _find_volumes(self, revision: Revision) -> list[str]:

@@ -18,6 +18,7 @@ from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
     from sloth.kube import Client
+    from sloth.kube.applying.redact_secrets import Seal
 
 _CHART_LABELS = ("helm.sh/chart", "chart")  # `NAME-VERSION`, with `_` for `+` (helm.sh/docs/chart_best_practices/labels)
 
@@ -42,7 +43,7 @@ def keep_chart_version(wanted: ExternalInstallation, client: Client, warn: Say) 
         return VersionedEntry(spec)
     signed = [release for release in Releases(spec.name, wanted.key, client).read() if release.state]
     succeeded = [release for release in signed if release.succeeded]
-    entry = _from_revision(spec, (succeeded or signed)[-1]) if signed else _from_history(spec, client)
+    entry = _from_revision(spec, (succeeded or signed)[-1]) if signed else _from_history(spec, client, wanted.fetcher.seal)
     warn(f"the spec has no `version`, so it stays at {entry.spec.version}")
     return entry
 
@@ -55,10 +56,10 @@ def _from_revision(spec: AddonSpec, release: Release) -> VersionedEntry:
     return VersionedEntry(replace(spec, version=release.chart_version), "" if is_confirmed else release.state.inputs)
 
 
-def _from_history(spec: AddonSpec, client: Client) -> VersionedEntry:
+def _from_history(spec: AddonSpec, client: Client, seal: Seal | None) -> VersionedEntry:
     chosen = ApplySet(set_name(spec.name), SPACE)
     history = client.manifests.history(chosen.name, SPACE)
-    versions = _list_labelled_versions(spec, public_objects(history[0], chosen) if history else ())
+    versions = _list_labelled_versions(spec, public_objects(history[0], chosen, seal) if history else ())
     if len(versions) != 1:
         raise missing_version(spec)
     return VersionedEntry(replace(spec, version=versions.pop()))

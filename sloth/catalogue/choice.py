@@ -37,6 +37,7 @@ from sloth.catalogue.ui import ui_facts
 from sloth.contracts.secret_ref import resolve
 from sloth.errors import ConfigError
 from sloth.mesh.wireguard import DEFAULT_MTU
+from sloth.model.addon_plan import AddonLoss
 from sloth.model.addon_settings import ServiceWait
 from sloth.model.artifact import Delivery, Need
 from sloth.model.autoscaling import AUTOSCALER, scales_on_nodes
@@ -155,6 +156,7 @@ class Chosen:
         customized = bool(self.spec.values.get("chart"))
         notes: list[str] = []
         warnings: list[str] = []
+        losses: list[AddonLoss] = []
 
         @cache
         def objects(client: Client, *, again: bool = False) -> Sequence[dict[str, Any]]:
@@ -177,7 +179,13 @@ class Chosen:
                 render_with = partial(live.objects, delivery, key=key, secrets=True)
                 present = read_rendered_secrets(self.name, lambda reveal: render_with(reveal=reveal), fetcher.replaced, client)
                 fetcher.offer_present(self.spec, present)
-            return live.objects(delivery, key=key, secrets=True, chart=chart, reveal=partial(fetcher.secret, self.spec))
+            reveal = partial(fetcher.secret, self.spec)
+            found = live.objects(delivery, key=key, secrets=True, chart=chart, reveal=reveal)
+            if self.name != "velero":
+                return found
+            from sloth.catalogue.velero import with_password
+
+            return with_password(found, self._secret("secretKey", reveal), key, client, warn=warnings.append, losses=losses)
 
         return Installation(
             name=self.name,
@@ -186,6 +194,8 @@ class Chosen:
             values=self.spec.values.get("chart"),
             notes=notes,
             warnings=warnings,
+            losses=losses,
+            seal=fetcher.seal,
             spec=self.spec,
             version=version,
             probes=[*map(self.addon.probe, self.addon.ready)],

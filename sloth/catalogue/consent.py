@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import threading
 from collections.abc import Callable, Collection, Sequence
 
@@ -81,14 +80,8 @@ def describe_losses(addons: AddonLosses) -> list[str]:
     lines = []
     for name, losses in addons.items():
         lines += [f"addon {name}:", *(f"  {loss.text}" for loss in losses)]
-        lines += [_offer_ignore(name, loss) for loss in losses if loss.ignorable]
     has_secrets = any(loss.kind == "Secret" for losses in addons.values() for loss in losses)
     return [*lines, _KEEP_VALUE] if has_secrets else lines
-
-
-def _offer_ignore(addon: str, loss: AddonLoss) -> str:
-    rule = f"{{kind: {loss.kind}, name: {loss.name}, fields: {json.dumps(loss.ignorable)}}}"
-    return f"  To keep what the cluster has, add to {addon} in spec.addons: ignore: [{rule}]"
 
 
 def refuse_addons(addons: AddonLosses, *, late: bool = False) -> KubernetesError:

@@ -67,7 +67,7 @@ class ExternalAddon:
         spec, version, key = wanted.spec, wanted.version, wanted.key
         self._name, self._version, self._key, self._client, self._earlier = spec.name, version, key, client, earlier
         self._namespace = spec.namespace or DEFAULT
-        self._spec = spec
+        self._spec, self._seal = spec, wanted.fetcher.seal
         self._release = ReleaseIdentity.of(spec)
         self._warnings: list[str] = []
         entry = keep_chart_version(wanted, client, self._warnings.append)
@@ -82,7 +82,7 @@ class ExternalAddon:
         self._revision: Revision | None = None
         if source.chart:
             self._chart = ChartRelease(
-                spec, version, source, source.chart, key, client, earlier.definitions, wanted.fetcher.samples
+                spec, version, source, source.chart, key, client, earlier.definitions, wanted.fetcher.samples, self._seal
             )
             self._revision = self._chart.resolve()
             entry.check(self._revision.release)
@@ -176,7 +176,7 @@ class ExternalAddon:
             try:
                 # With its Namespace among them, objects in it are not sent as dry runs, which would fail.
                 sent = [namespace, *now] if extra else now
-                proposal = plan_set(self._name, self._version, sent, self._client, say, take_over=take_over)
+                proposal = plan_set(self._name, self._version, sent, self._client, say, seal=self._seal, take_over=take_over)
                 break
             except (SlothError, ManyErrors) as error:
                 later += self._postponed(flat([error]), now, hooks_pending=hooks_pending)

@@ -2,26 +2,28 @@
 
 from __future__ import annotations
 
+import base64
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from sloth.catalogue.placement import Identity, identify, look_up, name_of
+from sloth.catalogue.placement import identify, look_up, name_of
 from sloth.catalogue.render import LABEL, RELEASE_NAME
-from sloth.catalogue.renderings import RANDOM_NAME, Path, find_random, get_field, path_text
+from sloth.catalogue.renderings import RANDOM_NAME, find_random, get_field
 from sloth.catalogue.source import Object
 from sloth.kube.applying.difference import is_secret
 from sloth.kube.losses.objects import is_custom
 from sloth.kube.losses.stateful_sets import claim_pattern
 from sloth.kube.resource import title_of
 from sloth.kube.secret_data import as_stored
-from sloth.model.redaction import is_secret_name
 
 if TYPE_CHECKING:
     from sloth.kube import Client
 
 SecretKey: TypeAlias = tuple[str, str]  # title of the Secret, and a key of it; of another object, title and path
 _RELEASE_LABELS = (LABEL, "app.kubernetes.io/instance", "release")
+_MIN_PASSWORD = 8  # bytes; a shorter value may occur in another value by chance
 _LASTING_VOLUMES = ("hostPath", "nfs", "iscsi")  # their data outlives the pod without a claim
 
 
@@ -53,21 +55,26 @@ def find_generated(first: Sequence[Object], second: Sequence[Object]) -> set[Sec
     return found
 
 
-def find_passwords_elsewhere(objects: Sequence[Object], random: Mapping[Identity, Sequence[Path]]) -> set[SecretKey]:
-    """Return title and path of the `random` fields outside of Secrets that are named like a password."""
+def find_renewed(objects: Sequence[Object], present: Mapping[SecretKey, str], generated: Collection[SecretKey]) -> set[SecretKey]:
+    """Return the `generated` keys that lose their `present` value when these objects are written.
+
+    A key such as a URL loses nothing if it still contains the unchanged value of another generated key.
+    """
+    titles, wanted = set(map(title_of, objects)), list_values(objects)
+    changed = {key for key in generated if key[0] in titles and key in present and wanted.get(key) != present[key]}
+    staying = [_decode(present[key]) for key in generated if key in present and wanted.get(key) == present[key]]
+    passwords = [value for value in staying if len(value) >= _MIN_PASSWORD]
     return {
-        (title_of(item), path_text(path))
-        for item in objects
-        if not is_secret(item)
-        for path in random.get(identify(item), ())
-        if "metadata" not in path and any(is_secret_name(str(step).strip("[]")) for step in path)
+        key
+        for key in changed
+        if not any(password in _decode(present[key]) and password in _decode(wanted.get(key, "")) for password in passwords)
     }
 
 
-def find_renewed(objects: Sequence[Object], present: Mapping[SecretKey, str], generated: Collection[SecretKey]) -> set[SecretKey]:
-    """Return the `generated` keys that lose their `present` value when these objects are written."""
-    titles, wanted = set(map(title_of, objects)), list_values(objects)
-    return {key for key in generated if key[0] in titles and key in present and wanted.get(key) != present[key]}
+def _decode(value: str) -> bytes:
+    with suppress(ValueError):
+        return base64.b64decode(value)
+    return b""
 
 
 def find_volumes(addon: str, objects: Sequence[Object], client: Client) -> list[str]:

@@ -29,7 +29,6 @@ if TYPE_CHECKING:
 
 _TOKEN = "kubernetes.io/service-account-token"  # noqa: S105  the type of a Secret
 _CERTIFICATE_KEYS = {"tls.crt", "tls.key", "ca.crt", "ca.key"}  # many charts renew them in each upgrade
-_HOOK = "helm.sh/hook"
 _MAX_PATHS = 5  # in the sentence about a definition
 
 
@@ -170,9 +169,5 @@ def describe_renewals(
         if locks_out:
             text += f", which the data in {', '.join(volumes)} may need"
         needs: Needs = "lose-volumes" if locks_out or promised else "yes"
-        paths = tuple(f"data.{key}" if is_secret(item) else key for key in keys)
-        is_hook = _HOOK in (item["metadata"].get("annotations") or {})  # `ignore` does not cover those
-        found.append(
-            AddonLoss(kind=kind, namespace=namespace, name=name, text=text, needs=needs, ignorable=() if is_hook else paths)
-        )
+        found.append(AddonLoss(kind=kind, namespace=namespace, name=name, text=text, needs=needs))
     return list(dict.fromkeys(found))

@@ -44,7 +44,7 @@ class _Rollback:
 
     def __init__(self, spec: AddonSpec, target: Target, client: Client, seal: Seal, key: str) -> None:
         name = spec.name
-        self._name, self._client, self._ignore = name, client, spec.ignore
+        self._name, self._client, self._ignore, self._seal = name, client, spec.ignore, seal
         chosen = ApplySet(set_name(name), SPACE)
         history = client.manifests.history(chosen.name, SPACE)
         self.stored = read_releases(name, key, client)
@@ -69,7 +69,7 @@ class _Rollback:
         client, stored = self._client, self.stored
         items = (without_placeholders if self.release else without_filled_keys)(self._objects, client)
         sent = keep_ignored(items, self._ignore, client)
-        plan = plan_set(self._name, "", sent, client, lambda _: None, take_over=HELM if stored else ())
+        plan = plan_set(self._name, "", sent, client, lambda _: None, seal=self._seal, take_over=HELM if stored else ())
         return keep_data(plan, client, generated=self._generated if stored else None, strays=find_helm_additions(stored, client))
 
     def _find_renewals(self) -> list[AddonLoss]:

@@ -7,12 +7,14 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from sloth.catalogue.source import Fetcher, Object
+from sloth.model.addon_plan import AddonLoss
 from sloth.model.addon_settings import ServiceWait
 from sloth.model.redaction import find_secrets
 from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
     from sloth.kube import Client
+    from sloth.kube.applying.redact_secrets import Seal
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -23,6 +25,7 @@ class Installation:
     objects: Callable[[Client], Sequence[Object]]
     notes: Sequence[str] = ()  # what `objects` has left out, once it was called
     warnings: Sequence[str] = ()  # like `notes`, but also said when nothing changes
+    losses: Sequence[AddonLoss] = ()  # what `objects` has found beyond the losses of any addon
     version: str = ""
     probes: Sequence[Mapping[str, Any]] = ()
     key: str = ""  # for digests; without it, `objects` may be random and get none
@@ -30,6 +33,7 @@ class Installation:
     again: Callable[[Client], Sequence[Object]] | None = None  # a second rendering, if `objects` may be random
     values: Mapping[str, Any] | None = None  # those of the spec for its chart
     spec: AddonSpec = field(default_factory=lambda: AddonSpec(name=""))  # for `wait`, `timeout` and `ignore`
+    seal: Seal | None = None  # opens its history
 
 
 @dataclass(frozen=True, kw_only=True)

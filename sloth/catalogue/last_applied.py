@@ -21,6 +21,7 @@ from sloth.model.addon_settings import IgnoreRule
 
 if TYPE_CHECKING:
     from sloth.kube import Client
+    from sloth.kube.applying.redact_secrets import Seal
 
 _WORD = re.compile(r"\w{3,}")
 _MIN_SHARED = 0.5  # of the words of a random field that is a text, such as a configuration file with a password
@@ -33,13 +34,14 @@ def find_last_applied(
     values: object,
     client: Client,
     *,
+    seal: Seal | None,
     ignore: Sequence[IgnoreRule] = (),
 ) -> list[Object] | None:
     """Return what was applied last, if the chart and `values` that gave these two renderings could have given it too.
 
     Namespaces and definitions are neither compared nor returned.
     """
-    applied = _read_last_applied(addon, client)
+    applied = _read_last_applied(addon, client, seal)
     if applied is None:
         return None
     one, other, stored = (_make_comparable(without_ignored(objects, ignore), client) for objects in (first, second, applied))
@@ -52,13 +54,13 @@ def _make_comparable(objects: Sequence[Object], client: Client) -> list[Object]:
     return without_placeholders([as_stored(item) for item in objects if item["kind"] not in KINDS_WITH_CONTENT], client)
 
 
-def _read_last_applied(addon: str, client: Client) -> list[Object] | None:
+def _read_last_applied(addon: str, client: Client, seal: Seal | None) -> list[Object] | None:
     """Read the objects from the history, and the values of its Secrets from the cluster. None if something is missing."""
     history = client.manifests.history(set_name(addon), SPACE)
     if not history:
         return None
     found = []
-    for item in public_objects(history[0], ApplySet(set_name(addon), SPACE)):
+    for item in public_objects(history[0], ApplySet(set_name(addon), SPACE), seal):
         keys = list(as_stored(item).get("data") or ()) if is_secret(item) else []
         if keys:
             present = (look_up([item], client)[0] or {}).get("data") or {}

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.apply_set import plan_set, refuse_foreign, retry_until_admitted
+from sloth.catalogue.apply_set import plan_set, read_members, refuse_foreign, retry_until_admitted
 from sloth.catalogue.comparison import Comparison, describe_changes, keyed_digest
 from sloth.catalogue.consent import Consent
 from sloth.catalogue.generated import find_generated, find_renewed, find_volumes, read_values
@@ -19,6 +19,7 @@ from sloth.catalogue.guard import describe_renewals, keep_data, list_losses, nam
 from sloth.catalogue.ignored_fields import keep_ignored, list_ignored_keys, name_unused_rules
 from sloth.catalogue.installation import Earlier, ExternalInstallation, Installation
 from sloth.catalogue.last_applied import find_last_applied
+from sloth.catalogue.placement import look_up
 from sloth.catalogue.readiness import await_all_kinds, await_object, await_probe, describe_held_rollouts
 from sloth.catalogue.source import Object, Say
 from sloth.errors import KubernetesError, NotWorking, SlothError, raise_all
@@ -79,7 +80,7 @@ def _compare(wanted: Installation | ExternalInstallation, client: Client, say: S
         return _load_external(wanted, client, earlier).compare(say)
     objects, renewals = _choose_rendering(wanted, client)
     sent = keep_ignored(objects, wanted.spec.ignore, client)
-    proposal = keep_data(plan_set(wanted.name, wanted.version, sent, client, say), client)
+    proposal = keep_data(plan_set(wanted.name, wanted.version, sent, client, say, seal=wanted.seal), client)
     refuse_foreign(wanted.name, proposal, client)
     for text in wanted.warnings:
         say(f"{wanted.name}: {text}")
@@ -89,7 +90,7 @@ def _compare(wanted: Installation | ExternalInstallation, client: Client, say: S
     digest = keyed_digest(wanted.key, objects) if changing and wanted.key else ""
     described = describe_changes(proposal.changes, confidential=wanted.confidential)
     # Its definitions change only with its version, which the user chooses.
-    losses = (*renewals, *list_losses(proposal, client, narrowing=""))
+    losses = (*renewals, *wanted.losses, *list_losses(proposal, client, narrowing=""))
     plan = AddonPlan(name=wanted.name, version=wanted.version, objects=tuple(described), digest=digest, losses=losses)
     return Comparison(proposal=proposal, plan=plan)
 
@@ -100,12 +101,17 @@ def _choose_rendering(wanted: Installation, client: Client) -> tuple[Sequence[Ob
     second = wanted.again(client) if wanted.again else first
     if first == second:
         return first, []
-    applied = find_last_applied(wanted.name, first, second, wanted.values, client, ignore=wanted.spec.ignore)
+    applied = find_last_applied(wanted.name, first, second, wanted.values, client, seal=wanted.seal, ignore=wanted.spec.ignore)
     if applied is not None:
         return [*(item for item in first if item["kind"] in KINDS_WITH_CONTENT), *applied], []
-    renewed = find_renewed(first, read_values(first, client), find_generated(first, second))
+    from sloth.catalogue.kept_values import KeptValues  # slow to import, and few clusters have such a chart
+
+    previous = [*read_members(wanted.name, client), *filter(None, look_up(first, client))]
+    kept = KeptValues(first, second, previous)
+    renewed = find_renewed(kept.objects, read_values(first, client), find_generated(first, second) - kept.intact) | kept.lost
     renewed -= list_ignored_keys(first, wanted.spec.ignore)
-    return first, describe_renewals(first, renewed, find_volumes(wanted.name, first, client))
+    volumes = find_volumes(wanted.name, first, client)
+    return kept.objects, describe_renewals(kept.objects, renewed, volumes, promised=bool(kept.lost))
 
 
 def _load_external(wanted: ExternalInstallation, client: Client, earlier: Earlier) -> ExternalAddon:

@@ -26,6 +26,7 @@ IF = "sloth.dev/if"
 ITEMS = "sloth.dev/items"
 KEEP = "sloth.dev/keep"  # as `sloth.kube` reads it: pruning leaves the object
 CONFIG = "sloth.dev/config"  # annotation of pods: digest of their ConfigMaps and Secrets
+MARKER_SUFFIX = "-deployed"  # follows an application's name in the ConfigMap that describes its deploy
 _REFERENCE = re.compile(r"\$\{((?:values|images|addon|cluster)\.[^}]*)\}")
 WORKLOADS = ("Deployment", "DaemonSet", "StatefulSet")  # their pods restart when the template changes
 _PODS = ("Deployment", "DaemonSet", "StatefulSet", "Job", "CronJob", "Pod")

@@ -1,4 +1,4 @@
-"""Compares renderings of a chart. The results decide and inform; no value moves from one rendering into another."""
+"""Compares renderings of a chart."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from sloth.catalogue.adoption import Adoption
@@ -11,7 +11,6 @@ from sloth.catalogue.placement import Identity
 from sloth.catalogue.releases import Release
 from sloth.catalogue.renderings import Path
 from sloth.catalogue.source import Object
-from sloth.kube.resource import title_of
 from sloth.model.addon_plan import AddonLoss
 
 
@@ -27,14 +26,12 @@ class Revision:
     random: Mapping[Identity, Sequence[Path]] = field(default_factory=dict)  # fields that get new random values
     confidential: bool = False  # it has or had secrets, or random values, which may be passwords
     renewals: Sequence[AddonLoss] = ()  # generated values that it replaces
-    kept_hooks: Collection[str] = ()  # titles of hooks that do not run, because their Secret exists
     notes: Sequence[str] = ()
     adoption: Adoption | None = None  # the release is Helm's until now
 
     def list_hooks(self, moment: str) -> list[Object]:
         """Return the hooks that run before (`pre`) or after (`post`) the objects are applied."""
-        hooks = [hook for hook in self.release.hooks if f"{moment}-{self.operation}" in events_of(hook)]
-        return [hook for hook in hooks if title_of(hook) not in self.kept_hooks]
+        return [hook for hook in self.release.hooks if f"{moment}-{self.operation}" in events_of(hook)]
 
     def list_all(self) -> list[Object]:
         """Return its objects and all hooks."""

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from sloth.kube import Client
     from sloth.kube.applying.plan import Change
     from sloth.kube.applying.proposal import Proposal
+    from sloth.kube.applying.redact_secrets import Seal
 
 Object: TypeAlias = dict[str, Any]
 Say: TypeAlias = Callable[[str], None]
@@ -89,6 +90,7 @@ class Fetcher(Protocol):
 
     samples: dict[str, Sample]  # by addon: what this run, or the plan that it applies, has rendered
     replaced: Mapping[str, Mapping[str, Any]]  # as in `sloth.model.options.Environment`
+    seal: Seal | None  # opens the addons' histories
 
     def fetch(self, spec: AddonSpec) -> Source:
         """The same content for the whole run. Raises SlothError."""

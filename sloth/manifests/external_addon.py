@@ -42,10 +42,11 @@ class ExternalAddons:
         warn: Callable[[str], None] = lambda _: None,
         replaced: Mapping[str, Mapping[str, Any]] = EMPTY,
         *,
+        seal: Seal | None = None,
         may_restore: Callable[[AddonSpec, str], bool] = lambda _entry, _name: False,
     ) -> None:
         self._may_restore = may_restore
-        self.replaced = replaced
+        self.replaced, self.seal = replaced, seal
         self._present: dict[tuple[str, str], str] = {}  # by addon and variable
         self._below, self._pins, self._cluster, self._warn = below, pins or SourcePins(), cluster or ClusterSpec(name=""), warn
         self.samples: dict[str, Sample] = {}

@@ -51,7 +51,6 @@ class AddonLoss:
     name: str
     text: str
     needs: Needs = ""
-    ignorable: tuple[str, ...] = field(default=(), compare=False)  # paths that `ignore` would keep as they are
     is_question: bool = field(default=False, compare=False)  # a person at a terminal is asked; a script only reads it
 
     def as_dict(self) -> dict[str, str]:

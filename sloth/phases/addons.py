@@ -196,9 +196,28 @@ class DomainOwners:
         return cluster
 
 
+@dataclass(frozen=True)
+class SealRevisions:
+    """A phase that encrypts the revisions of addons that an earlier release has stored."""
+
+    seal: Seal | None
+    title: str = "Addon histories"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        """Encrypt the revisions, if there are any."""
+        server, seal = working_server(cluster), self.seal
+        if seal and cluster.confirm and cluster.record.addons and had_api(server, cluster):
+            from sloth.catalogue.apply_set import list_unsealed_sets, seal_revisions  # slow to import
+
+            order = partial(api_order, server=server, cluster=cluster)
+            if (yield order("read the addons' histories", work=lambda api, _: list_unsealed_sets(api), changes=False)):
+                yield order("encrypt the addons' histories", work=lambda api, _: seal_revisions(api, seal))
+        return cluster
+
+
 def addon_phases(seal: Seal | None, fetcher: Fetcher) -> list[Phase]:
     """List the phases with which `up` applies all addons."""
-    return [Addons(seal, fetcher, is_part_of_up=True), DomainOwners(is_part_of_up=True)]
+    return [Addons(seal, fetcher, is_part_of_up=True), DomainOwners(is_part_of_up=True), SealRevisions(seal)]
 
 
 def _with_image(addon: Chosen, image: str) -> Chosen:

@@ -118,18 +118,17 @@ class RunContext:
     @property
     def tools(self) -> Tools:
         """The adapters for phases."""
-        spec = self.loaded.spec
         return Tools(
-            distribution=registry.distribution(spec.kubernetes.distribution),
+            distribution=registry.distribution(self.loaded.spec.kubernetes.distribution),
             make_key=make_key,
             make_seed=make_seed,
             login_for=self._login_for,
             newest_backup=self._newest_backup,
             backup_sending=self._backup_sending,
-            kept_images=KeptImages(data_root(self.options), spec.name).read,
+            kept_images=KeptImages(data_root(self.options), self.loaded.spec.name).read,
             kept_volumes=KeptCopies(self, rehearse=self.rehearsal is not None),
             transfers=view_transfers(self.adapters.emit),
-            seal=RecordSeal(data_root(self.options), self._seed),
+            seal=self.fetcher.seal,
             fetcher=self.fetcher,
             installer=make_installer(self),
             reach=self._reach(),
@@ -172,7 +171,7 @@ class RunContext:
     @cached_property
     def fetcher(self) -> ExternalAddons:
         """Reads the sources of addons, once for the run."""
-        return make_fetcher(self)
+        return make_fetcher(self, RecordSeal(data_root(self.options), self._seed))
 
     def warn(self, text: str) -> None:
         self.adapters.emit(Event(kind="warning", title=text))

@@ -1,6 +1,7 @@
 """An application, a chart, a managed cluster and a service project of a release can be operated with the current code."""
 
 import base64
+import gzip
 import json
 import os
 import shutil
@@ -56,6 +57,13 @@ def read_contents(client):
     return {(kind, it["metadata"]["name"]): (it["metadata"]["uid"], it.get("spec") or it["data"]) for kind, it in items}
 
 
+def list_readable(client):
+    """Return the kinds of the objects that the addons' histories show without a key."""
+    parts = client.list("configmaps", "kube-system", labels="sloth.dev/history-of")
+    stored = [json.loads(gzip.decompress(base64.b64decode(part["binaryData"]["objects"]))) for part in parts]
+    return {item["kind"] for revision in stored for item in revision["objects"]}
+
+
 def list_planned():
     return [(each["action"], each["kind"], each["name"]) for addon in run("plan")["addons"] for each in addon["objects"]]
 
@@ -87,7 +95,11 @@ class TestApplication:
         assert read_image(client.get("deployments", "shop", "shop")) == f"shop:1@{DIGESTS['shop:1']}"
         assert read_secret(client, "shop-env", "TOKEN") == "sample-second"
 
-    def test_the_history_opens_with_its_sealed_secrets(self, client):
+    @pytest.mark.parametrize("is_upgraded", [False, True])
+    def test_the_history_opens_with_its_sealed_secrets(self, client, is_upgraded):
+        if is_upgraded:
+            run("up --yes")
+            assert list_readable(client) <= {"ConfigMap", "Ingress"}
         assert [each["version"] for each in run("addons history shop")["revisions"]] == ["1", "1", "2"]
         run("app rollback shop --to 1 --secrets --yes")
         assert read_secret(client, "shop-env", "TOKEN") == "sample-first"
@@ -107,6 +119,15 @@ class TestChart:
         assert list_planned() == []
         assert run("up --yes")["changed_addons"] == []
         assert (read_contents(client), client.get("configmaps", "db", "shop")) == before
+
+    def test_up_encrypts_the_history_and_an_edit_keeps_every_generated_value(self, client):
+        before, spec = client.get("configmaps", "db", "shop")["data"], Path("sloth.yaml")
+        assert "ConfigMap" in list_readable(client)
+        run("up --yes")
+        assert list_readable(client) == set()
+        spec.write_text(spec.read_text().replace('"two"', '"three"'))
+        run("up --yes")
+        assert (client.get("configmaps", "db", "shop")["data"], list_readable(client)) == ({**before, "text": "three"}, set())
 
     @pytest.mark.parametrize(("line", "text"), [("up --yes", "three"), ("addons rollback shop --yes", "one")])
     def test_an_upgrade_and_a_rollback_continue_the_revisions_and_keep_the_password(self, client, line, text):

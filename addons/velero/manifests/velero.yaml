@@ -24,11 +24,23 @@ kind: Secret
 metadata:
   name: cloud-credentials
   namespace: velero
+  labels: {velero.io/exclude-from-backup: "true"}  # the password follows from this key
 stringData:
   cloud: |
     [default]
     aws_access_key_id=${values.accessKey}
     aws_secret_access_key=${values.secretKey}
+---
+# Without this Secret, Velero uses a password that all installations share. sloth fills in an empty value.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: velero-repo-credentials
+  namespace: velero
+  labels: {velero.io/exclude-from-backup: "true"}  # backups of objects are not encrypted
+  annotations: {sloth.dev/keep: "true"}
+stringData:
+  repository-password: "${values.password}"
 ---
 apiVersion: apps/v1
 kind: Deployment

@@ -100,7 +100,7 @@ class AsyncManifests:
             done = await carry_out(client, plan.plan, plan.chosen, force=plan.force)
         else:
             note = Note(datetime.now(UTC).isoformat(timespec="seconds"), digest=plan.digest, why=plan.why)
-            done = await recorded(client, plan.plan, plan.chosen, seal, note, force=plan.force)
+            done = await recorded(client, plan.plan, plan.chosen, seal, note, force=plan.force, public=plan.public)
         if wait:
             await wait_current(client, [(await client.resource(each.resource), each.namespace, each.name) for each in done], wait)
         return done

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from sloth.kube._sync.access import who_am_i
 from sloth.kube._sync.apply import carry_out
-from sloth.kube.applying.history import KEPT, Kept, Note, counted, kept_in, noted, pieces, selector
+from sloth.kube.applying.history import KEPT, Kept, Note, SelectPublic, counted, kept_in, noted, pieces, selector
 from sloth.kube.applying.inventory import Entry
 from sloth.kube.applying.plan import ApplySet, Plan
 from sloth.kube.faults import ApiError
@@ -21,7 +21,16 @@ if TYPE_CHECKING:
     from sloth.kube.applying.redact_secrets import Seal
 
 
-def recorded(client: Core, plan: Plan, chosen: ApplySet, seal: Seal, note: Note, *, force: bool = False) -> list[Entry]:
+def recorded(
+    client: Core,
+    plan: Plan,
+    chosen: ApplySet,
+    seal: Seal,
+    note: Note,
+    *,
+    force: bool = False,
+    public: SelectPublic | None = None,
+) -> list[Entry]:
     """Carry the plan out as one more apply of the set; one that changes nothing is not kept. Raises what `carry_out` does."""
     client = client.part_of(note.digest or plan.digest)
     known = history(client, chosen)
@@ -29,7 +38,7 @@ def recorded(client: Core, plan: Plan, chosen: ApplySet, seal: Seal, note: Note,
         return carry_out(client, plan, chosen, force=force)
     number = known[0].number + 1 if known else 1
     entry = replace(counted(note, plan), by=_who(client), author=client.connection.author or find_author())
-    parts = pieces(chosen, number, plan, seal, entry)
+    parts = pieces(chosen, number, plan, seal, entry, public=public)
     # Written before: an apply that broke off half-way can be rolled back.
     for part in parts:
         client.apply(part, force=True)

@@ -99,7 +99,7 @@ class Manifests:
             done = carry_out(client, plan.plan, plan.chosen, force=plan.force)
         else:
             note = Note(datetime.now(UTC).isoformat(timespec="seconds"), digest=plan.digest, why=plan.why)
-            done = recorded(client, plan.plan, plan.chosen, seal, note, force=plan.force)
+            done = recorded(client, plan.plan, plan.chosen, seal, note, force=plan.force, public=plan.public)
         if wait:
             wait_current(client, [(client.resource(each.resource), each.namespace, each.name) for each in done], wait)
         return done

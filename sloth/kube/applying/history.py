@@ -1,8 +1,10 @@
 """The last five applies of a set, kept beside its inventory, so that one of them can be had again.
 
 Each is a ConfigMap `SET.apply-N` (with further ones where the objects do not fit into one): the objects as they were sent,
-compressed. Values of Secrets are taken out of them and kept sealed with sloth's key (`veil`): whoever may read the
+compressed. Values of Secrets are taken out of them and kept sealed with sloth's key: whoever may read the
 ConfigMap, or a backup of etcd, reads none of them, and a rollback that would bring a Secret back needs the key.
+
+An apply that may have a secret anywhere else is then sealed once more as a whole, which gives a document of the same form.
 """
 
 from __future__ import annotations
@@ -11,21 +13,27 @@ import base64
 import gzip
 import json
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import asdict, dataclass, fields, replace
-from typing import Any
+from typing import Any, TypeAlias
 
-from sloth.errors import KubernetesError, UsageError
+from sloth.errors import CredentialsError, KubernetesError, UsageError
+from sloth.kube.applying.difference import is_secret
 from sloth.kube.applying.inventory import set_id
 from sloth.kube.applying.manifests import Manifest
 from sloth.kube.applying.plan import ApplySet, Plan
 from sloth.kube.applying.redact_secrets import Seal, bare, closed, opened, values, whole
 from sloth.kube.wire import Object, dumps
+from sloth.model.redaction import find_secrets
 
 KEPT = 5
 _OF, _NUMBER, _PART, _NOTE = "sloth.dev/history-of", "sloth.dev/apply", "sloth.dev/part", "sloth.dev/note"
 FIRST_PARTS = f"{_OF},{_PART}=0"  # selects the ConfigMaps that have a note
+_WHOLE = "sloth.dev/sealed"  # labels the parts of an apply that is sealed as a whole
+NOT_SEALED = f"{_OF},!{_WHOLE}"  # selects the other parts
 _BYTES = 700_000  # of one ConfigMap; the server takes 1 MiB
+SelectPublic: TypeAlias = Callable[[Sequence[Object]], list[Object]]  # returns what stays readable of a sealed apply
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,25 +73,55 @@ def _about(chosen: ApplySet, number: int) -> str:
     return f"apply {number} of {set_id(chosen.name, chosen.namespace)}"
 
 
-def pieces(chosen: ApplySet, number: int, plan: Plan, seal: Seal, note: Note) -> list[Object]:
-    """The ConfigMaps of one apply."""
+def pieces(chosen: ApplySet, number: int, plan: Plan, seal: Seal, note: Note, *, public: SelectPublic | None) -> list[Object]:
+    """The ConfigMaps of one apply. Without `public`, it is sealed as a whole only if a credential is seen outside a Secret."""
     pairs = [(each.object, each.where) for each in plan.changes if each.object is not None]
     taken = values([item for item, _ in pairs])
     sealed = base64.b64encode(closed(taken, seal, _about(chosen, number))).decode() if taken else ""
     content = {"objects": [bare(item) for item, _ in pairs], "where": [where for _, where in pairs], "sealed": sealed}
     packed = gzip.compress(dumps(content), mtime=0)
-    pieces = [packed[at : at + _BYTES] for at in range(0, len(packed), _BYTES)]
-    return [_piece(chosen, number, at, piece, note) for at, piece in enumerate(pieces)]
+    if public is None and not any(any(find_secrets(item, certain=True)) for item, _ in pairs if not is_secret(item)):
+        return _split(chosen, number, packed, note, is_sealed=False)
+    readable = public([bare(item) for item, _ in pairs]) if public else []
+    return _split(chosen, number, _seal_whole(packed, readable, seal, _about(chosen, number)), note, is_sealed=True)
 
 
-def _piece(chosen: ApplySet, number: int, at: int, piece: bytes, note: Note) -> Object:
-    labels = {_OF: set_id(chosen.name, chosen.namespace), _NUMBER: str(number), _PART: str(at)}
-    name = f"{chosen.name}.apply-{number}" + (f".{at}" if at else "")
-    made = {
-        "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": chosen.namespace, "labels": labels},
-        "binaryData": {"objects": base64.b64encode(piece).decode()},
-    }  # fmt: skip
-    return made if at else noted(made, note)
+def seal_stored(kept: Kept, chosen: ApplySet, seal: Seal, public: SelectPublic) -> tuple[list[Object], list[Object]]:
+    """Return the ConfigMaps to write, in order, and then those to delete, so that a stored apply is sealed as a whole.
+
+    The first part is written last, and decides which other parts are read. So an interruption damages nothing.
+    """
+    outdated = [part for part in kept.parts if not _is_sealed(part)]
+    if _is_sealed(kept.parts[0]):
+        return [], outdated
+    packed, readable = b"", None
+    with suppress(KubernetesError, KeyError, ValueError):  # a damaged apply stays damaged
+        packed = _join(kept)
+        readable = public(public_objects(kept, chosen))
+    sealed = _seal_whole(packed, readable, seal, _about(chosen, kept.number))
+    parts = _split(chosen, kept.number, sealed, kept.note, is_sealed=True)
+    return parts[::-1], [part for part in outdated if part["metadata"]["name"] != parts[0]["metadata"]["name"]]
+
+
+def _seal_whole(packed: bytes, readable: list[Object] | None, seal: Seal, about: str) -> bytes:
+    content = {"objects": readable, "where": [], "sealed": base64.b64encode(seal.close(packed, about)).decode()}
+    return gzip.compress(dumps(content), mtime=0)
+
+
+def _is_sealed(part: Object) -> bool:
+    return _WHOLE in part["metadata"]["labels"]
+
+
+def _split(chosen: ApplySet, number: int, packed: bytes, note: Note, *, is_sealed: bool) -> list[Object]:
+    parts = []
+    for at, start in enumerate(range(0, len(packed), _BYTES)):
+        labels = {_OF: set_id(chosen.name, chosen.namespace), _NUMBER: str(number), _PART: str(at)}
+        labels |= {_WHOLE: "true"} if is_sealed else {}
+        name = f"{chosen.name}.apply-{number}" + (f".{'sealed-' if is_sealed else ''}{at}" if at else "")
+        metadata = {"name": name, "namespace": chosen.namespace, "labels": labels}
+        data = {"objects": base64.b64encode(packed[start : start + _BYTES]).decode()}
+        parts.append({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "binaryData": data})
+    return [noted(parts[0], note), *parts[1:]]
 
 
 def noted(part: Object, note: Note) -> Object:
@@ -134,21 +172,32 @@ def chosen_one(known: Sequence[Kept], chosen: ApplySet, number: int = 0) -> Kept
 
 def objects(kept: Kept, chosen: ApplySet, seal: Seal) -> list[Manifest]:
     """What was applied then. Raises KubernetesError: damaged (`kube/history-damaged`), or sealed with another key."""
-    bare_ones, where, sealed = _unpack(kept, chosen)
+    bare_ones, where, sealed = _unpack(kept, chosen, seal)
     taken = opened(base64.b64decode(sealed), seal, _about(chosen, kept.number)) if sealed else {}
     return [Manifest(item, f"apply {kept.number}, {at}") for item, at in zip(whole(bare_ones, taken), where, strict=True)]
 
 
-def public_objects(kept: Kept, chosen: ApplySet) -> list[Object]:
-    """The same without the values of Secrets, which needs no key. Raises KubernetesError (`kube/history-damaged`)."""
-    return _unpack(kept, chosen)[0]
+def public_objects(kept: Kept, chosen: ApplySet, seal: Seal | None = None) -> list[Object]:
+    """The same without the values of Secrets. Raises KubernetesError (`kube/history-damaged`).
+
+    Of an apply that is sealed as a whole, this is only the readable selection, unless `seal` opens the apply.
+    """
+    with suppress(KubernetesError, CredentialsError):
+        return _unpack(kept, chosen, seal)[0]
+    return _unpack(kept, chosen, None)[0]
 
 
-def _unpack(kept: Kept, chosen: ApplySet) -> tuple[list[Object], list[str], str]:
+def _join(kept: Kept) -> bytes:
+    parts = [part for part in kept.parts if _is_sealed(part) == _is_sealed(kept.parts[0])]
+    return b"".join(base64.b64decode(part["binaryData"]["objects"]) for part in parts)
+
+
+def _unpack(kept: Kept, chosen: ApplySet, seal: Seal | None) -> tuple[list[Object], list[str], str]:
     try:
-        packed = b"".join(base64.b64decode(part["binaryData"]["objects"]) for part in kept.parts)
-        content: dict[str, Any] = json.loads(gzip.decompress(packed))
-        return content["objects"], content["where"], content["sealed"]
+        content: dict[str, Any] = json.loads(gzip.decompress(_join(kept)))
+        if seal and content["sealed"] and not content["where"]:
+            content = json.loads(gzip.decompress(seal.open(base64.b64decode(content["sealed"]), _about(chosen, kept.number))))
+        return list(content["objects"]), content["where"], content["sealed"]
     except (OSError, EOFError, KeyError, TypeError, ValueError) as error:
         raise KubernetesError(
             "kube/history-damaged",

@@ -13,6 +13,7 @@ from sloth.kube.applying.plan import ApplySet, Change, Plan
 from sloth.kube.wire import Object, dumps
 
 if TYPE_CHECKING:
+    from sloth.kube.applying.history import SelectPublic
     from sloth.kube.losses import Loss
 
 Given: TypeAlias = str | Path | Object | tuple[str, bytes] | Manifest
@@ -28,6 +29,7 @@ class Proposal:
     force: bool = False
     why: str = ""
     saved_digest: str = ""
+    public: SelectPublic | None = None  # if set, the history is encrypted except for what this function selects
 
     @property
     def changes(self) -> tuple[Change, ...]:

@@ -13,6 +13,7 @@ from sloth import registry
 from sloth.contracts.lifecycle import HasKubectl
 from sloth.errors import Interrupted, ManyErrors, SlothError
 from sloth.manifests.external_addon import ExternalAddons
+from sloth.manifests.seal import RecordSeal
 from sloth.manifests.source_pins import SourcePins
 from sloth.model.options import Options
 from sloth.node_setup.state_copy import Caller
@@ -51,12 +52,12 @@ def make_guard(context: OpenRun, *, changes: bool, rehearses: bool, quiet: bool,
     return guard
 
 
-def make_fetcher(context: OpenRun) -> ExternalAddons:
+def make_fetcher(context: OpenRun, seal: RecordSeal) -> ExternalAddons:
     """Make the reader of the addons' sources and secrets."""
     loaded, may_put_back = context.loaded, partial(may_restore, context)
     pins = SourcePins(lock_path(loaded), write=context.rehearsal is None and not context.command.is_preview)
     replaced = loaded.environment.replaced
-    return ExternalAddons(spec_folder(loaded), pins, loaded.spec, context.warn, replaced, may_restore=may_put_back)
+    return ExternalAddons(spec_folder(loaded), pins, loaded.spec, context.warn, replaced, seal=seal, may_restore=may_put_back)
 
 
 @contextmanager

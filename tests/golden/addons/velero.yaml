@@ -18,7 +18,7 @@ spec:
         role: node-agent
       annotations:
         backup.velero.io/backup-volumes-excludes: scratch,host-pods
-        sloth.dev/config: 0d2a9592efac800c
+        sloth.dev/config: 1112e32b1225ac8f
     spec:
       serviceAccountName: velero
       tolerations:
@@ -134,6 +134,7 @@ metadata:
   name: cloud-credentials
   namespace: velero
   labels:
+    velero.io/exclude-from-backup: 'true'
     app.kubernetes.io/managed-by: sloth
     sloth.dev/addon: velero
 stringData:
@@ -141,6 +142,20 @@ stringData:
     [default]
     aws_access_key_id=
     aws_secret_access_key=
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: velero-repo-credentials
+  namespace: velero
+  labels:
+    velero.io/exclude-from-backup: 'true'
+    app.kubernetes.io/managed-by: sloth
+    sloth.dev/addon: velero
+  annotations:
+    sloth.dev/keep: 'true'
+stringData:
+  repository-password: ''
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -161,7 +176,7 @@ spec:
         app.kubernetes.io/name: velero
       annotations:
         backup.velero.io/backup-volumes-excludes: plugins,scratch
-        sloth.dev/config: 0d2a9592efac800c
+        sloth.dev/config: 1112e32b1225ac8f
     spec:
       serviceAccountName: velero
       securityContext:

@@ -4,6 +4,7 @@ import base64
 import gzip
 import json
 import secrets
+from unittest.mock import patch
 
 import pytest
 
@@ -115,4 +116,5 @@ def install_without_release(shop, run_helm, version):
     objects.append({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": shop.name}})
     objects = restarting([labelled(each, shop.name) for each in objects], digest_key(shop.world.state.load()))
     seal = type("Plain", (), {"close": staticmethod(lambda plain, _: plain)})
-    Installer(seal).start([Installation(name=shop.name, version=version, objects=lambda _: objects)], shop.client, print)
+    with patch("sloth.catalogue.apply_set.select_public", None):  # its history was not encrypted as a whole
+        Installer(seal).start([Installation(name=shop.name, version=version, objects=lambda _: objects)], shop.client, print)

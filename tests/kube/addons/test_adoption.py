@@ -132,12 +132,10 @@ def test_other_values_and_version_are_named_and_lead_to_an_upgrade(shop, helm, j
 @pytest.mark.parametrize(
     ("templates", "has_secrets"),
     [
-        ([RANDOM], True),
-        ([RANDOM], False),
         ([SECRET % "{{ .Values.text | default `changeme` }}", CLAIM], True),
         ([SECRET % "{{ .Values.text | default `changeme` }}"], False),
     ],
-    ids=["random", "random-no-revisions", "forgotten-with-volume", "forgotten-no-revisions"],
+    ids=["forgotten-with-volume", "forgotten-no-revisions"],
 )
 def test_yes_replaces_no_password(shop, helm, templates, has_secrets):
     shop.write(*templates)
@@ -149,6 +147,17 @@ def test_yes_replaces_no_password(shop, helm, templates, has_secrets):
     assert shop.password() == password
     bring_up(shop.world.options, yes=True, lose_volumes=True)
     assert shop.password() != password
+
+
+@pytest.mark.parametrize("has_secrets", [True, False])
+def test_upgrade_during_adoption_keeps_a_generated_password(shop, helm, has_secrets):
+    shop.write(RANDOM.replace(', text: "{{ .Values.text }}"', ""), TEXT)
+    helm("--set", "text=one")
+    if not has_secrets:
+        forget_revisions(shop)
+    password = shop.password()
+    up(shop.world)
+    assert (shop.password(), shop.get("configmaps", "shop")["data"]) == (password, {"text": ""})
 
 
 def test_change_by_hand_is_asked_about_unless_it_is_ignored(shop, helm):

@@ -1,21 +1,35 @@
 """The guards of charts that the gate checks: passwords of volumes, values of others, and whole renderings."""
 
+import base64
+import gzip
 import re
 
 import pytest
-import yaml
 
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
-from sloth.errors import UsageError
 from sloth.operations.addons.action_upgrade import roll_back
 from sloth.operations.addons.actions import apply_addons
-from tests.kube.addons.shop import CLAIM, CONFIG, LOOKUP, RANDOM, refusal
+from tests.kube.addons.shop import CLAIM, CONFIG, DEPLOYMENT, LOOKUP, RANDOM, refusal
 from tests.kube.addons.test_chart_losses import SECRET, STATEFUL, as_hook, create_claim, fill, remove
 from tests.kube.addons.test_chart_renderings import ZONES, set_zones
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube
+KEYS = """
+{{- $password := .Values.password | default (randAlphaNum 20) }}
+apiVersion: v1
+kind: Secret
+metadata: {name: db}
+data:
+  password: {{ b64enc $password }}
+  url: {{ printf "postgres://app:%s@%s/shop" $password (.Values.host | default "") | b64enc }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: shop}
+data: {text: key={{ $password }}}
+"""
 SHARED = """
 {{- $password := printf "pw%s" (randAlphaNum 12) }}
 apiVersion: v1
@@ -40,13 +54,11 @@ def test_volume_that_stays_comes_back_with_its_password(shop, secret, volume):
     up(shop.world)
     create_claim(shop)
     shop.specify(values={"text": "upgraded"})
-    if secret == RANDOM:
-        assert "generated value" in refusal(up, shop.world)
-    bring_up(shop.world.options, yes=True, lose_volumes=secret == RANDOM)
     first = shop.password()
+    up(shop.world)
     remove(shop)
     assert [item["metadata"]["name"] for item in shop.client.list("secrets", shop.name, labels="!owner")] == ["db"]
-    shop.specify(values={"text": "upgraded"})
+    shop.specify(values={"text": "added again"})
     up(shop.world)
     assert (shop.password(), shop.revisions(), shop.planned()) == (first, ["deployed"], {})
 
@@ -67,26 +79,43 @@ def test_value_of_somebody_else_is_overwritten_only_with_consent(shop, template,
     assert shop.password() == "default"
 
 
-def test_changed_lookup_asks_and_then_applies_one_rendering(shop, run_helm):
+def test_changed_lookup_keeps_the_password_in_objects_and_hooks(shop, run_helm):
     shop.write(SHARED, ZONES)
     up(shop.world)
     first = shop.password()
     set_zones(shop, "a")
-    with pytest.raises(UsageError) as caught:
-        bring_up(shop.world.options, yes=False)
-    assert "loses the generated value of the key password" in caught.value.detail
-    assert (shop.password(), shop.revisions()) == (first, ["deployed"])
-    up(shop.world)
-    assert re.findall(r"pw\w{12}", run_helm("get", "hooks", shop.name, "-n", shop.name)) == [shop.password()]
+    bring_up(shop.world.options, yes=False)
+    assert (shop.password(), shop.revisions()) == (first, ["superseded", "deployed"])
+    assert re.findall(r"pw\w{12}", run_helm("get", "hooks", shop.name, "-n", shop.name)) == [first]
 
 
-def test_refusal_of_a_regenerated_value_offers_a_rule_that_keeps_it(shop):
-    shop.write(RANDOM, CLAIM)
+@pytest.mark.parametrize("volumes", [[], [CLAIM]], ids=["no volume", "volume"])
+def test_edit_upgrade_and_rollback_keep_generated_keys_until_the_spec_sets_one(shop, volumes):
+    def read():
+        url = base64.b64decode(shop.get("secrets", "db")["data"]["url"]).decode()
+        return shop.password(), url, shop.get("configmaps", "shop")["data"]["text"]
+
+    shop.write(KEYS, DEPLOYMENT, *volumes)
     up(shop.world)
-    first = shop.password()
-    shop.specify(values={"text": "new"})
-    rules = yaml.safe_load(re.search(r"ignore: .*", refusal(up, shop.world))[0])
-    shop.specify(values={"text": "new"}, **rules)
+    first, pods = shop.password(), shop.get("deployments", "db")["spec"]
+    shop.specify(values={"unused": 1})
+    (shop.folder / "Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 2.0.0\n")
     up(shop.world)
+    assert shop.get("deployments", "db")["spec"] == pods
+    shop.specify(values={"host": "new"}, wait=False)
+    up(shop.world)
+    assert (read(), shop.planned()) == ((first, f"postgres://app:{first}@new/shop", f"key={first}"), {})
     roll_back(shop.world.options, shop.name, yes=True)
-    assert shop.password() == first
+    assert read() == (first, f"postgres://app:{first}@/shop", f"key={first}")
+    parts = shop.client.list("configmaps", "kube-system", labels="sloth.dev/history-of")
+    assert first.encode() not in b"".join(gzip.decompress(base64.b64decode(part["binaryData"]["objects"])) for part in parts)
+    shop.specify(values={"password": "chosen"})
+    bring_up(shop.world.options, yes=True, lose_volumes=bool(volumes))
+    assert read() == ("chosen", "postgres://app:chosen@/shop", "key=chosen")
+
+
+def test_yes_does_not_replace_a_key_that_cannot_be_found_again(shop):
+    shop.write(CONFIG % "session={{ randAlphaNum 16 }}")
+    up(shop.world)
+    shop.write(CONFIG % "'cookie {{ randAlphaNum 24 }} rewritten'")
+    assert "loses the generated value of the field data.text" in refusal(up, shop.world)

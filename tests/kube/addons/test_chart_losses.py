@@ -60,24 +60,32 @@ def fill(shop):
     shop.client.patch("secrets", "db", {"stringData": {"password": "only copy"}}, shop.name)
 
 
-@pytest.mark.parametrize("change", ["given", "renamed", "rollback", "deleted"])
+@pytest.mark.parametrize("change", ["given", "rollback"])
 def test_yes_does_not_give_a_volume_another_password(shop, change):
     shop.write(RANDOM, CLAIM)
     up(shop.world)
+    shop.write(SECRET % "given")
     verb = partial(up, shop.world)
-    if change == "given":
-        shop.write(SECRET % "given")
-    elif change == "renamed":
-        shop.write(LOOKUP)
-    elif change == "rollback":
-        shop.specify(values={"text": "new"})
+    if change == "rollback":
         apply_addons(shop.world.options, (), lose_volumes=True)
         verb = partial(roll_back, shop.world.options, shop.name, yes=True)
+    assert f"the data in PersistentVolumeClaim {shop.name}/data" in refusal(verb)
+
+
+@pytest.mark.parametrize("change", ["renamed", "removed", "deleted"])
+def test_volume_keeps_its_password(shop, change):
+    shop.write(RANDOM, CLAIM)
+    up(shop.world)
+    first = shop.password()
+    if change == "renamed":
+        shop.write(LOOKUP)
     else:
         remove(shop)
+    if change == "deleted":
         shop.client.delete("secrets", "db", shop.name)
-        shop.specify(values={"text": "new"})
-    assert f"the data in PersistentVolumeClaim {shop.name}/data" in refusal(verb)
+    shop.specify(values={"text": "new"})
+    up(shop.world)
+    assert shop.password("kept" if change == "renamed" else "db") == first
 
 
 def test_kept_volume_keeps_a_password_that_is_in_no_secret(shop):
@@ -86,18 +94,8 @@ def test_kept_volume_keeps_a_password_that_is_in_no_secret(shop):
     first = shop.get("configmaps", "shop")["data"]
     remove(shop)
     shop.specify(values={"text": "other"})
-    assert "generated value" in refusal(up, shop.world)
-    shop.specify()
     up(shop.world)
     assert shop.get("configmaps", "shop")["data"] == first
-
-
-def test_other_values_do_not_give_a_kept_volume_another_password(shop):
-    shop.write(RANDOM, CLAIM)
-    up(shop.world)
-    remove(shop)
-    shop.specify(values={"text": "other"})
-    assert "generated value" in refusal(up, shop.world)
 
 
 def test_password_stays_when_its_database_is_switched_off(shop):
@@ -109,7 +107,7 @@ def test_password_stays_when_its_database_is_switched_off(shop):
     up(shop.world)
     assert shop.planned() == {}
     shop.write(CONFIG % "one", RANDOM, STATEFUL)
-    assert "generated value" in refusal(up, shop.world)
+    up(shop.world)
     remove(shop)
     assert shop.password() == first
 
@@ -187,9 +185,11 @@ def test_chart_of_the_catalogue_keeps_the_password_of_its_volume(admin, real_hel
 
     name, namespace = "kyverno", "catalogue-passwords"
     first = install(LOOKUP, RANDOM, CLAIM)
-    assert "generated value" in refusal(lambda: install(LOOKUP, RANDOM, CLAIM, text="new"))
+    password = admin.get("secrets", "db", namespace)["data"]["password"]
+    install(LOOKUP, RANDOM, CLAIM, text="new")
+    assert admin.get("secrets", "db", namespace)["data"] == {"password": password, "text": "bmV3"}
     number = admin.manifests.history(set_name(name), SPACE)[0].number
-    install(LOOKUP, RANDOM, CLAIM, text="new", lose_data=True)
+    install(LOOKUP, SECRET % "given", CLAIM, lose_data=True)
     renewed = admin.get("secrets", "db", namespace)
     rollback = partial(go_back, seal=KeySeal(tmp_path), key="", consent=Consent(confirm=print))
     assert f"the data in PersistentVolumeClaim {namespace}/data" in refusal(

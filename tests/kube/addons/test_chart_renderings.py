@@ -14,7 +14,7 @@ from sloth.cluster.up_action import bring_up
 from sloth.errors import StateError
 from sloth.operations.addons.actions import remove_addon
 from sloth.operations.health.drift_action import show_drift
-from tests.kube.addons.shop import CLAIM, CONFIG, DEPLOYMENT, LOOKUP, RANDOM, refusal
+from tests.kube.addons.shop import CLAIM, CONFIG, DEPLOYMENT, LOOKUP, RANDOM
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube
@@ -39,11 +39,13 @@ def set_zones(shop, text, **annotations):
     shop.client.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": {"text": text}}, shop.name)
 
 
-def test_yes_does_not_let_a_lookup_renew_the_password_of_a_volume(shop):
+def test_lookup_does_not_renew_the_password_of_a_volume(shop):
     shop.write(RANDOM, ZONES, CLAIM)
     up(shop.world)
+    first = shop.password()
     set_zones(shop, "a")
-    assert f"the data in PersistentVolumeClaim {shop.name}/data" in refusal(up, shop.world)
+    up(shop.world)
+    assert (shop.password(), shop.get("configmaps", "shop")["data"]) == (first, {"text": "false"})
 
 
 def test_lookup_reaches_a_salted_hash_and_outdates_a_plan(shop, tmp_path):
@@ -101,7 +103,7 @@ def test_order_is_not_random_and_a_saved_plan_has_its_rendering(shop, tmp_path):
     shop.specify(values={"text": "new"})
     saved = tmp_path / "saved.plan"
     (addon,) = show_plan(shop.world.options, out=saved).data["addons"]
-    assert [change["name"] for change in addon["objects"] if change["random"]] == ["db"]
+    assert [change["name"] for change in addon["objects"] if change["random"]] == []
     (applied,) = bring_up(shop.world.options, yes=False, plan=saved).data["addons"]
     assert applied["objects"] == addon["objects"]
     assert shop.password() not in saved.read_text()
@@ -121,8 +123,10 @@ def test_revision_of_an_earlier_sloth_stays_and_keeps_its_password(shop, monkeyp
         patch.setattr(ChartRelease, "with_baseline", with_fingerprint)
         up(shop.world)
     assert shop.planned() == {}
+    first = shop.password()
     set_zones(shop, "a")
-    assert "generated value" in refusal(up, shop.world)
+    up(shop.world)
+    assert (shop.password(), len(shop.revisions())) == (first, 2)
 
 
 @pytest.mark.parametrize("then", ["up", "remove"])

@@ -9,7 +9,7 @@ from sloth.errors import ConfigError, KubernetesError, UsageError
 from sloth.kube import Client
 from sloth.operations.addons.action_upgrade import roll_back
 from sloth.operations.addons.actions import apply_addons, remove_addon
-from tests.kube.addons.shop import CLAIM, CONFIG, DEPLOYMENT, HOOK, RANDOM, install_without_release, refusal
+from tests.kube.addons.shop import CLAIM, CONFIG, DEPLOYMENT, HOOK, RANDOM, install_without_release
 from tests.kube.addons.test_chart_guards import SHARED
 from tests.kube.addons.test_chart_losses import as_hook
 from tests.kube.addons.test_sources import CHART, packed
@@ -118,7 +118,7 @@ def test_ignored_fields_are_no_drift_and_outlive_upgrade_and_rollback(shop, real
     assert read() == (0, "db", "two")
 
 
-def test_ignored_password_stays_unless_a_hook_would_get_another(shop):
+def test_ignored_password_stays_and_reaches_a_hook(shop, run_helm):
     ignore = [{"kind": "Secret", "fields": ["data.password"]}]
     shop.write(RANDOM, CLAIM)
     up(shop.world)
@@ -128,7 +128,8 @@ def test_ignored_password_stays_unless_a_hook_would_get_another(shop):
     assert (shop.password(), shop.planned()) == (password, {})
     shop.write(SHARED)
     shop.specify(ignore=ignore)
-    assert "generated value" in refusal(up, shop.world)
+    up(shop.world)
+    assert (shop.password(), password in run_helm("get", "hooks", shop.name, "-n", shop.name)) == (password, True)
 
 
 def test_rollback_goes_to_the_last_or_a_named_revision_whatever_the_spec_says(shop, jobs, run_helm):

@@ -55,7 +55,7 @@ def test_edit_that_cannot_change_an_object_is_no_upgrade(shop):
     assert (shop.password(), shop.revisions()) == (first, ["deployed"])
     write(shop.folder, {"files/text": "two"})
     up(shop.world)
-    assert (shop.get("configmaps", "shop")["data"]["text"], shop.password() == first) == ("two", False)
+    assert (shop.get("configmaps", "shop")["data"]["text"], shop.password() == first) == ("two", True)
 
 
 def test_document_that_a_template_reads_still_arrives(shop):
@@ -74,7 +74,7 @@ def test_other_files_count_only_if_a_template_reads_files():
 
 
 def test_run_without_a_plan_names_the_passwords_that_it_renews(shop, capsys):
-    shop.write(RANDOM)
+    shop.write(RANDOM.replace("randAlphaNum 20", "bcrypt `given`"))
     up(shop.world)
     assert "random" not in capsys.readouterr().err
     shop.specify(values={"text": "new"})
@@ -97,7 +97,7 @@ def test_values_that_change_after_a_failed_install_reach_random_fields(shop, job
 
 
 @pytest.mark.parametrize("text", ["one", "two"])
-def test_adoption_renews_random_fields_only_if_their_values_have_changed(shop, run_helm, text):
+def test_adoption_changes_random_fields_only_if_their_values_have_changed(shop, run_helm, text):
     shop.write(MIXED, LOOKUP, CERTIFICATE)
     write(shop.folder, {"values.yaml": "text: one"})
     install_without_release(shop, run_helm, "folder")
@@ -105,7 +105,7 @@ def test_adoption_renews_random_fields_only_if_their_values_have_changed(shop, r
     shop.specify(values={"text": text})
     up(shop.world)
     assert shop.password().startswith(f"{text}-")
-    assert [each for each in before if shop.password(each) != before[each]] == ([] if text == "one" else ["db", "authority"])
+    assert [each for each in before if shop.password(each) != before[each]] == ([] if text == "one" else ["db"])
     assert up(shop.world)["changed_addons"] == []
 
 

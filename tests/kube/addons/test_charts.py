@@ -21,7 +21,7 @@ from tests.kube.addons.test_verbs import up
 pytestmark = pytest.mark.kube
 
 
-def test_random_values_and_times_change_only_in_an_upgrade_whose_plan_names_them(shop, tmp_path):
+def test_random_values_stay_and_times_change_only_in_an_upgrade_whose_plan_names_them(shop, tmp_path):
     shop.write(RANDOM, CONFIG % '"{{ now | unixEpoch }}", day: "{{ now | date "Jan 2" }}"')
     up(shop.world)
     first = shop.password()
@@ -31,9 +31,9 @@ def test_random_values_and_times_change_only_in_an_upgrade_whose_plan_names_them
     assert (shop.password(), shop.revisions()) == (first, ["deployed"])
     shop.specify(values={"text": "new"})
     (addon,) = show_plan(shop.world.options, out=tmp_path / "saved.plan").data["addons"]
-    assert [each["random"] for each in addon["objects"] if each["kind"] == "Secret"] == [["stringData.password"]]
+    assert [each["kind"] for each in addon["objects"] if each["random"]] == ["ConfigMap"]
     bring_up(shop.world.options, yes=False, plan=tmp_path / "saved.plan")
-    assert shop.password() != first
+    assert shop.password() == first
 
 
 def test_changed_lookup_is_an_upgrade_that_keeps_what_the_chart_looks_up(shop):
@@ -89,9 +89,9 @@ def test_failed_upgrade_can_be_taken_back_or_repeated(shop, monkeypatch):
     up(shop.world)
     assert shop.password() == first
     fail_upgrade()
-    assert shop.planned()["change", "Secret", "db"]["random"] == ["stringData.password"]
+    assert shop.planned()["change", "Secret", "db"]["fields"] == ["data.password", "data.text"]
     up(shop.world)
-    assert shop.password().startswith("two-")
+    assert shop.password() == first.replace("one-", "two-")
 
 
 def test_repeated_hooks_keep_namespace_and_claim_and_replace_a_failed_job(shop, jobs):

@@ -4,15 +4,16 @@ import base64
 import gzip
 import hashlib
 import json
+from functools import partial
 
 import pytest
 
 from sloth.files.yaml_text import yaml_text
 from sloth.kube import Client
 from sloth.kube._sync.history import history, recorded
-from sloth.kube.applying.history import KEPT, Note, chosen_one, objects
+from sloth.kube.applying.history import KEPT, NOT_SEALED, Note, chosen_one, objects, public_objects, seal_stored
 from sloth.kube.applying.plan import ApplySet
-from sloth.manifests.seal import RecordSeal
+from sloth.manifests.seal import KeySeal, RecordSeal
 from sloth.model.secret import Secret
 from sloth.testing.kube import Fault
 from tests.kube.command import command
@@ -163,3 +164,36 @@ def test_rollback_of_an_addon_with_secrets_points_to_its_own_command(fake, tmp_p
             client.manifests.apply(plan, seal=RecordSeal(tmp_path, lambda: Secret("seed of the record")))
     code, _, err = run("rollback", "addon-dns", "--yes")
     assert (code, "sloth addons rollback dns" in err) == (15, True), err
+
+
+def test_a_credential_outside_a_secret_is_sealed_with_its_revision(run, write, client, space):
+    url = "postgres://shop:Xk29fjq0Zp1m@db/shop"
+    write(config("a", url=url))
+    write(config("a"))
+    assert "Xk29fjq0Zp1m" not in read_stored(client, space)
+    assert run("rollback", "app", "--yes")[0] == 0
+    assert client.get("cm", "a", space)["data"] == {"url": url}
+
+
+def read_stored(client, space):
+    parts = client.list("cm", space, labels="sloth.dev/history-of")
+    return "".join(gzip.decompress(base64.b64decode(part["binaryData"]["objects"])).decode() for part in parts)
+
+
+@pytest.mark.parametrize("steps", [1, 4, 7])
+def test_sealing_a_stored_revision_survives_an_interruption(run, write, client, space, monkeypatch, tmp_path, steps):
+    def seal_once(limit):
+        written, deleted = seal_stored(client.manifests.history("app", space)[0], chosen, seal, lambda _: [])
+        writes = [partial(client.apply, part, force=True) for part in written]
+        for step in [*writes, *(partial(client.delete, "cm", part["metadata"]["name"], space) for part in deleted)][:limit]:
+            step()
+        return client.manifests.history("app", space)[0]
+
+    monkeypatch.setattr("sloth.kube.applying.history._BYTES", 120)
+    write(config("a", n="plain"))
+    chosen, seal = ApplySet("app", space), KeySeal(tmp_path)
+    before = objects(client.manifests.history("app", space)[0], chosen, seal)
+    assert objects(seal_once(steps), chosen, seal) == before
+    sealed = seal_once(None)
+    assert (objects(sealed, chosen, seal), public_objects(sealed, chosen)) == (before, [])
+    assert client.list("cm", space, labels=NOT_SEALED) == []

@@ -4,7 +4,6 @@ kind: Secret
 metadata: {name: db}
 data:
   kept: {{ if $old }}{{ $old.data.kept }}{{ else }}{{ randAlphaNum 24 | b64enc }}{{ end }}
-  renewed: {{ randAlphaNum 24 | b64enc }}
 ---
 apiVersion: v1
 kind: ConfigMap
