@@ -17,7 +17,7 @@ from sloth.phases.looks import connect_phases, find_server_phases
 from sloth.phases.lost_pods import ListLostPods
 from sloth.phases.protection import CheckProtections, group_by_cloud
 from sloth.phases.volume_guard import describe_unknown
-from sloth.runtime.confirmation import can_ask, confirm
+from sloth.runtime.confirmation import confirm
 from sloth.runtime.outages import announce_outages
 
 if TYPE_CHECKING:
@@ -60,8 +60,6 @@ def ask_once(
         _refuse_unseen(loss, shown)
     elif not question and not allowed and loss.consenting_addons:
         question = f"Change {', '.join(loss.consenting_addons)}?"
-    if shown is None and not allowed and can_ask(context.options):
-        question = _with_terminal_questions(loss, question)
     if question and not yes:
         confirm(context.options.user, f"{loss.text}{question}")
     elif loss.text and shown is None:
@@ -71,13 +69,6 @@ def ask_once(
         shown = frozenset(digest_losses([loss.text, *unknown]))
         context.options = replace(context.options, shown_losses=shown)
     return shown
-
-
-def _with_terminal_questions(loss: Loss, question: str) -> str:
-    """Extend the prompt with the losses that need confirmation only in an interactive terminal."""
-    asked = [(name, each.text) for name, found in loss.addons.items() for each in found if each.is_question]
-    lines = [f"{name}: {text}" for name, text in asked if text not in question]
-    return "\n".join([*lines, question or "Continue?"]) if lines else question
 
 
 def _require_flag(context: RunContext, loss: Loss, question: str) -> None:

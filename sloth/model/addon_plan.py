@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any, Literal
 
 Needs = Literal["", "yes", "lose-volumes"]  # the option that allows a loss; a confirmation is as good as `--yes`
@@ -51,7 +51,6 @@ class AddonLoss:
     name: str
     text: str
     needs: Needs = ""
-    is_question: bool = field(default=False, compare=False)  # a person at a terminal is asked; a script only reads it
 
     def as_dict(self) -> dict[str, str]:
         return {"kind": self.kind, "namespace": self.namespace, "name": self.name, "text": self.text, "needs": self.needs}

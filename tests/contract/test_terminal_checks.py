@@ -1,0 +1,65 @@
+"""No safety check depends on a terminal: a script never continues where a person would have been asked."""
+
+import re
+
+from tests.suites import ROOT
+
+COVERS = ("sloth/runtime/confirmation.py", "sloth/runtime/waivers.py", "sloth/model/user.py")
+
+PACKAGES = ("sloth", "providers", "distributions", "addons")
+# Whether an output stream is a terminal decides only how text is shown.
+TERMINAL_TEST = re.compile(
+    r"\b(can_ask|can_answer|can_waive|askable_flags|is_terminal_only|is_interactive)\b|(?<!stdout\.)(?<!stderr\.)\bisatty\b"
+)
+# Before you add a module, read docs/decisions/0170-no-terminal-only-checks.md.
+ALLOWED = {
+    "defines the test": (
+        "model/options.py",
+        "model/user.py",
+        "runtime/prompts.py",
+    ),
+    "a script is refused": (
+        "operations/nodes/action_maintenance.py",
+        "runtime/backup_trust.py",
+        "runtime/confirmation.py",
+        "runtime/missing_requirements.py",
+        "runtime/second_spec.py",
+        "runtime/waivers.py",
+    ),
+    "a script gets the default answer": (
+        "cli/init.py",
+        "operations/state/refresh.py",
+    ),
+    "reads a secret, which a script passes in another way": (
+        "cli/kube/verbs/create_config.py",
+        "cli/ui_accounts.py",
+        "contracts/aws_roles.py",
+        "kube/credentials.py",
+        "operations/state/export_keys.py",
+        "operations/support/command.py",
+        "runtime/logins.py",
+        "runtime/operator_keys.py",
+    ),
+    "connects a session to the terminal": (
+        "cli/app/one_off.py",
+        "cli/app/pods.py",
+        "cli/app/psql.py",
+        "cli/dialogue.py",
+        "cli/kube/verbs/exec.py",
+        "ssh/interactive.py",
+    ),
+    "formats output": (
+        "hints.py",
+        "operations/nodes/command_exec.py",
+        "runtime/run_command.py",
+        "terminal/actions_view.py",
+        "terminal/hidden_input.py",
+        "terminal/sentences.py",
+    ),
+}
+
+
+def test_only_the_listed_modules_test_for_a_terminal():
+    files = [path for package in PACKAGES for path in (ROOT / package).rglob("*.py")]
+    found = {path.relative_to(ROOT).as_posix() for path in files if TERMINAL_TEST.search(path.read_text("utf-8"))}
+    assert found == {f"sloth/{name}" for names in ALLOWED.values() for name in names}
