@@ -34,7 +34,7 @@ from sloth.model.secret import Secret
 from sloth.operations.autoscaler import worker
 from sloth.operations.autoscaler.server import serving
 from sloth.operations.autoscaler.stores import NodeStore
-from sloth.runtime import api_transport
+from sloth.runtime import api_transport, prompts
 from sloth.runtime.maintenance.workplace import enter_workplace
 from tests import conftest  # noqa: F401  keeps requests for prices, versions and DNS records off the network
 from tests.bad_day import toy
@@ -214,6 +214,20 @@ def main(address, folder, environment, output, work, *arguments):
 def type_command(_line, words):
     sys.argv = ["sloth", *words]
     app(prog_name="sloth")
+
+
+def type_at_terminal(line, words, answer):
+    """Run a command for a person who gives the same answer to every question."""
+
+    def read_answer(prompt):
+        print(prompt, answer, file=sys.stderr)
+        return f"{answer}\n"
+
+    _keyboard, terminal = os.openpty()
+    with open(terminal) as sys.stdin, pytest.MonkeyPatch.context() as patch:
+        patch.setattr(prompts, "read_answer", read_answer)
+        patch.setattr(prompts.TerminalUser, "is_terminal_only", True)  # although the test collects the output in files
+        type_command(line, words)
 
 
 def maintain(line, copies, secrets):

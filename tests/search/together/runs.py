@@ -90,6 +90,10 @@ class Runs:
         title = f"{computer.name}$ sloth {line}"
         return self.start(title, computer.checkout, computer.environment, "type_command", shlex.split(line), at_change=at_change)
 
+    def type_at_terminal(self, computer, line, answer):
+        title = f"{computer.name}$ sloth {line}"
+        return self.start(title, computer.checkout, computer.environment, "type_at_terminal", shlex.split(line), answer)
+
     def start_on_server(self, work, *arguments, at_change=None):
         """Start maintenance or the autoscaler on the first control-plane node that is on."""
         node = self.world.list_servers()[0]

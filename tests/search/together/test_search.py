@@ -10,6 +10,7 @@ from hypothesis.stateful import run_state_machine_as_test
 from tests.mirrored import newest
 from tests.search.together.actions import Action
 from tests.search.together.machine import Together
+from tests.search.together.scripts import Step, compare_with_terminal, draw_steps
 from tests.search.together.shop import Shop
 
 pytestmark = [pytest.mark.kube, pytest.mark.needs("openssl", "git")]
@@ -57,3 +58,15 @@ def test_random_sequences(shop):
         suppress_health_check=list(HealthCheck),
     )
     run_state_machine_as_test(partial(Together, shop), settings=limits)
+
+
+# Seed 9 has an outdated secret, an outdated checkout and an overlay without a name.
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("seed", range(12) if os.environ.get("SLOTH_EXPLORE") else [9])
+def test_random_sequences_lose_no_more_in_a_script(shop, seed):
+    compare_with_terminal(shop, draw_steps(seed))
+
+
+def test_script_and_terminal_both_remove_what_the_operator_removes(shop):
+    lost = compare_with_terminal(shop, [Step("delete_entry", "blog"), Step("remove_node", who="bob")])
+    assert lost == {"application blog", "node work-2"}
