@@ -171,15 +171,19 @@ def refuse_foreign(addon: str, plan: Proposal, client: Client, *, release: Relea
     if plan.plan.before:
         return
     foreign = [live for _, live in _find_foreign(addon, plan, client) if not (release and release.owns(live))]
-    if foreign:
-        raise KubernetesError(
-            "addons/installed-by-others",
-            f"{addon} is installed already, but not by sloth",
-            detail="\n".join(f"{live['kind']} {live['metadata']['name']}" for live in foreign),
-            hint=_advise_adoption(addon, foreign)
-            or _advise_handover(release, foreign)
-            or f"remove `{addon}` from spec.addons, or delete these objects and run `sloth up`",
-        )
+    if not foreign:
+        return
+    summary = f"{addon} is installed already, but not by sloth"
+    hint = _advise_adoption(addon, foreign) or _advise_handover(release, foreign)
+    if owner := next(filter(None, ((live["metadata"].get("labels") or {}).get(LABEL) for live in foreign)), ""):
+        summary = f"{addon} would take over objects of the addon {owner}"
+        hint = f"if you have renamed `{owner}` in spec.addons, restore its name; otherwise give the new objects other names"
+    raise KubernetesError(
+        "addons/installed-by-others",
+        summary,
+        detail="\n".join(f"{live['kind']} {live['metadata']['name']}" for live in foreign),
+        hint=hint or f"remove `{addon}` from spec.addons, then run `sloth up`",
+    )
 
 
 def _advise_adoption(addon: str, objects: Sequence[Object]) -> str:
@@ -224,7 +228,7 @@ def refuse_takeover(
             "addons/installed-by-others",
             f"{addon} would take over objects of others",
             detail="\n".join(lines),
-            hint=f"give them other names in the source or values of `{addon}`, or delete them and run `sloth up`",
+            hint=f"give them other names in the source or values of `{addon}`, then run `sloth up`",
         )
 
 

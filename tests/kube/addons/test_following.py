@@ -101,6 +101,15 @@ def test_deleted_entry_is_announced_and_uninstalled_only_by_up(installed, fake_c
     assert show_plan(installed.options, exit_code=True).exit == 0
 
 
+def test_renamed_entry_is_refused_without_advice_to_delete_its_objects(installed, fake_client):
+    write(installed, config("orders"), name="store")
+    specify(installed, "store")
+    with pytest.raises(KubernetesError, match="objects of the addon shop") as caught:
+        up(installed)
+    assert "restore its name" in caught.value.hint and "delete" not in caught.value.hint
+    assert list_names(fake_client) == ["orders"]
+
+
 @pytest.mark.parametrize("has_left_earlier", [True, False])
 def test_first_up_after_an_older_release_keeps_what_had_left_the_spec(installed, fake_client, has_left_earlier):
     record = installed.state.load()
