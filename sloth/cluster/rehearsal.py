@@ -52,7 +52,7 @@ from sloth.runtime.artifacts import refuse_unbuildable
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.spec import peek_record
 from sloth.runtime.sync.key_storage import describe_first_storage
-from sloth.runtime.sync.older_spec import warn_of_outdated
+from sloth.runtime.sync.older_spec import digest_overwritten, warn_of_outdated
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
@@ -85,7 +85,8 @@ class Rehearsed:
 
     def as_saved(self) -> SavedPlan:
         content = saved(self.loaded, revision=self.revision, version=self.version, plan=self.plan, world=self.world)
-        return replace(content, edits=self.edits, unread_secrets=dict(self.fetcher.plan_secrets.unread))
+        overwritten = digest_overwritten(self.loaded, self.cluster.record)
+        return replace(content, edits=self.edits, overwritten=overwritten, unread_secrets=dict(self.fetcher.plan_secrets.unread))
 
 
 def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = (), *, repeating: SavedPlan | None = None) -> Rehearsed:

@@ -24,8 +24,11 @@ def changed_inputs(then: SavedPlan, now: SavedPlan) -> list[str]:
         found.append(
             "artifacts: sloth.lock " + ("is new" if not then.artifacts else "has changed" if now.artifacts else "is gone")
         )
-    found += [f"spec: {path} was applied with another value since" for path in now.edits if path not in then.edits]
-    return found
+    reverted = [path for path in now.edits if path not in then.edits]
+    # A value that the plan changes anyway may have been edited too, and the plan's reviewer has not seen that edit.
+    edited = [path for path, value in now.overwritten.items() if then.overwritten.get(path, value) != value]
+    reverted += [path.removeprefix("spec.") for path in edited]
+    return [*found, *(f"spec: {path} was applied with another value since" for path in dict.fromkeys(reverted))]
 
 
 def describe_changes(then: SavedPlan, now: SavedPlan) -> list[str]:

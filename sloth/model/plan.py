@@ -106,6 +106,7 @@ class SavedPlan:
     renderings: str = ""  # of the charts that get a new revision, encrypted with a key from the record
     build: str = ""  # digest of sloth's code: two commits can have the same version
     edits: Sequence[str] = ()  # paths at which the spec differs from the applied one
+    overwritten: Mapping[str, str] = field(default_factory=dict)  # path -> keyed digest of the applied value that changes
     unread_secrets: Mapping[str, UnreadSecret] = field(default_factory=dict)  # see sloth.manifests.plan_secrets
 
     @property

@@ -75,6 +75,17 @@ def test_every_command_names_the_change_and_stops(world, behind, monkeypatch):
     assert desktop.record == record
 
 
+def test_saved_plan_overrides_only_the_edit_that_it_has_shown(world, behind):
+    laptop, desktop = behind
+    old = world.spec.read_text()
+    desktop.must("plan --out saved.plan")
+    world.spec.write_text(old.replace("last: 2", "last: 40"))
+    laptop.must("up")
+    world.spec.write_text(old)
+    error = desktop.fails("up saved.plan")
+    assert (error["code"], error["detail"]) == ("plan/moved", "spec: backup.keep.last was applied with another value since")
+
+
 def test_without_git_only_a_directory_that_had_the_edit_takes_it_back(world, behind):
     laptop, desktop = behind
     old = world.spec.read_text()

@@ -127,7 +127,15 @@ def _open_copy(loaded: Loaded, record: Record, key: Secret, applied: Mapping[str
 
 def list_unapplied(loaded: Loaded, record: Record) -> list[str]:
     """List the paths at which the spec and its files differ from what was applied. Raises StateError."""
-    return _list_changed(*_digest_both(loaded, record, record.mesh_seed, is_any, loaded.raw)) if record.mesh_seed else []
+    return list(digest_overwritten(loaded, record))
+
+
+def digest_overwritten(loaded: Loaded, record: Record) -> dict[str, str]:
+    """Map each path that `up` would change to the digest of the applied value, or to "" if it has none. Raises StateError."""
+    if not record.mesh_seed:
+        return {}
+    before, after = _digest_both(loaded, record, record.mesh_seed, is_any, loaded.raw)
+    return {path: before.get(path, "") for path in _list_changed(before, after)}
 
 
 def describe_undone(edits: Sequence[SpecEdit]) -> list[str]:
