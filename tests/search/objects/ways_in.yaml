@@ -71,6 +71,10 @@
     applications/switch, cli/app/one_off, cli/app/pods, fleet/plans/applications]
 - reason: They write only the Pod Security level of an application's namespace, and the admission policy for the owners of domains.
   modules: [applications/addon, applications/namespace_level, applications/owners]
+- reason: It replaces a service project's signing key after a restore. See tests/micro/real/test_restored_keys.py.
+  modules: [backup/project_keys]
+- reason: It deletes only the volume snapshots that `down` has listed.
+  modules: [cluster/snapshots]
 - reason: It creates one StorageClass, and changes an annotation of another. See tests/managed/flows/test_default_class.py.
   modules: [managed/default_class]
 - reason: It adds and removes only the finalizer of the user's own controller.
@@ -82,6 +86,7 @@
             operations/backup/namespace/write]
 - reason: They change events in a broker, and no object. See tests/micro/real/test_events_command.py.
   commands: [micro events list, micro events retry, micro events discard]
+  modules: [operations/micro/events]
 - reason: It changes only its own throw-away cluster.
   commands: [backup drill]
   modules: [operations/backup/drill/confine, operations/backup/drill/phases]
