@@ -20,6 +20,7 @@ import msgspec
 from sloth.applications.application import Application
 from sloth.catalogue.source import Object, Say
 from sloth.errors import SlothError, StateError
+from sloth.files.prepared_types import prepare
 from sloth.model.bookkeeping import bookkeeping
 from sloth.model.event import Activity
 from sloth.model.last_write import last_write
@@ -57,7 +58,7 @@ def name_journal(name: str) -> str:
 def parse_journal(item: Object | None) -> Journal:
     """Return an empty journal if the ConfigMap is missing or damaged."""
     try:
-        return msgspec.json.decode(((item or {}).get("data") or {}).get("journal", ""), type=Journal)
+        return msgspec.json.decode(((item or {}).get("data") or {}).get("journal", ""), type=prepare(Journal))
     except msgspec.MsgspecError:
         return Journal()
 

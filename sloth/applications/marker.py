@@ -21,6 +21,7 @@ from sloth.applications.service_wait import with_wait
 from sloth.catalogue.placement import identify
 from sloth.catalogue.render import MARKER_SUFFIX, labelled
 from sloth.catalogue.source import Object
+from sloth.files.prepared_types import prepare
 from sloth.model.addon_settings import ServiceWait
 from sloth.model.images import is_image_reference
 
@@ -96,7 +97,7 @@ def without_configuration(data: Mapping[str, str]) -> dict[str, str]:
 def read_configuration(data: Mapping[str, str]) -> Configuration | None:
     """Return None for a marker that an earlier release wrote, or that is damaged."""
     try:
-        return msgspec.json.decode(data.get(CONFIGURATION, ""), type=Configuration)
+        return msgspec.json.decode(data.get(CONFIGURATION, ""), type=prepare(Configuration))
     except msgspec.MsgspecError:
         return None
 

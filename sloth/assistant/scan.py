@@ -10,6 +10,7 @@ from shlex import quote
 import msgspec
 
 from sloth.assistant.answer import Answer
+from sloth.files.prepared_types import prepare
 from sloth.fleet.scope import Scope
 from sloth.fleet.sources import ClusterInfo
 from sloth.fleet.threads import run_detached
@@ -58,7 +59,7 @@ async def read_settings(scope: Scope) -> ScanSpec:
 async def read_nodes(scope: Scope, *, allowed: bool = True) -> NodeScan:
     """The caller has checked the right to it."""
     if allowed and scope.cluster.is_demo:
-        return msgspec.convert(await scope.client.ask(Request("GET", "/demo/scan")), NodeScan)
+        return msgspec.convert(await scope.client.ask(Request("GET", "/demo/scan")), prepare(NodeScan))
     if allowed and scope.cluster.source == "record":
         from sloth.operations.scan.nodes import scan_nodes  # with paramiko and the providers
 

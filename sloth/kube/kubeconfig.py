@@ -18,6 +18,7 @@ from urllib.parse import urlsplit
 import msgspec
 
 from sloth.errors import UsageError
+from sloth.files.prepared_types import prepare
 from sloth.kube.connection import Connection
 from sloth.kube.kubeconfig_fields import broken, content_of
 from sloth.model.secret import Secret
@@ -202,7 +203,7 @@ def merge(documents: Sequence[tuple[dict[str, Any], Path]], files: Sequence[Path
     merged = Kubeconfig()
     for (document, folder), file in zip_longest(documents, files):
         try:
-            found = msgspec.convert(document, _File)
+            found = msgspec.convert(document, prepare(_File))
         except msgspec.ValidationError as error:  # which names types and fields only
             raise broken(str(folder), str(error)) from None
         merged.current = merged.current or found.current or ""

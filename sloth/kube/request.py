@@ -11,6 +11,8 @@ from urllib.parse import unquote, urlencode
 
 import msgspec
 
+from sloth.files.prepared_types import prepare
+
 APPLY_PATCH = "application/apply-patch+yaml"
 _VERBS = {"GET": "get", "HEAD": "get", "POST": "create", "PUT": "replace", "PATCH": "patch", "DELETE": "delete"}
 _CONNECT = frozenset({"exec", "attach", "portforward", "proxy"})
@@ -143,6 +145,6 @@ def _verb(request: Request, name: str, subresource: str) -> str:
 
 def _body(request: Request) -> _Body:
     try:
-        return msgspec.json.decode(request.body, type=_Body) if request.body else _Body()
+        return msgspec.json.decode(request.body, type=prepare(_Body)) if request.body else _Body()
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return _Body()

@@ -12,6 +12,7 @@ from sloth import registry
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.managed import Managed
 from sloth.errors import ConfigError, InternalError
+from sloth.files.prepared_types import prepare
 from sloth.model.managed import GROUP_LABEL, POOL_LABEL, ManagedPlan, NodePool, SeenCluster
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, PoolSpec
@@ -51,7 +52,7 @@ class Layout:
 
 def layout_of(record: Record) -> Layout:
     """The recorded layout; an empty one for a cluster that does not exist."""
-    return msgspec.convert(record.managed, Layout) if record.managed else Layout(version="", addons_version="")
+    return msgspec.convert(record.managed, prepare(Layout)) if record.managed else Layout(version="", addons_version="")
 
 
 def plugins_of(spec: ClusterSpec) -> tuple[Managed, Cloud]:

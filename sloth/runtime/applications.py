@@ -15,6 +15,7 @@ from sloth.errors import Interrupted, SlothError
 from sloth.files.durable import replace_file
 from sloth.files.folders import private
 from sloth.files.paths import cache_dir
+from sloth.files.prepared_types import prepare
 from sloth.health.addons import list_applications
 from sloth.health.applications.observer import ApplicationObserver
 from sloth.health.applications.visit import SECONDS
@@ -71,9 +72,9 @@ def observe_applications(context: RunContext, cluster: Cluster, shared: Mapping[
     path = cache_dir() / "requests" / f"{cluster.spec.name}.json"
     known: list[tuple[str, Tally]] = []
     with suppress(msgspec.MsgspecError):
-        known += msgspec.convert(shared, dict[str, Tally]).items()
+        known += msgspec.convert(shared, prepare(dict[str, Tally])).items()
     with suppress(OSError, msgspec.MsgspecError):
-        known += msgspec.json.decode(path.read_bytes(), type=dict[str, Tally]).items()
+        known += msgspec.json.decode(path.read_bytes(), type=prepare(dict[str, Tally])).items()
     newest = dict(sorted(known, key=lambda pair: pair[1].at))
 
     def observe(client: Client) -> dict[str, Observation]:

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from sloth.files.prepared_types import prepare
 from sloth.security.components import Component, module_version, release_version
 from sloth.security.finding import ScanFinding, Severity, list_some, rank
 
@@ -155,7 +156,7 @@ class _TrivyReport(msgspec.Struct):
 
 def read_trivy_report(content: bytes) -> tuple[str, list[Flaw]]:
     """The same of `trivy image --format json` (aquasecurity/trivy, pkg/types/report.go). Raises ValueError."""
-    report = msgspec.json.decode(content, type=_TrivyReport)
+    report = msgspec.json.decode(content, type=prepare(_TrivyReport))
     if report.SchemaVersion != 2:
         raise ValueError(f"its SchemaVersion is {report.SchemaVersion}, not 2")
     flaws = [Flaw(*msgspec.structs.astuple(each)) for result in report.Results or () for each in result.Vulnerabilities or ()]

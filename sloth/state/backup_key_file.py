@@ -18,6 +18,7 @@ from sloth.backup.certificate import fingerprint, list_replaced
 from sloth.backup.place import Place
 from sloth.backup.record import Keys, keyring, with_keyring
 from sloth.backup.seal import is_sealed, with_seal
+from sloth.files.prepared_types import prepare
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.state import crypt
@@ -50,7 +51,7 @@ def list_key_files(files: Iterable[str], cluster: str) -> list[str]:
 def parse_key_file(text: bytes) -> KeyFile:
     """Parse a file without checking its seal. A damaged file has no readers."""
     try:
-        return msgspec.json.decode(text, type=KeyFile)
+        return msgspec.json.decode(text, type=prepare(KeyFile))
     except (msgspec.MsgspecError, ValueError):
         return KeyFile()
 

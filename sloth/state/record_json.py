@@ -53,10 +53,12 @@ def parse(text: bytes) -> Record:
     """Parse a state of any release. Raises NewerRecord; ValueError, TypeError, KeyError or AttributeError for other input."""
     import msgspec  # not needed by commands that find no state
 
+    from sloth.files.prepared_types import prepare
+
     values = _alive(json.loads(text))
     require_known_schema(values["schema"])
     values = migrate_state(values)
-    record = msgspec.convert(values, Record)
+    record = msgspec.convert(values, prepare(Record))
     if unknown := set(_list_unknown_fields(values, record)):
         raise NewerRecord(f"unknown fields: {', '.join(sorted(unknown))}")
     return record

@@ -15,6 +15,7 @@ import msgspec
 
 from sloth.errors import StateError, UsageError
 from sloth.files.folders import folder_exists, private
+from sloth.files.prepared_types import prepare
 from sloth.kube.connection import Connection
 from sloth.model.secret import Secret
 
@@ -79,7 +80,7 @@ class Vault:
             about, plain = self._unseal(blob)
             if about.get("connection") != name:
                 raise ValueError("it is that of another name")
-            return msgspec.json.decode(plain, type=Connection, dec_hook=_in)
+            return msgspec.json.decode(plain, type=prepare(Connection), dec_hook=_in)
         except Exception as error:
             raise StateError(
                 "kube/vault-sealed",

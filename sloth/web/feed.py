@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 import msgspec
 from starlette.datastructures import State
 
+from sloth.files.prepared_types import prepare
 from sloth.kube import AsyncClient
 from sloth.web.callers import Caller
 from sloth.web.failures import Refusal
@@ -30,7 +31,7 @@ class FeedRequest:
     def parse(self, shape: type[T]) -> T:
         """Return the message as a msgspec Struct. Raises Refusal."""
         try:
-            return msgspec.convert(self.message, shape)
+            return msgspec.convert(self.message, prepare(shape))
         except msgspec.ValidationError as error:
             raise Refusal(
                 422, "web/invalid-request", "the message is not valid", detail=str(error), hint="see /api/docs"

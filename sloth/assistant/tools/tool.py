@@ -12,6 +12,7 @@ import msgspec
 
 from sloth.assistant.answer import Answer
 from sloth.errors import UsageError
+from sloth.files.prepared_types import prepare
 from sloth.fleet.scope import Scope
 
 
@@ -53,7 +54,7 @@ class Tool:
         given = {name: value for name, value in arguments.items() if value is not None}  # models write null for "not given"
         given |= {name: json.dumps(value) for name, value in given.items() if _is_document(value)}  # and JSON unquoted
         try:
-            checked = msgspec.convert(given, self._arguments, strict=False)
+            checked = msgspec.convert(given, prepare(self._arguments), strict=False)
         except msgspec.ValidationError as error:
             hint = f"the arguments of {self.name} are: {', '.join(self._arguments.__struct_fields__) or 'none'}"
             raise UsageError("assistant/bad-call", f"{self.name}: {error}", hint=hint) from None

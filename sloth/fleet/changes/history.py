@@ -21,6 +21,7 @@ import msgspec
 from sloth.errors import UsageError
 from sloth.files.durable import explain_read_errors, explain_write_errors, replace_file
 from sloth.files.folders import private
+from sloth.files.prepared_types import prepare
 from sloth.fleet.changes.draft import Outcome
 from sloth.fleet.changes.manifests import without_managers
 from sloth.kube.applying.plan import entry_of
@@ -86,7 +87,7 @@ class History:
         with explain_read_errors(self._folder):
             for path in self._list_files():
                 with suppress(FileNotFoundError, msgspec.DecodeError), path.open("rb") as file:
-                    changes.append(msgspec.json.decode(file.readline(), type=AppliedChange))
+                    changes.append(msgspec.json.decode(file.readline(), type=prepare(AppliedChange)))
         return changes
 
     def read(self, change: str) -> list[Outcome]:
@@ -94,7 +95,9 @@ class History:
         kept = None
         with explain_read_errors(self._folder), suppress(FileNotFoundError, msgspec.DecodeError):
             if _ID.fullmatch(change):
-                kept = msgspec.json.decode((self._folder / f"{change}.jsonl").read_bytes().partition(b"\n")[2], type=_Kept)
+                kept = msgspec.json.decode(
+                    (self._folder / f"{change}.jsonl").read_bytes().partition(b"\n")[2], type=prepare(_Kept)
+                )
         if kept is None:
             summary = f"this change is not among your last {KEPT}, or has been undone"
             raise UsageError("web/no-change", summary, hint="edit the object to change it back")

@@ -13,6 +13,7 @@ import msgspec
 from sloth.catalogue.helm_storage import DAMAGED, name_secret, unpack_release
 from sloth.catalogue.render import LABEL
 from sloth.errors import KubernetesError
+from sloth.files.prepared_types import prepare
 from sloth.kube import AsyncClient
 from sloth.kube.applying.redact_secrets import HIDDEN
 from sloth.kube.wire import Object
@@ -139,7 +140,7 @@ def decode_revision(secret: Object) -> Stored:
     """A damaged revision is listed as such: it must hide neither itself nor the others."""
     meta, labels = secret["metadata"], secret["metadata"]["labels"]
     try:
-        document = msgspec.convert(unpack_release(secret), Document)
+        document = msgspec.convert(unpack_release(secret), prepare(Document))
         description = hide_values(document.info.description, document)
     except (*DAMAGED, msgspec.ValidationError, RecursionError):
         document, description = Document(), ""

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import msgspec
 from msgspec import Meta
 
+from sloth.files.prepared_types import prepare
 from sloth.fleet.plans.part import refuse_change
 from sloth.fleet.review import Subject
 from sloth.model.change import RunOperation
@@ -211,7 +212,7 @@ class Request:
 
     @property
     def values(self) -> Values:
-        return msgspec.convert(_drop_empty(self.given), Values)
+        return msgspec.convert(_drop_empty(self.given), prepare(Values))
 
     @property
     def title(self) -> str:
@@ -278,7 +279,7 @@ def read_request(change: RunOperation) -> Request:
     for parameter in operation.parameters:
         if parameter.name in given:
             try:
-                checked[parameter.name] = msgspec.convert(given[parameter.name], parameter.type)
+                checked[parameter.name] = msgspec.convert(given[parameter.name], prepare(parameter.type))
             except msgspec.ValidationError as error:
                 raise refuse_change(f"{change.verb} got an invalid value", f"{parameter.name}: {error}") from None
     return Request(operation, checked)

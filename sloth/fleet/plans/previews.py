@@ -12,6 +12,7 @@ from contextlib import ExitStack
 import msgspec
 
 from sloth.errors import SlothError, UsageError
+from sloth.files.prepared_types import prepare
 from sloth.fleet.changes.draft import Draft, Source, refuse_stale
 from sloth.fleet.changes.edit import Edit
 from sloth.fleet.changes.history import History
@@ -90,7 +91,7 @@ class Previews:
             raise _refuse_unknown() from None
         if stored.plan.digest != digest or not stored.origin.means(self._scope.cluster):
             raise _refuse_unknown()
-        return stored, msgspec.json.decode(self._store.read_changes(stored), type=_Content)
+        return stored, msgspec.json.decode(self._store.read_changes(stored), type=prepare(_Content))
 
     def _unwrap(self, content: _Content) -> Source:
         return content.upload or content.edit or content.rollback or Undo(self._history, content.undo)

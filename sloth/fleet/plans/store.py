@@ -22,6 +22,7 @@ import msgspec
 
 from sloth.errors import StateError, UsageError
 from sloth.files.durable import explain_read_errors, explain_write_errors, hold_flock, replace_file
+from sloth.files.prepared_types import prepare
 from sloth.fleet.plans.part import Command, refuse_change
 from sloth.fleet.plans.plan import SHORT, Plan
 from sloth.fleet.scope import Scope
@@ -138,7 +139,7 @@ class PlanStore:
         with explain_read_errors(self._folder):
             for path, _ in self._list_files(prefix):
                 with suppress(FileNotFoundError, msgspec.DecodeError, UnicodeDecodeError):
-                    found.append(msgspec.json.decode(path.read_bytes(), type=StoredPlan))
+                    found.append(msgspec.json.decode(path.read_bytes(), type=prepare(StoredPlan)))
         return [each for each in found if each.plan.expires > now]
 
     def find(self, prefix: str) -> StoredPlan:
@@ -162,7 +163,9 @@ class PlanStore:
 
     def read_mend(self, kept: StoredPlan) -> Mend:
         pairs = msgspec.json.decode(self.read_changes(kept), type=list[tuple[str, Any]])
-        return Mend(title=kept.plan.title, changes=tuple(msgspec.convert(values, _CHANGES[name]) for name, values in pairs))
+        return Mend(
+            title=kept.plan.title, changes=tuple(msgspec.convert(values, prepare(_CHANGES[name])) for name, values in pairs)
+        )
 
     @contextmanager
     def claim(self, prefix: str) -> Iterator[tuple[StoredPlan, int]]:

@@ -16,6 +16,7 @@ from typing import Any
 import msgspec
 
 from sloth.errors import ConfigError, KubernetesError
+from sloth.files.prepared_types import prepare
 from sloth.kube.applying.difference import Field, is_secret
 from sloth.kube.applying.inventory import Entry
 from sloth.kube.applying.manifests import Manifest
@@ -157,7 +158,7 @@ def _edited(name: str, why: str) -> ConfigError:
 def _change(stored: dict[str, Any], mark: str) -> Change:
     entry, fields = Entry(**stored["entry"]), tuple(Field(**each) for each in stored["fields"])
     rest = {key: stored[key] for key in ("where", "predicted", "object", "settled")}
-    losses = msgspec.convert(stored.get("losses", ()), tuple[Loss, ...])
+    losses = msgspec.convert(stored.get("losses", ()), prepare(tuple[Loss, ...]))
     return Change(stored["action"], entry, fields, why=tuple(stored["why"]), mark=mark, losses=losses, **rest)
 
 

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import msgspec
 
+from sloth.files.prepared_types import prepare
 from sloth.files.presence import is_dir
 from sloth.kube.audit.chain import NOTHING, START, Mark
 
@@ -57,7 +58,7 @@ def last_of(path: Path) -> int:
 def read_head(folder: Path) -> Head | None:
     """The head, or None if there is none that can be read. Raises OSError."""
     try:
-        text = msgspec.json.decode((folder / "head").read_bytes(), type=_Text)
+        text = msgspec.json.decode((folder / "head").read_bytes(), type=prepare(_Text))
     except (FileNotFoundError, msgspec.DecodeError, UnicodeDecodeError):
         return None
     return Head(Mark(text.before, text.before_hash or NOTHING), Mark(text.last, text.last_hash or NOTHING))

@@ -9,6 +9,7 @@ import msgspec
 from sloth.config.formats import is_day
 from sloth.errors import UsageError
 from sloth.files import go_yaml
+from sloth.files.prepared_types import prepare
 from sloth.files.yaml_nodes import NotReadable, TooLarge
 from sloth.model.spec import ScanException
 from sloth.security.vulnerabilities import Flaw, read_trivy_report
@@ -37,7 +38,7 @@ def read_exceptions(path: Path) -> list[ScanException]:
     """A YAML list like `spec.scan.exceptions`. Raises UsageError."""
     try:
         documents = [value for value, _ in go_yaml.documents(go_yaml.decoded(_read(path, _MIB)))]
-        entries = [entry for each in documents for entry in msgspec.convert(each, list[_Entry])]
+        entries = [entry for each in documents for entry in msgspec.convert(each, prepare(list[_Entry]))]
     except (OSError, ValueError, NotReadable, TooLarge) as error:
         hint = "write a list whose entries have check, reason, until and perhaps subject"
         raise UsageError("scan/exceptions", f"{path} is not a list of exceptions", detail=str(error), hint=hint) from None

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import msgspec
 
+from sloth.files.prepared_types import prepare
 from sloth.net.requests import Rules, StatusError, read_url
 from sloth.security.components import Component, module_version
 from sloth.security.finding import NotChecked, ScanFinding, list_some
@@ -65,7 +66,7 @@ def _query(url: str, component: Component) -> list[Advisory]:
         query = {"package": {"name": module, "ecosystem": "Go"}, "version": module_version(component)}
         for _ in range(_PAGES):
             headers, body = {"Content-Type": "application/json"}, json.dumps(query).encode()
-            page = msgspec.json.decode(read_url(f"{url}/v1/query", Rules(), headers, body, limit=_LARGEST), type=_Page)
+            page = msgspec.json.decode(read_url(f"{url}/v1/query", Rules(), headers, body, limit=_LARGEST), type=prepare(_Page))
             found += page.vulns
             if not page.next_page_token:
                 break
@@ -84,7 +85,7 @@ def _search_copy(path: Path, components: Sequence[Component], today: date) -> It
         has_kubernetes = has_kubernetes or b'"k8s.io/kubernetes"' in content
         newest = max([newest, *re.findall(rb'"modified": ?"(\d{4}-\d\d-\d\d)', content)])
         if b'"affected"' in content and any(module in content for module in wanted):
-            advisories.append(msgspec.json.decode(content, type=Advisory))
+            advisories.append(msgspec.json.decode(content, type=prepare(Advisory)))
     if not has_kubernetes:
         raise ValueError("it has no advisory about Kubernetes, so it is not that of the ecosystem Go")
     if newest and (today - date.fromisoformat(newest.decode())).days > _STALE:

@@ -15,6 +15,7 @@ from sloth.analytics.samples import Samples
 from sloth.assistant.diagnosis.reader import LogCounts
 from sloth.assistant.probing.pods import Socket
 from sloth.errors import ConnectError, SlothError
+from sloth.files.prepared_types import prepare
 from sloth.fleet import ClusterInfo
 from sloth.fleet.allowed import PATIENCE
 from sloth.fleet.review import GROUP
@@ -184,7 +185,7 @@ class Sources:
             options = replace(self.server.clusters.options, cluster=self.cluster.name_in_source, files=(), env="")
             return await run_detached(lambda: _probe_cluster(options), "probe")
         async with self.server.clusters.open(self.cluster.name, self.caller.actor) as client:
-            return msgspec.convert(await client.ask(wire.Request("GET", "/demo/probe")), Probe)
+            return msgspec.convert(await client.ask(wire.Request("GET", "/demo/probe")), prepare(Probe))
 
 
 def is_outage(error: BaseException) -> bool:

@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 from fastapi import APIRouter, WebSocket, WebSocketDisconnect
 
+from sloth.files.prepared_types import prepare
 from sloth.web.callers import Caller
 from sloth.web.depends import CallerDep, ServerDep, limit_rate
 from sloth.web.failures import Refusal, describe
@@ -64,7 +65,7 @@ class _Tab:
                     task.cancel()
 
     def _handle(self, message: Any, tasks: asyncio.TaskGroup) -> None:
-        control = msgspec.convert(message, _Control)
+        control = msgspec.convert(message, prepare(_Control))
         if (control.open or control.close) and control.id in self._open:
             self._open.pop(control.id)[0].cancel()
         if control.open:

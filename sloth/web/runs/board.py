@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from sloth.files.prepared_types import prepare
 from sloth.model.event import Event
 from sloth.terminal.progress import Phase, Progress
 
@@ -18,7 +19,7 @@ _KEPT_NOTES = 50
 def parse_line(line: bytes) -> Event:
     """A line that is no event, such as one of a traceback, becomes a note."""
     try:
-        return msgspec.json.decode(line, type=Event)
+        return msgspec.json.decode(line, type=prepare(Event))
     except (msgspec.DecodeError, UnicodeDecodeError):
         return Event(kind="note", title=line.decode(errors="replace").rstrip(), at=0)
 

@@ -6,6 +6,7 @@ import msgspec
 
 from sloth.config.edit import Edit
 from sloth.files.durable import create_file
+from sloth.files.prepared_types import prepare
 from sloth.fleet.plans.spec_text import FileText, prepare_edit
 from sloth.fleet.spec_source import Source
 from sloth.web.failures import Refusal
@@ -22,7 +23,7 @@ def keep_edit(folder: RunFolder, typed: FileText, edit: Edit) -> None:
 
 def recall_edit(folder: RunFolder, source: Source, *, by_owner: bool) -> Edit:
     """Check the edit again, against today's files and for the user who confirms it. Raises SlothError, OSError."""
-    typed = msgspec.json.decode((folder.path / _TYPED).read_bytes(), type=FileText)
+    typed = msgspec.json.decode((folder.path / _TYPED).read_bytes(), type=prepare(FileText))
     return prepare_edit(source.spec, typed, by_owner=by_owner)
 
 

@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 
 from sloth.files.durable import replace_file
+from sloth.files.prepared_types import prepare
 
 ASKING = ("usage/no-terminal", "volumes/would-be-lost", "addons/data-loss")
 _MOST_BYTES = 1 << 20  # of lines at a time
@@ -67,14 +68,14 @@ class RunFolder:
         return self.path / "draft.json"
 
     def read_start(self) -> Start:
-        return msgspec.json.decode((self.path / "run.json").read_bytes(), type=Start)
+        return msgspec.json.decode((self.path / "run.json").read_bytes(), type=prepare(Start))
 
     def write_start(self, start: Start) -> None:
         replace_file(self.path / "run.json", msgspec.json.encode(start))
 
     def read_end(self) -> End | None:
         try:
-            return msgspec.json.decode((self.path / "end.json").read_bytes(), type=End)
+            return msgspec.json.decode((self.path / "end.json").read_bytes(), type=prepare(End))
         except FileNotFoundError:
             return None
 

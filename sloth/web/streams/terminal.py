@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Annotated
 import msgspec
 from fastapi import WebSocket, WebSocketDisconnect
 
+from sloth.files.prepared_types import prepare
 from sloth.web.failures import Refusal
 from sloth.web.streams.race import race
 
@@ -84,7 +85,7 @@ class Terminal:
 
 def _parse(text: str) -> _Control:
     try:
-        return msgspec.json.decode(text, type=_Control)
+        return msgspec.json.decode(text, type=prepare(_Control))
     except (msgspec.MsgspecError, RecursionError) as error:
         hint = "send input as binary messages"
         raise Refusal(422, "web/invalid-request", "the message is not valid", detail=str(error), hint=hint) from None
