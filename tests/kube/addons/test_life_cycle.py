@@ -14,6 +14,7 @@ from sloth.health import addons
 from sloth.health.view import ADDONS
 from sloth.kube import Client
 from sloth.managed import health as managed_health
+from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.facts import Facts
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.actions import plan_addons, show_addon
@@ -43,7 +44,7 @@ def test_nodes_get_an_addons_packages_once():
     def scripts(**seen):
         made = cluster(1, 1, spec={"addons": (AddonSpec(name="longhorn"),)})
         facts = {made.nodes[0].name: Facts(values={"kube.state": "joined", **seen})}
-        return list(next(Addons(None, None).run(replace(made, facts=facts))).scripts.values())
+        return list(next(Addons(None, ExternalAddons(None)).run(replace(made, facts=facts))).scripts.values())
 
     first, _ = scripts()
     steps = next(first)[1:-1]  # between those of the stamp

@@ -7,6 +7,7 @@ import pytest
 
 from sloth.catalogue.choice import defaults
 from sloth.cluster.up import phases
+from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.secret import Secret
 from sloth.model.spec import AddonSpec
 from sloth.phases.addons import Addons, PrefetchAddons
@@ -28,7 +29,7 @@ def test_it_begins_before_the_inspection():
 
 def test_it_orders_what_addons_will_ask():
     (early,) = PrefetchAddons(None).run(replace(running(), facts={}))
-    late = next(Addons(None, None).run(running()))
+    late = next(Addons(None, ExternalAddons(None)).run(running()))
     assert late.inputs
     assert replace(early.order, work=late.work) == late
 

@@ -9,6 +9,7 @@ from sloth.cluster import down_action
 from sloth.cluster.down import phases
 from sloth.cluster.release import CloudResources, Disk, FindCloudResources, Release
 from sloth.errors import ConnectError, KubernetesError
+from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.phase import Api
 from sloth.model.record import Record
 from sloth.model.secret import Secret
@@ -33,7 +34,7 @@ def test_only_members_are_asked():
     assert found == [MADE]
 
 
-@pytest.mark.parametrize("phase", [FindCloudResources(("csi.toy",), print), Addons(None, fetcher=None)])
+@pytest.mark.parametrize("phase", [FindCloudResources(("csi.toy",), print), Addons(None, fetcher=ExternalAddons(None))])
 def test_without_a_control_plane_node_nothing_succeeds_in_silence(phase):
     without = cluster("cp-1", "work-1")
     without = replace(without, spec=replace(without.spec, addons=(AddonSpec(name="metrics-server"),)), version="v1.36.3")
