@@ -28,7 +28,7 @@ def test_it_begins_before_the_inspection():
 
 
 def test_it_orders_what_addons_will_ask():
-    (early,) = PrefetchAddons(None).run(replace(running(), facts={}))
+    (early,) = PrefetchAddons(ExternalAddons(None)).run(replace(running(), facts={}))
     late = next(Addons(None, ExternalAddons(None)).run(running()))
     assert late.inputs
     assert replace(early.order, work=late.work) == late
@@ -44,4 +44,4 @@ def test_it_orders_what_addons_will_ask():
     ids=["started machine", "missing member", "chart"],
 )
 def test_it_is_left_out(made):
-    assert list(PrefetchAddons(None).run(made)) == []
+    assert list(PrefetchAddons(ExternalAddons(None)).run(made)) == []
