@@ -46,6 +46,9 @@ def plan_removals(names: Sequence[str], key: str, cluster: Cluster) -> Generator
         losses = [AddonLoss(kind=WHOLE_ADDON, name=name, text=text, needs="yes"), *preview.losses]
         # Nobody can tell what a hook deletes, so `reconcile` waits for an approval.
         losses += [AddonLoss(kind="Hook", name=name, text=hooks, needs="yes") for hooks in preview.hooks]
+        if name == names[0] and len(names) > 1 and not cluster.spec.addons:
+            text = "the spec has no addon left, which a truncated file can also cause"
+            losses.append(AddonLoss(kind="Spec", name=name, text=text, needs="yes"))
         objects = (ObjectChange(action="delete", kind=WHOLE_ADDON, name=name), *preview.objects)
         plans[name] = AddonPlan(name=name, version=cluster.record.addons[name], objects=objects, losses=tuple(losses))
     return plans

@@ -170,6 +170,15 @@ def test_reconcile_reports_an_unready_addon_until_it_works_and_uninstalls_withou
     assert reconcile().exit == 0 and list_names(fake_client, "deployments") == []
 
 
+def test_reconcile_needs_an_approval_to_uninstall_every_entry(world, fake_client, commit):
+    entries = [{"name": name, "path": f"{name}.yaml", "namespace": "shop"} for name in ("one", "two")]
+    reconcile = commit(world, fake_client, entries, {f"{name}.yaml": json.dumps(config(name)) for name in ("one", "two")})
+    assert reconcile().exit == 0
+    world.addons("[]")
+    (risk,) = preview.list_spec_risks(preview.rehearse(world.options, load(world.options)).plan)
+    assert "no addon left" in risk
+
+
 @pytest.mark.kube
 class TestWithTheRealServer:
     def test_application_stops_and_keeps_its_data_and_password(self, app):
