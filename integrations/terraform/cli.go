@@ -92,7 +92,7 @@ func (c cli) check(summary string, err error) bool {
 	return err == nil
 }
 
-// upWithSavedPlan applies a spec that takes back an edit from another computer, which sloth accepts only from a saved plan.
+// upWithSavedPlan applies a spec that sloth accepts only from a saved plan, such as one that takes back a colleague's edit.
 func (c cli) upWithSavedPlan(ctx context.Context, spec string, up []string) bool {
 	directory, err := os.MkdirTemp("", "sloth-plan-")
 	if !c.check("Cannot create a temporary directory", err) {

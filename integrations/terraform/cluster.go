@@ -97,7 +97,9 @@ func (r *clusterResource) Update(ctx context.Context, req resource.UpdateRequest
 	}
 	var attempt diag.Diagnostics
 	applied := r.sloth(plan, &attempt).withSpec(ctx, plan.Spec.ValueString(), nil, args...)
-	if failedWith(attempt, "state/outdated-spec") && !plan.Nodes.IsUnknown() { // Terraform's plan has shown the change
+	// sloth takes the temporary file for a second project if it has last applied the cluster from another file.
+	needsPlan := failedWith(attempt, "state/outdated-spec") || failedWith(attempt, "usage/other-cluster")
+	if needsPlan && !plan.Nodes.IsUnknown() { // Terraform's plan has shown the change
 		applied = sloth.upWithSavedPlan(ctx, plan.Spec.ValueString(), args)
 	} else {
 		resp.Diagnostics.Append(attempt...)
