@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import os
 import re
 from collections.abc import Sequence
 from contextlib import suppress
@@ -32,6 +33,16 @@ class History:
         """
         words = ["--full-history", "--reverse", f"--max-age={int(since)}", "--reflog" if anywhere else "HEAD"]
         return [abbreviate(each) for each in run_git(self.folder, "rev-list", *words, "--", *names).split()[:_MAX_VERSIONS]]
+
+    def has_amended(self, commit: str) -> bool:
+        """Tell whether the branch has a later version of a commit that it has left. Amending keeps the author and their time."""
+        found = try_git(self.folder, "rev-list", "--max-count=1", "--format=%ct %at %ae", commit, "--").stdout
+        seconds, _, author = os.fsdecode(found).strip().partition("\n")[2].partition(" ")
+        if not author:
+            return False
+        return author in run_git(
+            self.folder, "rev-list", f"--max-age={int(seconds) + 1}", "--format=%at %ae", "HEAD", "--"
+        ).split("\n")
 
     def read_files(self, commit: str, names: Sequence[str]) -> dict[str, bytes]:
         """Return those of the files that the commit has."""
@@ -63,6 +74,16 @@ def read_history(folder: Path | None) -> History | None:
             is_shallow = run_git(folder, "rev-parse", "--is-shallow-repository") == "true"
             return History(folder, list(dict.fromkeys(map(abbreviate, commits))), int(seconds), is_shallow)
     return None
+
+
+def explain_unreadable(folder: Path | None) -> str:
+    """Say why Git cannot read the checkout that the directory is in. Return "" if it can, or if there is no checkout."""
+    try:
+        if folder and any(os.path.exists(each / ".git") for each in (folder, *folder.parents)):
+            run_git(folder, "rev-parse", "--git-dir")
+    except SlothError as error:
+        return f"The checkout's history cannot be read: {error.detail or error.summary}"
+    return ""
 
 
 def abbreviate(commit: str) -> str:

@@ -209,6 +209,26 @@ def test_squashed_edit_can_be_reverted(repository):
     assert repository.up(repository.check_out(repository.commit(2, age=600))) == 2
 
 
+def test_amended_commit_applies_and_the_commit_that_it_replaced_is_refused(repository):
+    edit = repository.commit(30, age=800)
+    assert repository.up() == 30
+    repository.write(31)
+    git(repository.main, "commit", "-q", "--all", "--amend", "--no-edit", age=700)
+    assert repository.up() == 31
+    git(repository.main, "reset", "-q", "--hard", edit)
+    assert repository.up() == OUTDATED
+
+
+def test_old_job_is_refused_if_git_cannot_read_its_checkout(repository, monkeypatch):
+    assert repository.up(repository.check_out(repository.commit(30, age=800))) == 30
+    folder = repository.check_out(repository.first)
+    monkeypatch.setenv("GIT_TEST_ASSUME_DIFFERENT_OWNER", "1")
+    monkeypatch.setenv("GIT_CONFIG_NOSYSTEM", "1")  # a runner may trust all directories
+    monkeypatch.setenv("GIT_CONFIG_GLOBAL", os.devnull)
+    (error,) = json.loads(repository.sloth("up", "--yes", "--json", "-f", str(folder / "sloth.yaml")).stdout)["errors"]
+    assert (error["code"], "safe.directory" in error["detail"]) == (OUTDATED, True)
+
+
 def test_other_repository_is_a_second_project(repository):
     other = repository.world.directory / "other"
     git(repository.world.directory, "init", "-q", "other")

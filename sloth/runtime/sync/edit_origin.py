@@ -13,7 +13,7 @@ from pathlib import Path
 
 from sloth.config.load import Loaded, load
 from sloth.errors import ManyErrors, SlothError
-from sloth.git.history import History, abbreviate, read_history
+from sloth.git.history import History, abbreviate, explain_unreadable, read_history
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec_edits import EditOrigin, SpecEdit
@@ -56,8 +56,10 @@ class WorkingCopy:
         if edit.origin and not origin.commit and self._find_last_write(edit.former) < origin.written_at:
             is_own = False  # older files have been copied into the directory
         if history is None:
-            return is_own
+            return is_own and not explain_unreadable(spec_folder(self.loaded))  # a runner reuses its path
         if origin.commit in history.commits or self._finds_version(history, origin, paths):
+            return True
+        if origin.commit and history.has_amended(origin.commit):
             return True
         # An edit that was never committed is deliberately discarded, unless the checkout has gone back or has left its commit.
         is_discarded = is_own and not origin.commit and set(origin.earlier[:1]) <= set(history.commits)

@@ -153,10 +153,13 @@ def refuse_outdated(context: OpenRun, scope: Scope = is_any, document: Document 
     """Raise SlothError if the run would undo an applied edit that its files have never contained, or a change of a secret."""
     options = context.options
     if not options.has_saved_plan and (edits := find_undone(options, context.loaded, context.record, scope, document)):
+        from sloth.git.history import explain_unreadable  # an idle run does not need Git
+
+        advice = explain_unreadable(spec_folder(context.loaded)) or "Get the newer files, as with `git pull`."
         raise StateError(
             "state/outdated-spec",
             f"these files are older than those of {context.record.cluster}, so pull first: nothing was changed",
-            detail="\n".join([*describe_undone(edits), f"Get the newer files, as with `git pull`. {SAVE_PLAN}"]),
+            detail="\n".join([*describe_undone(edits), advice, SAVE_PLAN]),
             hint="sloth plan",
         )
     refuse_replaced(context, scope)
