@@ -31,17 +31,17 @@ def with_password(
     """Return the addon's objects with the password. A password that may be in use stays, unless the spec sets another."""
     secret, credentials = (next(item for item in objects if name_of(item) == name) for name in (_SECRET, _CREDENTIALS))
     live, live_credentials = look_up([secret, credentials], client)
-    present = b64decode((live or {}).get("data", {}).get(_KEY, "")).decode()
+    present = b64decode((live or {}).get("data", {}).get(_KEY, "")).decode().strip()
     (kind,) = served_kinds([_REPOSITORY], client)
     is_in_use = bool(kind and client.list(kind, _NAMESPACE))
-    if given := secret["stringData"][_KEY]:
+    if given := secret["stringData"][_KEY].strip():  # Velero ignores the spaces around both secrets
         if is_in_use and present not in ("", given):
             losses.append(AddonLoss(kind="Secret", namespace=_NAMESPACE, name=_SECRET, text=_REPLACED, needs="lose-volumes"))
         return list(objects)
     # Velero or the user has created the Secret, or Velero will create it again for the repositories of an earlier release.
     if _lacks_label(live, LABEL) or (is_in_use and not live and _lacks_label(live_credentials, _EXCLUDED)):
         return [item for item in objects if item is not secret]
-    password = hmac.digest((secret_key or fallback).encode(), b"velero repository", "sha256").hex()
+    password = hmac.digest((secret_key.strip() or fallback).encode(), b"velero repository", "sha256").hex()
     if is_in_use and present and (present != password or not secret_key):
         warn(_UNSAVED)
         password = present

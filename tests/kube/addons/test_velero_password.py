@@ -52,7 +52,7 @@ def test_a_new_cluster_with_the_same_bucket_key_gets_the_same_password(install, 
     assert [each["velero.io/exclude-from-backup"] for each in labels] == ["true", "true"]
     assert install("another-key")[0] not in (password, "static-passw0rd")
     fake_client.delete("secrets", SECRET, "velero")
-    assert install("bucket-key", state="of a new cluster") == (password, [])
+    assert install("bucket-key ", state="of a new cluster") == (password, [])
 
 
 def test_a_password_in_use_outlives_a_new_bucket_key(install, fake_client):
@@ -61,6 +61,7 @@ def test_a_password_in_use_outlives_a_new_bucket_key(install, fake_client):
     kept, (warning,) = install("another-key")
     assert (kept, "values.password" in warning, password in warning) == (password, True, False)
     assert install("another-key", password) == (password, [])
+    assert install("another-key", f"{password} ")[0].strip() == password
     assert "password of the existing backups" in refusal(install, "another-key", "mistyped")
     assert install("another-key", "replaced", lose_data=True)[0] == "replaced"
 
