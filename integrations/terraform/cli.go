@@ -22,7 +22,11 @@ type cli struct {
 	directory      string
 	specFile       string
 	diags          *diag.Diagnostics
+	isCreating     bool
 }
+
+// notWorking is the exit code of a run that has finished, although an addon or a site does not work.
+const notWorking = 4
 
 // envelope is described by sloth/ui/envelope.schema.json.
 type envelope struct {
@@ -52,8 +56,10 @@ func (c cli) run(ctx context.Context, data any, args ...string) bool {
 		c.diags.AddError("sloth "+args[0]+" printed no valid result", errors.Join(exit, errors.New(tail)).Error())
 		return false
 	}
-	c.report(answer)
-	if len(answer.Errors) > 0 {
+	// An error would taint the new cluster, and the next apply would delete it with its data.
+	isTolerated := c.isCreating && cmd.ProcessState.ExitCode() == notWorking
+	c.report(answer, isTolerated)
+	if len(answer.Errors) > 0 && !isTolerated {
 		return false
 	}
 	return data == nil || c.check("Cannot read the result of sloth "+args[0], json.Unmarshal(answer.Data, data))
@@ -71,7 +77,7 @@ func (c cli) withSpec(ctx context.Context, spec string, data any, args ...string
 	return c.check("Cannot write to `directory`", err) && c.run(ctx, data, append(args, "--file", c.specFile)...)
 }
 
-func (c cli) report(answer envelope) {
+func (c cli) report(answer envelope, isTolerated bool) {
 	names := strings.NewReplacer()
 	if c.specFile != "" {
 		names = strings.NewReplacer("sloth up -f "+c.specFile, "terraform apply", c.specFile, "SPEC")
@@ -79,9 +85,13 @@ func (c cli) report(answer envelope) {
 	for _, warning := range answer.Warnings {
 		c.diags.AddWarning(names.Replace(warning), "")
 	}
+	add := c.diags.AddError
+	if isTolerated {
+		add = c.diags.AddWarning
+	}
 	for _, e := range answer.Errors {
 		detail := fmt.Sprintf("%s\n\nNext: %s\nMore: sloth explain %s", strings.TrimSpace(e.Where+"\n"+e.Detail), e.Hint, e.Code)
-		c.diags.AddError(names.Replace(e.Summary), names.Replace(strings.TrimSpace(detail)))
+		add(names.Replace(e.Summary), names.Replace(strings.TrimSpace(detail)))
 	}
 }
 

@@ -35,7 +35,9 @@ func (r *clusterResource) Create(ctx context.Context, req resource.CreateRequest
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	complete := sloth.withSpec(ctx, state.Spec.ValueString(), nil, "up")
+	creating := sloth
+	creating.isCreating = true
+	complete := creating.withSpec(ctx, state.Spec.ValueString(), nil, "up")
 	ctx = context.WithoutCancel(ctx) // machines may exist now, and Terraform must learn of them even after Ctrl-C
 	if !complete {
 		if failedWith(resp.Diagnostics, "state/locked") {

@@ -111,6 +111,14 @@ def test_create_repair_drift_shrink_and_destroy(toy):
     assert not toy.machines() and not list(toy.folder.glob(".sloth-*"))
 
 
+def test_broken_addon_does_not_taint_a_new_cluster_but_fails_an_update(toy):
+    (toy.folder / "broken").touch()
+    assert "Warning: shop is not ready" in toy.terraform(APPLY)
+    assert "status" not in toy.state()
+    toy.spec(workers=2)
+    assert "Error: shop is not ready" in toy.terraform(APPLY, 1)
+
+
 @pytest.mark.parametrize("then", ["continue", "destroy"])
 def test_an_interrupted_create_leaves_no_orphans(toy, then):
     with toy.paused_create() as process:

@@ -1,16 +1,19 @@
 """The real `sloth` program on the toy machines of the folder $TOY_WORLD. Files in that folder cause trouble:
 
 `pause`: wait after the first machine was created, until the file is gone. `refused`: names of nodes that do not answer.
-`volume`: name of a node that has the data of a claim.
+`volume`: name of a node that has the data of a claim. `broken`: `up` finishes, and reports an addon that does not work.
 """
 
 import os
 import time
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from sloth.cli.entry import run
+from sloth.cluster import up_action
+from sloth.errors import NotWorking
 from sloth.model.volume import Volume
 from sloth.phases import volume_guard
 from tests.unit.app.world import World
@@ -32,4 +35,7 @@ if __name__ == "__main__":
     if (folder / "volume").exists():
         volume = Volume(name="pv-1", claim="shop/orders", bound=True, nodes=((folder / "volume").read_text(),))
         volume_guard.list_volumes = lambda *_, **__: [volume]
+    if (folder / "broken").exists():
+        describe, error = up_action.describe_result, NotWorking("addons/not-ready", "shop is not ready", hint="sloth status")
+        up_action.describe_result = lambda *given: replace(describe(*given), failure=error, reports_failure=True, exit=error.exit)
     run()
