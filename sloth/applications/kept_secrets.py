@@ -89,7 +89,7 @@ def keep_newer_secrets(
     if outdated:
         flags = " ".join(f"{RESTORE_SECRET} {entry.name}/{name.lstrip('/')}" for name in outdated)
         names = ", ".join(outdated)
-        warn(f"this computer's value of {names} has been replaced, and is not applied; to return to it: sloth up {flags}")
+        warn(f"this computer's value of {names} has been replaced, and is not applied; to return to it, add {flags} to `up`")
     if missing := ", ".join(sorted(variables.keys() - local.variables.keys())):
         warn(f"this computer lacks {missing}, which only `sloth up` with up-to-date secrets deletes")
     variables |= {name: value for name, value in local.variables.items() if name not in outdated}

@@ -19,7 +19,7 @@ from sloth.runtime.lock_file import LOCK
 from sloth.runtime.spec import data_root, peek_record, state_address, state_of
 from sloth.runtime.spec_place import find_place, list_places, remember_place
 from sloth.runtime.spec_search import find_remembered_spec, find_spec_files, peek_document
-from sloth.runtime.sync.older_spec import SAVE_PLAN
+from sloth.runtime.sync.older_spec import advise_saved_plan
 from sloth.state.places import follow_pointers, is_same_store
 
 if TYPE_CHECKING:
@@ -64,10 +64,11 @@ def refuse_second_spec(options: Options, loaded: Loaded, record: Record) -> None
     if first and not loaded.spec.protect:
         guard_protection(options, loaded, "a second spec cannot lift that")
     if first and not options.has_saved_plan and not _is_copy(first.resolve(), Path(loaded.files[0]).resolve()):
+        advice = advise_saved_plan(options)
         raise UsageError(
             "usage/other-cluster",
             f"{loaded.spec.name} exists, and its spec is {first}: nothing was changed",
-            detail=f"For another cluster, change metadata.name. If this is an older copy of that spec, pull first. {SAVE_PLAN}",
+            detail=f"For another cluster, change metadata.name. If this is an older copy of that spec, pull first. {advice}",
             hint="sloth plan",
         )
 

@@ -23,8 +23,8 @@ from sloth.model.record import NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.operations.backup import action_prune
 from sloth.runtime.prompts import TerminalUser
-from sloth.runtime.sync.older_spec import describe_undone, find_undone, is_any, select_addons, with_edits
-from sloth.runtime.sync.replaced_secrets import list_replaced, refuse_older_revision, with_secrets
+from sloth.runtime.sync.older_spec import advise_saved_plan, describe_undone, find_undone, is_any, select_addons, with_edits
+from sloth.runtime.sync.replaced_secrets import list_replaced, refuse_older_revision, refuse_replaced, with_secrets
 from sloth.state.owner import whoami
 from sloth.state.record_json import dump, parse
 from tests.cli.test_two_computers import describe, team  # noqa: F401
@@ -252,7 +252,7 @@ def test_replaced_secret_comes_back_only_with_the_flag(world, team, monkeypatch)
     for line in ("up --yes", "nodes add work", "nodes replace work-1 --yes"):
         assert desktop.fails(line)["code"] == "credentials/replaced", line
     assert describe(world) == before
-    assert f"sloth up --put-back {name}" in desktop.fails("up")["detail"]
+    assert desktop.fails("up")["detail"].endswith(f" --put-back {name}")
     laptop.must(f"up --put-back {name}")
     desktop.must("up")
     monkeypatch.setenv("PASSWORD", "rotated-password")
@@ -280,6 +280,9 @@ def test_every_kind_of_stored_secret_is_remembered(tmp_path, monkeypatch, fields
         found.append(list_replaced(run, is_any))
         record = parse(dump(with_secrets(run, record, is_any)))
     assert found == [[], [], [name]] == [[], [], list_replaced(make_run(record, run.loaded), is_any)]
+    with pytest.raises(CredentialsError) as refusal:
+        refuse_replaced(make_run(record, run.loaded, env="staging"), is_any)
+    assert refusal.value.detail.endswith(f"sloth up --env staging --put-back {name}")
     assert b"example.com" not in dump(record)
     assert with_secrets(run, Record(cluster="x", schema=1, mesh_seed=record.mesh_seed), is_any).secret_histories == {}
     if "/" in name:
@@ -288,8 +291,12 @@ def test_every_kind_of_stored_secret_is_remembered(tmp_path, monkeypatch, fields
             refuse_older_revision(make_run(record, run.loaded), name.partition("/")[0], "2020-01-01T00:00:00Z")
 
 
-def make_run(record, loaded):
-    return SimpleNamespace(record=record, loaded=loaded, options=Options(), elapsed=0, fetcher=ExternalAddons(None))
+def test_advice_to_save_a_plan_keeps_the_environment():
+    assert "`sloth plan --env staging --out FILE` and `sloth up --env staging FILE`" in advise_saved_plan(Options(env="staging"))
+
+
+def make_run(record, loaded, env=""):
+    return SimpleNamespace(record=record, loaded=loaded, options=Options(env=env), elapsed=0, fetcher=ExternalAddons(None))
 
 
 def test_prune_keeps_what_the_applied_spec_keeps(behind, monkeypatch):

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from sloth.config.load import Loaded
 from sloth.errors import StateError
 from sloth.files.durable import explain_read_errors
+from sloth.hints import with_options
 from sloth.model.options import Options
 from sloth.model.record import FIRST_SCHEMA, Record
 from sloth.model.secret import Secret
@@ -32,7 +33,6 @@ if TYPE_CHECKING:
 Scope = Callable[[str], bool]  # whether a command applies the value at a path
 Document = Mapping[str, Any]
 MAX_EDITS = 50
-SAVE_PLAN = "To apply these files on purpose, run `sloth plan --out FILE` and `sloth up FILE`."
 _OPTIONAL = re.compile(rf"({LOCK}|spec\.host|spec\.addons\[[^]]+]\.files){IN_FILE}")
 _MAX_SHOWN = 12  # paths of one edit
 
@@ -149,6 +149,12 @@ def describe_edit(edit: SpecEdit) -> str:
     return printable(f"the change by {edit.by}{where}, {format_moment(edit.at)}: {', '.join(paths[:_MAX_SHOWN])}{more}")
 
 
+def advise_saved_plan(options: Options) -> str:
+    """Say how to override the check. Without the options, the commands would apply the files to the main cluster."""
+    save, apply = (with_options(command, options) for command in ("sloth plan --out FILE", "sloth up FILE"))
+    return f"To apply these files on purpose, run `{save}` and `{apply}`."
+
+
 def refuse_outdated(context: OpenRun, scope: Scope = is_any, document: Document | None = None) -> None:
     """Raise SlothError if the run would undo an applied edit that its files have never contained, or a change of a secret."""
     options = context.options
@@ -159,7 +165,7 @@ def refuse_outdated(context: OpenRun, scope: Scope = is_any, document: Document 
         raise StateError(
             "state/outdated-spec",
             f"these files are older than those of {context.record.cluster}, so pull first: nothing was changed",
-            detail="\n".join([*describe_undone(edits), advice, SAVE_PLAN]),
+            detail="\n".join([*describe_undone(edits), advice, advise_saved_plan(options)]),
             hint="sloth plan",
         )
     refuse_replaced(context, scope)

@@ -17,6 +17,7 @@ from sloth.catalogue.folder import addon_of
 from sloth.catalogue.ui import NAME as UI
 from sloth.clouds.access import list_node_clouds
 from sloth.errors import CredentialsError, SlothError
+from sloth.hints import with_options
 from sloth.model.flags import RESTORE_SECRET
 from sloth.model.record import FIRST_SCHEMA, Record
 from sloth.model.secret import Reference, Secret
@@ -58,7 +59,8 @@ def list_replaced(context: OpenRun, scope: Callable[[str], bool]) -> list[str]:
 def refuse_replaced(context: OpenRun, scope: Callable[[str], bool]) -> None:
     """Raise CredentialsError if the run would put back a replaced secret."""
     if names := list_replaced(context, scope):
-        advice = f"Get the newer value. To return to the older value on purpose: sloth up {_name_flags(names)}"
+        command = with_options(f"sloth up {_name_flags(names)}", context.options)
+        advice = f"Get the newer value. To return to the older value on purpose: {command}"
         summary = f"this computer's value of {', '.join(names)} has been replaced in the cluster: nothing was changed"
         raise CredentialsError("credentials/replaced", summary, detail=advice, hint="sloth plan")
 
