@@ -22,6 +22,7 @@ _VERB = re.compile(rf"sloth (?:(?:{_GROUP}) |(?!(?:{_GROUP}|kube|init)\b))[a-z][
 _WITH_VALUE = ("-f", "--file", "-c", "--cluster", "--env", "--state", "--state-dir", "--log-format", "--summary")
 _NAMED = re.compile(r" (-f|--file|-c|--cluster|--context|--state) ")
 _PLAIN_UP = re.compile(r"sloth up(?=`|$)")
+_IN_SENTENCE = re.compile(r"(?:(?<=`)|(?<=: ))sloth (?!explain )[^`;\n]+")
 _OF_ALL_CLUSTERS = "sloth state list "
 # What is typed on a node; the rest is typed here, or is a sentence.
 _PROGRAMS = "apt-get|cat|df|getent|ip|journalctl|k3s|kubeadm|ls|mount|nft|rke2|ss|sysctl|systemctl|tail|wg"
@@ -36,6 +37,11 @@ def with_options(hint: str, options: Options) -> str:
     if not found:
         return hint
     return " ".join([found[0], *_missing_options(options, hint)]) + hint[found.end() :]
+
+
+def with_environment(text: str, options: Options) -> str:
+    """Complete the commands in a warning or hint of an environment, which would otherwise address the main cluster."""
+    return _IN_SENTENCE.sub(lambda found: with_options(found[0], options), text) if options.env else text
 
 
 def advises_up(hint: str) -> bool:

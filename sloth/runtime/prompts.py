@@ -11,6 +11,7 @@ from functools import cached_property
 from threading import RLock, current_thread, main_thread
 from typing import TYPE_CHECKING, Literal
 
+from sloth.hints import with_environment
 from sloth.model.options import Options
 from sloth.model.user import CONFIRMED, PROCESS, SHOWN_LOSSES, User, digest_question
 from sloth.model.words import printable
@@ -80,6 +81,20 @@ class _WarningList:
         """Keep the list, because a command can have several runs."""
 
 
+class _InEnvironment:
+    """Passes events on, with the environment in the commands that they advise."""
+
+    def __init__(self, listener: EventListener, options: Options) -> None:
+        self._listener, self._options = listener, options
+
+    def take(self, event: Event) -> None:
+        is_advice = event.kind in ("note", "warning")
+        self._listener.take(replace(event, title=with_environment(event.title, self._options)) if is_advice else event)
+
+    def close(self) -> None:
+        self._listener.close()
+
+
 class TerminalUser(User):
     """Sees stderr, and can answer if stdin is a terminal."""
 
@@ -106,7 +121,8 @@ class TerminalUser(User):
         self._confirmed.add(question)
 
     def make_listeners(self) -> list[EventListener]:
-        return [self._make_view(), self._warnings]
+        listeners = [self._make_view(), self._warnings]
+        return [_InEnvironment(each, self._options) for each in listeners] if self._options.env else listeners
 
     def _make_view(self) -> EventListener:
         """Return the view on stderr: JSON lines, a live display, plain lines, or groups in CI."""
@@ -159,6 +175,7 @@ class TerminalUser(User):
         self._write("note", text)
 
     def warn(self, text: str) -> None:
+        text = with_environment(text, self._options)
         if text not in self._warned:
             self._warned.add(text)
             self._warnings.texts[text] = None

@@ -83,11 +83,11 @@ def _summarize(failure: BaseException) -> str:
 def _complete_hints(error: BaseException, options: Options) -> None:
     """So that they can be typed as they stand, also after `-f` or `--cluster`."""
     from sloth.errors import Interrupted, flat
-    from sloth.hints import continue_command, with_options
+    from sloth.hints import continue_command, with_environment, with_options
 
     for each in flat([error]):
         again = continue_command(options) if isinstance(each, Interrupted) and not each.keeps_hint else ""
-        each.hint = again or with_options(each.hint, options)
+        each.hint = again or with_environment(with_options(each.hint, options), options)
 
 
 def output_lost(error: OSError, options: Options) -> int:

@@ -7,6 +7,9 @@ import pytest
 
 from sloth.cli.kube.command import run as run_kube
 from sloth.errors import StateError
+from sloth.model.event import Event
+from sloth.model.options import Options
+from sloth.runtime.prompts import TerminalUser
 from sloth.runtime.spec import load
 from sloth.state.store import RecordStore
 
@@ -49,6 +52,19 @@ def test_overlay_without_a_name_selects_its_own_cluster(cluster, sloth, envelope
     sloth("addons", "apply", "--env", "test", "--yes")
     assert envelope("down", "--env", "test", "--yes")[1]["errors"][0]["code"] == "down/no-record"  # toy machines have no cluster
     assert (cluster.state.load(), len(cluster.living())) == (before, 3)
+
+
+def test_warnings_of_an_environment_advise_commands_for_that_environment(capsys):
+    user = TerminalUser(Options(env="test"))
+    user.warn("no versions: sloth backup schedule --enable-versioning; see: sloth explain backup-old")
+    for listener in user.make_listeners():
+        listener.take(Event(kind="warning", title="run `sloth app deploy shop`, and `sloth up --env test`"))
+        listener.close()
+    assert user.list_warnings() == [
+        "no versions: sloth backup schedule --env test --enable-versioning; see: sloth explain backup-old",
+        "run `sloth app deploy --env test shop`, and `sloth up --env test`",
+    ]
+    assert "sloth app deploy --env test shop" in capsys.readouterr().err
 
 
 def test_applied_overlay_keeps_its_cluster_on_every_computer(cluster, sloth):
