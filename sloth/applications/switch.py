@@ -258,7 +258,7 @@ class Switch:
             return f"{app.name} stays stopped while the migration has its volume", False
         self._say(Activity(f"going back to version {version.title}"))
         self._start(version, is_going_back=True)
-        return f"{app.name} runs as before, in version {version.title}", True
+        return f"{app.name} runs as before, in version {version.title} with its variables and secrets", True
 
 
 def _end_failed(journal: Journal) -> Journal:
