@@ -39,7 +39,7 @@ from sloth.model.volume import VolumeCopy, stand_in_for
 from sloth.object_store.url import parse_url
 from sloth.runtime.backup_files import open_copy
 from tests.ports import free_port
-from tests.tools import conda
+from tests.tools import conda, system
 from tests.unit.backup.material import keys
 
 MEGABYTES, FILES, BACKUPS = 500, 2000, 1500
@@ -105,6 +105,8 @@ class _Bucket(BaseHTTPRequestHandler):
 
 def run(megabytes: int = MEGABYTES) -> dict[str, object]:
     """Measure a volume of that size, in files of random bytes."""
+    for program in ("age", "jq", "socat", "zstd"):
+        system(program, program)
     with tempfile.TemporaryDirectory() as folder, ThreadingHTTPServer(("127.0.0.1", 0), _Bucket) as bucket:
         threading.Thread(target=bucket.serve_forever, daemon=True).start()
         url = f"http://127.0.0.1:{bucket.server_port}"
