@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 from collections.abc import Mapping
+from contextlib import nullcontext
 from pathlib import Path
 
 from sloth.errors import ConnectError, StateError, UsageError
@@ -27,6 +28,7 @@ _VARIABLES = {
     "GIT_LITERAL_PATHSPECS": "1",
     "GIT_ALLOW_PROTOCOL": "file:http:https:ssh",
 }
+_REMOTE_VERBS = ("fetch", "ls-remote", "push")  # their ssh may ask for a passphrase
 _SETTINGS = {
     "core.hooksPath": os.devnull,
     "core.fsmonitor": "false",
@@ -51,7 +53,7 @@ def try_git(
     env |= {**_VARIABLES, **(variables or {})}
     command, seconds = ["git", "-C", str(folder), *words], stretched(_SECONDS)
     try:
-        with PROCESS.user.lend_terminal():  # its ssh may ask
+        with PROCESS.user.lend_terminal() if words[0] in _REMOTE_VERBS else nullcontext():
             return run_while_writing(command, folder, seconds, env=env, given=given)
     except subprocess.TimeoutExpired:
         summary = f"`git {words[0]}` timed out after {seconds:g} s"
