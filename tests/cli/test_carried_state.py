@@ -249,6 +249,9 @@ def test_restore_asks_about_a_command_that_only_the_backup_has(shop):
     before = shop.world.state.load()
     assert 'runs ["echo", "marker"]' in shop.run("backup restore").output
     assert shop.world.state.load() == before
+    assert "state/unapproved" in shop.run(RESTORE).output
+    assert shop.world.state.load() == before
+    must(shop, "state refresh --yes")
     must(shop, RESTORE)
     assert "marker" in SPEC.read_text()
 

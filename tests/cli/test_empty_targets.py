@@ -17,7 +17,7 @@ COVERS = ("sloth/runtime/empty_targets.py", "sloth/runtime/command.py")
 SETTINGS = """
     --accept --allow-from --approved --batch --chart --cpu --delete-kind --developer --every --force-budget --from --lock-timeout
     --login-key --memory --operator --passphrase-file --path --prefix --registry --set --storage --summary --timeout
-    --domain --timeout-factor --unset --viewer --wait
+    --domain --put-back --remove --timeout-factor --unset --viewer --wait
 """
 REFUSING = sorted({*DESTRUCTIVE, "maintain", "reconcile"})
 

@@ -71,7 +71,7 @@ def test_the_option_goes_before_the_variable_and_unknown_names_list_what_is_ther
     if place:
         assert failing(envelope, "status", "-c", "demo") == (2, "usage/unknown-cluster")
         assert sloth("status", "-c", "demo", "--state", place).exit_code == 0
-    assert "demo" in sloth("status", "-c", "wrong", "--state", place).stderr
+    assert "demo" in sloth("status", "-c", "wrong", *(["--state", place] if place else [])).stderr
     assert failing(envelope, "status", "-c", "demo", "--state", "bucket") == (2, "usage/state-url")
 
 

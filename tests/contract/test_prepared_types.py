@@ -6,6 +6,8 @@ import sys
 
 from tests.suites import ROOT
 
+COVERS = ("sloth/files/prepared_types.py",)
+
 _RACE = """
 import dataclasses, sys, threading, msgspec
 from sloth.files.prepared_types import prepare

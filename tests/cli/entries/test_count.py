@@ -213,10 +213,6 @@ NOT_HERE = {
         "cli/test_older_spec.py::test_replaced_secret_comes_back_only_with_the_flag",
     ),
     "state/unapproved": ("it takes a second computer", "cli/test_incoming_state.py::test_new_command_waits_for_consent"),
-    "state/unchecked": (
-        "it takes a second computer",
-        "cli/test_colleague.py::test_unknown_host_key_is_refused_and_the_pin_of_a_deleted_cluster_blocks_nothing",
-    ),
     "offboard/key-remains": (TEAM, "bad_day/test_offboard.py::test_no_key_is_replaced_while_a_node_admits_the_colleague"),
     "offboard/other-changes": (TEAM, "bad_day/test_offboard.py::test_other_edits_of_the_spec_are_not_applied"),
     "offboard/unknown-key": (TEAM, "bad_day/test_offboard.py::test_unknown_name_is_refused"),

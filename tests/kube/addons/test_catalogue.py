@@ -169,7 +169,8 @@ def test_a_second_apply_changes_nothing_and_removal_leaves_nothing(name, fake_cl
     finally:
         remove(name, [], client, said.append)
     left = {each.entry.kind for each in client.manifests.plan(*objects).changes if each.action != "create"}
-    assert left <= {"Namespace", "CustomResourceDefinition", "PersistentVolumeClaim"}
+    passwords = {"Secret"} if name == "velero" else set()  # its backups are unreadable without the repository's password
+    assert left <= {"Namespace", "CustomResourceDefinition", "PersistentVolumeClaim", *passwords}
     assert set_name(name) not in {each["metadata"]["name"] for each in client.list("configmaps", "kube-system")}
 
 

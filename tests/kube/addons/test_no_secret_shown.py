@@ -190,4 +190,4 @@ def test_a_plain_value_is_shown_beside_a_generated_one(world, write_spec, fake_c
     assert sloth("up --yes").exit_code == 0
     world.spec.write_text(world.spec.read_text().replace("sales", "billing"))
     shown = sloth("addons plan").output
-    assert ("billing" in shown, "data.seed" in shown, find_marks(shown)) == (True, True, set())
+    assert ("billing" in shown, "data.seed" in shown, find_marks(shown)) == (True, False, set())  # the seed is kept
