@@ -21,6 +21,7 @@ from sloth.backup.unpack import PROGRAM
 from sloth.kube import Client
 from sloth.model.volume import VolumeCopy
 from tests.assistant.repository import Repository
+from tests.bad_day.toy import dismiss
 from tests.cli.test_invite import HOSTS, answer_for_invitations
 from tests.cli.volumes.conftest import Storage, affinity
 from tests.unit.backup.material import keys, line_with_volumes
@@ -88,9 +89,16 @@ def add_volumes(world):
         states = [f"{'present' if path == STRAY else 'missing'} {path}" for path in words[4 : words.index("--")]]
         return "\n".join([*states, f"listed {STRAY}", "end"])
 
+    def delete_node(host, match):
+        with Client(world.api.fake.connection) as client:
+            if match[1] in Storage(client, None).names("nodes"):
+                client.delete("nodes", match[1])
+        return dismiss(host, match)
+
     own = [(r"sh -c '# Prints the state of each path .*", list_folders), (r"du -sxk .*", lambda *_: "4")]
     for host in world.living().values():
         host.handlers.insert(0, (re.compile(r"at=.*; df -Pk .*"), lambda *_: "1000 900"))
+        host.handlers.insert(0, (re.compile(r"toy dismiss (work-2)"), delete_node))
     world.host("work-2").handlers[:0] = [(re.compile(pattern, re.DOTALL), handler) for pattern, handler in own]
     with Client(world.api.fake.connection) as client:
         storage = Storage(client, None)

@@ -216,7 +216,7 @@ def _forget_others(host, match):
     host.world.shared["registered"][data_of(host)] = [name for name in _registered(host) if name in kept]
 
 
-def _dismiss(host, match):
+def dismiss(host, match):
     if not healthy(host):
         return 9
     for table in ("registered", "etcd"):
@@ -371,7 +371,7 @@ _OWN = [
     (r"toy restore", _restore),
     (r"toy alone", _continue_alone),
     (r"toy revive", _revive),
-    (r"toy dismiss (\S+)", _dismiss),
+    (r"toy dismiss (\S+)", dismiss),
     (r"toy ready (?P<names>.*)", _are_ready),
     (r"toy restart with (\S+) (\S+)", _restart_with),
     (r"toy tell (\S+)", lambda host, match: host.facts.get(match[1], "")),
