@@ -366,7 +366,7 @@ def test_the_documented_exit_codes_are_those_of_the_errors():
     kinds = [kind for kind in vars(errors).values() if isinstance(kind, type) and issubclass(kind, SlothError)]
     can_i_denied = 1
     told = {can_i_denied, CHANGES, Severity.WARNING.exit, Severity.UNKNOWN.exit}  # results, not failures
-    assert documented - told == {0} | {kind.exit for kind in kinds}
+    assert documented - told == {0} | {kind.exit for kind in kinds} - {Severity.WARNING.exit}  # NotWorking shares it
     assert documented - told == {0} | {code for code, _ in CODES.values()}
     assert CHANGES in documented  # of `plan --exit-code`: no failure
 
