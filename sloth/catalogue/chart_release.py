@@ -219,6 +219,8 @@ class ChartRelease:
         revision = fresh
         if adoption and operation == "adopt":
             revision = self._keep_rendering(fresh, self._renderer.finish(running, whole=False)[1])
+        elif operation == "adopt" and kept.intact:  # the new rendering may still have other checksums
+            revision = self._adopt(fresh)
         elif fresh.random or find_renewed(fresh.list_written(), present, generated) or self._has_running_hook(operation):
             revision = self._adopt(fresh) if operation == "adopt" else self._repeat(fresh, present)
         lost = kept.lost
@@ -226,7 +228,7 @@ class ChartRelease:
             lost, intact = set(), intact - find_renewed(revision.list_all(), list_values(fresh.list_all()), intact)
         renewed = self._find_renewed(revision, present, generated - intact) | lost
         if revision.release is fresh.release:
-            generated = random | (generated - renewed)
+            generated = random | kept.intact | (generated - renewed)  # a removal also keeps passwords outside Secrets
         release = revision.release
         assert release.state  # noqa: S101  it is new, or one of sloth's
         last = next(filter(self._has_same_inputs, reversed(self._current)), self._current[-1] if self._current else None)
