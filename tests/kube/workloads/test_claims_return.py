@@ -5,11 +5,11 @@ from itertools import count
 
 import pytest
 
+from sloth.backup import coverage
 from sloth.cluster.claims.copies import read_copies
 from sloth.cluster.claims.request import Wanted
 from sloth.cluster.claims.restore import restore_claims
 from sloth.errors import Interrupted
-from sloth.health import volumes as health
 from sloth.kube import Client
 from sloth.model.volume import read_volume
 from sloth.operations.volumes import restore as command
@@ -167,8 +167,8 @@ def test_claims_of_a_dead_node_move_together_also_if_the_run_ends_while_a_volume
 
 
 def test_kubectl_prints_what_health_reads(shop, server):
-    printed = server.kubectl("default", "get", "pv", "-o", f"jsonpath={{range .items[*]}}{health.COLUMNS}{{end}}")
-    rows = [read_volume(health._read_row(line.split("\t"))) for line in printed.splitlines()]
+    printed = server.kubectl("default", "get", "pv", "-o", f"jsonpath={{range .items[*]}}{coverage.COLUMNS}{{end}}")
+    rows = [read_volume(item) for item in coverage.read_items([line.split("\t") for line in printed.splitlines()])]
     assert len(rows) == 2 and rows == [read_volume(item) for item in shop.api.list("pv")]
 
 
