@@ -139,7 +139,7 @@ def test_demo_shows_the_spec_and_creates_nothing(demo, page):
 def test_backups_show_their_volumes_the_answer_of_status_and_the_last_drill(monkeypatch, tmp_path, page):
     with serve_toys(monkeypatch, tmp_path) as toys:
         shop, state = Shop(tmp_path / "shop", "demo"), toys.world.state
-        for module in ("sloth.backup.recent", "sloth.operations.backup.action_list"):
+        for module in ("sloth.backup.recent", "sloth.runtime.backup_location"):
             monkeypatch.setattr(f"{module}.place_of", lambda *_: shop.place)
         name = shop.store(1)
         shop.store(2, with_claim=False)
