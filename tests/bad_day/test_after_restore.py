@@ -9,6 +9,7 @@ from sloth.errors import StepError
 from sloth.model.goal import Goal
 from sloth.model.link import LinkedCluster, LinkedNode
 from sloth.phases.links import Guests
+from sloth.runtime.spec_place import remember_place
 
 COVERS = (
     "sloth/operations/backup/after_restore.py",
@@ -91,6 +92,7 @@ def test_failure_after_the_data_is_left_to_up(world):
     def fail(*_):
         raise StepError("step/failed", "it failed", hint="run the same command again")
 
+    remember_place(world.directory / "data", "shop", [world.spec])  # the world is a copy, which would be a second project
     applied = world.state.load().document
     add_guests_and_schedule(world)
     with pytest.MonkeyPatch.context() as patch:

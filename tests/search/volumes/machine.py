@@ -245,6 +245,9 @@ class Volumes(RuleBasedStateMachine):
             line = self.hint if done.exit_code and self.hint else "up --yes"
             if "sloth up --trust-import" in done.output:
                 line = "up --trust-import --yes"
+            if "state/outdated-spec" in done.output:  # only the export's files are left, so there is nothing to pull
+                self.shop.run("plan --out older.plan")
+                line = "up older.plan"
             if "state/node-not-accepted" in done.output:
                 self.give_up_unknown_machines()
                 line = "up --yes"
