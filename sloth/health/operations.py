@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Iterator
 
 from sloth.backup.names import cluster_of
+from sloth.certificates.begun_rotations import list_begun_rotations
 from sloth.health.autoscaling import list_scaling_nodes
 from sloth.health.finding import warning
 from sloth.health.view import RESTORING, View
@@ -25,6 +26,8 @@ def check_unfinished(view: View) -> Iterator[Finding]:
     keys = encryption.parse(view.record.encryption)
     if keys and not keys.settled and not (view.record.goal or operations):  # `up` and a restore also change the keys
         operations.append(("a rotation of the encryption key is not finished", "sloth certs rotate --encryption-key"))
+    begun = list_begun_rotations(view.record)
+    operations += [(f"a rotation of the {what} is not finished", command) for what, command in begun.items()]
     if offboarding := view.offboarding:
         # The rotation at which the removal stopped would lead the user to only one of the remaining steps.
         operations = [(summary, hint) for summary, hint in operations if hint != f"sloth {offboarding.steps[0]}"]

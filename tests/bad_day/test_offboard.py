@@ -9,6 +9,7 @@ import pytest
 from sloth.backup.certificate import replaces
 from sloth.backup.offboarding import Offboarding, find_offboarding, with_offboarding, without_backup_step
 from sloth.backup.record import keys_of
+from sloth.certificates.begun_rotations import list_begun_rotations
 from sloth.cli.offboard import action, keys
 from sloth.errors import StateError, StepError
 from sloth.model import encryption
@@ -17,7 +18,7 @@ from sloth.operations.certificates import actions
 from sloth.phases import host_setup
 from sloth.ssh.keys import new_pair
 
-COVERS = ("sloth/cli/offboard", "sloth/backup/offboarding.py")
+COVERS = ("sloth/cli/offboard", "sloth/backup/offboarding.py", "sloth/certificates/begun_rotations.py")
 ANA, BOB = new_pair("ana@laptop"), new_pair("bob")
 LINES = f'  host:\n    authorizedKeys:\n      - "{ANA.public}"\n      - "{BOB.public}"  # stays\n'
 ROTATIONS = [f"certs rotate --{name}" for name in ("ssh-key", "ca", "service-account-key", "join-tokens", "encryption-key")]
@@ -160,6 +161,15 @@ def test_state_in_the_final_backup_has_no_removal(steps, remains):
 def test_killed_rotation_of_the_encryption_key_is_reported(world):
     line = "certs rotate --encryption-key"
     assert world.kill(f"{line} --yes", lambda _: not encryption.parse(world.state.load().encryption).settled)
+    assert [hint for _, hint in list_unfinished(world)] == [f"sloth {line}"]
+    world.must(f"{line} --yes")
+    assert not list_unfinished(world)
+
+
+@pytest.mark.parametrize("line", ["certs rotate", "certs rotate --mesh-keys"])
+def test_killed_rotation_without_keys_in_the_state_is_reported(world, line):
+    assert world.kill(f"{line} --yes", lambda _: bool(list_begun_rotations(world.state.load())))
+    world.must("up")
     assert [hint for _, hint in list_unfinished(world)] == [f"sloth {line}"]
     world.must(f"{line} --yes")
     assert not list_unfinished(world)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from sloth.backup.place import Place
+from sloth.certificates.begun_rotations import NoteRotation
 from sloth.certificates.renew import RenewCertificates
 from sloth.contracts.lifecycle import RotatesTokens
 from sloth.model.phase import Phase
@@ -28,10 +29,14 @@ def _before_restarts(tools: Tools) -> list[Phase]:
     return [*inspect_phases(tools), AwaitServers(Inspect(tools.distribution, skips_silent=True))]
 
 
+def _with_notes(what: str, rotation: Sequence[Phase]) -> list[Phase]:
+    return [NoteRotation(what), *rotation, NoteRotation(what, is_finished=True)]
+
+
 def leaves(tools: Tools) -> list[Phase]:
     """Renew all certificates except authorities, and the administrator's kubeconfig."""
     renew: list[Phase] = [DeferRenewal(tools.distribution), RenewCertificates(tools.distribution)]
-    return [*_before_restarts(tools), *renew, ReadKubeconfig(tools.distribution)]
+    return [*_before_restarts(tools), *_with_notes("certificates", [*renew, ReadKubeconfig(tools.distribution)])]
 
 
 def authorities(tools: Tools, make: MakeAuthority, sign: CrossSign, spared: tuple[str, ...] = ()) -> list[Phase]:
@@ -60,10 +65,10 @@ def join_tokens(tools: Tools) -> list[Phase]:
 def mesh_keys(tools: Tools, nodes: Sequence[str]) -> list[Phase]:
     """Replace the WireGuard key of these nodes, one after the other, and test all pairs before the next."""
     inspect = Inspect(tools.distribution, skips_silent=True)
-    found: list[Phase] = [*inspect_phases(tools), DeferMeshKeys()]
+    found: list[Phase] = [DeferMeshKeys()]
     for name in nodes:
         found += [RotateMeshKey(name), inspect, DeferMeshKeys()]
-    return found
+    return [*inspect_phases(tools), *_with_notes("mesh keys", found)]
 
 
 def ssh_key(tools: Tools) -> list[Phase]:

@@ -1,0 +1,37 @@
+"""Notes in the state the rotations that leave no other trace there, so that every computer can report an interrupted one.
+
+The notes are in `Record.backup`, because the older sloth on the nodes keeps unknown keys of that map, but refuses a new field.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from sloth.model.cluster import Cluster
+from sloth.model.phase import PhaseRun, UpdateRecord
+from sloth.model.record import Record
+
+_KEY = "rotations_begun"
+_COMMANDS = {"certificates": "sloth certs rotate", "mesh keys": "sloth certs rotate --mesh-keys"}
+
+
+def list_begun_rotations(record: Record) -> dict[str, str]:
+    """Map what an interrupted rotation replaces to the command that repeats the rotation."""
+    return {what: command for what, command in _COMMANDS.items() if what in record.backup.get(_KEY, ())}
+
+
+@dataclass(frozen=True)
+class NoteRotation:
+    """A phase that records the start or the end of a rotation."""
+
+    what: str
+    is_finished: bool = False
+    title: str = "Record the rotation"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        return replace(cluster, record=(yield UpdateRecord(change=self._note)))
+
+    def _note(self, record: Record) -> Record:
+        begun = {*list_begun_rotations(record), self.what} - ({self.what} if self.is_finished else set())
+        others = {key: value for key, value in record.backup.items() if key != _KEY}
+        return replace(record, backup={**others, _KEY: sorted(begun)} if begun else others)
