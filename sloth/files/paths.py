@@ -45,3 +45,8 @@ def cluster_dir(root: Path, cluster: str) -> Path:
 def nearest(path: Path) -> Path:
     """The path, or its closest existing parent, for use with `df` and `ls`."""
     return next((each for each in (path, *path.parents) if each.exists()), Path("/"))
+
+
+def is_in_checkout(folder: Path | None) -> bool:
+    """Tell whether the directory is inside a Git checkout, without running Git."""
+    return folder is not None and any(os.path.exists(each / ".git") for each in (folder, *folder.parents))

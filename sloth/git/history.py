@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from sloth.errors import SlothError
+from sloth.files.paths import is_in_checkout
 from sloth.git.program import run_git, try_git
 
 _MAX_COMMITS = 10_000
@@ -79,7 +80,7 @@ def read_history(folder: Path | None) -> History | None:
 def explain_unreadable(folder: Path | None) -> str:
     """Say why Git cannot read the checkout that the directory is in. Return "" if it can, or if there is no checkout."""
     try:
-        if folder and any(os.path.exists(each / ".git") for each in (folder, *folder.parents)):
+        if folder and is_in_checkout(folder):
             run_git(folder, "rev-parse", "--git-dir")
     except SlothError as error:
         return f"The checkout's history cannot be read: {error.detail or error.summary}"

@@ -18,7 +18,7 @@ class EditOrigin:
 
 @dataclass(frozen=True, kw_only=True)
 class SpecEdit:
-    """What one run has applied."""
+    """What one run has applied. Without `former`, it changed nothing, but its commit may revert one that no run applied."""
 
     former: Mapping[str, str]  # path -> keyed digest of the value that it had; "" = none
     by: str  # user@host

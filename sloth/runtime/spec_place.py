@@ -41,7 +41,9 @@ def remember_place(
             # A subfolder in which the command ran may be gone tomorrow, so neither path leads through it.
             paths = [Path(name).parent.resolve() / Path(name).name for name in files]
             folder = folder or (paths[0].parent if Path.cwd().is_relative_to(paths[0].parent) else Path.cwd())
-            place = SpecPlace([str(path) for path in paths], str(folder), edits[-1].id if edits else "")
+            place = SpecPlace(
+                [str(path) for path in paths], str(folder), next((each.id for each in edits[::-1] if each.former), "")
+            )
             if place != find_place(root, cluster):
                 private(_path(root, cluster).parent)
                 replace_file(_path(root, cluster), json.dumps(asdict(place)).encode())

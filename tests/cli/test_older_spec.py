@@ -171,6 +171,22 @@ def test_pipeline_applies_a_revert_and_refuses_an_old_job(repository, depth, reu
     assert [run_job(each) for each in (repository.commit(2, age=500), edit)] == [2, OUTDATED]
 
 
+@pytest.mark.parametrize("depth", [(), ("--depth=1",)], ids=["full", "shallow"])
+def test_late_job_is_refused_after_the_job_of_its_revert(repository, depth):
+    names = (f"job-{number}" for number in count())
+
+    def run_job(commit):
+        return repository.up(repository.check_out(commit, next(names), depth))
+
+    edit, other, revert = repository.commit(30, age=800), repository.commit(age=700), repository.commit(2, age=600)
+    assert [run_job(each) for each in (revert, edit, repository.first, other)] == [2, OUTDATED, 2, OUTDATED]
+    revision = repository.world.state.load().history
+    assert run_job(repository.commit(age=500)) == 2 and repository.world.state.load().history == revision
+    colleague = repository.check_out(repository.first, "colleague", depth)
+    repository.write(9, colleague)
+    assert repository.up(colleague) == 9  # a new edit, which undoes nothing
+
+
 @pytest.mark.parametrize("commits_first", [False, True])
 def test_own_checkout_edits_a_value_back_but_is_refused_after_a_reset(repository, commits_first):
     repository.write(30)

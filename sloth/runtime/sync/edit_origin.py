@@ -50,6 +50,32 @@ class WorkingCopy:
             return EditOrigin(written_at=self.history.committed_at, commit=commits[0], earlier=tuple(commits[1:_MAX_EARLIER]))
         return EditOrigin(written_at=self._find_last_write(paths), earlier=tuple(commits[:_MAX_EARLIER]))
 
+    def describe_skip(self) -> EditOrigin | None:
+        """Return the commit of a run that has changed nothing, if earlier commits may contain an edit and its revert.
+
+        The jobs of those commits can still run, and no applied edit would show that they are outdated.
+        """
+        history, edits = self.history, self.record.spec_edits
+        known = (edits[-1].origin if edits else None) or EditOrigin(written_at=0)
+        if history is None or history.committed_at < known.written_at or history.commits[0] in (known.commit, *known.earlier):
+            return None
+        if history.is_shallow:
+            has_skipped = known.commit not in history.commits[1:2]
+        else:
+            others = [path for path in self.applied if not path.startswith(LOCK)]
+            changes = history.list_changes(self._name_files(others), known.written_at)
+            has_skipped = len({*changes} - {known.commit, *known.earlier}) > 1
+        head, *earlier = history.commits[:_MAX_EARLIER]
+        return EditOrigin(written_at=history.committed_at, commit=head, earlier=tuple(earlier)) if has_skipped else None
+
+    def is_skipped(self, later: EditOrigin, paths: Collection[str]) -> bool:
+        """Tell whether the values of these paths come from a commit before the one that `describe_skip` has returned."""
+        history, paths = self.history, [path for path in paths if not path.startswith(LOCK)]
+        if history is None or not paths or later.commit in history.commits:
+            return False
+        is_older = history.commits[0] in later.earlier or (history.is_shallow and history.committed_at < later.written_at)
+        return is_older and self._has_applied_values(history, history.commits[0], paths)
+
     def has_seen(self, edit: SpecEdit, paths: Collection[str], *, is_own: bool) -> bool:
         """Tell whether the files have contained the edit of these paths. `is_own`: the edit was applied from this directory."""
         origin, history = edit.origin or EditOrigin(written_at=edit.at), self.history

@@ -12,11 +12,12 @@ from typing import TYPE_CHECKING, Any
 from sloth.config.load import Loaded
 from sloth.errors import StateError
 from sloth.files.durable import explain_read_errors
+from sloth.files.paths import is_in_checkout
 from sloth.hints import with_options
 from sloth.model.options import Options
 from sloth.model.record import FIRST_SCHEMA, Record
 from sloth.model.secret import Secret
-from sloth.model.spec_edits import SpecEdit
+from sloth.model.spec_edits import EditOrigin, SpecEdit
 from sloth.model.words import format_moment, printable
 from sloth.runtime.lock_file import LOCK, spec_folder
 from sloth.runtime.open_run import OpenRun
@@ -66,13 +67,20 @@ def with_edits(context: OpenRun, record: Record, scope: Scope, document: Documen
     has_origin = record.schema > FIRST_SCHEMA
     if has_origin and not previous.spec_edits:  # the first entries count as an edit, which another project would undo
         former = {path: "" for path in after if scope(path) and re.fullmatch(r"spec\.addons\[[^]]+]", path)} | former
+    may_skip = has_origin and scope is is_any and not loaded.copied and is_in_checkout(spec_folder(loaded))
     if former and previous.founded:
         origin = _open_copy(loaded, record, key, after).describe_origin(former) if has_origin else None
-        edit = SpecEdit(former=former, by=whoami(), at=int(time.time()), folder=_name_folder(loaded), origin=origin)
-        record = replace(record, spec_edits=(*record.spec_edits, edit)[-MAX_EDITS:])
+        record = _with_edit(record, loaded, former, origin)
+    elif may_skip and (origin := _open_copy(loaded, record, key, after).describe_skip()):
+        record = _with_edit(record, loaded, {}, origin)
     implied = digest_document(record.document, key)
     values = {path: after.get(path, "") for path in implied | after if implied.get(path) != after.get(path)}
     return with_secrets(context, replace(record, applied_values=values), scope)
+
+
+def _with_edit(record: Record, loaded: Loaded, former: Mapping[str, str], origin: EditOrigin | None) -> Record:
+    edit = SpecEdit(former=former, by=whoami(), at=int(time.time()), folder=_name_folder(loaded), origin=origin)
+    return replace(record, spec_edits=(*(each for each in record.spec_edits if each.former), edit)[-MAX_EDITS:])
 
 
 def find_undone(
@@ -92,13 +100,16 @@ def find_undone(
     if loaded.copied or key is None or not edits:  # `reconcile` checks the order of its commits itself
         return []
     before, after = _digest_both(loaded, record, key, scope, document or loaded.raw)
-    latest = {path: edit for path in drop_nested(_list_changed(before, after)) for edit in edits if path in edit.former}
+    changed, last = drop_nested(_list_changed(before, after)), edits[-1]
+    if changed and last.origin and not last.former and _open_copy(loaded, record, key, after).is_skipped(last.origin, changed):
+        return [replace(last, former=dict.fromkeys(changed, ""))]
+    latest = {path: edit for path in changed for edit in edits if path in edit.former}
     if not latest:
         return []
     copy, undone = _open_copy(loaded, record, key, before), []
     known = {path for path in latest for edit in edits if edit.former.get(path) == after.get(path, "")}
     for edit in edits:
-        paths = [path for path, last in latest.items() if last is edit]
+        paths = [path for path, newest in latest.items() if newest is edit]
         taken_back = [path for path in paths if path in known]
         # Git also recognizes an outdated commit whose value was never applied.
         doubtful = paths if paths and edit.origin and edit.origin.commit and copy.history else taken_back
