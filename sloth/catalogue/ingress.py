@@ -25,6 +25,11 @@ def has_own_ingress(spec: ClusterSpec) -> bool:
     return has_bundled_ingress(spec) or any(_is_installed(entry) and entry.name == "traefik" for entry in spec.addons)
 
 
+def list_ingress_addons(spec: ClusterSpec) -> list[str]:
+    """Name the ingress controllers that the spec installs from the catalogue."""
+    return [entry.name for entry in spec.addons if _is_installed(entry) and INGRESS in addon_of(entry).provides]
+
+
 def _is_installed(entry: AddonSpec) -> bool:
     return entry.enabled and not entry.external
 

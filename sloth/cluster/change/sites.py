@@ -8,7 +8,7 @@ from functools import partial
 from time import sleep, time
 
 from sloth.applications.application import Application
-from sloth.catalogue.ingress import list_balanced_addons, list_transient_addresses, publishes_balancer
+from sloth.catalogue.ingress import list_balanced_addons, list_ingress_addons, list_transient_addresses, publishes_balancer
 from sloth.cluster.change.public_route import PublicRoute, check_public_route
 from sloth.cluster.change.result import Result, SiteAddress
 from sloth.cluster.ingress_balancer import await_ingress_balancer, read_ingress_balancer
@@ -24,6 +24,8 @@ from sloth.runtime.health_view import find_local_ingress
 
 _RETRIES = 3
 _RETRIES_WHILE_STARTING = 60
+# No response, no route, or no way to the pods. A 500 comes from the application, and a 503 means that it has no ready pod.
+_ROUTING_STATUSES = (None, 404, 502, 504)
 _RELOAD_SECONDS = 2  # Traefik's default for `providersThrottleDuration`
 
 
@@ -37,7 +39,8 @@ def finish_up(context: RunContext, result: Result, *, waits: bool) -> Result:
 def _with_addresses(context: RunContext, result: Result) -> Result:
     """Add the sites and the load balancer to the result.
 
-    Only a site that has not worked since its last change fails the command. Raises Interrupted.
+    Only a site that has not worked since its last change, or since a change of its ingress controller, fails the command.
+    Raises Interrupted.
     """
     cluster = replace(result.cluster, record=context.record)
     published = read_ingress_balancer(context, cluster)
@@ -47,9 +50,11 @@ def _with_addresses(context: RunContext, result: Result) -> Result:
     nodes = {address: node.machine.address for node in cluster.nodes for address in (node.mesh_address, node.machine.address)}
     balancer = [address for address in published if address not in nodes]
     changed = {*cluster.record.unproven_addons, *(addon["name"] for addon in result.data.get("addons", ()))}
-    judged = changed & {entry.name for entry in cluster.spec.addons if entry.wait is not False and entry.has_domain}
-    judged -= cluster.broken_addons.keys()
-    observed = _observe_settled(context, cluster, judged)
+    awaited = {entry.name for entry in cluster.spec.addons if entry.wait is not False and entry.has_domain}
+    awaited -= cluster.broken_addons.keys()
+    judged = changed & awaited
+    rerouted = awaited if changed.intersection(list_ingress_addons(cluster.spec)) else set()
+    observed = _observe_settled(context, cluster, judged, rerouted)
     local = (find_local_ingress(context) or {}).get("https", "") if observed and not context.is_managed else ""
     stopped = _list_stopped(cluster)
     transient = list_transient_addresses(cluster)
@@ -64,22 +69,26 @@ def _with_addresses(context: RunContext, result: Result) -> Result:
         elif seen.error:
             context.options.user.warn(f"{name} could not be checked: {seen.error}")
     checked = together(checks)
+    judged |= {site.name for site, error in checked if error and site.name in rerouted and site.status in _ROUTING_STATUSES}
     errors = {site.name: error for site, error in checked if error and site.name in judged}
     unchecked = {name for name, seen in observed.items() if seen.error}
-    context.save(context.record.with_unproven(proven=judged - unchecked - errors.keys()))
+    context.save(context.record.with_unproven(errors, proven=judged - unchecked - errors.keys()))
     sites = [site for site, _ in checked]
     return replace(result, sites=sites, balancer=balancer, site_errors=[*result.site_errors, *errors.values()])
 
 
-def _observe_settled(context: RunContext, cluster: Cluster, deployed: Collection[str]) -> dict[str, Observation]:
+def _observe_settled(
+    context: RunContext, cluster: Cluster, deployed: Collection[str], rerouted: Collection[str] = ()
+) -> dict[str, Observation]:
     """Check the applications, retrying while Traefik loads new deployments, or while new pods start."""
     if not list_applications(cluster.spec, cluster.record):
         return {}
     observed = observe_applications(context, cluster, {})
     # Any site may depend on a migrated volume, because applications can share a database.
     restarted = set(observed if cluster.moved_volumes else deployed) - _list_stopped(cluster)
+    loading = {*deployed, *rerouted}
     for retry in range(_RETRIES_WHILE_STARTING):
-        is_loading = retry < _RETRIES and any(_list_problems(name, seen) for name, seen in observed.items() if name in deployed)
+        is_loading = retry < _RETRIES and any(_list_problems(name, seen) for name, seen in observed.items() if name in loading)
         if not (is_loading or any(_is_starting(seen) for name, seen in observed.items() if name in restarted)):
             break
         sleep(_RELOAD_SECONDS)

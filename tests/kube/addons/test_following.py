@@ -236,6 +236,22 @@ class TestWithTheRealServer:
         app.write(image="shop:3", entry={"wait": False})
         assert run_with(500) == 0
 
+    @pytest.mark.parametrize(("status", "exits"), [(0, [4, 4, 0]), (404, [4, 4, 0]), (504, [4, 4, 0]), (500, [0, 0, 0])])
+    def test_up_fails_while_a_changed_ingress_controller_cannot_reach_a_site(self, app, monkeypatch, status, exits):
+        def run_with(status):
+            seen = Observation(site=Site(domains=["shop.test"], visit=Visit(status=status, failure="fails" * (status != 200))))
+            monkeypatch.setattr(sites, "observe_applications", lambda *_: {app.name: seen})
+            return run_up(app.world).exit
+
+        monkeypatch.setattr(sites, "sleep", lambda _: None)
+        monkeypatch.setattr(sites, "check_public_route", lambda site, _: sites.PublicRoute(site.url))
+        assert run_with(200) == 0
+        router = {"name": f"r{app.name}", "path": "router.yaml", "namespace": app.name}
+        monkeypatch.setattr(sites, "list_ingress_addons", lambda _: [router["name"]])
+        (app.world.directory / "router.yaml").write_text(json.dumps(config("router")))
+        app.write(before=[router])
+        assert [run_with(each) for each in (status, status, 200)] == exits
+
     def test_reconcile_does_not_repeat_a_deploy_that_was_rolled_back(self, real_world, admin, commit, monkeypatch):
         def push(image, *others, **more):
             values = {"image": image, "port": 8000, "user": 1000, "migrate": "bin/migrate"}
