@@ -53,7 +53,9 @@ def separate_secrets(merged: Tree, environment: Environment, files: Sequence[str
     """Replace each inherited reference to a secret that the cluster stores with a variable or file of the environment."""
     inherited = files[: files.index(environment.file)]
     separator = _Separator(dict(merged.walk()), environment.label, inherited)
-    return separator.rewrite(merged, ()), replace(environment, replaced=separator.replaced)
+    values = {path: tree for path, tree in separator.trees.items() if path[1:2] == ("providers",) and isinstance(tree.value, str)}
+    own = tuple(".".join(map(str, path[1:])) for path, tree in values.items() if tree.mark.file not in inherited)
+    return separator.rewrite(merged, ()), replace(environment, replaced=separator.replaced, own_options=own)
 
 
 def _get_name(tree: Tree) -> str:

@@ -26,6 +26,11 @@ class Environment:
     label: str = ""  # the overlay's name in sloth.d, or else its cluster's name
     # Maps each variable and file that the environment reads to the reference of the main spec that it replaces.
     replaced: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    own_options: tuple[str, ...] = ()  # the values that the overlay sets, such as `providers.hcloud.token.env`
+
+    def inherits(self, option: str) -> bool:
+        """Tell whether this is an environment whose overlay does not set a provider's option."""
+        return bool(self.file) and not any(own.startswith(f"{option}.") for own in self.own_options)
 
 
 @dataclass(frozen=True)

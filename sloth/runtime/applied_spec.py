@@ -62,7 +62,9 @@ def load_applied(loaded: Loaded, record: Record) -> Loaded:
     if "ssh" in written.get("access", {}):
         spec["access"] = {**spec.get("access", {}), "ssh": written["access"]["ssh"]}
     spec["pools"] = _merge_pools(spec["pools"], written["pools"], record)
-    return replace(from_document({**applied, "spec": spec}, spec_folder(loaded)), files=loaded.files, copied=loaded.copied)
+    merged = from_document({**applied, "spec": spec}, spec_folder(loaded))
+    environment = replace(loaded.environment, replaced={})  # `providers` comes from the files, and the other secrets do not
+    return replace(merged, files=loaded.files, copied=loaded.copied, environment=environment)
 
 
 def _merge_pools(applied: list[Document], written: list[Document], record: Record) -> list[Document]:

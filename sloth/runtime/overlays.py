@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from sloth.clouds.access import list_node_clouds
 from sloth.errors import UsageError
 from sloth.model.options import OVERLAY_FOLDER, Options
 from sloth.model.record import Record
@@ -52,5 +53,9 @@ def describe_inherited_secrets(loaded: Loaded, record: Record) -> list[str]:
         target = source[0] if kind == "command" else source
         if (kind, target) in applied and applied.isdisjoint({("env", own), ("file", own)}):
             shared.append(f"{kind} {target} (now {own})")
+    for cloud in list_node_clouds(loaded.spec) if record.round_key else ():
+        logins = [f"providers.{cloud.name}.{each.option}" for each in cloud.credentials if each.secret and each.needed]
+        if logins and all(map(loaded.environment.inherits, logins)):
+            shared.append(f"the login of {cloud.name} (now spec.{logins[0]} in the overlay)")
     text = f"{record.cluster} has the main cluster's secrets until you give it its own: {', '.join(shared)}"
     return [text] if shared else []

@@ -46,7 +46,7 @@ def list_readers(loaded: Loaded) -> dict[str, Callable[[], Content]]:
             document: Any = loaded.raw
             source = reduce(getitem, reference.path, document)
             readers[_name_file(field, source)] = partial(_read_reference, loaded, field, source)
-    return readers | {f"login-{cloud.name}": partial(_read_login, cloud, loaded.spec) for cloud in list_node_clouds(loaded.spec)}
+    return readers | {f"login-{cloud.name}": partial(_read_login, cloud, loaded) for cloud in list_node_clouds(loaded.spec)}
 
 
 def list_inherited_files(loaded: Loaded) -> dict[str, InheritedFile]:
@@ -89,6 +89,8 @@ def _is_needed(field: str, spec: ClusterSpec) -> bool:
 
 
 def _read_reference(loaded: Loaded, field: str, source: Mapping[str, Any]) -> Content:
+    if field.startswith("providers."):
+        _refuse_inherited(loaded, field)
     if field.startswith("notify."):
         value = getattr(loaded.spec.notify, field.removeprefix("notify.")).value  # which refuses what is no URL
     else:
@@ -97,12 +99,27 @@ def _read_reference(loaded: Loaded, field: str, source: Mapping[str, Any]) -> Co
     return {"references": {identify(source): value.reveal()}}
 
 
-def _read_login(cloud: Cloud, spec: ClusterSpec) -> Content:
+def _refuse_inherited(loaded: Loaded, field: str) -> None:
+    """Keep the main cluster's cloud login off an environment's nodes. The operator's computer still uses that login."""
+    if loaded.environment.inherits(field):
+        raise CredentialsError(
+            "credentials/for-nodes",
+            f"the control plane of {loaded.spec.name} needs spec.{field}, which an environment does not inherit",
+            detail="Autoscaling and self-healing store it there. To share it, repeat the main cluster's reference.",
+            hint=f"set spec.{field} in {loaded.environment.file}",
+        )
+
+
+def _read_login(cloud: Cloud, loaded: Loaded) -> Content:
+    spec = loaded.spec
     variables = cloud.environment(spec)
     given = [each for each in cloud.credentials if variables.get(each.variable)]
     # A profile is a file of this computer, and the optional secrets are the tokens of sessions.
     if {each.needed for each in given if each.secret} != {True}:
         summary = f"the control plane needs a lasting key of {cloud.name}: {cloud.name_login(spec)} would not work there"
         raise CredentialsError("credentials/for-nodes", summary, hint=f"set a key or token in spec.providers.{cloud.name}")
+    for each in given:
+        if each.secret:
+            _refuse_inherited(loaded, f"providers.{cloud.name}.{each.option}")
     values = {each.variable: variables[each.variable] for each in given}
     return {"variables": {name: value.reveal() if isinstance(value, Secret) else value for name, value in values.items()}}

@@ -100,7 +100,8 @@ def _digest_secrets(context: OpenRun, key: Secret, scope: Callable[[str], bool])
     spec, read = context.loaded.spec, context.fetcher.read_secret
     readers: dict[str, Callable[[], str]] = {name: partial(_reveal, each) for name, each in _list_node_secrets(spec)}
     readers |= {name: partial(read, each) for name, each in _list_node_logins(spec).items() if each and isinstance(each, Mapping)}
-    readers = {name: reader for name, reader in readers.items() if scope(f"spec.{name}")}
+    withheld = {name for name in readers if name.startswith("providers.") and context.loaded.environment.inherits(name)}
+    readers = {name: reader for name, reader in readers.items() if scope(f"spec.{name}") and name not in withheld}
     for entry in spec.addons:
         if entry.enabled and not entry.use and scope(f"spec.addons[{entry.name}]{IN_FILE}"):
             values: dict[str, Any] = {name: entry.values.get(name) for name in addon_of(entry).secrets()} | dict(entry.secrets)

@@ -210,6 +210,47 @@ def test_environment_keeps_the_inherited_url_on_its_nodes(tmp_path, monkeypatch)
     assert json.loads(secret.content.reveal())["references"] == {'{"env": "TEST_NOTIFY_URL"}': f"value in {former}"}
 
 
+def load_environment(folder, overlay="", **fields):
+    (folder / "sloth.yaml").write_text(json.dumps(describe(notify={}, **fields)))
+    (folder / "other.yaml").write_text(f"metadata: {{name: test}}\n{overlay}")
+    return load(["sloth.yaml", "other.yaml"])
+
+
+@pytest.mark.parametrize("token", [{}, {"token": {"env": "HCLOUD_TOKEN"}}], ids=["variable", "reference"])
+def test_environment_gets_the_cloud_token_only_from_its_overlay(tmp_path, token):
+    def install(overlay=""):
+        fields = {"options": {"location": "fsn1", **token}, "selfHeal": ["workers"], "maintenance": {"window": "@weekly"}}
+        return NodeInstaller(load_environment(tmp_path, overlay, **fields), rehearses=False)
+
+    os.environ["OWN_TOKEN"] = "own"
+    for overlay in ("", "spec: {providers: {hcloud: {location: nbg1}}}"):
+        with pytest.raises(CredentialsError, match=r"spec\.providers\.hcloud\.token, which an environment does not inherit"):
+            run(CheckMaintenance(install(overlay)), make_cluster())
+    for variable in ("OWN_TOKEN", "HCLOUD_TOKEN"):
+        found = install(f"spec: {{providers: {{hcloud: {{token: {{env: {variable}}}}}}}}}").read_secrets(Record(cluster="test"))
+        assert found["login-hcloud"] == {"variables": {"HCLOUD_TOKEN": os.environ[variable]}}
+
+    held = {f"maintain.file.{name}": "0" for name in install().read_secrets(Record(cluster="test"))}
+    running = make_cluster(dict.fromkeys(("c-1", "c-2", "c-3"), held))
+    sent = run(InstallMaintenance(install(), make_key), running)[1]["c-1"]
+    assert not [step for step in sent if steps.SECRETS + "/" in (getattr(step, "path", "") or step.title)]
+
+
+def test_environment_keeps_the_inherited_bucket_keys_on_its_nodes(tmp_path, monkeypatch):
+    def read_secret(_node, name):
+        yield from ()
+        return json.dumps({"references": {"any": f"value in {name}"}})
+
+    fields = {"backup": BACKUP | KEYS, "maintenance": {"window": "@weekly"}}
+    formers = list(read_secrets(describe(notify={}, **fields)))
+    monkeypatch.setattr("sloth.phases.maintenance._read_secret", read_secret)
+    cluster = make_cluster({"c-1": {f"maintain.file.{name}": "0" for name in formers}})
+    sent = run(InstallMaintenance(NodeInstaller(load_environment(tmp_path, **fields), rehearses=False), make_key), cluster)[1]
+    files = [json.loads(step.content.reveal()) for step in sent["c-1"] if isinstance(step, Put) and steps.SECRETS in step.path]
+    assert len(formers) == 2
+    assert [value for file in files for value in file["references"].values()] == [f"value in {name}" for name in formers]
+
+
 def test_key_is_remembered_until_a_silent_node_has_lost_it():
     cluster = make_cluster({name: {"maintain.installed": "yes"} for name in ("c-1", "w-1")}, notify={})
     cluster = replace(cluster, record=replace(cluster.record, round_key=Secret("key")))
