@@ -29,12 +29,12 @@ from tests.managed.services.samples import HERE, SIZES, ZONES, document, plugins
 POOL = ("spec", "pools", 0)
 # They mean nothing to the cloud.
 LOCAL = (
-    r"apiVersion|kind|spec\.(protect|git|assistant|artifacts|addons|backup\.volumes\.exclude"
+    r"apiVersion|kind|spec\.(protect|git|assistant|artifacts|addons|isolateApplications|notify|backup\.volumes\.exclude"
     r"|pools\.(price|disruption\.drainTimeout))"
 )
 # They say who asks, not what is built; tests/clouds has them.
 CREDENTIALS = {"profile", "accessKeyId", "secretAccessKey", "sessionToken", "credentials", "project", "clientId", "clientSecret",
-               "tenantId", "subscriptionId"}  # fmt: skip
+               "tenantId", "subscriptionId", "oidcToken"}  # fmt: skip
 NEW_POOLS_ONLY = {("gke", "spec.providers.gcp.diskType")}
 FAR = {"aks": "westus", "eks": "us-east-1a", "gke": "us-east1-b"}
 
@@ -50,6 +50,7 @@ def changes_of(name, given):
             fields[(*(POOL if "pools" in where else provider), key)] = field
     own = {
         ("metadata", "name"): None,  # another name is another cluster
+        ("spec", "state"): None,  # another store has no state of this cluster
         ("spec", "kubernetes", "version"): "1.36",
         ("spec", "access", "api"): ["198.51.100.0/24"],
         ("spec", "addons"): [{"name": "metrics-server", "enabled": False}],
@@ -81,7 +82,8 @@ def changes_of(name, given):
         elif path in own:
             yield from [(path, {path: own[path]})] if own[path] else []
         elif path in ELSEWHERE and path[:2] != POOL[:2]:
-            yield path, {at: value for at, value in ELSEWHERE[path].items() if at[:2] != POOL[:2]}
+            others = {POOL[:2], ("spec", "backup")} - {path[:2]}  # a service would refuse them first
+            yield path, {at: value for at, value in ELSEWHERE[path].items() if at[:2] not in others}
         else:
             now = _value(given, path, field.get("default"))
             choices = [*field.get("examples", ()), *field.get("enum", ()), *([not now] if field.get("type") == "boolean" else [])]
