@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from sloth.applications.app import PART_OF, render_entry
 from sloth.applications.application import Application, has_own_database
 from sloth.applications.build import IMAGE_PLACEHOLDER, Build, name_pull, with_build, with_image
+from sloth.applications.changed_texts import list_changed_texts
 from sloth.applications.database_image import read_image_digest, with_image_digest
 from sloth.applications.domain import await_certificate, get_path, refuse_taken_domains
 from sloth.applications.folders import list_folders, read_layout
@@ -230,7 +231,7 @@ class TemplateAddon(ExternalAddon):
     def _list_losses(self, proposal: Proposal) -> tuple[AddonLoss, ...]:
         claims = [change for change in proposal.changes if change.entry.kind == _CLAIM]
         created = {change.entry.name for change in claims if change.action == "create"}
-        losses = list(super()._list_losses(proposal))
+        losses = [*super()._list_losses(proposal), *list_changed_texts(self._spec, proposal)]
         for left in (change.entry for change in claims if change.action == "keep" and change.entry.name in created):
             text = f"{_CLAIM} {left.name} starts empty in {self._namespace}: its data stays in {left.namespace}"
             losses.append(AddonLoss(kind=_CLAIM, namespace=left.namespace, name=left.name, text=text, needs="lose-volumes"))

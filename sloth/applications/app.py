@@ -5,8 +5,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import re
-import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
 from sloth.applications.application import get_database_values, has_own_database, list_workers, name_database
@@ -15,29 +14,34 @@ from sloth.applications.folders import Layout, describe_layout, extend_layout, l
 from sloth.applications.network_policy import render_policy, select_ingress_controllers
 from sloth.applications.parts import render_part
 from sloth.applications.postgres import DATABASE, render_database
+from sloth.applications.texts import Secrets, Variables, escape, has_reference, list_text_errors
 from sloth.catalogue.folder import APP, POSTGRES, read_template
 from sloth.catalogue.ingress import name_entry_point
 from sloth.catalogue.source import Object
 from sloth.model.autoscaling import forbid_eviction
-from sloth.model.spec import AddonSpec
+from sloth.model.spec import EMPTY, AddonSpec
 
 PART_OF = "app.kubernetes.io/part-of"
 COMPONENT = "app.kubernetes.io/component"
-DATABASE_URL = "DATABASE_URL"
 MAX_NAME = 52  # of a CronJob
-_NEEDS_SHELL = re.compile(r"[$`&|;<>*~\n]|^\w+=")
-_ONE_PROGRAM = re.compile(r"\A((?>\w+=[^\s'\"`(\\&|;]* +)*+)(?!(?:exec|eval|exit|\.) )([-\w./]+(?: [^&|;\n]*)?)\Z")
 _VOLUME_GROUP = 1000
 
 
 def render_entry(
-    entry: AddonSpec, secrets: Mapping[str, str], files: Mapping[str, bytes] | None = None, layout: Layout | None = None
+    entry: AddonSpec,
+    secrets: Mapping[str, str],
+    files: Mapping[str, bytes] | None = None,
+    layout: Layout | None = None,
+    *,
+    env_file: Secrets = EMPTY,
 ) -> list[Object]:
-    """Return all of its objects. The only Job among them is its migration.
+    """Return all of its objects. The only Job among them is its migration. Raises ConfigError.
 
     `files` has the contents by their paths in the container. `layout` is that of its existing PVC.
+    `env_file` has further secret variables that texts may refer to, and is None if this computer lacks the `envFile`.
     """
-    objects = _App(entry, layout or {}).render(secrets, files or {}) if entry.use == APP else []
+    known = None if env_file is None else {**env_file, **secrets}
+    objects = _App(entry, layout or {}, known).render(secrets, files or {}) if entry.use == APP else []
     if has_own_database(entry):
         name, values = name_database(entry), get_database_values(entry)
         objects += render_database(name, entry.namespace, values, {PART_OF: entry.name})
@@ -79,32 +83,13 @@ def render_job(name: str, namespace: str, labels: Mapping[str, str], pod: Object
     return render_part(APP, "job", name=name, namespace=namespace, labels=labels, pod=forbid_eviction(pod), **timing)[0]
 
 
-def split_command(command: str | Sequence[str]) -> list[str]:
-    """Return the words of a command. Only a line with a shell's syntax gets a shell, which not every image has."""
-    if not isinstance(command, str):
-        return list(command)
-    line = command.strip()
-    if not _NEEDS_SHELL.search(line):
-        return shlex.split(line)
-    # A shell that stays process 1 passes no SIGTERM on.
-    return ["sh", "-ec", _ONE_PROGRAM.sub(r"\1exec \2", line)]
-
-
-def render_command(entrypoint: Sequence[str] | None, command: str | Sequence[str]) -> dict[str, list[str]]:
-    """Return a container's `command` and `args`."""
-    words = [_escape(word) for word in (*(entrypoint or ()), *split_command(command))]
-    return {"command": [], "args": words} if entrypoint is None else {"command": words, "args": []}
-
-
-def _escape(value: str | int) -> str:
-    # Kubernetes expands `$(NAME)` in commands and variables, and reads `$$` as `$`.
-    return str(value).lower() if isinstance(value, bool) else str(value).replace("$", "$$")
-
-
 class _App:
     """Fills the parts of the template with one entry's values."""
 
-    def __init__(self, entry: AddonSpec, layout: Layout) -> None:
+    def __init__(self, entry: AddonSpec, layout: Layout, secrets: Secrets) -> None:
+        for error in list_text_errors(entry, secrets).values():
+            raise error
+        self._secrets = secrets
         template = read_template(APP)
         self._entry = entry
         self._domains = list_domains(entry.values)
@@ -185,6 +170,8 @@ class _App:
         values = self._values
         is_web = component == "web"
         port = values["port"] if is_web else 0
+        variables = Variables(self._entry, self._secrets, own)
+        words = [*variables.resolve_command(values["entrypoint"] or ()), *variables.resolve_command(own["command"])]
         return self._render(
             "pod",
             labels=self._label(component),
@@ -194,8 +181,9 @@ class _App:
             restartPolicy=restart,
             dropsRaw=self._entry.is_isolated,
             context=self._render_context() or "",
-            **render_command(self._entry.values.get("entrypoint"), own["command"]),
-            env=self._list_variables(own.get("env", {})),
+            **{"command": [], "args": []} | {"args" if values["entrypoint"] is None else "command": list(map(escape, words))},
+            env=self._list_variables(variables),
+            health=variables.resolve_path(values["health"]) if is_web else "",
             port=port,
             containerPorts=[{"name": key, "containerPort": given["port"]} for key, given in self._ports.items() if is_web],
             probesPort=not values["health"],
@@ -212,15 +200,12 @@ class _App:
             return {**identity, "capabilities": {"drop": ["ALL"], "add": ["NET_BIND_SERVICE"]}}
         return {"capabilities": {"drop": ["NET_RAW"]}} if self._entry.is_isolated else {}
 
-    def _list_variables(self, own: Mapping[str, Any]) -> list[Object]:
-        database = name_database(self._entry)
-        variables = {"PORT": self._values["port"]} if self._values["port"] else {}
-        if database:
-            variables[DATABASE_URL] = {"database": "url"}
+    def _list_variables(self, variables: Variables) -> list[Object]:
         listed = []
-        for name, value in sorted({**variables, **self._values["env"], **own}.items()):  # the record keeps no order
+        for name, value in sorted(variables.written.items()):  # the record keeps no order
             if isinstance(value, Mapping):
-                listed.append(refer_to_database(name, value.get("from", database), value["database"]))
+                listed.append(refer_to_database(name, value.get("from", name_database(self._entry)), value["database"]))
             else:
-                listed.append({"name": name, "value": _escape(value)})
-        return listed
+                listed.append({"name": name, "value": escape(variables.resolve_variable(name))})
+        # The kubelet resolves only references to earlier variables.
+        return sorted(listed, key=lambda item: has_reference(item.get("value", "")))

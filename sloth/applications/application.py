@@ -12,6 +12,7 @@ from sloth.model.addon_settings import IgnoreRule
 from sloth.model.limits import stretched
 from sloth.model.spec import AddonSpec, ClusterSpec
 
+DATABASE_URL = "DATABASE_URL"
 _STEP_SECONDS = 600.0
 
 

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from sloth.applications.app import DATABASE_URL
-from sloth.applications.application import Application
+from sloth.applications.application import DATABASE_URL, Application
 from sloth.catalogue.placement import identify, look_up
 from sloth.catalogue.source import Object
 from sloth.kube.secret_data import as_stored

@@ -150,7 +150,7 @@ class ExternalAddons:
             reference = self.replaced.get(source, {})
             with suppress(SlothError):
                 if source.endswith(".env") and reference and self._below:
-                    found |= {*read_secret_file(self._below / Path(reference["file"]).expanduser()).values()}
+                    found |= {*read_secret_file(self._below / Path(reference["file"]).expanduser(), strict=True).values()}
                 elif reference.keys() & {"env", "file"}:  # the other kinds run a program or ask a server
                     found.add(self.read_secret(reference))
         return found

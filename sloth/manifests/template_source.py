@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from sloth.applications.app import DATABASE_URL, render_entry
-from sloth.applications.application import name_database
+from sloth.applications.app import render_entry
+from sloth.applications.texts import Variables
 from sloth.catalogue.source import AppSecrets, Source
 from sloth.errors import ConfigError, CredentialsError, SlothError, UsageError
 from sloth.files.env_file import read_secret_file
+from sloth.files.interpolation import TextError, add_size
 from sloth.manifests.plan_secrets import SecretRequired
 from sloth.model.redaction import learn_secrets
 from sloth.model.spec import AddonSpec
@@ -40,11 +42,15 @@ def read_template_source(
     files = _read_files(entry, locate)
     missing = env_file if isinstance(env_file, SlothError) else None
     secrets = AppSecrets(variables=variables, files=files, env_file_error=missing, may_restore=may_restore)
-    overridden = {*entry.values.get("env", {}), *([DATABASE_URL] if name_database(entry) else [])} & variables.keys()
+    known = {name: value for name, value in variables.items() if isinstance(value, str)}
+    _require_sizes(entry, known)
+    written = Variables(entry, known, {}).written
+    overridden = [name for name in variables if name in written and not re.search(rf"\$\{{?{name}\b", str(written[name]))]
     objects = render_entry(
         entry,
-        {name: value for name, value in variables.items() if isinstance(value, str)},
+        known,
         {path: content for path, content in files.items() if isinstance(content, bytes)},
+        env_file=None if missing else {},
     )
 
     def require_references() -> tuple[str, ...]:
@@ -60,6 +66,21 @@ def read_template_source(
         warnings=[f"its secret variable {name} has no effect, because its values set that too" for name in sorted(overridden)],
         app_secrets=secrets,
     )
+
+
+def _require_sizes(entry: AddonSpec, variables: Mapping[str, str]) -> None:
+    total = 0
+    for name, value in variables.items():
+        try:
+            total = add_size(total, name, value)
+        except TextError as error:
+            raise ConfigError("config/app-text", f"{entry.name}: the secret {name} {error.problem}", hint=error.advice) from None
+
+
+def read_env_file(entry: AddonSpec, folder: Path | None) -> dict[str, str] | None:
+    """Return the variables of the entry's `envFile`, or None if this computer has no such file. Raises ConfigError."""
+    path = folder / Path(entry.env_file).expanduser() if folder and entry.env_file else None
+    return read_secret_file(path, strict=True) if path and path.exists() else None
 
 
 def _find_file(entry: AddonSpec, name: str, locate: Locate) -> Path | SlothError:

@@ -1,4 +1,4 @@
-"""Checks that the files of addons exist, which the spec's rules cannot know."""
+"""Checks that the files of addons exist and fit the spec, which the spec's rules cannot know."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from sloth.catalogue.source import missing_version
 from sloth.config.load import Loaded
 from sloth.errors import ConfigError, raise_all
 from sloth.manifests.external_addon import ExternalAddons
+from sloth.model.spec import AddonSpec
 
 
 def require_addon_paths(loaded: Loaded, installed: Callable[[], Collection[str]] = tuple) -> None:
@@ -31,4 +32,22 @@ def require_addon_paths(loaded: Loaded, installed: Callable[[], Collection[str]]
             place = folder / Path(path).expanduser()
             if not place.exists() and not set(path) & set("*?[,"):  # patterns and lists, as for `kubectl apply`
                 problems.append(ConfigError("addons/no-path", f"{addon.name}: {place} not found", hint=f"ls {place.parent}"))
-    raise_all("files of addons are missing", problems)
+        if addon.env_file:
+            problems += _check_env_file(loaded, addon, folder)
+    raise_all("files of addons are missing or invalid", problems)
+
+
+def _check_env_file(loaded: Loaded, entry: AddonSpec, folder: Path) -> list[ConfigError]:
+    """Read an application's `envFile`, and check the references that the spec's rules had to assume to be in that file."""
+    # Slow to import, and most clusters have no application.
+    from sloth.applications.texts import list_text_errors
+    from sloth.manifests.template_source import read_env_file
+
+    try:
+        errors = list_text_errors(entry, read_env_file(entry, folder))
+    except ConfigError as error:
+        return [error]
+    values = ("spec", "addons", loaded.spec.addons.index(entry), "values")
+    for place, found in errors.items():
+        found.where = str(loaded.origins.get((*values, *place), ""))
+    return list(errors.values())

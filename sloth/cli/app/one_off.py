@@ -12,12 +12,13 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.applications.app import COMPONENT, render_command
+from sloth.applications.app import COMPONENT
 from sloth.applications.application import Application
 from sloth.applications.marker import read_configuration, read_marker
 from sloth.applications.pods import CONTAINER, get_container, stay_with_volume
 from sloth.applications.rollout import STUCK_SECONDS, examine_pod
 from sloth.applications.service_wait import add_wait
+from sloth.applications.texts import escape
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object
 from sloth.cli.app.namespaced import NO_ACCESS, Access
@@ -70,12 +71,15 @@ def _render_job(app: Application, command: Sequence[str], client: Client, *, tty
     web = copy.deepcopy(client.get("deployments", app.name))
     placement = stay_with_volume(web, client)
     container, template = get_container(web), web["spec"]["template"]
+    configuration = read_configuration(read_marker(app, client))
+    entrypoint = (configuration.application if configuration else app).entrypoint
+    words = [*container.get("command", ())[: len(entrypoint or ())], *map(escape, command)]  # the site's are resolved
     for key in ("ports", "readinessProbe", "livenessProbe", "startupProbe", "lifecycle", "command", "args"):
         container.pop(key, None)
-    container |= render_command(app.entrypoint, command) | {"stdin": True, "stdinOnce": True, "tty": tty}
+    container |= {"args" if entrypoint is None else "command": words, "stdin": True, "stdinOnce": True, "tty": tty}
     template["metadata"]["labels"][COMPONENT] = "run"  # which no Service selects
     template["spec"] |= placement | {"restartPolicy": "Never", "topologySpreadConstraints": []}
-    if configuration := read_configuration(read_marker(app, client)):
+    if configuration:
         is_down = not web.get("status", {}).get("readyReplicas")  # the command may be meant to repair the site
         add_wait(template["spec"], configuration.wait, other_than=app.name if is_down else "")
     meta = {"generateName": f"{app.name}-run-", "namespace": app.namespace, "labels": template["metadata"]["labels"]}

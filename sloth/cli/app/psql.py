@@ -10,8 +10,8 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from itertools import chain
 
-from sloth.applications.app import split_command
 from sloth.applications.application import Application
+from sloth.applications.commands import spell_for_run
 from sloth.applications.dump import DumpLoader, detect_format, refuse_dump
 from sloth.applications.postgres import CONTAINER
 from sloth.cli.app.namespaced import NO_ACCESS, Access
@@ -72,5 +72,5 @@ def _load(app: Application, target: KubeTarget, kind: str, blocks: Iterator[byte
     drop = f"sloth app psql {app.name} -- -c 'drop database {former}'"
     lines = [f"{database} has the dump's data", f"Its former data is kept in the database {former}. To delete that: {drop}"]
     if app.migrate:
-        lines.append(f"next: sloth app run {app.name} -- {shlex.join(split_command(app.migrate))}")
+        lines.append(f"next: sloth app run {app.name} -- {shlex.join(spell_for_run(app.migrate))}")
     return Outcome("DumpLoaded", data={"app": app.name, "database": database, "former": former}, text="\n".join(lines))

@@ -210,9 +210,10 @@ def pod_network(context: RuleContext) -> Iterator[Finding]:
 def applications(context: RuleContext) -> Iterator[Finding]:
     """Load the rules for templates only for a spec that uses one."""
     if any(addon_spec.use for addon_spec in context.spec.addons):
-        from sloth.config.rules.applications import check_applications
+        from sloth.config.rules.applications import check_applications, check_object_names
 
         yield from check_applications(context)
+        yield from check_object_names(context)
 
 
 RULES: tuple[Rule, ...] = (

@@ -39,6 +39,8 @@ def _check_mounts(entry: AddonSpec) -> Iterator[Problem]:
     for value, path in mounts:
         if normalize(path) == "/" or re.match(r"/(proc|sys)(/|$)", normalize(path)):
             yield value, f"cannot mount {path}", "name the directory of its data"
+        elif "${" in path:
+            yield value, f"has a reference in the path {path}", "write the path itself"
         elif counts.pop(normalize(path), 0) > 1:
             yield value, f"mounts {path} twice", "name it once"
         elif value == "files" and path.endswith("/"):

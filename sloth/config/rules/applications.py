@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from itertools import permutations
 
-from sloth.applications.app import MAX_NAME, list_public_ports
+from sloth.applications.app import MAX_NAME, list_public_ports, render_entry
 from sloth.applications.application import has_own_database, list_workers, name_database
 from sloth.applications.domain import (
     ACME,
@@ -21,11 +22,13 @@ from sloth.applications.domain import (
     name_issued_secret,
 )
 from sloth.applications.implied import get_cert_manager_values, is_site, with_site_addons
+from sloth.applications.texts import list_text_errors
 from sloth.catalogue.bundled import is_provided, running_components
 from sloth.catalogue.folder import APP, POSTGRES, addon_of
 from sloth.config.problem import Finding
 from sloth.config.rules.app_values import Problem, check_app_values
 from sloth.config.rules.context import RuleContext
+from sloth.errors import ConfigError
 from sloth.model.bundled import INGRESS
 from sloth.model.hardening import CIS
 from sloth.model.spec import AddonSpec, ClusterSpec
@@ -97,6 +100,34 @@ def check_applications(context: RuleContext) -> Iterator[Finding]:
             where = (*path, value) if value in entry.values else path[:-1]
             rule = "`sloth addons show app` lists the values"
             yield context.find("config/addon-requires", where, f"{entry.name} {summary}", hint, rule=rule, depends=depends)
+        for place, error in list_text_errors(entry, None).items():
+            rule = "a text means what it means in Docker Compose"
+            yield context.find(error.code, (*path, *place), error.summary, error.hint, rule=rule, depends=(path,))
+
+
+def check_object_names(context: RuleContext) -> Iterator[Finding]:
+    """Find two entries that would write the same object. Each object's name starts with the name of its entry."""
+    entries = {index: entry for index, entry in enumerate(context.spec.addons) if entry.use and entry.enabled}
+    for (at, first), (index, second) in permutations(entries.items(), 2):
+        is_near = first.namespace == second.namespace and second.name.startswith(f"{first.name}-")
+        if is_near and (shared := sorted(_name_objects(first) & _name_objects(second))):
+            yield context.find(
+                "config/addon-requires",
+                ("spec", "addons", index, "name"),
+                f"{first.name} and {second.name} both need the {shared[0]}",
+                f"rename the entry that is not deployed yet, so that `{second.name}` does not start with `{first.name}-`",
+                rule="an object belongs to one entry",
+                depends=(("spec", "addons", at), ("spec", "addons", index)),
+            )
+
+
+def _name_objects(entry: AddonSpec) -> set[str]:
+    try:
+        names = {f"{item['kind']} {item['metadata']['name']}" for item in render_entry(entry, {}, env_file=None)}
+    except ConfigError:  # another rule reports it
+        return set()
+    names |= {f"Secret {name_database(entry)}"} if has_own_database(entry) else set()
+    return names | ({f"Secret {name_issued_secret(entry.name)}"} if is_site(entry) else set())
 
 
 def _list_variables(entry: AddonSpec) -> Iterator[tuple[tuple[str, ...], str, object]]:

@@ -54,7 +54,8 @@ def _list_logins(path: Path, text: str) -> list[str]:
         return _IN_PROXY.findall(text)
     # Elsewhere, `oci://A@B` may be an image with its digest, or a bucket at Oracle.
     is_chart = path[:2] == ("spec", "addons") and path[3:] == ("chart",)
-    return list_web_logins(text.replace("oci://", "https://") if is_chart else text)
+    logins = list_web_logins(text.replace("oci://", "https://") if is_chart else text)
+    return [login for login in logins if not (path[:2] == ("spec", "addons") and re.fullmatch(r"\$\{\w+\}", login))]
 
 
 def _is_reference(path: Path) -> bool:

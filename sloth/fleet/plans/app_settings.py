@@ -9,8 +9,8 @@ from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from sloth.applications.app import DATABASE_URL
-from sloth.applications.application import list_workers, name_database
+from sloth.applications.application import DATABASE_URL, list_workers, name_database
+from sloth.applications.texts import escape, has_reference
 from sloth.fleet.plans.app_parts import AppPart
 from sloth.fleet.plans.operations import Request
 from sloth.fleet.plans.part import refuse_change
@@ -56,7 +56,7 @@ def build_configure(application: str, change: SettingsChange) -> RunOperation:
         _check_variable(name, value)
         escaped = name.replace(".", "\\.")
         # In quotes, `--set` never takes a value for a number, a map or a reference.
-        texts[f"{prefix}env.{escaped}"] = None if value is None else json.dumps(value, ensure_ascii=False)
+        texts[f"{prefix}env.{escaped}"] = None if value is None else json.dumps(escape(value), ensure_ascii=False)
     settings = [f"{key}={text}" for key, text in texts.items() if text is not None]
     removals = [key for key, text in texts.items() if text is None]
     return RunOperation(verb="app-configure", values={"name": application, "settings": settings, "removals": removals})
@@ -99,6 +99,8 @@ def find_settings_change(found: AppPart, before: Object, after: Object) -> Setti
     if old_rest != new_rest or not is_text or not (changed or resources):
         return None
     variables = {name: item.get("value", "") if item else None for name, item in changed.items()}
+    if any(has_reference(str(old_env.get(name, {}).get("value"))) for name in changed):  # it would become literal text
+        return None
     return SettingsChange(worker=found.key if found.role == "worker" else "", variables=variables, resources=resources)
 
 

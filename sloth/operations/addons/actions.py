@@ -24,6 +24,7 @@ from sloth.config.load import Loaded, from_document
 from sloth.config.rules.managed import why_not
 from sloth.errors import SlothError, UsageError, is_lack_of_access
 from sloth.files.yaml_text import yaml_text
+from sloth.manifests.template_source import read_env_file
 from sloth.model.addon_plan import AddonLosses, AddonPlan, result_lines
 from sloth.model.artifact import Delivery
 from sloth.model.autoscaling import AUTOSCALER, scales_on_nodes
@@ -116,7 +117,8 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
         chosen = chosen.at(Cluster(spec=spec, record=record or Record(cluster=spec.name), plan=Plan(leases=())))
         objects = [] if addon_spec.external else chosen.objects(Delivery(artifacts=images))
         if addon_spec.use:
-            objects = patched(render_entry(hidden, dict.fromkeys(hidden.secrets, MASK)), hidden)
+            env_file = read_env_file(hidden, spec_folder(loaded) if loaded else None)
+            objects = patched(render_entry(hidden, dict.fromkeys(hidden.secrets, MASK), env_file=env_file), hidden)
         lines = [f"# and the objects of {file}" for file in files]
         lines += (
             [f"# {name} is rendered for its cluster: sloth addons plan {name}"] if addon_spec.external and not objects else []

@@ -6,6 +6,7 @@ from typing import Literal
 
 from pydantic import BaseModel, Field
 
+from sloth.applications.texts import has_reference
 from sloth.fleet.plans.app_parts import find_app_part
 from sloth.fleet.plans.app_settings import RESOURCES, Resource, get_app_container, looks_secret, unescape_value
 from sloth.kube import ApiError, AsyncClient
@@ -63,8 +64,8 @@ def _describe_process(worker: str, workload: Object, inherited: list[Map]) -> Pr
 
 def _describe_variable(item: Map) -> Variable:
     name, value = text(item, "name"), unescape_value(text(item, "value"))
-    if "valueFrom" in item:
-        key = part(item["valueFrom"], "secretKeyRef")
+    if "valueFrom" in item or has_reference(text(item, "value")):
+        key = part(part(item, "valueFrom"), "secretKeyRef")
         return Variable(name=name, source="reference", value=f"{text(key, 'key')} of {text(key, 'name')}" if key else "")
     return (
         Variable(name=name, source="hidden", value="")

@@ -45,7 +45,8 @@ def test_values_stay_text_and_outlast_a_deploy_whose_image_they_keep(shop):
     shop.write(image="shop:2", env={"OLD": "1", **REFERENCE})
     assert approve(shop.toys, ask(shop.toys, f"update {shop.name} to shop:3"))["errors"] == []
     save(shop, variables={**TEXTS, "OLD": None}, resources={"memoryLimit": "300Mi"})
-    assert read_values(shop)["env"] == TEXTS | REFERENCE and shop.list_images() == ["shop:3"] * 3
+    written = {name: text.replace("$", "$$") for name, text in TEXTS.items()}
+    assert read_values(shop)["env"] == written | REFERENCE and shop.list_images() == ["shop:3"] * 3
 
     assert approve(shop.toys, ask(shop.toys, f"update {shop.name} to shop:4"))["errors"] == []
     shop.apply()

@@ -257,10 +257,10 @@ def test_support_file_hides_the_env_file_without_the_cluster(read, tmp_path):
     [
         ({"command": "run --title 'a b'"}, "args", ["run", "--title", "a b"]),
         ({"command": "a && b $(c)"}, "args", ["sh", "-ec", "a && b $$(c)"]),
-        ({"command": "A=b run -p $PORT"}, "args", ["sh", "-ec", "A=b exec run -p $$PORT"]),
+        ({"command": "A=b run -p $PORT", "env": {"PORT": 80}}, "args", ["sh", "-ec", "A=b exec run -p $$PORT"]),
         ({"command": "A='b c' run"}, "args", ["sh", "-ec", "A='b c' run"]),
         ({"command": "false"}, "args", ["false"]),
-        ({"command": ["${values.image}"], "entrypoint": ["tini"]}, "command", ["tini", "$${values.image}"]),
+        ({"command": ["$${values.image}"], "entrypoint": ["tini"]}, "command", ["tini", "$${values.image}"]),
         ({"env": {"B": True, "A": "$(B)"}}, "env", [{"name": "A", "value": "$$(B)"}, {"name": "B", "value": "true"}]),
     ],
 )

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from sloth.applications import postgres
-from sloth.applications.app import DATABASE_URL
+from sloth.applications.application import DATABASE_URL
 from sloth.catalogue.source import with_changes
 from sloth.errors import ConfigError, KubernetesError, SlothError
 from sloth.kube.applying.plan import Change

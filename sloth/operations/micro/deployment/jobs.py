@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from sloth.applications.app import render_job, split_command
+from sloth.applications.app import render_job
+from sloth.applications.commands import split_command
 from sloth.kube.wire import Object
 from sloth.operations.micro.deploy_settings import Workload
 from sloth.operations.micro.deployment.release import Release

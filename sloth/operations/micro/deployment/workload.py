@@ -6,7 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from sloth.applications.app import DATABASE_URL, refer_to_database
+from sloth.applications.app import refer_to_database
+from sloth.applications.application import DATABASE_URL
 from sloth.catalogue.autoscaler import allow_eviction
 from sloth.kube.wire import Object
 from sloth.micro.gateway.settings import Jwt
