@@ -28,7 +28,7 @@ LEVEL = r"--output=jsonpath={.metadata.labels.pod-security\.kubernetes\.io/enfor
 
 
 def connect(*addresses):
-    return ["perl", "-MIO::Socket::INET", "-e", CONNECT, *addresses]
+    return ["perl", "-MIO::Socket::INET", "-e", CONNECT.replace("$", "$$"), *addresses]
 
 
 def place(kind, name, node):

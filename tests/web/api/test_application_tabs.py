@@ -43,7 +43,7 @@ def wrap(container):
 def test_value_reaches_the_command_as_text(text):
     request = read_request(build_configure("shop", SettingsChange(worker="mail", variables={"a.b": text})))
     settings = [word.removeprefix("--set=") for word in request.build_command() if word.startswith("--set=")]
-    assert parse_settings(settings, {}) == {("workers", "mail", "env", "a.b"): text}
+    assert parse_settings(settings, {}) == {("workers", "mail", "env", "a.b"): text.replace("$", "$$")}
 
 
 @pytest.mark.parametrize(
