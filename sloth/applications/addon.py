@@ -14,6 +14,7 @@ from sloth.applications.changed_texts import list_changed_texts
 from sloth.applications.database_image import read_image_digest, with_image_digest
 from sloth.applications.domain import await_certificate, get_path, refuse_taken_domains
 from sloth.applications.folders import list_folders, read_layout
+from sloth.applications.isolation import Isolation
 from sloth.applications.journal import lock_application, name_journal, parse_journal
 from sloth.applications.kept_secrets import complete_secrets, keep_newer_secrets, list_outdated
 from sloth.applications.losses import find_unkept_folders, list_deploy_losses, list_object_losses
@@ -32,7 +33,7 @@ from sloth.applications.marker import (
     render_marker,
     without_configuration,
 )
-from sloth.applications.namespace_level import plan_level
+from sloth.applications.namespace_level import LevelChange, plan_level
 from sloth.applications.pods import find_web, get_container, is_exclusive, list_running, replaces_pods
 from sloth.applications.postgres import create_password, find_server, lacks_password, without_script_restarts
 from sloth.applications.revisions import Revisions, apply_part
@@ -71,9 +72,12 @@ class TemplateAddon(ExternalAddon):
         self._server = find_server(self._objects)
         live_server = look_up([self._server], client)[0] if self._server else None
         self._server_digest = read_image_digest(self._server, live_server) if self._server else ""
+        self._isolation = isolation = Isolation(wanted, self._objects, self._deployed, client)
+        self._warnings += isolation.list_notes()
+        self._objects = isolation.adapt_templates(self._objects, self._live_web)
         self._templates = without_script_restarts(self._objects, live_server)
-        self._wait = wanted.service_wait
-        self._level = plan_level(self._spec, self._templates, client)
+        self._wait = isolation.wait
+        self._level = LevelChange(self._namespace) if isolation.is_postponed else plan_level(self._spec, self._templates, client)
         if self._level.obstacle:
             self._warnings.append(f"the namespace {self._namespace} does not enforce the level baseline: {self._level.obstacle}")
         written = replace(self._app, image=self._spec.written_image or self._app.image)
@@ -81,7 +85,7 @@ class TemplateAddon(ExternalAddon):
         if (image := self._choose_image(written.image)) != self._app.image:
             self._app, self._version = replace(self._app, image=image), name_image_version(image)
         # A deploy during a review must not change the digest of the reviewed plan.
-        self._digest = keyed_digest(self._key, [self._templates, written.image])
+        self._digest = keyed_digest(self._key, [isolation.with_policies(self._templates), written.image])
         self._unpinned = with_image(self._templates, image)
         self._web = find_web(self._name, self._unpinned)
         self._image = get_container(self._web)["image"] if self._web else ""
@@ -155,7 +159,7 @@ class TemplateAddon(ExternalAddon):
         data |= describe_build(self._image, build) if self._web else {}
         data |= {CONFIGURATION: self._configuration.encode()} if self._web else {}
         self._marker = render_marker(self._app, data)
-        objects = with_wait(objects, self._name, self._wait)
+        objects = with_wait(self._isolation.with_policies(objects), self._name, self._wait)
         self._migration = next((item for item in objects if item["kind"] == "Job"), None)
         self._objects = [*(item for item in objects if item is not self._migration), self._marker]
 
@@ -232,6 +236,7 @@ class TemplateAddon(ExternalAddon):
         claims = [change for change in proposal.changes if change.entry.kind == _CLAIM]
         created = {change.entry.name for change in claims if change.action == "create"}
         losses = [*super()._list_losses(proposal), *list_changed_texts(self._spec, proposal)]
+        losses += self._isolation.list_losses()
         for left in (change.entry for change in claims if change.action == "keep" and change.entry.name in created):
             text = f"{_CLAIM} {left.name} starts empty in {self._namespace}: its data stays in {left.namespace}"
             losses.append(AddonLoss(kind=_CLAIM, namespace=left.namespace, name=left.name, text=text, needs="lose-volumes"))

@@ -127,7 +127,7 @@ class _App:
             pod = self._render_pod(f"job-{job}", settings, restart="Never")
             timing = {"schedule": settings["schedule"], "zone": settings.get("timeZone", "")}
             objects.append(render_job(f"{name}-{job}", namespace, pod["metadata"]["labels"], pod, **timing))
-        if self._entry.is_isolated:
+        if self._entry.is_isolated and not self._entry.unknown_controller:
             peers = select_ingress_controllers()
             objects.append(render_policy(name, namespace, self._all_pods, values["allowFrom"], value="allowFrom", peers=peers))
         return [*objects, *self._render_routes()]

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from sloth.applications.application import DATABASE_URL, Application
+from sloth.applications.network_policy import is_own_policy, read_callers, with_callers
 from sloth.catalogue.placement import identify, look_up
 from sloth.catalogue.source import Object
 from sloth.kube.secret_data import as_stored
@@ -44,6 +45,12 @@ def with_present_policies(objects: Sequence[Object], present: Sequence[Object]) 
     """Return an earlier revision with the NetworkPolicies of the present revision."""
     policies = {identify(item): item for item in present if item["kind"] == "NetworkPolicy"}
     return [*(item for item in objects if identify(item) not in policies), *policies.values()]
+
+
+def with_present_callers(objects: Sequence[Object], client: Client) -> list[Object]:
+    """Return a revision with the callers that its policies have now, because a caller's deploy stores no revision here."""
+    live = {identify(item): item for item in look_up(list(filter(is_own_policy, objects)), client) if item}
+    return [with_callers(item, read_callers(live[identify(item)])) if identify(item) in live else item for item in objects]
 
 
 def read_database(workload: Object) -> str:

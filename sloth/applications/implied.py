@@ -18,8 +18,8 @@ from sloth.applications.domain import (
     choose_issuer,
     list_domains,
 )
-from sloth.catalogue.bundled import is_provided
-from sloth.catalogue.folder import APP, read_template
+from sloth.catalogue.bundled import is_provided, running_components
+from sloth.catalogue.folder import APP, addon_of, read_template
 from sloth.model.addon_settings import ServiceWait
 from sloth.model.bundled import INGRESS
 from sloth.model.cluster import Cluster
@@ -80,7 +80,27 @@ def with_site_addons(spec: ClusterSpec) -> ClusterSpec:
             entries[CERT_MANAGER] = _with_values(entries[CERT_MANAGER], privateDomains=list(PRIVATE_DOMAINS))
     written = {entry.name for entry in spec.addons}
     completed = [entries[entry.name] if entry.enabled and entries[entry.name].enabled else entry for entry in spec.addons]
-    return replace(spec, addons=(*completed, *(entry for name, entry in entries.items() if name not in written)))
+    spec = replace(spec, addons=(*completed, *(entry for name, entry in entries.items() if name not in written)))
+    known = _list_known_classes(spec)
+    return replace(spec, addons=tuple(_with_unknown_controller(entry, known) for entry in spec.addons))
+
+
+def _list_known_classes(spec: ClusterSpec) -> set[str]:
+    """List the classes whose controllers the policy of an isolated application selects, which needs them on the pod network."""
+    bundled = [component.name for component in running_components(spec, spec.kubernetes.version) if component.addon]
+    known = {name for name in (TRAEFIK, "nginx") if any(name in each for each in bundled)}
+    for entry in (entry for entry in spec.addons if entry.name == TRAEFIK and entry.enabled):
+        if not addon_of(entry).included_in(spec) and "hostNetwork" not in str(entry.patches):
+            known.add(TRAEFIK)
+    return known
+
+
+def _with_unknown_controller(entry: AddonSpec, known: set[str]) -> AddonSpec:
+    if not (is_application(entry) and entry.is_isolated) or "allowFrom" in entry.values:
+        return entry
+    classes = {entry.values.get("ingressClass", TRAEFIK)} if is_site(entry) else set()
+    classes |= {TRAEFIK} if list_public_ports(entry.values) else set()
+    return replace(entry, unknown_controller=min(classes - known, default=""))
 
 
 def with_deployed_images(spec: ClusterSpec, record: Record | None) -> ClusterSpec:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from sloth.applications.application import Application
 from sloth.applications.domain import list_addresses
 from sloth.applications.marker import name_marker
-from sloth.applications.pods import get_container, list_live_pods, list_running, replaces_pods
+from sloth.applications.pods import drops_raw, get_container, list_live_pods, list_running, replaces_pods
 from sloth.catalogue.guard import list_losses
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object
@@ -49,18 +49,13 @@ def list_deploy_losses(
         text = "it is down during the deploy: its pods stop first, because `volume` is not `shared`"
         losses.append(AddonLoss(kind="Deployment", namespace=app.namespace, name=app.name, text=text))
     for change in running:
-        if change.live and change.object and _drops_raw(change.live) != _drops_raw(change.object):
-            verb = "regain" if _drops_raw(change.live) else "drop"
+        if change.live and change.object and drops_raw(change.live) != drops_raw(change.object):
+            verb = "regain" if drops_raw(change.live) else "drop"
             text = f"the pods of {change.entry.name} are replaced, because they {verb} the capability NET_RAW"
             losses.append(AddonLoss(kind="Deployment", namespace=app.namespace, name=change.entry.name, text=text))
         if change.live and (stops or is_new_build or replaces_pods(change)):
             losses += list_unkept_files(change.live, client)
     return losses
-
-
-def _drops_raw(deployment: Object) -> bool:
-    context = get_container(deployment).get("securityContext", {})
-    return not {"ALL", "NET_RAW"}.isdisjoint(context.get("capabilities", {}).get("drop", ()))
 
 
 def list_object_losses(app: Application, proposal: Proposal, client: Client) -> list[AddonLoss]:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from ipaddress import ip_network
 
 from sloth.catalogue.source import Object
 
 ALLOW_WITH = "sloth.dev/allow-with"  # annotation of an entry's policy: the path of the value that allows further sources
+_CALLERS = "sloth.dev/callers"  # annotation of an entry's policy: the namespaces whose entries name its Service
+_NAME = "kubernetes.io/metadata.name"
 # The namespace, label and values of the pods that forward requests: those of sloth's addons, and those that K3s and RKE2 include.
 _INGRESS_PODS = (
     ("kube-system", "app", ["traefik"]),
@@ -19,7 +21,7 @@ _INGRESS_PODS = (
 def select_namespace(namespace: str, labels: Mapping[str, str] | None = None) -> Object:
     """Return the peer for the pods of a namespace. A peer always names the namespace, because anybody can label a pod."""
     pods = {"podSelector": {"matchLabels": dict(labels)}} if labels else {}
-    return {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}}, **pods}
+    return {"namespaceSelector": {"matchLabels": {_NAME: namespace}}, **pods}
 
 
 def select_prometheus() -> Object:
@@ -51,6 +53,42 @@ def render_policy(
     meta = {"name": name, "namespace": namespace, "labels": dict(labels), "annotations": {ALLOW_WITH: value}}
     spec = allow_only(labels, [{"from": sources}])
     return {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": meta, "spec": spec}
+
+
+def is_own_policy(item: Object) -> bool:
+    """Return whether the object is the policy of an isolated entry."""
+    return item["kind"] == "NetworkPolicy" and ALLOW_WITH in (item["metadata"].get("annotations") or {})
+
+
+def read_callers(policy: Object | None) -> set[str]:
+    """Return the namespaces that a policy allows because the spec shows their calls."""
+    annotations = (policy["metadata"].get("annotations") or {}) if policy else {}
+    return set(annotations.get(_CALLERS, "").split())
+
+
+def with_callers(policy: Object, callers: Collection[str]) -> Object:
+    """Return the policy with these callers in place of its present callers."""
+    rules = [rule for rule in policy["spec"].get("ingress", ()) if rule != _allow_namespaces(read_callers(policy))]
+    annotations = {key: value for key, value in policy["metadata"]["annotations"].items() if key != _CALLERS}
+    if callers:  # a rule without sources would allow everybody
+        rules.append(_allow_namespaces(callers))
+        annotations[_CALLERS] = " ".join(sorted(callers))
+    return {
+        **policy,
+        "metadata": {**policy["metadata"], "annotations": annotations},
+        "spec": {**policy["spec"], "ingress": rules},
+    }
+
+
+def list_allowed_namespaces(policy: Object) -> set[str]:
+    """List the other namespaces from which a policy allows all pods."""
+    peers = (peer for rule in policy["spec"].get("ingress") or () for peer in rule.get("from") or ())
+    selectors = (peer["namespaceSelector"] for peer in peers if peer.keys() == {"namespaceSelector"})
+    return {name for selector in selectors if (name := selector.get("matchLabels", {}).get(_NAME))}
+
+
+def _allow_namespaces(names: Collection[str]) -> Object:
+    return {"from": [select_namespace(name) for name in sorted(names)]}
 
 
 def _select_source(source: str) -> Object:

@@ -61,3 +61,9 @@ def list_running(proposal: Proposal) -> list[Change]:
 
 def replaces_pods(change: Change) -> bool:
     return change.action in ("delete", "recreate") or any(field.path.startswith("spec.template.") for field in change.fields)
+
+
+def drops_raw(deployment: Object) -> bool:
+    """Return whether the pods lack the capability NET_RAW."""
+    context = get_container(deployment).get("securityContext", {})
+    return not {"ALL", "NET_RAW"}.isdisjoint(context.get("capabilities", {}).get("drop", ()))

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application
 from sloth.applications.build import Build
-from sloth.applications.going_back import find_other_database, with_present_policies, with_present_secrets
+from sloth.applications.going_back import find_other_database, with_present_callers, with_present_policies, with_present_secrets
 from sloth.applications.journal import lock_application, read_journal
 from sloth.applications.kept_secrets import list_replaced
 from sloth.applications.losses import list_deploy_losses, list_object_losses
@@ -66,6 +66,7 @@ class Revisions:
     def read(self, revision: Kept, deployed: tuple[str, Build] | None = None) -> list[Object]:
         """Return the objects of a revision, with the build `deployed` in place of its own."""
         objects = [manifest.object for manifest in read_revision(revision, self._set, self._seal)]
+        objects = with_present_callers(objects, self._client)
         return keep_claim_sizes(with_deployed(self._app.name, objects, deployed), self._client)
 
     def propose(self, objects: Sequence[Object]) -> Proposal:
@@ -155,6 +156,7 @@ class Revisions:
     def _list_content(self, objects: Sequence[Object]) -> list[Object]:
         """Return what distinguishes one state from another. A revision that only repaired drift is no other state."""
         items = [as_stored(item) for item in objects if not is_marker(self._app.name, item)]
+        items = [item for item in items if item["kind"] != "NetworkPolicy"]  # a rollback keeps the present policies
         return sorted(without_ignored(items, self._app.ignore), key=identify)
 
     def _describe(self, revision: Kept, deployed: tuple[str, Build] | None) -> Target:

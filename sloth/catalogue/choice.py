@@ -75,6 +75,7 @@ class Chosen:
     implied_if_new: Mapping[str, Any] = field(default_factory=dict)  # further ones, which an older Cilium does not get
     profile_policy: str = ""  # the NetworkPolicy with which the distribution may have closed namespaces
     service_wait: ServiceWait | None = None  # of an application
+    entries: Sequence[AddonSpec] = ()  # all enabled entries of the spec, if this entry is isolated
 
     @property
     def name(self) -> str:
@@ -107,6 +108,8 @@ class Chosen:
         if_new = new_cilium_values(cluster) if CNI in self.addon.provides else {}
         spec = with_one_default(self.spec, cluster.spec)
         found = replace(self, spec=spec, cluster=known, implied=implied, implied_if_new=if_new, profile_policy=policy)
+        if spec.is_isolated:
+            found = replace(found, entries=tuple(entry for entry in cluster.spec.addons if entry.enabled))
         if spec.use != APP:
             return found
         from sloth.applications.implied import find_wait
@@ -152,7 +155,9 @@ class Chosen:
         """For a cluster. Secrets, charts and repositories are read when it is installed or compared."""
         version = self.release.version
         if self.spec.external:
-            return ExternalInstallation(spec=self.spec, version=version, fetcher=fetcher, key=key, service_wait=self.service_wait)
+            return ExternalInstallation(
+                spec=self.spec, version=version, fetcher=fetcher, key=key, service_wait=self.service_wait, entries=self.entries
+            )
         customized = bool(self.spec.values.get("chart"))
         notes: list[str] = []
         warnings: list[str] = []

@@ -250,6 +250,11 @@ def addon_of(addon_spec: AddonSpec) -> Addon:
     return replace(found, stage="network", provides=(CNI,)) if addon_spec.name == CNI else found
 
 
+def name_namespace(addon_spec: AddonSpec) -> str:
+    """Return the namespace of an entry's pods."""
+    return (addon_spec.namespace or "default") if addon_spec.external else addon_of(addon_spec).namespace
+
+
 def _name_version(template: Addon, addon_spec: AddonSpec) -> str:
     """Return a database's version, or the tag of an application's image, or else the start of its digest."""
     values = {**template.defaults(), **addon_spec.values}

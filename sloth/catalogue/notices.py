@@ -48,6 +48,7 @@ def addon_warnings(spec: ClusterSpec, version: str, *, names_untested: bool = Tr
         warnings.append(_missing_balancer(addon_spec, spec, version))
         warnings.append(_missing_bucket(addon_spec))
         warnings.append(_moving_tag(addon_spec))
+        warnings.append(_open_site(addon_spec))
         warnings += [_competition(addon_spec, rival, spec) for rival in rivals_of(addon_spec, spec, version)]
     warnings += [_unenforced(spec), _unenforced_isolation(spec), _closed_kubelet_port(spec), closed_ingress_warning(spec)]
     warnings += [taken_address_warning(spec), short_lived_address_warning(spec)]
@@ -190,6 +191,13 @@ def _unenforced(spec: ClusterSpec) -> str:
     if any(addon_spec.name == NETWORK_POLICY for addon_spec in spec.addons):
         return ""
     return f"nothing enforces NetworkPolicies: add `{NETWORK_POLICY}` to spec.addons, with `enabled: false` to keep it so"
+
+
+def _open_site(entry: AddonSpec) -> str:
+    if not entry.unknown_controller:
+        return ""
+    reason = f"sloth cannot locate the ingress controller `{entry.unknown_controller}`"
+    return f"{entry.name} is not isolated, because {reason}: list the controller's namespace or network in `allowFrom`"
 
 
 def _unenforced_isolation(spec: ClusterSpec) -> str:

@@ -10,6 +10,7 @@ from sloth.errors import ConfigError, SlothError
 from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
+    from sloth.applications.calls import Calls
     from sloth.kube import Client
     from sloth.kube.applying.plan import Change
     from sloth.kube.applying.proposal import Proposal
@@ -94,6 +95,9 @@ class Fetcher(Protocol):
 
     def fetch(self, spec: AddonSpec) -> Source:
         """The same content for the whole run. Raises SlothError."""
+
+    def read_calls(self, spec: AddonSpec) -> Calls:
+        """Find the addresses in an entry's values, secrets, files and manifests. What cannot be read counts as unknown."""
 
     def lacks_version(self, spec: AddonSpec) -> bool:
         """Whether `fetch` would get whichever version of a chart is the newest."""

@@ -62,7 +62,8 @@ _DOCKER_HUB = ("index.docker.io", "registry-1.docker.io")  # other names of dock
 def build(document: Schema, given: Mapping[str, Any]) -> ClusterSpec:
     """The spec that the rest of sloth works with."""
     spec = given["spec"]
-    isolates = spec.get("isolateApplications", False)
+    isolates = spec.get("isolateApplications", True)
+    isolation = {"is_isolated": isolates, "is_isolated_by_default": "isolateApplications" not in spec}
     return ClusterSpec(
         name=given["metadata"]["name"],
         labels=dict(given["metadata"]["labels"]),
@@ -85,7 +86,7 @@ def build(document: Schema, given: Mapping[str, Any]) -> ClusterSpec:
         host=build_host_setup(spec.get("host", {})),
         scan=_scan(spec.get("scan", {})),
         upgrade=UpgradeSpec(**spec["upgrade"]),
-        addons=tuple(replace(entry, is_isolated=isolates and bool(entry.use)) for entry in map(_addon, spec["addons"])),
+        addons=tuple(replace(entry, **isolation) if entry.use else entry for entry in map(_addon, spec["addons"])),
     )
 
 

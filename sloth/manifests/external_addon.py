@@ -26,6 +26,7 @@ from sloth.model.secret import learn
 from sloth.model.spec import AddonSpec, ClusterSpec
 
 if TYPE_CHECKING:
+    from sloth.applications.calls import Calls
     from sloth.kube.applying.redact_secrets import Seal
 
 _SEALED = "the charts of a saved plan"
@@ -56,10 +57,27 @@ class ExternalAddons:
         self._approved: dict[str, str] = {}  # addon -> digest of its source
         self._folders: list[str] = []
         self._lock = threading.Lock()
+        self._calls: dict[str, Calls] = {}
+        self._entry_locks: dict[str, threading.RLock] = {}  # entries are compared side by side, and read each other
         self.close = weakref.finalize(self, _delete_folders, self._folders)
 
     def fetch(self, spec: AddonSpec) -> Source:
         """Raises SlothError."""
+        with self._entry_locks.setdefault(spec.name, threading.RLock()):
+            return self._fetch(spec)
+
+    def read_calls(self, spec: AddonSpec) -> Calls:
+        """Find the addresses that an entry names, once for the run."""
+        from sloth.manifests.entry_calls import read_entry_calls  # only isolated entries need it
+
+        with self._entry_locks.setdefault(spec.name, threading.RLock()):
+            if spec.name not in self._calls:
+                # `fetch` remembers an application with the image that is deployed, which `spec` may lack.
+                fetch, locate = self._read if spec.use else self.fetch, partial(self._locate, spec)
+                self._calls[spec.name] = read_entry_calls(spec, fetch, locate, partial(self.secret, spec))
+            return self._calls[spec.name]
+
+    def _fetch(self, spec: AddonSpec) -> Source:
         known = self._sources.get(spec.name)
         if known is None or known[0] != spec:
             known = self._sources[spec.name] = (spec, self._read(spec))

@@ -318,7 +318,10 @@ class AddonSpec:
     timeout: float = 0.0  # seconds; 0 = the defaults
     ignore: tuple[IgnoreRule, ...] = ()
     login: SourceLogin | None = None
-    is_isolated: bool = False  # it uses a template, and the spec has `isolateApplications`
+    is_isolated: bool = False  # it uses a template, and the spec does not have `isolateApplications: false`
+    is_isolated_by_default: bool = False  # the spec lacks that field, so the isolation must not interrupt the entry
+    unknown_controller: str = ""  # the class of an ingress controller that the entry's policy would refuse
+    is_selected: bool = field(default=False, compare=False)  # the command applies only some entries, including this one
     written_image: str = ""  # the file's, where `values` has another image from `sloth app`
     pulls_again: bool = False  # a deploy takes the new build of a tag that has moved
     is_deploy: bool = False  # `sloth app deploy` applies the entry, and must undo no change of a secret
@@ -368,7 +371,7 @@ class ClusterSpec:
     name: str
     labels: Mapping[str, str] = field(default_factory=lambda: EMPTY)
     protect: bool = False
-    isolate_applications: bool = False
+    isolate_applications: bool = True
     state: str = ""  # address of shared state
     self_heal: tuple[str, ...] = ()  # the repairs of `sloth recover` that a round or an agent may carry out
     maintenance: MaintenanceSpec | None = None

@@ -22,6 +22,7 @@ from sloth.model.missed import PERHAPS
 from sloth.model.node import Node
 from sloth.model.phase import Api, Order, Phase, PhaseRun, Prefetch, Say, UpdateRecord
 from sloth.model.record import DeployedImage, Record
+from sloth.model.spec import AddonSpec
 from sloth.phases.addon_packages import AddonPackages
 from sloth.phases.keyless_addons import hold_back_keyless
 from sloth.phases.server import api_order, working_server
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
     from sloth.catalogue.live import Installer
     from sloth.kube import Client
     from sloth.kube.applying.redact_secrets import Seal
+    from sloth.phases.callers import Edit
 
 
 @dataclass(frozen=True)
@@ -104,6 +106,7 @@ class Addons:
         unready = _find_unready(wanted, found, cluster.record) if self.wait and cluster.confirm else []
         done = {name for name, comparison in found.items() if comparison.settled and not self.insist}.difference(unready)
         yield from _name_unready(cluster, unready)
+        edits = yield from self._allow_callers([each.spec for each in wanted if each.name not in done], cluster)
         for group in waves(wanted):
             if changing := [each for each in group if each.name not in done]:
                 # Save the versions first, so that the next run can complete an interrupted upgrade and a failed installation can
@@ -118,6 +121,7 @@ class Addons:
                 yield from _install(order, installer, changing, found if self.is_part_of_up else {})
                 changing = [each for each in changing if each.name not in unready]
                 plans |= {each.name: found[each.name].plan if each.name in found else _not_compared(each) for each in changing}
+        yield from self._block_callers(edits, cluster)
         cluster = _with_plans(cluster, (plans | installer.applied).values())  # in a dry run, `applied` is empty
         broken = held | installer.broken
         has_waited = self.insist or self._follows_spec(cluster)
@@ -125,6 +129,23 @@ class Addons:
         proven = [each.name for each in wanted if has_waited and each.name not in broken and not each.spec.has_domain]
         record = yield UpdateRecord(change=lambda old: _installed(wanted, old).with_unproven(proven=proven))
         return replace(cluster, record=record, broken_addons=broken)
+
+    def _allow_callers(self, changing: Sequence[AddonSpec], cluster: Cluster) -> Generator[Order, Any, list[Edit]]:
+        """Open the policies of the installed applications that these entries call, and return all edits of those policies."""
+        has_policies = any(entry.is_isolated for entry in cluster.spec.addons) and had_api(working_server(cluster), cluster)
+        if not (changing and has_policies and self.seal and cluster.confirm):
+            return []
+        from sloth.phases.callers import allow_callers, find_edits  # slow to import
+
+        edits = yield from find_edits(changing, cluster, self.fetcher)
+        yield from allow_callers(edits, cluster, self.seal)
+        return edits
+
+    def _block_callers(self, edits: Sequence[Edit], cluster: Cluster) -> Generator[Order, Any, None]:
+        if edits and self.only and self.seal:  # otherwise the called entries have been applied too
+            from sloth.phases.callers import block_callers
+
+            yield from block_callers(edits, cluster, self.seal)
 
     def _skip_rolled_back(
         self, wanted: list[Chosen], found: Mapping[str, Comparison], cluster: Cluster

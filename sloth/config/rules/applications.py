@@ -47,10 +47,7 @@ class _Others:
         self.has_nginx = any("ingress-nginx" in name for name in software)
         self.has_ingress = is_provided(INGRESS, completed, version)
         self.installed = {entry.name for entry in completed.addons if entry.enabled and not addon_of(entry).included_in(spec)}
-        # The classes whose controllers the policy of an isolated application selects, which needs them on the pod network.
-        patches = [entry.patches for entry in spec.addons if entry.name == TRAEFIK]
-        self.known_classes = {TRAEFIK} if TRAEFIK in self.installed and "hostNetwork" not in str(patches) else set()
-        self.known_classes |= {name for name in (TRAEFIK, "nginx") if any(name in each for each in bundled)}
+        self.unknown_controllers = {entry.name: entry.unknown_controller for entry in completed.addons}
         self.has_cert_manager = any(entry.name == CERT_MANAGER and entry.enabled for entry in completed.addons)
         self.cert_manager = get_cert_manager_values(spec)
         self.node_ports = _NODE_PORTS | {host.port for pool in spec.pools for host in pool.hosts}
@@ -277,11 +274,9 @@ def _check_certificate(site: AddonSpec, others: _Others) -> Iterator[Problem]:
 
 
 def _check_isolation(entry: AddonSpec, others: _Others) -> Iterator[Problem]:
-    classes = {entry.values.get("ingressClass", TRAEFIK)} if is_site(entry) else set()
-    classes |= {TRAEFIK} if list_public_ports(entry.values) else set()
-    if entry.is_isolated and "allowFrom" not in entry.values and (unknown := sorted(classes - others.known_classes)):
+    if (unknown := others.unknown_controllers[entry.name]) and not entry.is_isolated_by_default:
         hint = "list the controller's namespace in `allowFrom`, or the nodes' network if the controller uses `hostNetwork`"
-        yield "ingressClass", f"is isolated, and would refuse the requests of the ingress controller `{unknown[0]}`", hint
+        yield "ingressClass", f"is isolated, and would refuse the requests of the ingress controller `{unknown}`", hint
 
 
 def _check_ingress(site: AddonSpec, others: _Others) -> Iterator[Problem]:

@@ -10,6 +10,8 @@ from typing import Any
 from sloth import registry
 from sloth.applications.app import render_entry
 from sloth.applications.implied import with_needed_names
+from sloth.applications.isolation import read_calls
+from sloth.applications.network_policy import is_own_policy, with_callers
 from sloth.artifacts.layout import Variant
 from sloth.catalogue.choice import Chosen, facts, with_defaults
 from sloth.catalogue.folder import TEMPLATES, UNVERSIONED, Addon, addon_of, catalogue, in_catalogue, read_template, with_template
@@ -24,6 +26,7 @@ from sloth.config.load import Loaded, from_document
 from sloth.config.rules.managed import why_not
 from sloth.errors import SlothError, UsageError, is_lack_of_access
 from sloth.files.yaml_text import yaml_text
+from sloth.manifests.external_addon import ExternalAddons
 from sloth.manifests.template_source import read_env_file
 from sloth.model.addon_plan import AddonLosses, AddonPlan, result_lines
 from sloth.model.artifact import Delivery
@@ -119,6 +122,8 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
         if addon_spec.use:
             env_file = read_env_file(hidden, spec_folder(loaded) if loaded else None)
             objects = patched(render_entry(hidden, dict.fromkeys(hidden.secrets, MASK), env_file=env_file), hidden)
+            calls = read_calls(chosen.entries, ExternalAddons(spec_folder(loaded) if loaded else None, cluster=spec))
+            objects = [with_callers(item, calls.list_callers(item)) if is_own_policy(item) else item for item in objects]
         lines = [f"# and the objects of {file}" for file in files]
         lines += (
             [f"# {name} is rendered for its cluster: sloth addons plan {name}"] if addon_spec.external and not objects else []

@@ -88,4 +88,4 @@ def describe_removal(
 
 def remove(tools: Tools, name: str, kinds: Collection[str], *, hooks: bool = True) -> list[Phase]:
     """Delete an addon's objects, and these custom kinds with all of theirs."""
-    return [*api_phases(tools, checked=True), RemoveAddon(name, kinds, hooks), DomainOwners()]
+    return [*api_phases(tools, checked=True), RemoveAddon(tools, name, kinds, hooks), DomainOwners()]

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from sloth.catalogue.removal import RemovalPreview
+from sloth.config.load import from_document
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
 from sloth.phases.addon_removal import preview_removal, remove_addon
 from sloth.phases.addons import digest_key
+from sloth.phases.callers import block_callers, find_edits
+from sloth.phases.tools import Tools
 
 
 @dataclass(frozen=True)
@@ -29,12 +32,20 @@ class DescribeRemoval:
 
 @dataclass(frozen=True)
 class RemoveAddon:
-    """Also completes a removal that was interrupted."""
+    """Also completes a removal that was interrupted. Applications that the addon has called stop accepting its namespace."""
 
+    tools: Tools
     name: str
     kinds: Collection[str] = ()  # custom kinds to delete with all their objects
     hooks: bool = True  # run the delete hooks of a chart
     title: str = "Remove the addon"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        return (yield from remove_addon(self.name, digest_key(cluster.record), cluster, self.kinds, hooks=self.hooks))
+        applied = from_document(cluster.record.document).spec.addons if cluster.record.document else ()
+        cluster = yield from remove_addon(self.name, digest_key(cluster.record), cluster, self.kinds, hooks=self.hooks)
+        if self.tools.seal:
+            rest = replace(cluster.spec, addons=tuple(entry for entry in cluster.spec.addons if entry.name != self.name))
+            removed = [entry for entry in applied if entry.name == self.name]
+            edits = yield from find_edits(removed, replace(cluster, spec=rest), self.tools.fetcher)
+            yield from block_callers(edits, cluster, self.tools.seal)
+        return cluster

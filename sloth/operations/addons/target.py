@@ -63,7 +63,9 @@ def load_with_addons(options: Options, names: Sequence[str], edited: Loaded | No
             hint=f"sloth addons add {unknown[0]}" if in_catalogue(unknown[0]) else "sloth addons list",
         )
     document = with_addons_of(record.nodes_document, loaded.raw)
-    return replace(from_document(document, spec_folder(loaded)), files=loaded.files)
+    applied = from_document(document, spec_folder(loaded))
+    addons = tuple(replace(entry, is_selected=entry.name in names) for entry in applied.spec.addons)
+    return replace(applied, spec=replace(applied.spec, addons=addons), files=loaded.files)
 
 
 def with_entry(loaded: Loaded, entry: AddonSpec) -> Loaded:

@@ -12,6 +12,7 @@ from sloth.micro.routes import PROJECT_LABEL
 from sloth.security.finding import NotChecked, ScanFinding
 
 Object = Mapping[str, Any]
+_ISOLATE = "Remove `spec.isolateApplications: false`, list an unknown ingress controller in `allowFrom`,"
 
 
 def list_isolatable(pods: Iterable[Object]) -> dict[str, bool]:
@@ -36,7 +37,7 @@ def check_isolation(
         yield NotChecked("exposure", "sloth cannot tell whether this pod network enforces NetworkPolicies", failed=False)
     for name, uses_host_network in sorted(applications.items()):
         if name not in with_policy:
-            yield _report(name, "the spec does not isolate it from other namespaces", "Set `spec.isolateApplications: true`")
+            yield _report(name, "it has no NetworkPolicy", _ISOLATE)
         elif is_enforced is False:
             yield _report(name, "nothing in the cluster enforces its NetworkPolicy", "Add `network-policy` to `spec.addons`")
         elif uses_host_network:

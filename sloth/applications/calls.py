@@ -1,0 +1,71 @@
+"""Finds the Services of other namespaces that the entries of a spec name, and so may call."""
+
+from __future__ import annotations
+
+import base64
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+
+from sloth.catalogue.source import Object
+
+_HOST = re.compile(r"[-.\w]+", re.ASCII)
+
+
+@dataclass(frozen=True)
+class Calls:
+    """What entries show of their connections. Its addresses may be parts of secrets, so they are only compared."""
+
+    shown: frozenset[tuple[str, str]] = frozenset()  # the caller's namespace, and `SERVICE.NAMESPACE`
+    unknown: frozenset[str] = frozenset()  # namespaces with a secret or source that this computer cannot read
+    services: tuple[Object, ...] = ()  # the Services among the entries' manifests
+
+    def __or__(self, other: Calls) -> Calls:
+        return Calls(self.shown | other.shown, self.unknown | other.unknown, self.services + other.services)
+
+    def __repr__(self) -> str:
+        return "Calls(…)"
+
+    def list_callers(self, policy: Object) -> set[str]:
+        """List the other namespaces that call the Service with this policy's name."""
+        name, namespace = policy["metadata"]["name"], policy["metadata"]["namespace"]
+        return {caller for caller, address in self.shown if address == f"{name}.{namespace}"} - {namespace}
+
+
+def find_calls(namespace: str, content: object, *, is_complete: bool = True) -> Calls:
+    """Find the addresses in all texts of a nested value."""
+    hosts = {host for text in _list_texts(content) for host in _HOST.findall(text.lower())}
+    names = (host.strip(".-").split(".") for host in hosts)
+    shown = {(namespace, ".".join(labels[:2])) for labels in names if len(labels) == 2 or labels[2:3] == ["svc"]}
+    return Calls(frozenset(shown), frozenset() if is_complete else frozenset([namespace]))
+
+
+def find_object_calls(namespace: str, objects: Iterable[Object]) -> Calls:
+    """Find the addresses in manifests. `namespace` applies to the objects that name none."""
+    shown: set[tuple[str, str]] = set()
+    services = []
+    for item in objects:
+        home = item["metadata"].get("namespace") or namespace
+        if item["kind"] != "CustomResourceDefinition":
+            content = [value for key, value in item.items() if key != "metadata"]
+            shown |= find_calls(home, [content, [*_decode_secret(item)]]).shown
+        if item["kind"] == "Service":
+            services.append({**item, "metadata": {"namespace": home}})
+    return Calls(frozenset(shown), services=tuple(services))
+
+
+def _decode_secret(item: Object) -> Iterator[bytes]:
+    for text in _list_texts(item.get("data") if item["kind"] == "Secret" else None):
+        with suppress(ValueError):  # the API server reports invalid Base64
+            yield base64.b64decode(text)
+
+
+def _list_texts(value: object) -> Iterator[str]:
+    if isinstance(value, bytes):
+        yield value.decode(errors="replace")
+    elif isinstance(value, str):
+        yield value
+    elif isinstance(value, (Mapping, list, tuple)):
+        for item in value.values() if isinstance(value, Mapping) else value:
+            yield from _list_texts(item)

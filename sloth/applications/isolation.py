@@ -1,0 +1,159 @@
+"""Completes an entry's NetworkPolicies with the callers that the spec shows, and begins the isolation without a restart."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from sloth.applications.application import get_database_values, has_own_database, is_application, name_database
+from sloth.applications.calls import Calls, find_object_calls
+from sloth.applications.marker import read_configuration
+from sloth.applications.network_policy import ALLOW_WITH, is_own_policy, list_allowed_namespaces, read_callers, with_callers
+from sloth.applications.pods import drops_raw, find_web
+from sloth.catalogue.installation import ExternalInstallation
+from sloth.catalogue.placement import look_up, name_of
+from sloth.catalogue.source import Fetcher, Object
+from sloth.kube.pod_security import pod_of
+from sloth.model.addon_plan import AddonLoss
+from sloth.model.spec import AddonSpec
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+_WITHOUT_PODS = {"kube-node-lease", "kube-public"}
+
+
+def read_calls(entries: Collection[AddonSpec], fetcher: Fetcher) -> Calls:
+    """Return the calls of all these entries."""
+    calls = Calls()
+    for entry in entries:
+        calls |= fetcher.read_calls(entry)
+    return calls
+
+
+class Isolation:
+    """The policies of one entry in one cluster. `deployed` is the data of its marker. Creating it raises ApiError."""
+
+    def __init__(
+        self, wanted: ExternalInstallation, objects: Sequence[Object], deployed: Mapping[str, str], client: Client
+    ) -> None:
+        self._wanted, self._entry, self._client = wanted, wanted.spec, client
+        self._configuration, self._is_installed = read_configuration(deployed), bool(deployed)
+        policies = list(filter(is_own_policy, objects))
+        self._live = {name_of(item): item for item in look_up(policies, client) if item}
+        # Only a command with a plan may cut off the callers of an application that is open today.
+        is_open = bool(policies and deployed and not self._live)
+        self.is_postponed = is_open and self._entry.is_deploy and self._entry.is_isolated_by_default
+        self.wait = self._configuration.wait if self.is_postponed and self._configuration else wanted.service_wait
+        self.policies: dict[str, Object] = {}
+        if policies and not self.is_postponed:
+            calls = self._read_calls(is_new=len(self._live) < len(policies))
+            services = self._list_services(objects, calls)
+            self.policies = {name_of(item): self._complete(item, calls, objects, services) for item in policies}
+
+    def _read_calls(self, *, is_new: bool) -> Calls:
+        if self._entry.is_deploy and not is_new:  # a deploy needs no secrets of other entries
+            return Calls()
+        entries = self._wanted.entries
+        calls = read_calls(entries, self._wanted.fetcher)
+        if is_new and self._is_installed and calls.unknown:
+            # A caller keeps the secrets that this computer lacks. It cannot gain access here, because the entry is still open.
+            callers = [each for each in entries if is_application(each) and each.namespace in calls.unknown]
+            kind = self._client.resource("secrets")
+            names = [(kind, each.namespace, f"{each.name}-{part}") for each in callers for part in ("env", "files")]
+            calls |= find_object_calls("", filter(None, self._client.look_up(names)))
+        return calls
+
+    def _list_services(self, objects: Sequence[Object], calls: Calls) -> list[Object]:
+        namespace = self._entry.namespace
+        own = {name_of(item): item for item in objects if item["kind"] == "Service"}
+        live = (item for item in self._client.list("services", namespace) if name_of(item) not in own)
+        return [*own.values(), *live, *(item for item in calls.services if item["metadata"]["namespace"] == namespace)]
+
+    def _complete(self, policy: Object, calls: Calls, objects: Sequence[Object], services: Sequence[Object]) -> Object:
+        present = read_callers(self._live.get(name_of(policy)))
+        # A command for some entries may come from a checkout that lacks a newer caller.
+        kept = present if self._entry.is_selected else present & calls.unknown
+        is_database = has_own_database(self._entry) and name_of(policy) == name_database(self._entry)
+        allowed = (get_database_values(self._entry) if is_database else self._entry.values).get("allowFrom", ())
+        names_clients = any("/" in source for source in allowed)
+        if not names_clients and (ports := _list_published_ports(policy, objects, services)):
+            policy = {**policy, "spec": {**policy["spec"], "ingress": [*policy["spec"].get("ingress", ()), {"ports": ports}]}}
+        return with_callers(policy, calls.list_callers(policy) | kept)
+
+    def adapt_templates(self, objects: Sequence[Object], live_web: Object | None) -> list[Object]:
+        """Return the objects without the parts of the isolation that must wait."""
+        objects = [item for item in objects if not (self.is_postponed and is_own_policy(item))]
+        if not (self._entry.is_isolated_by_default and live_web) or drops_raw(live_web):
+            return objects
+        # Dropping NET_RAW replaces the pods, so it waits for an edit of the entry that replaces them anyway.
+        with_raw, before = list(map(_with_raw, objects)), self._configuration
+        if before is None or self.is_postponed:
+            return with_raw
+        old, new = ((find_web(self._entry.name, each) or {}).get("spec", {}) for each in (before.workloads, with_raw))
+        is_same_image = before.application.image == (self._entry.written_image or self._entry.values["image"])
+        return with_raw if is_same_image and old.get("template") == new.get("template") else objects
+
+    def with_policies(self, objects: Sequence[Object]) -> list[Object]:
+        """Return the objects with the completed policies. Call it after computing digests: a new caller is no new version."""
+        return [self.policies[name_of(item)] if is_own_policy(item) else item for item in objects]
+
+    def list_notes(self) -> Iterator[str]:
+        """Describe the access that the policies newly allow."""
+        if self.is_postponed:
+            yield "it is not isolated yet; to see which namespaces would lose access: sloth plan"
+        for name, policy in self.policies.items():
+            live = self._live.get(name)
+            if callers := sorted(read_callers(policy) - read_callers(live)):
+                yield f"{name} accepts the namespaces whose entries name it: {', '.join(callers)}"
+            if ports := sorted(_list_open_ports(policy) - _list_open_ports(live)):
+                yield f"{name} accepts everybody on the ports of a LoadBalancer or NodePort Service: {', '.join(ports)}"
+
+    def list_losses(self) -> Iterator[AddonLoss]:
+        """Name the namespaces that can connect today, and cannot connect afterwards. Raises ApiError."""
+        namespace = self._entry.namespace
+        is_open = self._is_installed and self.policies.keys() - self._live.keys()
+        everybody = set(map(name_of, self._client.list("namespaces"))) - _WITHOUT_PODS if is_open else set()
+        for name, policy in self.policies.items():
+            before = list_allowed_namespaces(self._live[name]) if name in self._live else everybody
+            if lost := sorted(before - list_allowed_namespaces(policy) - {namespace}):
+                value = policy["metadata"]["annotations"][ALLOW_WITH]
+                text = f"these namespaces lose access to {name}, unless you list them in `{value}`: {', '.join(lost)}"
+                yield AddonLoss(kind="NetworkPolicy", namespace=namespace, name=name, text=text)
+
+
+def _list_published_ports(policy: Object, objects: Sequence[Object], services: Sequence[Object]) -> list[Object]:
+    """List the ports of the policy's pods to which a Service forwards connections from outside the cluster."""
+    pods = [item["spec"]["template"]["metadata"]["labels"] for item in objects if item["kind"] in ("Deployment", "StatefulSet")]
+    pods = [labels for labels in pods if policy["spec"]["podSelector"].get("matchLabels", {}).items() <= labels.items()]
+    ports = {}
+    for spec in (service.get("spec") or {} for service in services):
+        is_published = spec.get("type") in ("LoadBalancer", "NodePort") or spec.get("externalIPs")
+        if is_published and spec.get("selector") and any(spec["selector"].items() <= labels.items() for labels in pods):
+            for port in spec.get("ports") or ():
+                found = {"port": port.get("targetPort") or port.get("port"), "protocol": port.get("protocol", "TCP")}
+                ports[str(found)] = found
+    return [ports[key] for key in sorted(ports)]
+
+
+def _list_open_ports(policy: Object | None) -> set[str]:
+    rules = (policy["spec"].get("ingress") or ()) if policy else ()
+    return {str(port.get("port")) for rule in rules if not rule.get("from") for port in rule.get("ports", ())}
+
+
+def _with_raw(item: Object) -> Object:
+    """Return a workload of an application as it is rendered without the isolation."""
+    if item["kind"] not in ("Deployment", "CronJob", "Job"):
+        return item
+    item = copy.deepcopy(item)
+    pod = pod_of(item)["spec"]
+    for container in (*pod["containers"], *pod.get("initContainers", ())):
+        context = container.get("securityContext", {})
+        if container["name"] in ("app", "open-volume") and context.get("capabilities", {}).get("drop") == ["NET_RAW"]:
+            del context["capabilities"]["drop"]
+            if not context["capabilities"]:
+                del context["capabilities"]
+            if not context:
+                del container["securityContext"]
+    return item

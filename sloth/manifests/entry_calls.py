@@ -1,0 +1,46 @@
+"""Reads everything in which an entry can name a Service: its values, patches, secrets, files and manifests."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+
+from sloth.applications.calls import Calls, find_calls, find_object_calls
+from sloth.catalogue.folder import name_namespace
+from sloth.catalogue.source import Source
+from sloth.errors import Interrupted, ManyErrors, SlothError
+from sloth.manifests.chart_values import ChartValues
+from sloth.manifests.plan_secrets import STAND_IN
+from sloth.model.spec import AddonSpec
+
+_NO_CALLS = ("image", "domain", "redirect", "envFile", "files")  # values of an application with public names and file names
+
+
+def read_entry_calls(
+    entry: AddonSpec,
+    fetch: Callable[[AddonSpec], Source],
+    locate: Callable[[str], Path],
+    reveal: Callable[[Mapping[str, Any]], str],
+) -> Calls:
+    """Return the entry's calls. A source that cannot be read is no error here, because the entry's own run reports it."""
+    namespace = name_namespace(entry)
+    values = {key: value for key, value in entry.values.items() if not (entry.use and key in _NO_CALLS)}
+    calls = find_calls(namespace, [values, entry.patches])
+    content: list[object] = []
+    try:
+        if entry.use:
+            secrets = fetch(entry).app_secrets
+            content = [*secrets.variables.values(), *secrets.files.values(), secrets.env_file_error]
+        elif entry.chart or (entry.external and (entry.values or entry.secrets)):
+            chart = ChartValues(entry, locate, reveal)
+            calls |= find_calls(namespace, chart.content())
+            content = [*chart.secrets()]
+        elif entry.external:
+            calls |= find_object_calls(namespace, fetch(entry).objects)
+    except Interrupted:
+        raise
+    except (SlothError, ManyErrors):
+        return calls | find_calls(namespace, (), is_complete=False)
+    is_complete = not any(isinstance(each, SlothError) or each == STAND_IN for each in content)
+    return calls | find_calls(namespace, content, is_complete=is_complete)
