@@ -34,7 +34,7 @@ values:
     allowFrom:
       type: array
       examples: [[reports]]
-      description: "With `spec.isolateApplications`, the further namespaces or IPv4 networks that may connect."
+      description: "The further namespaces or IPv4 networks that may connect."
       items:
         type: string
         pattern: ^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?|((25[0-5]|(2[0-4]|1[0-9]|[1-9])?[0-9])\.){3}(25[0-5]|(2[0-4]|1[0-9]|[1-9])?[0-9])/(3[0-2]|[12]?[0-9]))$

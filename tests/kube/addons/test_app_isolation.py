@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import pytest
 
+from sloth.applications.app import render_entry
 from sloth.applications.application import Application
 from sloth.applications.credentials import issue_token
 from sloth.applications.implied import find_wait
@@ -48,6 +49,13 @@ def isolate(app, **values):
         spec.write("  isolateApplications: true\n")
 
 
+def deploy_open(app):
+    app.write(user=None)
+    with app.world.spec.open("a") as spec:
+        spec.write("  isolateApplications: false\n")
+    up(app.world)
+
+
 def read_level(app):
     return app.client.get("namespaces", app.name)["metadata"]["labels"].get(ENFORCE)
 
@@ -63,12 +71,11 @@ def list_open(app, is_enforced, **pod):
     return [getattr(each, "subject", "not checked").removeprefix(f"{app.name}/") for each in found]
 
 
-def test_the_line_isolates_and_its_removal_undoes_that(real_world, admin, monkeypatch):
-    monkeypatch.setattr("sloth.catalogue.choice.Chosen.needs", lambda _: [])  # the toy nodes need no image
+def test_true_isolates_at_once_and_false_undoes_that(real_world, admin):
     app = App(real_world, admin)
     names = [app.name, f"{app.name}-db"]
     with app.runner:
-        app.deploy(user=None)
+        deploy_open(app)
         before = app.read()
         assert list_open(app, True) == names and read_level(app) is None
         isolate(app, user=None)
@@ -83,7 +90,7 @@ def test_the_line_isolates_and_its_removal_undoes_that(real_world, admin, monkey
         assert [list_open(app, each) for each in (True, False, None)] == [[], names, ["not checked"]]
         assert list_open(app, True, hostNetwork=True) == names
         assert read_level(app) == "baseline" and up(app.world)["changed_addons"] == []
-        app.deploy(user=None)
+        deploy_open(app)
     assert app.read() == before and read_level(app) is None and admin.list("networkpolicies", app.name) == []
 
 
@@ -102,6 +109,8 @@ def test_a_rollback_keeps_the_present_policies(app):
 
 
 def test_the_wait_restarts_nothing_and_survives_a_deploy(app, monkeypatch):
+    monkeypatch.setattr("sloth.applications.implied._find_wait_image", lambda *_: "")
+    app.deploy()
     before, migrations = app.read(), len(app.runner.ran["served"])
     monkeypatch.setattr("sloth.applications.implied._find_wait_image", lambda *_: BUSYBOX.ref)
     app.deploy()
@@ -149,8 +158,8 @@ def test_no_level_is_weakened_or_set_against_pods_that_need_the_node(admin, real
     assert plan_level(replace(entry, namespace="kube-system"), [], admin).obstacle
 
 
-def test_the_line_spares_a_scheduled_job_and_a_policy_of_the_user(app, monkeypatch):
-    monkeypatch.setattr("sloth.catalogue.choice.Chosen.needs", lambda _: [])
+def test_the_isolation_spares_a_scheduled_job_and_a_policy_of_the_user(app):
+    deploy_open(app)
     pod = {"restartPolicy": "Never", "hostNetwork": True, "containers": [{"name": "a", "image": "a"}]}
     nightly = {"schedule": "0 3 * * *", "jobTemplate": {"spec": {"template": {"spec": pod}}}}
     closed = {"podSelector": {}, "policyTypes": ["Ingress", "Egress"]}
@@ -182,6 +191,7 @@ def test_the_level_stays_for_a_credential_and_under_a_stricter_default(admin, re
 def read(tmp_path):
     def read(*addons, **fields):
         spec = {"pools": [{"name": "node", "role": "control-plane"}], "addons": addons, "isolateApplications": True, **fields}
+        spec = {key: value for key, value in spec.items() if value is not None}
         path = tmp_path / "sloth.yaml"
         path.write_text(json.dumps({"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": "a"}, "spec": spec}))
         return with_defaults(load([path]).spec, None)
@@ -205,6 +215,10 @@ def test_a_site_whose_controller_would_be_refused_is_invalid(read, before, value
         read(*before, entry(**SITE, **values))
     read(*before, entry(**SITE, **values, allowFrom=["10.90.0.0/16"]))
     read(*before, entry(**SITE, **values), isolateApplications=False)
+    by_default = read(*before, entry(**SITE, **values, database="postgres"), isolateApplications=None)
+    assert any(text.startswith("shop is not isolated") for text in addon_warnings(by_default, "1.37"))
+    objects = render_entry(by_default.addons[len(before)], {})
+    assert [item["metadata"]["name"] for item in objects if item["kind"] == "NetworkPolicy"] == ["shop-db"]
 
 
 @pytest.mark.parametrize(
@@ -222,7 +236,7 @@ def test_a_cluster_that_enforces_no_policy_is_not_called_isolated(read, addons, 
     assert [text[: len(warning)] for text in found] == ([warning] if warning else [])
 
 
-def test_only_the_line_brings_an_image_and_every_command_chooses_the_same_one(read):
+def test_only_the_isolation_brings_an_image_and_every_command_chooses_the_same_one(read):
     entries = [
         entry("cache", port=6379),
         entry("idle", port=1, replicas=0),
