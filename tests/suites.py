@@ -176,7 +176,9 @@ MACHINE_FAULTS = modules("assistant/cluster", "machines")
 KUBE_GUARDS = (
     *modules("kube", "contract safety release with node_watch state_lease"),
     *modules("kube/applying", "immutable saved_plan"),
-    *modules("kube/addons", "app app_access app_domains app_deploys app_sequences app_switches database_image"),
+    *modules(
+        "kube/addons", "app app_access app_addresses app_calls app_domains app_deploys app_sequences app_switches database_image"
+    ),
     *modules("kube/addons", "chart_guards charts_against_helm changes lent_lock no_secret_shown planned_secrets"),
     *modules("kube/workloads", "delete drain losses outage"),
 )

@@ -72,7 +72,7 @@ class TemplateAddon(ExternalAddon):
         self._server = find_server(self._objects)
         live_server = look_up([self._server], client)[0] if self._server else None
         self._server_digest = read_image_digest(self._server, live_server) if self._server else ""
-        self._isolation = isolation = Isolation(wanted, self._objects, self._deployed, client)
+        self._isolation = isolation = Isolation(wanted, self._objects, self._deployed, [self._live_web, live_server], client)
         self._warnings += isolation.list_notes()
         self._objects = isolation.adapt_templates(self._objects, self._live_web)
         self._templates = without_script_restarts(self._objects, live_server)

@@ -33,18 +33,26 @@ def read_calls(entries: Collection[AddonSpec], fetcher: Fetcher) -> Calls:
 
 
 class Isolation:
-    """The policies of one entry in one cluster. `deployed` is the data of its marker. Creating it raises ApiError."""
+    """The policies of one entry in one cluster. Creating it raises ApiError.
+
+    `deployed` is the data of the entry's marker. `running` has its site's Deployment and its database server, if they exist.
+    """
 
     def __init__(
-        self, wanted: ExternalInstallation, objects: Sequence[Object], deployed: Mapping[str, str], client: Client
+        self,
+        wanted: ExternalInstallation,
+        objects: Sequence[Object],
+        deployed: Mapping[str, str],
+        running: Sequence[Object | None],
+        client: Client,
     ) -> None:
         self._wanted, self._entry, self._client = wanted, wanted.spec, client
-        self._configuration, self._is_installed = read_configuration(deployed), bool(deployed)
+        self._configuration = read_configuration(deployed)
         policies = list(filter(is_own_policy, objects))
         self._live = {name_of(item): item for item in look_up(policies, client) if item}
+        self._open = (set(map(name_of, policies)) & set(map(name_of, filter(None, running)))) - self._live.keys()
         # Only a command with a plan may cut off the callers of an application that is open today.
-        is_open = bool(policies and deployed and not self._live)
-        self.is_postponed = is_open and self._entry.is_deploy and self._entry.is_isolated_by_default
+        self.is_postponed = bool(self._open) and not self._live and self._entry.is_deploy and self._entry.is_isolated_by_default
         self.wait = self._configuration.wait if self.is_postponed and self._configuration else wanted.service_wait
         self.policies: dict[str, Object] = {}
         if policies and not self.is_postponed:
@@ -57,7 +65,7 @@ class Isolation:
             return Calls()
         entries = self._wanted.entries
         calls = read_calls(entries, self._wanted.fetcher)
-        if is_new and self._is_installed and calls.unknown:
+        if self._open and not self._live and calls.unknown:
             # A caller keeps the secrets that this computer lacks. It cannot gain access here, because the entry is still open.
             callers = [each for each in entries if is_application(each) and each.namespace in calls.unknown]
             kind = self._client.resource("secrets")
@@ -113,10 +121,10 @@ class Isolation:
     def list_losses(self) -> Iterator[AddonLoss]:
         """Name the namespaces that can connect today, and cannot connect afterwards. Raises ApiError."""
         namespace = self._entry.namespace
-        is_open = self._is_installed and self.policies.keys() - self._live.keys()
-        everybody = set(map(name_of, self._client.list("namespaces"))) - _WITHOUT_PODS if is_open else set()
+        everybody = set(map(name_of, self._client.list("namespaces"))) - _WITHOUT_PODS if self._open else set()
         for name, policy in self.policies.items():
-            before = list_allowed_namespaces(self._live[name]) if name in self._live else everybody
+            before = list_allowed_namespaces(self._live[name]) if name in self._live else set()
+            before |= everybody if name in self._open else set()
             if lost := sorted(before - list_allowed_namespaces(policy) - {namespace}):
                 value = policy["metadata"]["annotations"][ALLOW_WITH]
                 text = f"these namespaces lose access to {name}, unless you list them in `{value}`: {', '.join(lost)}"

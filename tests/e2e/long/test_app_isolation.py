@@ -83,7 +83,7 @@ def create_cluster(release=""):
         for domain in (DOMAIN, SECOND_DOMAIN):
             site.point_name(domain, "server")
         command = site.laptop.install_release(release) if release else "sloth"
-        write_spec(site, describe_entries())
+        write_spec(site, describe_entries(), **({} if release else {"isolateApplications": False}))
         site.laptop.type(f"{command} up --yes")
         site.lab.kubectl("label", "namespace", "agency", "sloth.dev/tenant=agency")
         site.laptop.type(f"{command} tenants create agency")
@@ -179,7 +179,7 @@ def site(request):
 class TestNewCluster:
     release = ""
 
-    def test_a_spec_without_the_line_keeps_every_connection_and_scan_says_so(self, site):
+    def test_a_spec_that_opts_out_keeps_every_connection_and_scan_says_so(self, site):
         assert_connections(site, OPEN)
         assert {"shop/shop", "shop/shop-db", "shop/cache", "blog/blog"} <= list_open(site)
 
@@ -221,8 +221,8 @@ class TestNewCluster:
             site.laptop.type(f"sloth app deploy portal {IMAGE}:{tag}")
         site.laptop.type("sloth plan --exit-code")
 
-    def test_removing_the_line_opens_all_again(self, site):
-        write_spec(site, describe_entries(domain=[DOMAIN, SECOND_DOMAIN]))
+    def test_opting_out_opens_all_again(self, site):
+        write_spec(site, describe_entries(domain=[DOMAIN, SECOND_DOMAIN]), isolateApplications=False)
         site.laptop.type("sloth up --yes")
         assert_connections(site, OPEN)
         levels = {name: site.lab.kubectl("get", "namespace", name, LEVEL) for name in ("blog", "shop", "agency")}
@@ -232,15 +232,23 @@ class TestNewCluster:
 class TestReleasedCluster:
     release = RELEASE
 
-    def test_up_keeps_every_connection_and_every_container(self, site):
+    def test_up_isolates_and_keeps_every_container(self, site):
         assert_connections(site, OPEN)
         before = list_containers(site)
+        assert "lose access to shop" in site.laptop.type("sloth plan")
         assert "migration" not in site.laptop.type("sloth up --yes")
         assert list_containers(site) == before
-        assert_connections(site, OPEN)
+        assert_connections(site, read_documented_table() | {("blog", "shop"): False})
         assert_public(site, DOMAIN)
 
-    def test_a_tenant_s_jobs_and_deploys_succeed_without_the_line(self, site):
+    def test_a_call_in_the_spec_is_allowed(self, site):
+        entries = describe_entries()
+        entries[2]["values"]["env"] = {"SHOP_URL": "http://shop.shop:8000"}
+        write_spec(site, entries)
+        site.laptop.type("sloth up --yes")
+        assert_connections(site, read_documented_table())
+
+    def test_a_tenant_s_jobs_and_deploys_succeed(self, site):
         site.lab.kubectl("label", "namespace", "agency", "--overwrite", "pod-security.kubernetes.io/enforce=restricted")
         assert run_jobs(site, "agency", "portal", 4) == 4
         site.laptop.type(f"sloth app deploy portal {IMAGE}:2")
