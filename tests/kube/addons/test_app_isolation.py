@@ -109,8 +109,6 @@ def test_a_rollback_keeps_the_present_policies(app):
 
 
 def test_the_wait_restarts_nothing_and_survives_a_deploy(app, monkeypatch):
-    monkeypatch.setattr("sloth.applications.implied._find_wait_image", lambda *_: "")
-    app.deploy()
     before, migrations = app.read(), len(app.runner.ran["served"])
     monkeypatch.setattr("sloth.applications.implied._find_wait_image", lambda *_: BUSYBOX.ref)
     app.deploy()

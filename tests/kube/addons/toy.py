@@ -60,6 +60,7 @@ class AddonWorld(World):
     def install(self, monkeypatch):
         needs = Chosen.needs  # the toy nodes run no pod, so an application needs no BusyBox
         monkeypatch.setattr(Chosen, "needs", lambda addon: [] if addon.spec.use else needs(addon))
+        monkeypatch.setattr("sloth.applications.implied._find_wait_image", lambda *_: "")
         return super().install(monkeypatch)
 
     def addons(self, text):
