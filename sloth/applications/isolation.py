@@ -21,6 +21,7 @@ from sloth.model.spec import AddonSpec
 if TYPE_CHECKING:
     from sloth.kube import Client
 
+_CONTAINERS = ("app", "open-volume", "fill-volume")  # of the template; a patch may add others
 _WITHOUT_PODS = {"kube-node-lease", "kube-public"}
 
 
@@ -105,7 +106,8 @@ class Isolation:
 
     def with_policies(self, objects: Sequence[Object]) -> list[Object]:
         """Return the objects with the completed policies. Call it after computing digests: a new caller is no new version."""
-        return [self.policies[name_of(item)] if is_own_policy(item) else item for item in objects]
+        wanted = (item for item in objects if not (self.is_postponed and is_own_policy(item)))
+        return [self.policies[name_of(item)] if is_own_policy(item) else item for item in wanted]
 
     def list_notes(self) -> Iterator[str]:
         """Describe the access that the policies newly allow."""
@@ -158,7 +160,7 @@ def _with_raw(item: Object) -> Object:
     pod = pod_of(item)["spec"]
     for container in (*pod["containers"], *pod.get("initContainers", ())):
         context = container.get("securityContext", {})
-        if container["name"] in ("app", "open-volume") and context.get("capabilities", {}).get("drop") == ["NET_RAW"]:
+        if container["name"] in _CONTAINERS and context.get("capabilities", {}).get("drop") == ["NET_RAW"]:
             del context["capabilities"]["drop"]
             if not context["capabilities"]:
                 del context["capabilities"]

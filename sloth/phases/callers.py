@@ -11,7 +11,8 @@ from sloth.applications.application import Application, has_own_database, name_d
 from sloth.applications.isolation import read_calls
 from sloth.applications.journal import lock_application
 from sloth.applications.network_policy import is_own_policy, read_callers, with_callers
-from sloth.applications.revisions import Revisions, apply_part
+from sloth.applications.revisions import Revisions
+from sloth.catalogue.consent import Consent
 from sloth.catalogue.folder import name_namespace
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Fetcher, Say
@@ -88,6 +89,6 @@ def _write(edit: Edit, seal: Seal, client: Client, say: Say) -> bool:
         for index, item in enumerate(objects):
             if is_own_policy(item) and name_of(item) == edit.policy:
                 objects[index] = with_callers(item, (read_callers(item) | edit.gained) - edit.lost)
-                apply_part(revisions.propose(objects), [objects[index]], client)
+                revisions.make_version(objects, app.name, Consent(), say, stores=False).apply_some([objects[index]])
                 return True
     return False
