@@ -265,7 +265,7 @@ def test_support_file_hides_the_env_file_without_the_cluster(read, tmp_path):
     ],
 )
 def test_text_reaches_the_container_as_written(read, values, field, wanted):
-    _, deployment = render_entry(read(app(**values)).spec.addons[0], {})
+    _, deployment, *_ = render_entry(read(app(**values)).spec.addons[0], {})
     assert deployment["spec"]["template"]["spec"]["containers"][0][field] == wanted
 
 
