@@ -1,7 +1,6 @@
 """A toy cluster whose API is a fake server, and an addon with nothing to download."""
 
 from sloth import registry
-from sloth.catalogue.choice import Chosen
 from sloth.kube import Client
 from sloth.runtime import api_transport
 from tests.unit.app.world import World
@@ -56,12 +55,6 @@ def only_hello(tmp_path, monkeypatch):
 
 class AddonWorld(World):
     """A toy cluster with addons in its spec, whose API is the fake server."""
-
-    def install(self, monkeypatch):
-        needs = Chosen.needs  # the toy nodes run no pod, so an application needs no BusyBox
-        monkeypatch.setattr(Chosen, "needs", lambda addon: [] if addon.spec.use else needs(addon))
-        monkeypatch.setattr("sloth.applications.implied._find_wait_image", lambda *_: "")
-        return super().install(monkeypatch)
 
     def addons(self, text):
         self.write(control=1, workers=1)
