@@ -36,8 +36,10 @@ from sloth.applications.marker import (
 from sloth.applications.namespace_level import LevelChange, plan_level
 from sloth.applications.pods import find_web, get_container, is_exclusive, list_running, replaces_pods
 from sloth.applications.postgres import create_password, find_server, lacks_password, without_script_restarts
-from sloth.applications.revisions import Revisions, apply_part
+from sloth.applications.read_ahead import read_entry_ahead, read_plan_ahead
+from sloth.applications.revisions import Revisions
 from sloth.applications.service_wait import with_wait
+from sloth.applications.stages import Stages
 from sloth.applications.switch import Switch, Version, find_migration
 from sloth.catalogue.apply_set import retry_until_admitted
 from sloth.catalogue.comparison import Comparison, keyed_digest
@@ -49,6 +51,7 @@ from sloth.catalogue.placement import look_up, name_of
 from sloth.catalogue.source import Object, Say, Source
 from sloth.kube.applying.inventory import Entry
 from sloth.kube.applying.proposal import Proposal
+from sloth.kube.snapshot import remembering_reads
 from sloth.model.addon_plan import AddonLoss, ObjectChange
 from sloth.model.event import Activity
 from sloth.model.spec import AddonSpec
@@ -67,6 +70,7 @@ class TemplateAddon(ExternalAddon):
 
     def __init__(self, wanted: ExternalInstallation, client: Client, earlier: Earlier) -> None:
         self._app = Application.from_entry(wanted.spec)
+        read_entry_ahead(self._app, client)
         super().__init__(wanted, client, earlier)
         self._database = self._app.database if has_own_database(self._spec) else ""
         self._server = find_server(self._objects)
@@ -214,6 +218,11 @@ class TemplateAddon(ExternalAddon):
         comparison = super().compare(say)
         return replace(comparison, plan=replace(comparison.plan, image=self._app.image))
 
+    @remembering_reads()
+    def _propose(self, say: Say, *, hooks_pending: bool = False) -> Proposal:
+        read_plan_ahead(self._app, self._objects, self._client)
+        return super()._propose(say, hooks_pending=hooks_pending)
+
     def _describe(self, proposal: Proposal) -> list[ObjectChange]:
         changes = [
             replace(change, fields=tuple(map(_hide_configuration, change.fields))) for change in super()._describe(proposal)
@@ -274,6 +283,7 @@ class TemplateAddon(ExternalAddon):
         client = self._client
         entries: list[Entry] = []
         switch = Switch(self._app, client, say, is_from_spec=not self._spec.is_deploy, key=self._key)
+        stages = Stages(self._app, client, lambda: retry_until_admitted(lambda _: self._propose(lambda _: None)))
 
         def prepare() -> Version:
             compared = comparison
@@ -286,7 +296,7 @@ class TemplateAddon(ExternalAddon):
             return Version(
                 title=self._version,
                 objects=self._objects,
-                apply_some=lambda some: apply_part(retry_until_admitted(lambda _: self._propose(lambda _: None)), some, client),
+                apply_some=stages.apply,
                 apply_all=lambda: entries.extend(self._apply(None, seal, consent, say)),
                 migration=self._migration if self._migrates(compared.proposal) else None,
                 stops=self._stops(compared.proposal),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sloth.applications.application import Application
@@ -20,19 +21,18 @@ from sloth.applications.marker import (
     read_marker,
 )
 from sloth.applications.pods import list_own
+from sloth.applications.stages import apply_members
 from sloth.applications.switch import Switch, Version, name_version, runs_other_version
 from sloth.catalogue.apply_set import SPACE, set_name
 from sloth.catalogue.folder import name_image_version
-from sloth.catalogue.ignored_fields import keep_ignored
 from sloth.catalogue.placement import identify, name_of
 from sloth.catalogue.render import LABEL
 from sloth.catalogue.source import Object, Say
 from sloth.errors import KubernetesError, SlothError, UsageError
 from sloth.kube import ApiError
 from sloth.kube.applying.history import public_objects
-from sloth.kube.applying.manifests import Manifest
 from sloth.kube.applying.plan import ApplySet
-from sloth.kube.applying.work import item_of
+from sloth.kube.snapshot import read_ahead, remembering_reads
 from sloth.model.addon_plan import AddonPlan, ObjectChange
 from sloth.model.last_write import last_write
 
@@ -182,18 +182,16 @@ class ImageChange:
     def _apply_directly(self, objects: Sequence[Object], _is_new: bool) -> Version:
         """Return the version for a caller who has no access to the list of members in kube-system."""
         app, client = self.app, self._client
-        members = ApplySet(set_name(app.name), SPACE)
-
-        def apply(some: Sequence[Object]) -> None:
-            for item in keep_ignored(some, app.ignore, client):
-                client.apply(item_of(Manifest(item, name_of(item)), app.namespace, True, members), force=True)
+        apply = partial(apply_members, app, client)
 
         def apply_all() -> None:
             # A killed `sloth up` may have added a worker. This caller cannot delete the Deployment, but can stop its pods.
             known = {name_of(item) for item in objects if item["kind"] == "Deployment"}
             for name in {name_of(item) for item in list_own(app, client, "deployments")} - known:
                 client.patch("deployments", name, {"spec": {"replicas": 0}}, app.namespace)
-            apply([item for item in objects if item["kind"] != "Deployment"])  # the marker is the last of these
+            *others, marker = (item for item in objects if item["kind"] != "Deployment")
+            apply(others)
+            apply([marker])
 
         title = name_version(app.name, objects)
         return Version(title=title, objects=objects, apply_some=apply, apply_all=apply_all, stores_revision=False)
@@ -202,5 +200,6 @@ class ImageChange:
 @contextmanager
 def change_image(app: Application, client: Client, say: Say) -> Iterator[ImageChange]:
     """Take the application's lock, and then read the revision that runs. Raises SlothError."""
-    with lock_application(app, client, say):
+    with lock_application(app, client, say), remembering_reads():
+        read_ahead(partial(read_marker, app, client), partial(client.manifests.history, set_name(app.name), SPACE))
         yield ImageChange(app, client, say)

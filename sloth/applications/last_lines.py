@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application
@@ -12,6 +13,7 @@ from sloth.applications.pods import CONTAINER, list_live_pods, list_own
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object
 from sloth.errors import ConnectError, KubernetesError
+from sloth.kube.threads import together
 from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
@@ -31,13 +33,16 @@ def read_last_lines(
     Pods that run the version of the objects in `other_than` are ignored. Each line starts with the name of its Deployment.
     """
     known = [identify_version(item) for item in other_than if item["kind"] == "Deployment"]
-    lines: list[str] = []
-    for item in list_own(app, client, "deployments")[:_MAX_PODS]:
+
+    def read(item: Object) -> list[str]:
         pods = list_live_pods(item, client, phase="Running")
         for pod in [pod for pod in pods if identify_version({"spec": {"template": pod}}) not in known][:1]:
             with suppress(KubernetesError, ConnectError):
-                timed = client.with_timeout(stretched(_SECONDS))
                 log = timed.logs(name_of(pod), app.namespace, container=CONTAINER, tail=_LINES)
                 text = redact("\n".join(line.text for line in log))[-_MAX_CHARACTERS // _MAX_PODS :]
-                lines += [f"[{name_of(item)}] {line}" for line in text.splitlines()]
-    return tuple(lines)
+                return [f"[{name_of(item)}] {line}" for line in text.splitlines()]
+        return []
+
+    timed = client.with_timeout(stretched(_SECONDS))
+    logs = together([partial(read, item) for item in list_own(app, client, "deployments")[:_MAX_PODS]])
+    return tuple(line for log in logs for line in log)

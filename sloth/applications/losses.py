@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application
@@ -18,6 +19,7 @@ from sloth.errors import ConnectError, KubernetesError
 from sloth.kube.applying.plan import Change
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.audit.auditor import marking_probes
+from sloth.kube.threads import together
 from sloth.model.addon_plan import AddonLoss, Needs
 from sloth.model.limits import stretched
 from sloth.model.words import printable
@@ -53,9 +55,8 @@ def list_deploy_losses(
             verb = "regain" if drops_raw(change.live) else "drop"
             text = f"the pods of {change.entry.name} are replaced, because they {verb} the capability NET_RAW"
             losses.append(AddonLoss(kind="Deployment", namespace=app.namespace, name=change.entry.name, text=text))
-        if change.live and (stops or is_new_build or replaces_pods(change)):
-            losses += list_unkept_files(change.live, client)
-    return losses
+    replaced = [change.live for change in running if change.live and (stops or is_new_build or replaces_pods(change))]
+    return [*losses, *list_unkept_files(replaced, client)]
 
 
 def list_object_losses(app: Application, proposal: Proposal, client: Client) -> list[AddonLoss]:
@@ -84,8 +85,12 @@ def _describe(change: Change, text: str) -> AddonLoss:
     return AddonLoss(kind=change.entry.kind, namespace=change.entry.namespace, name=change.entry.name, text=text)
 
 
-def list_unkept_files(deployment: Object, client: Client) -> list[AddonLoss]:
-    """Return a loss for each folder whose files are deleted when the pods of this Deployment are replaced."""
+def list_unkept_files(deployments: Sequence[Object], client: Client) -> list[AddonLoss]:
+    """Return a loss for each folder whose files are deleted when the pods of these Deployments are replaced."""
+    return [loss for losses in together([partial(_list_unkept, item, client) for item in deployments]) for loss in losses]
+
+
+def _list_unkept(deployment: Object, client: Client) -> list[AddonLoss]:
     name, namespace = name_of(deployment), deployment["metadata"]["namespace"]
     losses = []
     for folder, is_written in find_unkept_folders(deployment, client).items():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application
@@ -26,6 +27,8 @@ from sloth.applications.marker import (
     without_configuration,
 )
 from sloth.applications.pods import find_web, get_container, is_exclusive, list_running, replaces_pods
+from sloth.applications.read_ahead import read_deploy_ahead, read_plan_ahead
+from sloth.applications.stages import Stages
 from sloth.applications.switch import Switch, Version, name_version, runs_other_version
 from sloth.catalogue.apply_set import SPACE, plan_set, retry_until_admitted, set_name
 from sloth.catalogue.consent import Consent
@@ -34,25 +37,19 @@ from sloth.catalogue.ignored_fields import keep_ignored, without_ignored
 from sloth.catalogue.placeholders import without_filled_keys
 from sloth.catalogue.placement import identify
 from sloth.catalogue.rollback_target import Target, refuse_revision
-from sloth.catalogue.source import Object, Say, with_changes
+from sloth.catalogue.source import Object, Say
 from sloth.kube.applying.history import Kept, chosen_one
 from sloth.kube.applying.history import objects as read_revision
 from sloth.kube.applying.plan import ApplySet
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.secret_data import as_stored
+from sloth.kube.snapshot import remembering_reads
 from sloth.model.addon_plan import AddonLoss
 from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
     from sloth.kube import Client
     from sloth.kube.applying.redact_secrets import Seal
-
-
-def apply_part(proposal: Proposal, objects: Sequence[Object], client: Client) -> None:
-    """Apply only these objects of a proposal. Nothing is deleted, and no revision is stored. Raises SlothError, ManyErrors."""
-    staged = set(map(identify, objects))
-    changes = [change for change in proposal.changes if change.object and identify(change.object) in staged]
-    client.manifests.apply(with_changes(proposal, changes))
 
 
 class Revisions:
@@ -69,9 +66,11 @@ class Revisions:
         objects = with_present_callers(objects, self._client)
         return keep_claim_sizes(with_deployed(self._app.name, objects, deployed), self._client)
 
+    @remembering_reads()
     def propose(self, objects: Sequence[Object]) -> Proposal:
         """Return what applying these objects would change."""
         client = self._client
+        read_plan_ahead(self._app, objects, client)
         sent = keep_ignored(without_filled_keys(objects, client), self._app.ignore, client)
         proposal = retry_until_admitted(lambda _: plan_set(self._app.name, "", sent, client, lambda _: None, seal=self._seal))
         return keep_data(proposal, client)
@@ -113,7 +112,7 @@ class Revisions:
         return Version(
             title=title,
             objects=objects,
-            apply_some=lambda some: apply_part(self.propose(objects), some, client),
+            apply_some=Stages(self._app, client, partial(self.propose, objects)).apply,
             apply_all=apply_all,
         )
 
@@ -202,11 +201,14 @@ class Revisions:
             switch.restart()
 
 
+@remembering_reads()
 def find_target(
     entry: AddonSpec, number: int, client: Client, *, seal: Seal, restores_secrets: bool
 ) -> tuple[Target, list[AddonLoss]]:
     """Return the revision that a rollback leads to, and what the rollback would destroy. Raises SlothError, ManyErrors."""
-    revisions = Revisions(Application.from_entry(entry), client, seal)
+    app = Application.from_entry(entry)
+    read_deploy_ahead(app, client)
+    revisions = Revisions(app, client, seal)
     target = revisions.choose_target(number)
     objects = revisions.read_target(entry, target, restores_secrets=restores_secrets)
     return replace(target, note=revisions.describe_edits(target, objects)), revisions.list_losses(objects)
@@ -217,7 +219,8 @@ def roll_back(
 ) -> bool:
     """Switch to that revision. Raises SlothError, ManyErrors."""
     app = Application.from_entry(entry)
-    with lock_application(app, client, say):
+    with lock_application(app, client, say), remembering_reads():
+        read_deploy_ahead(app, client)
         revisions = Revisions(app, client, seal)
         objects = revisions.read_target(entry, target, restores_secrets=restores_secrets)
         # Without the key, the values that this rollback removes are not noted as replaced, so a deploy can apply them again.

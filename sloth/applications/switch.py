@@ -35,6 +35,7 @@ from sloth.catalogue.folder import name_image_version
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object, Say
 from sloth.errors import ConnectError, Interrupted, KubernetesError, ManyErrors, SlothError, flat
+from sloth.kube.snapshot import end_snapshot, remembering_reads
 from sloth.model.author import find_author
 from sloth.model.event import Activity
 from sloth.model.last_write import last_write
@@ -121,6 +122,7 @@ class Switch:
                 self._client.rollout.restart("deployments", name, app.namespace)
             self._await(group)
 
+    @remembering_reads()
     def _begin(self, version: Version) -> None:
         """Note the switch before its first change, so that a later run can tell if this process is killed."""
         app, client = self._app, self._client
@@ -142,6 +144,7 @@ class Switch:
 
     def _start(self, version: Version, *, is_going_back: bool = False) -> None:
         """Stop if the volume is unshared, migrate, start the site, and then the workers and jobs."""
+        end_snapshot()
         app, client, objects = self._app, self._client, version.objects
         servers = [item for item in objects if item["kind"] == "StatefulSet"]
         databases = {name_of(item) for item in servers}

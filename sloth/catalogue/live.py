@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -23,6 +24,7 @@ from sloth.catalogue.placement import look_up
 from sloth.catalogue.readiness import await_all_kinds, await_object, await_probe, describe_held_rollouts
 from sloth.catalogue.source import Object, Say
 from sloth.errors import KubernetesError, NotWorking, SlothError, raise_all
+from sloth.kube.snapshot import remembering_reads
 from sloth.kube.threads import outcomes
 from sloth.kube.well_known import KINDS_WITH_CONTENT
 from sloth.model.addon_plan import AddonLoss, AddonPlan, ObjectChange
@@ -77,7 +79,7 @@ def _name_namespaces_once(found: Mapping[str, Comparison]) -> dict[str, Comparis
 
 def _compare(wanted: Installation | ExternalInstallation, client: Client, say: Say, earlier: Earlier) -> Comparison:
     if isinstance(wanted, ExternalInstallation):
-        return _load_external(wanted, client, earlier).compare(say)
+        return _compare_external(wanted, client, say, earlier)[1]
     objects, renewals = _choose_rendering(wanted, client)
     sent = keep_ignored(objects, wanted.spec.ignore, client)
     proposal = keep_data(plan_set(wanted.name, wanted.version, sent, client, say, seal=wanted.seal), client)
@@ -114,11 +116,15 @@ def _choose_rendering(wanted: Installation, client: Client) -> tuple[Sequence[Ob
     return kept.objects, describe_renewals(kept.objects, renewed, volumes, promised=bool(kept.lost))
 
 
-def _load_external(wanted: ExternalInstallation, client: Client, earlier: Earlier) -> ExternalAddon:
+def _compare_external(
+    wanted: ExternalInstallation, client: Client, say: Say, earlier: Earlier
+) -> tuple[ExternalAddon, Comparison]:
     from sloth.applications.addon import TemplateAddon
     from sloth.catalogue.external import ExternalAddon  # most clusters have none, and every run compares
 
-    return (TemplateAddon if wanted.spec.use else ExternalAddon)(wanted, client, earlier)
+    with remembering_reads() if wanted.spec.use else nullcontext():
+        addon = (TemplateAddon if wanted.spec.use else ExternalAddon)(wanted, client, earlier)
+        return addon, addon.compare(say)
 
 
 def _list_probes(addon: Installation | ExternalInstallation) -> Sequence[Mapping[str, Any]]:
@@ -240,8 +246,7 @@ class Installer:
         end = time.monotonic() + (self._seconds if self.applied else 0)
         while True:
             try:
-                addon = _load_external(wanted, client, Earlier())
-                return addon, addon.compare(partial(self._say_once, say))
+                return _compare_external(wanted, client, partial(self._say_once, say), Earlier())
             except SlothError as error:
                 if error.code != "kube/unknown-kind" or time.monotonic() >= end:
                     raise

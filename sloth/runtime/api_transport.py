@@ -14,6 +14,7 @@ from sloth.model.limits import stretched
 from sloth.model.options import Options
 from sloth.model.secret import Secret
 from sloth.runtime.audit import WriteLog
+from sloth.ssh.shared_logins import get_shared_logins
 
 if TYPE_CHECKING:
     from sloth.kube import Client, Connection
@@ -63,6 +64,7 @@ class KubeTransport:
     ) -> None:
         """With `logs_for`, writes go to the audit log in the data directory of these options."""
         self._direct, self._attempts, self._logs_for = direct, attempts, logs_for
+        self._shared = get_shared_logins()
 
     def open(
         self,
@@ -80,7 +82,7 @@ class KubeTransport:
         from sloth.ssh.route import SshRoute
 
         document = read(kubeconfig.reveal().encode(), "of the state")
-        route = SshRoute(lambda: endpoints) if endpoints else None
+        route = SshRoute(lambda: endpoints, shared=self._shared) if endpoints else None
         connection = replace(merge([(document, Path())]).connection(), route=route, patience=stretched(READ))
         made = Client(
             connection if route else self._direct(connection),

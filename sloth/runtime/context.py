@@ -77,6 +77,7 @@ from sloth.runtime.sync.server_pins import write_pin
 from sloth.runtime.sync.wiring import guarded_by, is_idle_up, make_fetcher, make_guard
 from sloth.runtime.transfer_progress import view_transfers
 from sloth.runtime.waivers import ask_waiver
+from sloth.ssh.shared_logins import sharing_logins
 from sloth.state.import_note import forget_import_note
 from sloth.state.places import forget_pointer
 
@@ -388,7 +389,7 @@ def run_context(
     state = state_of(options, spec.name)
     rehearse = rehearse or options.dry_run is not None
     lock = lock and not rehearse
-    with ExitStack() as stack:
+    with sharing_logins(), ExitStack() as stack:
         attributes: dict[str, str | bool] = {"k8s.cluster.name": spec.name, "sloth.dry_run": rehearse}
         stack.enter_context(tracing.span(f"run {command.name}", attributes, root=lock))
         if lock:

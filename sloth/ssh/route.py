@@ -27,6 +27,7 @@ from sloth.model.limits import stretched
 from sloth.model.node import Login
 from sloth.ssh.connect import Connector, Patience
 from sloth.ssh.race import Race, Turn
+from sloth.ssh.shared_logins import Link, SharedLogins
 
 if TYPE_CHECKING:
     import socket
@@ -60,8 +61,9 @@ class SshRoute:
         patience: Patience = QUICK,
         *,
         explain: Callable[[ConnectError], None] = lambda _error: None,
+        shared: SharedLogins | None = None,
     ) -> None:
-        self._explain = explain
+        self._explain, self._shared = explain, shared or SharedLogins()
         self._find, self._report = endpoints, report
         self._connector = Connector(patience)
         self._lock = threading.Lock()  # for the one connection
@@ -69,8 +71,13 @@ class SshRoute:
         self._endpoints: tuple[ApiEndpoint, ...] = ()
         self._before: ApiEndpoint | None = None  # the last one that was connected to
         self._lost = ""  # what happened to the connection before this one
-        self._wire: Wire | None = None
+        self._link: Link | None = None
         self._users: dict[Wire, int] = {}
+
+    @property
+    def _wire(self) -> Wire | None:
+        link = self._link
+        return link.wire if link else None
 
     @property
     def node(self) -> str:
@@ -103,7 +110,7 @@ class SshRoute:
         log.info("no TLS through %s: %s", self.node, why)
 
     def close(self) -> None:
-        """Close the SSH connection with all its channels."""
+        """Close the SSH connection with all its channels, unless the connection is shared."""
         with self._lock:
             self._drop()
 
@@ -139,16 +146,16 @@ class SshRoute:
                 self._pass_over(f"{self._endpoints[0].login.node}: the SSH connection was lost")
             if not self._endpoints:
                 self._endpoints = tuple(self._find())
-            if self._wire is None:
-                self._wire = self._first()
-            return self._wire, self._endpoints[0]
+            if self._link is None:
+                self._link = self._first()
+            return self._link.wire, self._endpoints[0]
 
-    def _first(self) -> Wire:
+    def _first(self) -> Link:
         """Log in to the first node that accepts; skipped nodes move to the end of the list. Raises ConnectError.
 
         Each node has a head start on the next, so a silent one costs no timeout.
         """
-        race: Race[tuple[ApiEndpoint, Wire]] = Race(self._discard)
+        race: Race[tuple[ApiEndpoint, Link]] = Race(self._discard)
         won = race.run((partial(self._log_in, endpoint), stretched(_HEAD_START)) for endpoint in self._endpoints)
         if won is not None:
             return self._adopt(*won, race.failures)
@@ -166,15 +173,13 @@ class SshRoute:
         self._explain(failure)
         raise failure
 
-    def _log_in(self, endpoint: ApiEndpoint, _turn: Turn) -> tuple[ApiEndpoint, Wire]:
-        return endpoint, self._connector.connect(endpoint.login)
+    def _log_in(self, endpoint: ApiEndpoint, _turn: Turn) -> tuple[ApiEndpoint, Link]:
+        return endpoint, self._shared.connect(endpoint.login, self._connector)
 
-    def _discard(self, late: tuple[ApiEndpoint, Wire]) -> None:
-        endpoint, wire = late
-        wire.end()
-        self._connector.release(endpoint.login)
+    def _discard(self, late: tuple[ApiEndpoint, Link]) -> None:
+        self._shared.release(late[1])
 
-    def _adopt(self, endpoint: ApiEndpoint, wire: Wire, failures: Mapping[int, Exception]) -> Wire:
+    def _adopt(self, endpoint: ApiEndpoint, link: Link, failures: Mapping[int, Exception]) -> Link:
         """Put the winner first, and say why the nodes before it were passed over."""
         place = self._endpoints.index(endpoint)
         reasons = [_describe_skip(skipped, failures.get(index)) for index, skipped in enumerate(self._endpoints[:place])]
@@ -183,7 +188,7 @@ class SshRoute:
                 self._report(f"{why}: connecting through {endpoint.login.node}")
         self._before, self._lost = endpoint, ""
         self._endpoints = (*self._endpoints[place:], *self._endpoints[:place])
-        return wire
+        return link
 
     def _forget(self, wire: Wire, endpoint: ApiEndpoint) -> None:
         with self._lock:
@@ -193,14 +198,13 @@ class SshRoute:
     def _pass_over(self, why: str) -> None:
         """Move this node to the end of the list. Needs the lock."""
         self._lost = why
-        self._drop()
+        self._drop(has_failed=True)
         self._endpoints = (*self._endpoints[1:], *self._endpoints[:1])
 
-    def _drop(self) -> None:
-        wire, self._wire = self._wire, None
-        if wire is not None:
-            wire.end()
-            self._connector.release(self._endpoints[0].login)
+    def _drop(self, *, has_failed: bool = False) -> None:
+        link, self._link = self._link, None
+        if link is not None:
+            self._shared.release(link, has_failed=has_failed)
 
     def _over(self, wire: Wire) -> None:
         """A channel was closed. Some time after the last one, the SSH connection is closed too."""

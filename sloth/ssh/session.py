@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 
 from sloth.contracts.transport import step_observer
 from sloth.engine import shell
+from sloth.errors import SlothError
 from sloth.model.limits import stretched
 from sloth.model.node import Login
 from sloth.model.step import Ask, Feed, Result, Step, Upload, Wait
@@ -17,6 +19,7 @@ from sloth.ssh.connect import Connector, Patience
 from sloth.ssh.errors import flooded, lost
 from sloth.ssh.frame import Frame, Outcome
 from sloth.ssh.interactive import Streams, interact
+from sloth.ssh.shared_logins import SharedLogins, get_shared_logins
 from sloth.ssh.silent import SilentNodes
 from sloth.ssh.upload import UploadMeter, as_step, is_absent, receiver
 
@@ -26,15 +29,19 @@ _GRACE = 90.0  # seconds of silence beyond the steps' own times: the node ends o
 class SshSession:
     """A persistent connection to one node with a verified host key. Not thread-safe."""
 
-    def __init__(self, login: Login, connector: Connector, silent: SilentNodes | None = None) -> None:
+    def __init__(
+        self, login: Login, connector: Connector, silent: SilentNodes | None = None, shared: SharedLogins | None = None
+    ) -> None:
         """Connect. Raises ConnectError."""
         self._login = login
         self._connector = connector
         self.round_trips = 0  # commands sent to the node
         self._silent = silent or SilentNodes()
+        self._shared = shared or SharedLogins()
         with self._silent.attempt(login):
-            self._wire = connector.connect(login)
+            self._link = self._shared.connect(login, connector)
         self._open = True
+        self._is_busy = self._has_failed = False
 
     def run(self, steps: Sequence[Step]) -> Sequence[Result]:
         """Run the steps in order and stop after the first failure: one round trip, and one or two for each file sent.
@@ -56,18 +63,39 @@ class SshSession:
                 break
         if done and not shell.failed(steps[len(done) - 1], done[-1]):
             meter.finish()
-        return [replace(result, through=self._wire.relay) for result in done] if self._wire.relay else done
+        relay = self._link.wire.relay
+        return [replace(result, through=relay) for result in done] if relay else done
 
     def close(self) -> None:
         """Close the connection; safe if it is lost."""
         if self._open:
             self._open = False
-            self._wire.end()
-            self._connector.release(self._login)
+            if self._is_busy:  # another thread gives up on a hanging command
+                self._link.wire.end()
+            self._shared.release(self._link, has_failed=self._has_failed)
+
+    @contextmanager
+    def _take_turn(self) -> Iterator[None]:
+        """Reserve the connection for one command, or log in again if another session's command is running."""
+        if not self._link.command.acquire(blocking=False):
+            busy, self._link = self._link, self._shared.connect(self._login, self._connector, is_private=True)
+            self._shared.release(busy if self._open else self._link)
+            self._link.command.acquire()
+        self._is_busy = True
+        try:
+            yield
+        except SlothError:
+            self._has_failed = True
+            raise
+        finally:
+            self._is_busy = False
+            self._link.command.release()
 
     def _batch(self, steps: Sequence[Step]) -> list[Result]:
         # Two batches that change things never work on a node at once, even if the first one's connection was lost.
         changes = any(not isinstance(step, (Ask, Wait)) for step in steps)
+        if changes:
+            self._shared.withdraw_all()
         program = shell.render(steps, lock=self._login.node if changes else "")
         doing = ", ".join(step.title for step in steps[:3]) + (" …" if len(steps) > 3 else "")
         limit = (2 * len(steps) + 1) * shell.LIMIT
@@ -125,8 +153,8 @@ class SshSession:
 
         self.round_trips += 1
         timeout = seconds + stretched(_GRACE)
-        with self._silent.attempt(self._login):
-            outcome = run_script(self._wire, self._login, Frame(script, collect), doing=doing, timeout=timeout, data=data)
+        with self._silent.attempt(self._login), self._take_turn():
+            outcome = run_script(self._link.wire, self._login, Frame(script, collect), doing=doing, timeout=timeout, data=data)
         self._silent.note_answer(self._login)
         return outcome, bytes(out)
 
@@ -137,10 +165,11 @@ class SshTransport:
     def __init__(self, patience: Patience | None = None) -> None:
         self._connector = Connector(patience or Patience())
         self._silent = SilentNodes()
+        self._shared = get_shared_logins()
 
     def open(self, login: Login) -> SshSession:
         """Connect and verify the host key; waits for booting machines. Raises ConnectError."""
-        return SshSession(login, self._connector, self._silent)
+        return SshSession(login, self._connector, self._silent, self._shared)
 
 
 def interactive(login: Login, command: str, streams: Streams, patience: Patience | None = None) -> int:

@@ -159,7 +159,7 @@ def roll_back_image(
 def _guard_unkept_files(options: Options, target: KubeTarget, app: Application, *, allowed: bool) -> None:
     """Refuse to delete files that only the present pods have, unless that is `allowed`. Raises KubernetesError."""
     with target.client(warns=False) as client:
-        losses = [loss for item in list_own(app, client, "deployments") for loss in list_unkept_files(item, client)]
+        losses = list_unkept_files(list_own(app, client, "deployments"), client)
     refused = select_consenting({app.name: losses})
     if refused and not (allowed or ask_waiver(options, Waiver(ALLOW_DATA_LOSS, "\n".join(describe_losses(refused)), app.name))):
         raise refuse_addons(refused)

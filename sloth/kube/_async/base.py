@@ -18,6 +18,7 @@ from sloth.kube.builtin import BY_NAME
 from sloth.kube.connection import Connection
 from sloth.kube.resource import Resource
 from sloth.kube.retry import DEFAULT, Policy
+from sloth.kube.snapshot import SNAPSHOT
 from sloth.kube.tasks import sleep, together
 from sloth.kube.wire import Answer, Object, Pause, Request, document
 
@@ -178,16 +179,24 @@ class AsyncBase:
             from sloth.kube.dry_run import as_dry_run
 
             request = as_dry_run(request)
-        answer = None
-        if self._protobuf and (preferred := self._protobuf.prefer(request)) is not request:
-            answer = self._protobuf.as_json(request, await self.transport.answer(preferred, self.plan))
-        answer = answer or await self.transport.answer(request, self.plan)
+        snapshot = SNAPSHOT.get()
+        answer = snapshot.find(self.transport, request) if snapshot else None
+        if answer is None:
+            answer = await self._fetch(request)
+            if snapshot:
+                snapshot.keep(self.transport, request, answer)
         if "warning" in answer.headers:
             from sloth.kube.server_warnings import parse_warnings
 
             for text in parse_warnings(answer.headers["warning"]):
                 self._warn(text)
         return answer
+
+    async def _fetch(self, request: Request) -> Answer:
+        answer = None
+        if self._protobuf and (preferred := self._protobuf.prefer(request)) is not request:
+            answer = self._protobuf.as_json(request, await self.transport.answer(preferred, self.plan))
+        return answer or await self.transport.answer(request, self.plan)
 
     async def _find_losses(self, request: Request) -> tuple[Loss, ...]:
         from sloth.kube.losses.requests import find_request_losses

@@ -19,6 +19,7 @@ from sloth.operations.addons.image_deploy import deploy_only_image
 from sloth.operations.addons.target import cluster_of, load_with_addons, with_entry
 from sloth.runtime.artifacts import with_addons
 from sloth.runtime.missing_record import fetch_record
+from sloth.ssh.shared_logins import sharing_logins
 
 
 def find_cluster(options: Options) -> tuple[Loaded, Record | None]:
@@ -54,6 +55,7 @@ def split_name_and_image(name: str, image: str) -> tuple[str, str]:
     return name, image
 
 
+@sharing_logins()
 def deploy_app(options: Options, name: str, image: str, *, yes: bool, lose_volumes: bool) -> Outcome:
     """Deploy an entry with this image, or with the newest build of its present one. Raises SlothError."""
     name, image = split_name_and_image(name, image)
@@ -87,6 +89,7 @@ def refuse_bare_tag(image: str, app: Application) -> None:
         raise UsageError("usage/command-line", f"`{image}` is only a name or a tag: write the whole image", hint=hint)
 
 
+@sharing_logins()
 def roll_back_app(options: Options, name: str, *, to: int, yes: bool, lose_volumes: bool, secrets: bool = False) -> Outcome:
     """Go back to an earlier revision, whose image `sloth up` then keeps. Raises SlothError."""
     if name.isdecimal():  # the name of an application begins with a letter

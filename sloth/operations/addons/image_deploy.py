@@ -4,30 +4,32 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field, replace
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sloth.applications.application import Application
 from sloth.applications.build import Build
 from sloth.applications.going_back import with_present_secrets
-from sloth.applications.images import ImageChange, Switched, change_image
+from sloth.applications.images import ImageChange, Switched
 from sloth.applications.implied import with_needed_names
+from sloth.applications.journal import lock_application
 from sloth.applications.marker import read_deployed
+from sloth.applications.read_ahead import read_deploy_ahead
 from sloth.applications.revisions import Revisions
 from sloth.applications.switch import Version, name_version
 from sloth.catalogue.apply_set import ONLY_IMAGE, UNDONE_EDITS
 from sloth.catalogue.choice import chosen
 from sloth.catalogue.consent import Consent
 from sloth.catalogue.folder import name_image_version
-from sloth.catalogue.live import compare
+from sloth.catalogue.live import Wanted, compare
 from sloth.catalogue.placement import identify
 from sloth.catalogue.source import Object, Say
 from sloth.cluster.consent import ask_once
 from sloth.cluster.volume_loss import Loss
 from sloth.config.load import Loaded
 from sloth.errors import CaughtUp, Interrupted, ManyErrors, SlothError
+from sloth.kube.snapshot import remembering_reads
 from sloth.model.addon_plan import AddonLoss, AddonPlan
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options
@@ -48,7 +50,6 @@ from sloth.runtime.sync.older_spec import describe_edit, find_undone, select_add
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.kube.applying.redact_secrets import Seal
 
 
 @dataclass
@@ -85,35 +86,90 @@ def deploy_only_image(
             context.warn(warning)
             if options.dry_run is not None:
                 options.dry_run.add(warning)
-        else:
-            plan, notes = _compare(context, name)
-            if plan and options.dry_run is not None:
-                options.dry_run.add("\n".join(_describe_deploy(app, plan.image, image or plan.image, notes)))
-            if plan is None or plan.changes or options.dry_run is not None or _is_edited(context, loaded, name):
-                return image or (plan.image if plan else app.image), None
-            for note in notes:
-                context.warn(note)
-        pass_gate(context.loaded.spec, context.record, DEPLOY.gate)
-        switched = _deploy(context, app, image, yes=yes, lose_volumes=lose_volumes)
+        deploy = _Deploy(context, app, image, yes=yes, lose_volumes=lose_volumes)
+        if not undone:
+            deploy.compare_first(is_edited=_is_edited(context, loaded, name))
+        switched = deploy.run()
+    if switched is None:
+        return image or (deploy.plan.image if deploy.plan else app.image), None
     if switched.changed:
         _note_in_state(options, loaded, name, switched.image, switched.written_image)
     return switched.image, switched.describe(loaded.spec.name, name, context.elapsed)
 
 
-def _compare(context: RunContext, name: str) -> tuple[AddonPlan | None, list[str]]:
-    """Return what the checkout changes besides the image. The plan is None if that is unknown, which the full run explains."""
-    cluster = context.cluster()
-    notes: list[str] = []
-    wanted = [each for each in chosen(cluster.spec, cluster.version) if each.name == name]
-    made = [each.at(cluster).installation(cluster.delivery, digest_key(cluster.record), context.fetcher) for each in wanted]
-    request = _Request("Compare the entry", lambda client, _: compare(made, client, notes.append)[name].plan)
-    try:
-        context.attempt([*api_phases(context.tools, checked=True), request], cluster)
-    except (Interrupted, CaughtUp):
-        raise
-    except (SlothError, ManyErrors):
-        return None, []
-    return request.result, notes
+class _Deploy:
+    """Compares, lists the losses and switches under the application's lock, so that another deploy never looks like an edit."""
+
+    def __init__(self, context: RunContext, app: Application, image: str, *, yes: bool, lose_volumes: bool) -> None:
+        self._context, self._app, self._image = context, app, image
+        self._yes, self._lose_volumes = yes, lose_volumes
+        self._dry_run = context.options.dry_run
+        self._wanted: Wanted = ()
+        self._is_edited = False
+        self.plan: AddonPlan | None = None  # what the checkout changes besides the image, if that is known
+
+    def compare_first(self, *, is_edited: bool) -> None:
+        """Deploy only if the checkout changes nothing else. `is_edited`: the state already shows such a change."""
+        cluster, fetcher = self._context.cluster(), self._context.fetcher
+        entries = [each for each in chosen(cluster.spec, cluster.version) if each.name == self._app.name]
+        self._wanted = [each.at(cluster).installation(cluster.delivery, digest_key(cluster.record), fetcher) for each in entries]
+        self._is_edited = is_edited
+
+    def run(self) -> Switched | None:
+        """Return None if the whole entry must be applied. That run also explains errors, and opens firewalls."""
+        context, app = self._context, self._app
+        try:
+            reach = context.attempt if self._wanted else context.run
+            cluster = reach(api_phases(context.tools, checked=True), context.cluster())
+        except (SlothError, ManyErrors) as error:
+            if not self._wanted or isinstance(error, (Interrupted, CaughtUp)):
+                raise
+            return None
+        request = _Request(f"Deploy {app.name}", self._work, changes=self._dry_run is None)
+        context.run([*api_phases(context.tools), request], cluster)
+        if isinstance(request.result, Loss):  # a question must not hold the lock
+            self._ask(request.result)
+            end_dry_run(context.options, *_describe_deploy(app, app.image, self._image or app.image, ()))
+            context.run([*api_phases(context.tools), request], cluster)
+        switched: Switched | None = request.result
+        return switched
+
+    def _ask(self, loss: Loss) -> None:
+        ask_once(self._context, loss, yes=self._yes, allowed=self._lose_volumes)
+
+    def _work(self, client: Client, say: Say) -> Switched | Loss | None:
+        context, app, is_dry = self._context, self._app, self._dry_run is not None
+        seal = context.tools.seal
+        assert seal  # noqa: S101  every run has one
+        with nullcontext() if is_dry else lock_application(app, client, say), remembering_reads():
+            read_deploy_ahead(app, client)
+            if self._wanted and not self._changes_only_image(client):
+                return None
+            pass_gate(context.loaded.spec, context.record, DEPLOY.gate)
+            change = ImageChange(app, client, say)
+            revisions = Revisions(change.app, client, seal)
+            loss = Loss(addons={app.name: _list_losses(change, revisions, self._image, client)})
+            if is_dry or (loss.consenting_addons and not self._yes and context.options.shown_losses is None):
+                return loss
+            self._ask(loss)
+            cluster = with_consent(context.cluster(), context.options, yes=self._yes, lose_volumes=self._lose_volumes)
+            return _switch(change, revisions, self._image, client, say, consent=Consent.of(cluster))
+
+    def _changes_only_image(self, client: Client) -> bool:
+        notes: list[str] = []
+        try:
+            plan = self.plan = compare(self._wanted, client, notes.append)[self._app.name].plan
+        except Interrupted:
+            raise
+        except (SlothError, ManyErrors):
+            return False
+        if self._dry_run is not None:
+            self._dry_run.add("\n".join(_describe_deploy(self._app, plan.image, self._image or plan.image, notes)))
+        if plan.changes or self._dry_run is not None or self._is_edited:
+            return False
+        for note in notes:
+            self._context.warn(note)
+        return True
 
 
 def _describe_deploy(app: Application, running: str, image: str, notes: Sequence[str]) -> list[str]:
@@ -141,39 +197,21 @@ def _is_edited(context: RunContext, loaded: Loaded, name: str) -> bool:
     return not (is_same and are_applied(context.options, loaded, serving))
 
 
-def _deploy(context: RunContext, app: Application, image: str, *, yes: bool, lose_volumes: bool) -> Switched:
-    seal = context.tools.seal
-    assert seal  # noqa: S101  every run has one
-    listing = _Request("Find losses", partial(_list_losses, app, image, seal))
-    context.run([*api_phases(context.tools, checked=True), listing], context.cluster())
-    shown = ask_once(context, Loss(addons={app.name: listing.result}), yes=yes, allowed=lose_volumes)
-    end_dry_run(context.options, *_describe_deploy(app, app.image, image or app.image, ()))
-    cluster = with_consent(replace(context.cluster(), shown_losses=shown), context.options, yes=yes, lose_volumes=lose_volumes)
-    request = _Request(f"Deploy {app.name}", partial(_switch, app, image, seal, consent=Consent.of(cluster)), changes=True)
-    context.run([*api_phases(context.tools, checked=True), request], cluster)
-    switched: Switched = request.result
-    return switched
-
-
-def _list_losses(app: Application, image: str, seal: Seal, client: Client, say: Say) -> list[AddonLoss]:
-    change = ImageChange(app, client, say)
-    revisions = Revisions(change.app, client, seal)
+def _list_losses(change: ImageChange, revisions: Revisions, image: str, client: Client) -> list[AddonLoss]:
     deployed = (image, Build()) if image else read_deployed(change.switch.deployed)
-    objects = with_present_secrets(app, revisions.read(revisions.complete[0], deployed), client)
+    objects = with_present_secrets(change.app, revisions.read(revisions.complete[0], deployed), client)
     return revisions.list_losses(objects, is_new_build=True)
 
 
-def _switch(app: Application, image: str, seal: Seal, client: Client, say: Say, *, consent: Consent) -> Switched:
-    with change_image(app, client, say) as change:
-        revisions = Revisions(change.app, client, seal)
-        stored = with_present_secrets(app, revisions.read(revisions.complete[0]), client)
+def _switch(change: ImageChange, revisions: Revisions, image: str, client: Client, say: Say, *, consent: Consent) -> Switched:
+    stored = with_present_secrets(change.app, revisions.read(revisions.complete[0]), client)
 
-        def make_version(workloads: Sequence[Object], is_new: bool) -> Version:
-            new = {identify(item): item for item in workloads}
-            objects = [new.get(identify(item), item) for item in stored]
-            return revisions.make_version(objects, name_version(app.name, objects), consent, say, stores=is_new)
+    def make_version(workloads: Sequence[Object], is_new: bool) -> Version:
+        new = {identify(item): item for item in workloads}
+        objects = [new.get(identify(item), item) for item in stored]
+        return revisions.make_version(objects, name_version(change.app.name, objects), consent, say, stores=is_new)
 
-        return change.deploy(image, make_version)
+    return change.deploy(image, make_version)
 
 
 def _note_in_state(options: Options, loaded: Loaded, name: str, image: str, written: str) -> None:

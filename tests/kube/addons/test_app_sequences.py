@@ -80,13 +80,13 @@ def test_only_a_file_in_git_gets_its_earlier_content_back(app, is_committed):
 
 
 def test_waiting_deploy_without_an_image_keeps_the_newer_image(app, monkeypatch):
-    real = image_deploy._deploy
+    real = image_deploy._Deploy.run
 
     def after_pipeline(*arguments, **more):
         deploy_image(app, "shop:2")
         return real(*arguments, **more)
 
-    monkeypatch.setattr(image_deploy, "_deploy", after_pipeline)
+    monkeypatch.setattr(image_deploy._Deploy, "run", after_pipeline)
     deploy(app)
     assert read_images(app) == {"shop:2"}
 

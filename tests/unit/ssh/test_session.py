@@ -39,8 +39,8 @@ def session(server):
     session = SshTransport(SHORT).open(server.login())
     yield session
     session.close()
-    session._wire.join(5)
-    assert not session._wire.is_alive()
+    session._link.wire.join(5)
+    assert not session._link.wire.is_alive()
 
 
 def mine() -> str:

@@ -1,0 +1,55 @@
+"""Writes the objects of one stage of a deploy."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sloth.applications.application import Application
+from sloth.catalogue.apply_set import SPACE, set_name
+from sloth.catalogue.ignored_fields import keep_ignored
+from sloth.catalogue.placement import identify, name_of
+from sloth.catalogue.source import Object, with_changes
+from sloth.kube.applying.manifests import Manifest
+from sloth.kube.applying.plan import ApplySet, Change
+from sloth.kube.applying.proposal import Proposal
+from sloth.kube.applying.work import item_of
+from sloth.kube.threads import together
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+
+def apply_members(app: Application, client: Client, objects: Sequence[Object]) -> None:
+    """Write objects that are in the application's list of members already, in parallel and without a plan. Raises ApiError."""
+    members = ApplySet(set_name(app.name), SPACE)
+    kept = keep_ignored(objects, app.ignore, client)
+    items = [item_of(Manifest(item, name_of(item)), app.namespace, True, members) for item in kept]
+    together([partial(client.apply, item, force=True) for item in items])
+
+
+class Stages:
+    """Applies parts of one version. Nothing is deleted, and no revision is stored."""
+
+    def __init__(self, app: Application, client: Client, propose: Callable[[], Proposal]) -> None:
+        self._app, self._client, self._propose = app, client, propose
+        self._tried: set[tuple[str, str, str]] = set()  # plain updates that have passed a dry run
+
+    def apply(self, objects: Sequence[Object]) -> None:
+        """Raises SlothError, ManyErrors. The first stage plans the whole version, so that a refusal precedes every change."""
+        staged = set(map(identify, objects))
+        if staged <= self._tried:
+            apply_members(self._app, self._client, objects)
+            return
+        proposal = self._propose()
+        self._tried = {identify(each.object) for each in proposal.changes if each.object and _is_plain_update(each, proposal)}
+        changes = [each for each in proposal.changes if each.object and identify(each.object) in staged]
+        self._client.manifests.apply(with_changes(proposal, changes))
+
+
+def _is_plain_update(change: Change, proposal: Proposal) -> bool:
+    is_member = any(each.key == change.entry.key for each in proposal.plan.before)
+    # A change of the strategy may need an object that differs from the rendered one (`plan_set`).
+    keeps_strategy = (change.result or {}).get("spec", {}).get("strategy") == (change.live or {}).get("spec", {}).get("strategy")
+    return (change.action, change.entry.kind) == ("change", "Deployment") and is_member and keeps_strategy and not change.handover
