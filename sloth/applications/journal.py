@@ -33,6 +33,7 @@ JOURNAL_LABEL = "sloth.dev/deploys-of"
 LOCK_SECONDS = 30.0  # a lock that is not renewed for this long belongs to a process that has died
 _RENEWALS = 6  # within that time
 _HELD: ContextVar[str] = ContextVar("held_application_lock", default="")
+_WRITTEN: dict[str, Object] = {}  # the journal as the holder of each token has written it last
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -77,21 +78,26 @@ def _update(app: Application, client: Client, change: Callable[[Journal], Journa
     from sloth.kube import ApiError
 
     while True:
-        item = _find(app, client, "configmaps", name_journal(app.name))
+        # A write needs no read first, because the API server refuses the write if the journal has changed since.
+        known = _WRITTEN.pop(token, None)
+        is_write = known and change(parse_journal(known)) != parse_journal(known)
+        item = known if is_write else _find(app, client, "configmaps", name_journal(app.name))
         before = parse_journal(item)
         if token and before.holder != token:
             raise StateError("state/lock-lost", f"another deploy has taken over {app.name}", hint="sloth app")
         after = change(before)
         if after == before:
+            _WRITTEN.update({token: item} if token and item else {})
             return after
         data = {"journal": msgspec.json.encode(after).decode()}
         try:
             with bookkeeping():
-                client.replace({**item, "data": data}) if item else client.create(_render(app, client, data))
+                item = client.replace({**item, "data": data}) if item else client.create(_render(app, client, data))
         except ApiError as error:
-            if error.status != 409:
+            if error.status != 409 and not (is_write and error.status == 404):
                 raise
         else:
+            _WRITTEN.update({after.holder: item} if after.holder else {})
             return after
 
 

@@ -5,13 +5,15 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
 from sloth.applications.rollout import STUCK_SECONDS, examine_pod
 from sloth.catalogue.placement import look_up
 from sloth.catalogue.source import Object, Say
 from sloth.errors import KubernetesError
 from sloth.kube.kstatus import conditions
+from sloth.kube.threads import together
 from sloth.model.autoscaling import forbid_eviction
 from sloth.model.event import Activity
 
@@ -32,8 +34,8 @@ class Migrator:
 
     def is_running(self, live: Object) -> bool:
         # A pod on a node may run before its status says so.
-        has_begun = any(pod["spec"].get("nodeName") and not examine_pod("", pod).stuck for pod in self.list_pods(live))
-        return has_begun and not _read_end(live)
+        pods = () if _read_end(live) else self.list_pods(live)
+        return any(pod["spec"].get("nodeName") and not examine_pod("", pod).stuck for pod in pods)
 
     def await_earlier(self, live: Object) -> Object:
         """Return the Job of an earlier deploy once it can be deleted. One that has begun is never stopped. Raises SlothError."""
@@ -61,10 +63,10 @@ class Migrator:
 
     def await_end(self, job: Object, *, until_running: bool = False) -> Object:
         """Return the Job when it has ended, or with `until_running` when its pod has started. Raises SlothError."""
+        reads: list[Callable[[], Sequence[Any]]] = [partial(look_up, [job], self.client), partial(self.list_pods, job)]
         start = unstuck = time.monotonic()
         while True:
-            (live,) = look_up([job], self.client)
-            pods = self.list_pods(job)
+            (live,), pods = together(reads)
             if not live or live["metadata"]["uid"] != job["metadata"]["uid"]:
                 raise self.explain(f"{self.title} was deleted, or replaced by another deploy", pods)
             if _read_end(live) or (until_running and any(map(_has_started, pods))):

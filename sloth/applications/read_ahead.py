@@ -27,6 +27,7 @@ def read_entry_ahead(app: Application, client: Client, *more: Callable[[], objec
         ("configmaps", app.namespace, name_journal(app.name)),
         ("deployments", app.namespace, app.name),
         ("persistentvolumeclaims", app.namespace, f"{app.name}-data"),
+        *([("secrets", app.namespace, app.database)] if app.database else []),
     ]
 
     def read_named() -> None:
@@ -38,7 +39,8 @@ def read_entry_ahead(app: Application, client: Client, *more: Callable[[], objec
 def read_deploy_ahead(app: Application, client: Client) -> None:
     """Also read the revisions and the pods, which an administrator needs to change the version."""
     history = partial(client.manifests.history, set_name(app.name), SPACE)
-    read_entry_ahead(app, client, history, partial(read_pods_ahead, app, client))
+    files = partial(client.look_up, [(client.resource("secrets"), app.namespace, f"{app.name}-files")])
+    read_entry_ahead(app, client, history, files, partial(read_pods_ahead, app, client))
 
 
 def read_pods_ahead(app: Application, client: Client) -> None:
@@ -46,7 +48,7 @@ def read_pods_ahead(app: Application, client: Client) -> None:
     read_ahead(*(partial(list_live_pods, item, client) for item in list_own(app, client, "deployments")))
 
 
-def read_plan_ahead(app: Application, objects: Sequence[Object], client: Client) -> None:
+def read_plan_ahead(app: Application, objects: Sequence[Object], client: Client, *more: Callable[[], object]) -> None:
     """Read what a plan for these objects needs."""
     members = partial(client.look_up, [(client.resource("configmaps"), SPACE, set_name(app.name))])
-    read_ahead(partial(look_up, objects, client), members)
+    read_ahead(partial(look_up, objects, client), members, *more)

@@ -102,7 +102,9 @@ class Revisions:
         """Return the version that applies these objects. If it `stores`, the objects become the newest revision."""
         name, client = self._app.name, self._client
 
+        @remembering_reads()
         def apply_all() -> None:
+            read_plan_ahead(self._app, objects, client, partial(client.manifests.history, self._set.name, SPACE))
             proposal = self.propose(objects)
             consent.announce(name, list_object_losses(self._app, proposal, client), say)
             for text in name_kept(proposal) if stores else ():

@@ -7,11 +7,13 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.catalogue.source import Object, Say
 from sloth.errors import SlothError
 from sloth.kube.kstatus import conditions, health
+from sloth.kube.threads import together
 from sloth.kube.workloads.verdict import judge_container, list_statuses
 from sloth.model.event import Activity
 from sloth.model.limits import stretched
@@ -50,7 +52,9 @@ def await_rollouts(
     start = unstuck = unfailing = time.monotonic()
     shown: set[tuple[str, int]] = set()
     while True:
-        found = {each["metadata"]["name"]: each for each in client.list("deployments", namespace, labels=labels)}
+        kinds = ("deployments", "replicasets", "pods")
+        deployments, sets, pods = together([partial(client.list, kind, namespace, labels=labels) for kind in kinds])
+        found = {each["metadata"]["name"]: each for each in deployments}
         if not found.keys() >= set(waiting):
             found |= {each["metadata"]["name"]: each for each in client.list("statefulsets", namespace, labels=labels)}
         for name in [name for name in waiting if name in found and health(found[name]).word == "Current"]:
@@ -58,7 +62,6 @@ def await_rollouts(
             waiting.remove(name)
         if not waiting:
             return []
-        sets, pods = (client.list(kind, namespace, labels=labels) for kind in ("replicasets", "pods"))
         problems = [problem for name in waiting for problem in _find_problems(name, found.get(name), sets, pods)]
         statuses = _read_probe_statuses(client, namespace, [pod for pod in pods if _is_unready(pod, problems)])
         for name, status in sorted({(each.deployment, statuses[each.pod]) for each in problems if each.pod in statuses} - shown):

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.applications.app import PART_OF
@@ -35,7 +36,7 @@ from sloth.catalogue.folder import name_image_version
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object, Say
 from sloth.errors import ConnectError, Interrupted, KubernetesError, ManyErrors, SlothError, flat
-from sloth.kube.snapshot import end_snapshot, remembering_reads
+from sloth.kube.snapshot import end_snapshot, read_ahead, remembering_reads
 from sloth.model.author import find_author
 from sloth.model.event import Activity
 from sloth.model.last_write import last_write
@@ -126,6 +127,7 @@ class Switch:
     def _begin(self, version: Version) -> None:
         """Note the switch before its first change, so that a later run can tell if this process is killed."""
         app, client = self._app, self._client
+        read_ahead(partial(list_own, app, client, "deployments"), partial(self._failures.redact, ""))
         replaced = list_replaced(version.objects, client, self._key) if self._key else []
         log = read_last_lines(app, client, self._failures.redact) if runs_other_version(app, version.objects, client) else ()
         web = find_web(app.name, version.objects)

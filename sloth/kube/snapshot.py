@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 
 from sloth.errors import SlothError
-from sloth.kube.request import is_dry
+from sloth.kube.request import is_dry, subject_of
 from sloth.kube.threads import outcomes
 from sloth.kube.wire import Answer, Request
 
@@ -31,7 +31,8 @@ class Snapshot:
         return found[1] if found and time.monotonic() - found[0] < _LIFETIME else None
 
     def keep(self, sender: object, request: Request, answer: Answer) -> None:
-        if not self.has_ended and answer.status in _REMEMBERED.get(request.method, ()):
+        is_object = not subject_of(request).subresource  # a log or a proxied page is a probe, which callers repeat
+        if not self.has_ended and is_object and answer.status in _REMEMBERED.get(request.method, ()):
             self._answers[_identify(sender, request)] = time.monotonic(), answer
 
 
