@@ -27,14 +27,12 @@ from sloth.runtime.lock_retry import require_unlocked, retry_while_locked
 from sloth.runtime.second_spec import settle_place
 from sloth.runtime.spec import load, peek_record
 from sloth.runtime.state_move import offer_move
-from sloth.ssh.shared_logins import sharing_logins
 
 if TYPE_CHECKING:
     from sloth.cluster.rehearsal import Rehearsed
     from sloth.runtime.context import RunContext
 
 
-@sharing_logins()
 def bring_up(
     options: Options,
     *,

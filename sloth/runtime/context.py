@@ -77,7 +77,6 @@ from sloth.runtime.sync.server_pins import write_pin
 from sloth.runtime.sync.wiring import guarded_by, is_idle_up, make_fetcher, make_guard
 from sloth.runtime.transfer_progress import view_transfers
 from sloth.runtime.waivers import ask_waiver
-from sloth.ssh.shared_logins import sharing_logins
 from sloth.state.import_note import forget_import_note
 from sloth.state.places import forget_pointer
 
@@ -382,6 +381,7 @@ def run_context(
     """
     from sloth.runtime.api_transport import KubeTransport
     from sloth.ssh.session import SshTransport
+    from sloth.ssh.shared_logins import sharing_logins
 
     spec = loaded.spec
     if command.on_managed:

@@ -24,7 +24,7 @@
 - ways: [addon_up, chart_apply, chart_rollback, addon_remove]
   commands: [up, plan, addons plan, addons apply, addons rollback, addons remove]
   modules: [catalogue/apply_set, catalogue/external, catalogue/history, catalogue/live, catalogue/namespaces, catalogue/releases,
-    catalogue/removal, applications/revisions]
+    catalogue/removal, applications/revisions, applications/stages]
 - ways: [chart_hook]
   modules: [catalogue/hooks]
 - ways: [tenant_change_and_delete]
