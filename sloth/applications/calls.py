@@ -6,31 +6,10 @@ import base64
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 
-from sloth.catalogue.source import Object
+from sloth.catalogue.source import Calls, Object
 
 _HOST = re.compile(r"[-.\w]+", re.ASCII)
-
-
-@dataclass(frozen=True)
-class Calls:
-    """What entries show of their connections. Its addresses may be parts of secrets, so they are only compared."""
-
-    shown: frozenset[tuple[str, str]] = frozenset()  # the caller's namespace, and `SERVICE.NAMESPACE`
-    unknown: frozenset[str] = frozenset()  # namespaces with a secret or source that this computer cannot read
-    services: tuple[Object, ...] = ()  # the Services among the entries' manifests
-
-    def __or__(self, other: Calls) -> Calls:
-        return Calls(self.shown | other.shown, self.unknown | other.unknown, self.services + other.services)
-
-    def __repr__(self) -> str:
-        return "Calls(…)"
-
-    def list_callers(self, policy: Object) -> set[str]:
-        """List the other namespaces that call the Service with this policy's name."""
-        name, namespace = policy["metadata"]["name"], policy["metadata"]["namespace"]
-        return {caller for caller, address in self.shown if address == f"{name}.{namespace}"} - {namespace}
 
 
 def find_calls(namespace: str, content: object, *, is_complete: bool = True) -> Calls:

@@ -7,13 +7,13 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from sloth.applications.application import get_database_values, has_own_database, is_application, name_database
-from sloth.applications.calls import Calls, find_object_calls
+from sloth.applications.calls import find_object_calls
 from sloth.applications.marker import read_configuration
 from sloth.applications.network_policy import ALLOW_WITH, is_own_policy, list_allowed_namespaces, read_callers, with_callers
 from sloth.applications.pods import drops_raw, find_web
 from sloth.catalogue.installation import ExternalInstallation
 from sloth.catalogue.placement import look_up, name_of
-from sloth.catalogue.source import Fetcher, Object
+from sloth.catalogue.source import Calls, Fetcher, Object
 from sloth.kube.pod_security import pod_of
 from sloth.model.addon_plan import AddonLoss
 from sloth.model.spec import AddonSpec

@@ -10,7 +10,6 @@ from sloth.errors import ConfigError, SlothError
 from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
-    from sloth.applications.calls import Calls
     from sloth.kube import Client
     from sloth.kube.applying.plan import Change
     from sloth.kube.applying.proposal import Proposal
@@ -84,6 +83,26 @@ class Source:
     confidential: bool = False  # its values files contain secrets
     warnings: Sequence[str] = ()
     app_secrets: AppSecrets = field(default_factory=AppSecrets)
+
+
+@dataclass(frozen=True)
+class Calls:
+    """What entries show of their connections. Its addresses may be parts of secrets, so they are only compared."""
+
+    shown: frozenset[tuple[str, str]] = frozenset()  # the caller's namespace, and `SERVICE.NAMESPACE`
+    unknown: frozenset[str] = frozenset()  # namespaces with a secret or source that this computer cannot read
+    services: tuple[Object, ...] = ()  # the Services among the entries' manifests
+
+    def __or__(self, other: Calls) -> Calls:
+        return Calls(self.shown | other.shown, self.unknown | other.unknown, self.services + other.services)
+
+    def __repr__(self) -> str:
+        return "Calls(…)"
+
+    def list_callers(self, policy: Object) -> set[str]:
+        """List the other namespaces that call the Service with this policy's name."""
+        name, namespace = policy["metadata"]["name"], policy["metadata"]["namespace"]
+        return {caller for caller, address in self.shown if address == f"{name}.{namespace}"} - {namespace}
 
 
 class Fetcher(Protocol):

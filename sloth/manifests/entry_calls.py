@@ -6,9 +6,9 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from sloth.applications.calls import Calls, find_calls, find_object_calls
+from sloth.applications.calls import find_calls, find_object_calls
 from sloth.catalogue.folder import name_namespace
-from sloth.catalogue.source import Source
+from sloth.catalogue.source import Calls, Source
 from sloth.errors import Interrupted, ManyErrors, SlothError
 from sloth.manifests.chart_values import ChartValues
 from sloth.manifests.plan_secrets import STAND_IN

@@ -16,7 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.source import Rendering, Sample, Source
+from sloth.catalogue.source import Calls, Rendering, Sample, Source
 from sloth.contracts.secret_ref import next_to_spec, resolve
 from sloth.errors import CredentialsError, SlothError, StateError, UsageError
 from sloth.manifests.plan_secrets import PlanSecrets, SecretRequired
@@ -26,7 +26,6 @@ from sloth.model.secret import learn
 from sloth.model.spec import AddonSpec, ClusterSpec
 
 if TYPE_CHECKING:
-    from sloth.applications.calls import Calls
     from sloth.kube.applying.redact_secrets import Seal
 
 _SEALED = "the charts of a saved plan"
