@@ -159,6 +159,7 @@ class Interrupted(SlothError):
     """The user pressed Ctrl-C."""
 
     exit = 130
+    is_insisted = False  # after the second Ctrl-C
     keeps_hint = False  # true if the same command would repeat the work instead of continuing it
 
 

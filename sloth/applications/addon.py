@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -314,7 +314,7 @@ class TemplateAddon(ExternalAddon):
 
 def lock_entry(entry: AddonSpec, client: Client, say: Say) -> AbstractContextManager[None]:
     """Return the lock to hold while an entry is compared and installed. Only an application has one."""
-    return lock_application(Application.from_entry(entry), client, say)
+    return lock_application(Application.from_entry(entry), client, say) if entry.use else nullcontext()
 
 
 def _hide_configuration(field: tuple[str, str, str]) -> tuple[str, str, str]:

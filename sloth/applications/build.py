@@ -17,6 +17,7 @@ from sloth.catalogue.placement import look_up, name_of
 from sloth.catalogue.render import CONFIG, LABEL, read_repository
 from sloth.catalogue.source import Object, Say
 from sloth.errors import SlothError
+from sloth.kube.retry import impatiently
 from sloth.model.event import Activity
 
 if TYPE_CHECKING:
@@ -136,7 +137,7 @@ def _render_pull(name: str, web: Object, main: Object, client: Client, policy: s
 
 def _has_minimum_requests(namespace: str, client: Client) -> bool:
     """Return whether a LimitRange may refuse a pod that requests almost nothing."""
-    with suppress(SlothError):  # an application's credential cannot read LimitRanges
+    with suppress(SlothError), impatiently():  # an application's credential cannot read LimitRanges
         limits = [limit for item in client.list("limitranges", namespace) for limit in item["spec"].get("limits") or ()]
         return any(limit["type"] != "PersistentVolumeClaim" and limit.keys() & _LOWER_BOUNDS for limit in limits)
     return False
@@ -147,7 +148,7 @@ def _run_pull(job: Object, runner: Migrator) -> tuple[Build, bool]:
     (earlier,) = look_up([job], runner.client)
     if earlier and job["metadata"]["labels"].items() <= earlier["metadata"].get("labels", {}).items():
         runner.delete(earlier)
-    created = runner.client.create(job)
+    created = runner.create(job)
     try:
         runner.await_end(created, until_running=True)  # an injected sidecar would keep the Job from ending
         pods = runner.list_pods(created)

@@ -7,10 +7,11 @@ can deploy may write ConfigMaps, but not always Leases.
 from __future__ import annotations
 
 import secrets
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
@@ -21,6 +22,7 @@ from sloth.applications.application import Application
 from sloth.catalogue.source import Object, Say
 from sloth.errors import SlothError, StateError
 from sloth.files.prepared_types import prepare
+from sloth.kube.retry import count_outage_seconds, patiently
 from sloth.model.bookkeeping import bookkeeping
 from sloth.model.event import Activity
 from sloth.model.last_write import last_write
@@ -45,7 +47,7 @@ class Journal:
     unfinished: str = ""  # the image of a switch that has begun and has not ended
     deploys: tuple[dict[str, str], ...] = ()  # the markers of the last complete deploys with their authors, oldest first
     written_image: str = ""  # the spec's image at the last of those deploys
-    finished_at: int = 0  # Unix seconds
+    finished_at: int = 0  # Unix seconds by the API server's clock
     failure: FailedDeploy | None = None
     replaced_secrets: tuple[str, ...] = ()  # keyed digests of former values
     previous_log: tuple[str, ...] = ()
@@ -70,7 +72,10 @@ def read_journal(app: Application, client: Client) -> Journal:
 
 
 def update_journal(app: Application, client: Client, change: Callable[[Journal], Journal] = lambda journal: journal) -> None:
-    """Change the journal. Raises StateError if this process held the lock and has lost it, and ApiError."""
+    """Change the journal. Raises StateError if this process held the lock and has lost it, and ApiError.
+
+    After a lost response, `change` is applied to its own result, so it must be idempotent.
+    """
     _update(app, client, change, _HELD.get())
 
 
@@ -116,13 +121,18 @@ def _render(app: Application, client: Client, data: dict[str, str]) -> Object:
 
 @contextmanager
 def lock_application(app: Application, client: Client, say: Say) -> Iterator[None]:
-    """Hold the application's lock, after waiting for another deploy. Raises StateError, ApiError.
+    """Hold the application's lock, after waiting for another deploy. All requests are patient. Raises StateError, ApiError.
 
     A database and a new application have no lock, because only commands with the cluster's lock can change them.
     """
-    if not (app.image and _find(app, client, "deployments", app.name)):
-        yield
-        return
+    with patiently(say, app.namespace):
+        has_lock = app.image and _find(app, client, "deployments", app.name)
+        with _hold_lock(app, client, say) if has_lock else nullcontext():
+            yield
+
+
+@contextmanager
+def _hold_lock(app: Application, client: Client, say: Say) -> Iterator[None]:
     token, ended = secrets.token_hex(8), threading.Event()
 
     def renew() -> None:
@@ -141,23 +151,27 @@ def lock_application(app: Application, client: Client, say: Say) -> Iterator[Non
         ended.set()
         _HELD.reset(held)
         renewing.join()
-        with last_write(), suppress(SlothError):
+        # The lock expires anyway, so its release does not delay an error or Ctrl-C.
+        with last_write(), suppress(SlothError), patiently(say, app.namespace, seconds=0 if sys.exception() else LOCK_SECONDS):
             _update(app, client, lambda journal: replace(journal, holder=""), token)
 
 
 def _acquire(app: Application, client: Client, token: str, say: Say) -> None:
-    start = changed = time.monotonic()
+    def read_timer() -> float:
+        return time.monotonic() - count_outage_seconds()  # the holder cannot renew the lock during an outage
+
+    start = changed = read_timer()
     seen = ("", 0)
 
     def take(journal: Journal) -> Journal:
-        is_abandoned = (journal.holder, journal.renewals) == seen and time.monotonic() - changed > LOCK_SECONDS
+        is_abandoned = (journal.holder, journal.renewals) == seen and read_timer() - changed > LOCK_SECONDS
         return replace(journal, holder=token) if is_abandoned or not journal.holder else journal
 
     while (journal := _update(app, client, take, "")).holder != token:
         if not seen[0]:
             say(Activity(f"waiting for another deploy of {app.name}"))
-        elif (journal.holder, journal.renewals) != seen and time.monotonic() - start > app.step_seconds:
+        elif (journal.holder, journal.renewals) != seen and read_timer() - start > app.step_seconds:
             raise StateError("state/locked", f"{app.name} is locked by another deploy", hint="sloth app")
         if (journal.holder, journal.renewals) != seen:
-            seen, changed = (journal.holder, journal.renewals), time.monotonic()
+            seen, changed = (journal.holder, journal.renewals), read_timer()
         time.sleep(0.5)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import secrets
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -12,13 +13,17 @@ from sloth.applications.rollout import STUCK_SECONDS, examine_pod
 from sloth.catalogue.placement import look_up
 from sloth.catalogue.source import Object, Say
 from sloth.errors import KubernetesError
+from sloth.kube.faults import ApiError
 from sloth.kube.kstatus import conditions
+from sloth.kube.retry import count_outage_seconds
 from sloth.kube.threads import together
 from sloth.model.autoscaling import forbid_eviction
 from sloth.model.event import Activity
 
 if TYPE_CHECKING:
     from sloth.kube import Client
+
+_CREATION = "sloth.dev/creation"  # a random annotation, by which a process recognizes its Job after a lost response
 
 
 @dataclass(frozen=True)
@@ -45,15 +50,26 @@ class Migrator:
         return self.await_end(live)
 
     def delete(self, live: Object) -> None:
-        meta = live["metadata"]
-        self.client.delete("jobs", meta["name"], meta["namespace"], uid=meta["uid"])
+        delete_job(live, self.client)
+
+    def create(self, job: Object) -> Object:
+        """Create the Job exactly once, even if the request is repeated. Raises ApiError."""
+        mark = {_CREATION: secrets.token_hex(8)}
+        meta = {**job["metadata"], "annotations": job["metadata"].get("annotations", {}) | mark}
+        try:
+            return self.client.create({**job, "metadata": meta})
+        except ApiError as error:
+            live = look_up([job], self.client)[0] if error.status == 409 else None
+            if live and mark.items() <= live["metadata"].get("annotations", {}).items():
+                return live
+            raise
 
     def run(self, job: Object) -> None:
         """Create the Job, and return when it has succeeded. Raises SlothError."""
         self.say(Activity("running the migration"))
         # The annotation is added here, because a changed template would count as a new migration.
         job = {**job, "spec": {**job["spec"], "template": forbid_eviction(job["spec"]["template"])}}
-        ended = self.await_end(self.client.create(job))
+        ended = self.await_end(self.create(job))
         if _read_end(ended) != "Complete":
             raise self.explain("the migration failed", self.list_pods(ended))
 
@@ -64,14 +80,14 @@ class Migrator:
     def await_end(self, job: Object, *, until_running: bool = False) -> Object:
         """Return the Job when it has ended, or with `until_running` when its pod has started. Raises SlothError."""
         reads: list[Callable[[], Sequence[Any]]] = [partial(look_up, [job], self.client), partial(self.list_pods, job)]
-        start = unstuck = time.monotonic()
+        start = unstuck = time.monotonic() - count_outage_seconds()
         while True:
             (live,), pods = together(reads)
             if not live or live["metadata"]["uid"] != job["metadata"]["uid"]:
                 raise self.explain(f"{self.title} was deleted, or replaced by another deploy", pods)
             if _read_end(live) or (until_running and any(map(_has_started, pods))):
                 return live
-            now = time.monotonic()
+            now = time.monotonic() - count_outage_seconds()
             if not any(examine_pod("", pod).stuck for pod in pods):
                 unstuck = now
             if now - unstuck > STUCK_SECONDS:
@@ -81,6 +97,16 @@ class Migrator:
                 error.hint = "run the same command again; with `--timeout-factor 3` it waits longer"
                 raise error
             time.sleep(0.5)
+
+
+def delete_job(live: Object, client: Client) -> None:
+    """Delete the Job, which an attempt with a lost response may have deleted already. Raises ApiError."""
+    meta = live["metadata"]
+    try:
+        client.delete("jobs", meta["name"], meta["namespace"], uid=meta["uid"])
+    except ApiError as error:
+        if error.status != 404:
+            raise
 
 
 def _has_started(pod: Object) -> bool:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from sloth.catalogue.source import Object, Say
 from sloth.errors import SlothError
 from sloth.kube.kstatus import conditions, health
+from sloth.kube.retry import count_outage_seconds
 from sloth.kube.threads import together
 from sloth.kube.workloads.verdict import judge_container, list_statuses
 from sloth.model.event import Activity
@@ -49,7 +50,7 @@ def await_rollouts(
     A crash ends the wait at once. With `judges_status`, so does a health check that keeps responding with an error.
     """
     waiting = list(names)
-    start = unstuck = unfailing = time.monotonic()
+    start = unstuck = unfailing = time.monotonic() - count_outage_seconds()
     shown: set[tuple[str, int]] = set()
     while True:
         kinds = ("deployments", "replicasets", "pods")
@@ -69,7 +70,7 @@ def await_rollouts(
             shown.add((name, status))
         errors = {pod: status for pod, status in statuses.items() if status not in _STARTING}
         problems = [replace(each, status=errors.get(each.pod, 0)) for each in problems]
-        now = time.monotonic()
+        now = time.monotonic() - count_outage_seconds()
         unstuck = unstuck if any(each.stuck for each in problems) else now
         unfailing = unfailing if errors and judges_status else now
         if now - unfailing > stretched(FAILING_SECONDS):

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.app import COMPONENT, select_pods
 from sloth.applications.application import Application
+from sloth.applications.migration import delete_job
 from sloth.applications.pods import list_live_pods, list_own
 from sloth.applications.rollout import examine_pod
 from sloth.catalogue.placement import name_of
@@ -16,6 +17,7 @@ from sloth.catalogue.source import Object, Say
 from sloth.errors import KubernetesError
 from sloth.kube.api import selector_text
 from sloth.kube.kstatus import conditions
+from sloth.kube.retry import count_outage_seconds
 from sloth.model.event import Activity
 
 if TYPE_CHECKING:
@@ -41,13 +43,13 @@ def pause_jobs(app: Application, client: Client, say: Say) -> None:
         has_ended = any(conditions(job).get(end, {}).get("status") == "True" for end in ("Complete", "Failed"))
         if is_scheduled and not has_ended and job["metadata"]["uid"] not in begun:
             say(f"{app.name}: the scheduled job {name_of(job)} has not started, and is cancelled")
-            client.delete("jobs", name_of(job), app.namespace, uid=job["metadata"]["uid"])
+            delete_job(job, client)
     if running:
         say(Activity(f"waiting for the scheduled job in {', '.join(running)}, which uses the volume"))
-    end = time.monotonic() + app.step_seconds
+    end = time.monotonic() - count_outage_seconds() + app.step_seconds
     for name in running:
         while (pod := client.look_up([(client.resource("pods"), app.namespace, name)])[0]) and _may_run(pod):
-            if time.monotonic() > end:
+            if time.monotonic() - count_outage_seconds() > end:
                 summary = f"{app.name}: the scheduled job in {name} still uses the volume after {app.step_seconds:.0f} s"
                 raise KubernetesError("addons/not-ready", summary, hint=f"sloth kube logs {name} --namespace {app.namespace}")
             time.sleep(1)

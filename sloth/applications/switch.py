@@ -82,6 +82,7 @@ class Switch:
         self._migrator = Migrator(client, app.step_seconds, say, self._failures.explain_migration)
         self._stopped_at: float | None = None
         self._has_begun = False
+        self._is_noted = False  # in the journal, as unfinished
         self._previous_log: tuple[str, ...] = ()
         self.failure: FailedDeploy | None = None  # set when `run` has failed
         self.is_rolled_back = False
@@ -143,6 +144,7 @@ class Switch:
         self._has_begun = True
         if web and self.deployed:
             update_journal(app, client, note)
+            self._is_noted = True
 
     def _start(self, version: Version, *, is_going_back: bool = False) -> None:
         """Stop if the volume is unshared, migrate, start the site, and then the workers and jobs."""
@@ -163,11 +165,17 @@ class Switch:
         self._roll_out(version, [item for item in processes if name_of(item) == app.name])
         self._roll_out(version, [item for item in processes if name_of(item) != app.name])
         update_journal(app, client)
-        version.apply_all()
-        with last_write():
-            resume_jobs(app, client, objects)
-            if processes:
-                update_journal(app, client, _end_failed if is_going_back else lambda journal: self._end(journal, version))
+        with last_write():  # all pods are ready, so finishing is faster than going back
+            version.apply_all()
+            try:
+                resume_jobs(app, client, objects)
+                if processes:
+                    update_journal(app, client, _end_failed if is_going_back else lambda journal: self._end(journal, version))
+            except SlothError as error:  # the version is complete, and must not be undone
+                self._say(
+                    f"{app.name} runs version {version.title}, but the deploy is still marked as unfinished, "
+                    f"and scheduled jobs may be paused ({error.summary}): run the same command again"
+                )
 
     def _roll_out(self, version: Version, objects: Sequence[Object]) -> None:
         if not objects:
@@ -208,9 +216,11 @@ class Switch:
                     migrator.delete(live)
 
     def _end(self, journal: Journal, version: Version) -> Journal:
+        if self._is_noted and not journal.unfinished:  # an attempt with a lost response has ended the deploy
+            return journal
         data = find_marker_data(self._app.name, version.objects)
-        deploys = list(journal.deploys)
-        origin = {AUTHOR: self._client.connection.author or find_author(), AT: datetime.now(UTC).isoformat(timespec="seconds")}
+        deploys, now = list(journal.deploys), int(self._client.transport.read_clock())
+        origin = {AUTHOR: self._client.connection.author or find_author(), AT: datetime.fromtimestamp(now, UTC).isoformat()}
         if not version.stores_revision:
             origin[UNSTORED] = "true"
         for deploy, notes in ((without_configuration(self.deployed), {}), (without_configuration(data), origin)):
@@ -222,7 +232,7 @@ class Switch:
             unfinished="",
             deploys=tuple(deploys[-_KEPT_DEPLOYS:]),
             written_image=configuration.application.image if configuration else "",
-            finished_at=int(time.time()),
+            finished_at=now,
             failure=None,
             previous_log=self._previous_log or journal.previous_log,
         )
@@ -238,7 +248,7 @@ class Switch:
             self.is_rolled_back = self._has_begun and is_back
             self.failure = FailedDeploy(
                 version=title,
-                at=int(time.time()),
+                at=int(self._client.transport.read_clock()),
                 summary=mask(error.summary),
                 down_seconds=seconds,
                 is_still_down=bool(seconds) and not is_back,

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -24,6 +24,7 @@ from sloth.catalogue.placement import look_up
 from sloth.catalogue.readiness import await_all_kinds, await_object, await_probe, describe_held_rollouts
 from sloth.catalogue.source import Object, Say
 from sloth.errors import KubernetesError, NotWorking, SlothError, raise_all
+from sloth.kube.retry import patiently
 from sloth.kube.snapshot import remembering_reads
 from sloth.kube.threads import outcomes
 from sloth.kube.well_known import KINDS_WITH_CONTENT
@@ -122,9 +123,21 @@ def _compare_external(
     from sloth.applications.addon import TemplateAddon
     from sloth.catalogue.external import ExternalAddon  # most clusters have none, and every run compares
 
-    with remembering_reads() if wanted.spec.use else nullcontext():
+    with _choose_patience(wanted, say), remembering_reads() if wanted.spec.use else nullcontext():
         addon = (TemplateAddon if wanted.spec.use else ExternalAddon)(wanted, client, earlier)
         return addon, addon.compare(say)
+
+
+def _choose_patience(wanted: Installation | ExternalInstallation, say: Say) -> AbstractContextManager[None]:
+    """The requests before and after the deploy of an application or a database are as patient as the deploy."""
+    return patiently(say, wanted.spec.namespace) if wanted.spec.use else nullcontext()
+
+
+def _await_entry(
+    addon: Installation | ExternalInstallation, say: Say, entry: Entry, seconds: float, client: Client, **settings: Any
+) -> None:
+    with _choose_patience(addon, say):
+        await_object(entry, seconds, client, **settings)
 
 
 def _list_probes(addon: Installation | ExternalInstallation) -> Sequence[Mapping[str, Any]]:
@@ -183,7 +196,7 @@ class Installer:
             if addon.spec.wait is None:
                 seconds = stretched(addon.spec.timeout) or limit
                 every = _EVERY if self.applied[addon.name].changes else _SOON
-                wait = partial(await_object, every=every, silent=self.silent)
+                wait = partial(_await_entry, addon, say, every=every, silent=self.silent)
                 waits += [(addon.name, partial(wait, entry, seconds, client)) for entry in entries[addon.name]]
                 waits += [(addon.name, partial(await_probe, addon.name, each, seconds, client)) for each in _list_probes(addon)]
         for (name, _), error in zip(waits, outcomes([call for _, call in waits], KubernetesError), strict=True):

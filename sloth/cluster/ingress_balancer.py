@@ -120,4 +120,5 @@ class AwaitAddress:
         if not service:  # the run skipped the Service's addon, and has already explained why
             return None
         events = client.list("events", self.namespace, fields=f"involvedObject.name={self.name}")
-        return explain_missing_address(service, events, datetime.now(UTC), has_controller=self.at_cloud)
+        now = datetime.fromtimestamp(client.transport.read_clock(), UTC)
+        return explain_missing_address(service, events, now, has_controller=self.at_cloud)

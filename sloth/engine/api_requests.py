@@ -55,6 +55,8 @@ class ApiRequests:
         if self._adapters.rehearsing and order.awaits:
             emit(Event(kind="step-finished", phase=phase, node=order.node, title=order.title, changed=True, predicted=True))
             return True
+        from sloth.kube.retry import repeating_reads
+
         session = self._opened(order, record)
 
         def say(text: str) -> None:
@@ -73,7 +75,7 @@ class ApiRequests:
             answer = self._take_prefetched(order)
             if answer is None:
                 lender = self._adapters.lender if order.may_need_nodes else None
-                with lender.lend_while_waiting(client, say) if lender else nullcontext():
+                with lender.lend_while_waiting(client, say) if lender else nullcontext(), repeating_reads():
                     answer = order.work(client, say)
             ok, changed = True, order.changes and answer is True
             return answer

@@ -37,12 +37,14 @@ class Stop:
 
     def error(self, detail: str = "") -> Interrupted:
         """Build the error that reports the interruption."""
-        return Interrupted(
+        error = Interrupted(
             "run/interrupted",
             "interrupted after the current steps",
             detail=detail,
             hint=name_command(self.verb),
         )
+        error.is_insisted = self.insisted
+        return error
 
     def check(self) -> None:
         """Raise Interrupted if a stop was requested."""

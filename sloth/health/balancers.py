@@ -49,7 +49,7 @@ def check_addresses(view: View) -> Iterator[Finding]:
     if services is None and view.spoken(BALANCERS):
         yield unknown(_AREA, "", "no control-plane node could list Services", "sloth health", code="api-not-read")
     for service in services or ():
-        missing = explain_missing_address(service, events or (), datetime.fromtimestamp(view.now, UTC))
+        missing = explain_missing_address(service, events or (), datetime.fromtimestamp(view.cluster_now, UTC))
         if missing and missing.is_problem:
             namespace, name = service["metadata"]["namespace"], service["metadata"]["name"]
             reason = quote_output(" ".join(redact(missing.reason).split()))

@@ -119,6 +119,6 @@ def _list_databases(view: View) -> list[_Database]:
         chain = view.backups.wal_chains.get(volume)
         gap = chain.until if base and chain and (chain.has_gap or report.is_ahead_of(base.log, chain.last)) else None
         born = datetime.fromisoformat(created[claim]).timestamp() if created.get(claim) else 0
-        needs_archive = has_schedule and view.now - max(report.safe, born, restored.at if restored else 0) > _MAX_LAG
-        databases.append(_Database(claim, report, base, bool(view.backups.address), view.now, gap, needs_archive))
+        needs_archive = has_schedule and view.cluster_now - max(report.safe, born, restored.at if restored else 0) > _MAX_LAG
+        databases.append(_Database(claim, report, base, bool(view.backups.address), view.cluster_now, gap, needs_archive))
     return databases

@@ -38,7 +38,7 @@ def check_holds(view: View) -> Iterator[Finding]:
     for line in complete[0]:
         namespace, kind, name, replicas, until = line.split("\t")
         subject = f"{namespace}/{name}"
-        if until.isdecimal() and int(until) >= view.now:
+        if until.isdecimal() and int(until) >= view.cluster_now:
             yield healthy("backup", subject, f"{kind} {subject} is stopped for a backup")
         elif until == "restore":
             text = f"{kind} {subject} is stopped until `sloth volumes restore` has finished"

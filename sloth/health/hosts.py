@@ -98,8 +98,7 @@ def _shares(view: View, name: str, kind: str, word: str) -> Iterator[Finding]:
 
 def clocks(view: View) -> Iterator[Finding]:
     """Compare the nodes' clocks, which certificates, leases and logs depend on, and this machine's."""
-    offsets = {name: view.fact(name).clock_offset for name in view.names if view.fact(name).get("clock")}
-    offsets = {name: value for name, value in offsets.items() if value != float("inf")}
+    offsets = view.clock_offsets
     middle = median(offsets.values()) if offsets else 0.0
     for name in view.names:
         if name not in offsets:

@@ -66,7 +66,8 @@ class Observation:
     image: str = ""  # that the site serves
     unfinished_image: str = ""  # of a deploy that is running or was killed
     is_deploying: bool = False  # that deploy still renews its lock
-    deployed_at: int = 0  # Unix seconds of the last complete deploy
+    at: int = 0  # Unix seconds of the observation, by the API server's clock
+    deployed_at: int = 0  # of the last complete deploy, by the same clock
     failure: FailedDeploy | None = None  # of a deploy that did not write the state
     site: Site | None = None
     services: Sequence[str] = ()

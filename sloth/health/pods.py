@@ -90,7 +90,7 @@ def _parse_restarted(column: str) -> Iterator[Map]:
 
 def check_crashes(view: View) -> Iterator[Finding]:
     """Name the workloads with a pod that is ready between two crashes."""
-    now = datetime.fromtimestamp(view.now, UTC)
+    now = datetime.fromtimestamp(view.cluster_now, UTC)
     found = next((read(text) for _, text in view.spoken(PODS)), [])
     looping = [pod for pod in found if pod.ready and list_looping({"status": {"containerStatuses": pod.restarted}}, now)]
     for owner, pod in {name_owner(pod.workload): pod for pod in looping}.items():

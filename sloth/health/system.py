@@ -118,7 +118,7 @@ def _check_api_services(view: View, objects: Sequence[Map]) -> Iterator[Finding]
             if condition.get("type") != "Available" or condition.get("status") == "True":
                 continue
             since = condition.get("lastTransitionTime")
-            if not since or view.now - datetime.fromisoformat(since).timestamp() >= _API_SERVICE_GRACE:
+            if not since or view.cluster_now - datetime.fromisoformat(since).timestamp() >= _API_SERVICE_GRACE:
                 summary = f"it is unavailable ({condition.get('reason', 'no reason given')}), so deleted namespaces stay"
                 hint = f"sloth kube describe apiservice {item['metadata']['name']}"
                 yield warning(AREA, _name(item), summary, hint, code="api-service-unavailable")

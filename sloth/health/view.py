@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from ipaddress import IPv4Network
+from statistics import median
 from types import MappingProxyType
 from typing import Any
 
@@ -141,6 +142,17 @@ class View:
     offboarding: Offboarding | None = None  # not in `unfinished`, because no command and no repair waits for it
     # Of linked clusters in the same store: the record, why it cannot be read, or None if there is no such cluster.
     linked_records: Mapping[str, Record | SlothError | None] = field(default_factory=dict)
+
+    @property
+    def clock_offsets(self) -> dict[str, float]:
+        """Seconds by which each readable clock of a node is ahead of this machine's."""
+        offsets = {name: self.fact(name).clock_offset for name in self.names if self.fact(name).get("clock")}
+        return {name: value for name, value in offsets.items() if value != float("inf")}
+
+    @property
+    def cluster_now(self) -> float:
+        """Unix seconds on the nodes, for the age of something that a node has dated."""
+        return self.now + median(self.clock_offsets.values() or [0])
 
     def machine(self, name: str) -> str:
         """State of its machine: `running`, `stopped`, `missing`, or `unknown` for a silent host that no provider watches."""

@@ -2,16 +2,30 @@
 
 from __future__ import annotations
 
+import math
 import random
-from collections.abc import Callable
+import re
+import time
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from contextvars import ContextVar
 from functools import partial
 
 import msgspec
 
+from sloth.kube.request import is_dry, subject_of
 from sloth.kube.wire import Answer, Broken, Request
+from sloth.model.limits import stretched
 
 _AGAIN = frozenset({429, 502, 503, 504})
 _NOT_DONE = frozenset({429, 503})  # the server says that it did not begin: safe for every request
+OUTAGE_SECONDS = 300.0  # for which a patient request waits: enough for the reboot of a single server
+REFUSAL_SECONDS = 3.0  # for which a refusal is doubted, because a restart may have gone unnoticed
+STARTUP_SECONDS = 20.0  # after an outage, in which the API server may still be loading roles and accounts
+_BRIEF_SECONDS = 2.0  # a shorter wait is not mentioned
+_STARTING = re.compile(rb"not yet ready to handle request")  # admission, until its caches are filled
+# The statuses 403 and 500 also report a bad object, or a webhook for which callers have their own wait.
+_ABOUT_OBJECT = re.compile(rb"is forbidden: (?![Uu]ser )|denied the request|failed calling webhook|failed to create typed")
 
 
 class Policy(msgspec.Struct, frozen=True):
@@ -36,6 +50,96 @@ class Policy(msgspec.Struct, frozen=True):
 
 
 DEFAULT = Policy()
+_PAUSES = Policy(longest=2.0)
+
+
+class Patience:
+    """Repeats the requests of a `patiently` block through an outage of the API server, in addition to the client's policy."""
+
+    def __init__(self, say: Callable[[str], None], seconds: float, repeats_writes: bool) -> None:
+        self._say, self._seconds, self._repeats_writes = say, seconds, repeats_writes
+        self.namespaces: set[str] = set()  # in which a request has been allowed
+        self.lost_seconds = 0.0  # spent in outages
+        self._failed_at = self._counted_until = -math.inf
+        self._is_exhausted = self._has_told = False
+
+    def note_success(self, request: Request) -> None:
+        self.namespaces.add(subject_of(request).namespace)
+        self._is_exhausted = self._has_told = False
+
+    def delay(self, request: Request, result: Answer | Broken, tried: int, began: float) -> float | None:
+        """Return the seconds before the next attempt, or None to leave the decision to the client's policy."""
+        now = time.monotonic()
+        limit = self._choose_limit(request, result, now, began)
+        if not limit or self._is_exhausted or not (self._repeats_writes or request.method == "GET" or is_dry(request)):
+            return None
+        if now - began >= limit:
+            self._is_exhausted = True  # the requests of the cleanup must not each wait as long again
+            return None
+        if now - began > _BRIEF_SECONDS and not self._has_told:
+            self._has_told = True
+            why = result.why if isinstance(result, Broken) else f"HTTP {result.status}"
+            self._say(f"waiting up to {limit:.0f} s for the API server ({why})")
+        pause = _retry_after(result) or _PAUSES.backoff(tried)
+        self.lost_seconds += max(0, now + pause - max(began, self._counted_until))  # parallel requests count once
+        self._counted_until = max(now + pause, self._counted_until)
+        return pause
+
+    def _choose_limit(self, request: Request, result: Answer | Broken, now: float, began: float) -> float:
+        subject = subject_of(request)
+        if isinstance(result, Broken):
+            is_outage = bool(self.namespaces) and not result.certificate  # a server that never responded may not exist
+        elif not (subject.kind or request.path in ("/api", "/apis")) or subject.is_connection or subject.subresource == "log":
+            return 0  # such a response may come from a node, a pod or an extension
+        elif _STARTING.search(result.body):
+            is_outage = True
+        elif _ABOUT_OBJECT.search(result.body):
+            return 0
+        else:
+            is_outage = result.status in (500, *_AGAIN)
+        if is_outage:
+            self._failed_at = now
+            return self._seconds
+        is_refusal = isinstance(result, Answer) and result.status in (401, 403)
+        if not is_refusal or (subject.namespace not in self.namespaces and self._failed_at < began):
+            return 0
+        return min(self._seconds, max(REFUSAL_SECONDS, self._failed_at + STARTUP_SECONDS - began))
+
+
+PATIENCE: ContextVar[Patience | None] = ContextVar("patience", default=None)
+
+
+@contextmanager
+def patiently(
+    say: Callable[[str], None], namespace: str = "", *, seconds: float | None = None, writes: bool = True
+) -> Iterator[None]:
+    """Let all requests of the block survive an outage. `namespace` is one in which the caller has just been allowed to read.
+
+    With `writes`, even creations are repeated, so the caller must expect that the first attempt was carried out.
+    """
+    patience = Patience(say, stretched(OUTAGE_SECONDS) if seconds is None else seconds, writes)
+    patience.namespaces |= {namespace} - {""}
+    token = PATIENCE.set(patience)
+    try:
+        yield
+    finally:
+        PATIENCE.reset(token)
+
+
+def repeating_reads() -> AbstractContextManager[None]:
+    """Let reads survive a transient error, so that the checks around a change do not fail the command."""
+    return patiently(print, seconds=_BRIEF_SECONDS, writes=False)
+
+
+def impatiently() -> AbstractContextManager[None]:
+    """Suspend `patiently` for requests that may be refused, or are not worth a wait."""
+    return patiently(print, seconds=0)
+
+
+def count_outage_seconds() -> float:
+    """Return the time that the present `patiently` block has lost. Controllers stand still too, so limits leave it out."""
+    patience = PATIENCE.get()
+    return patience.lost_seconds if patience else 0
 
 
 def _may_repeat(request: Request, result: Answer | Broken) -> bool:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from sloth import tracing
 from sloth.contracts.api import ApiEndpoint, ApiSession
+from sloth.errors import Interrupted
 from sloth.model.last_write import IS_LAST_WRITE
 from sloth.model.limits import stretched
 from sloth.model.options import Options
@@ -48,6 +49,13 @@ class CheckBeforeRequest:
     def begin(self, about: About) -> None:
         if not IS_LAST_WRITE.get():
             self._check()
+
+    def before_pause(self) -> None:
+        try:
+            self._check()
+        except Interrupted as error:
+            if error.is_insisted or not IS_LAST_WRITE.get():
+                raise
 
     def flush(self) -> None:
         return

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -79,7 +78,9 @@ def observe_applications(context: RunContext, cluster: Cluster, shared: Mapping[
 
     def observe(client: Client) -> dict[str, Observation]:
         timed = client.with_timeout(stretched(SECONDS))
-        return ApplicationObserver(timed, newest, int(time.time()), has_own_ingress=has_own_ingress(cluster.spec)).observe(names)
+        timed.version()  # the response tells the server's time
+        now = int(timed.transport.read_clock())
+        return ApplicationObserver(timed, newest, now, has_own_ingress=has_own_ingress(cluster.spec)).observe(names)
 
     found = query_api(context, cluster, "Check applications", observe)
     if isinstance(found, SlothError):

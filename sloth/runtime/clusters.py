@@ -138,12 +138,18 @@ class Fleet:
         return replace(found, patience=selection.timeout or found.patience, acting_as=selection.acting_as or found.acting_as)
 
     def open_client(
-        self, selection: Selection, report: Report | None = None, observers: Sequence[Observer] = (), **settings: Any
+        self,
+        selection: Selection,
+        report: Report | None = None,
+        observers: Sequence[Observer] = (),
+        *,
+        audit: Observer | None = None,
+        **settings: Any,
     ) -> Client:
-        """Return a client whose changes go to the audit log. `settings` are those of `Client`. Raises SlothError."""
+        """Open a client whose changes go to `audit` or the audit log. `settings` are those of `Client`. Raises SlothError."""
         from sloth.kube.client import Client
 
-        audit = AuditLog(lambda: data_dir(self._options.state_dir) / "audit")
+        audit = audit or AuditLog(lambda: data_dir(self._options.state_dir) / "audit")
         if selection.timeout:
             settings = {"policy": Policy(attempts=1), **settings}
         connection = self.resolve(selection, report)

@@ -20,11 +20,13 @@ from sloth.engine.stop import Stop
 from sloth.errors import UsageError
 from sloth.kube import ApiError
 from sloth.kube.kubeconfig import load
+from sloth.kube.retry import patiently
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options, Outcome
 from sloth.model.waiver import Waiver
 from sloth.operations.addons.app_actions import refuse_bare_tag, report_deploy, split_name_and_image
 from sloth.runtime.api_transport import CheckBeforeRequest
+from sloth.runtime.audit import WriteLog
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.spec import known_spec, peek_record
@@ -75,7 +77,7 @@ def _find_implied_context(options: Options) -> str:
 
 def list_deployed(target: KubeTarget, name: str) -> list[Application]:
     """List the applications in the target's namespace. A name is also looked for in its own namespace. Raises SlothError."""
-    with target.client(warns=False) as client:
+    with target.client(warns=False) as client, patiently(target.say):
         for namespace in dict.fromkeys(filter(None, [client.namespace, "" if target.namespace else name])):
             try:
                 apps = find_applications(client, namespace)
@@ -107,11 +109,15 @@ def choose_deployed(apps: list[Application], name: str) -> Application:
 
 @contextmanager
 def open_interruptible(target: KubeTarget, verb: str) -> Iterator[Client]:
-    """Open a client whose next request fails after Ctrl-C or SIGTERM, so that a deploy can go back. Raises SlothError."""
+    """Open a client whose next request fails after Ctrl-C or SIGTERM, so that a deploy can go back. Raises SlothError.
+
+    As for an administrator, an audit log that cannot be written stops no request.
+    """
     stop = Stop(verb)
+    observers, audit = [CheckBeforeRequest(stop.check)], WriteLog(target.options)
     with (
         stop.on_signals(lambda: target.say("stopping; press Ctrl-C again to leave the application as it is now")),
-        target.fleet.open_client(target.selection(), target.say, [CheckBeforeRequest(stop.check)]) as client,
+        target.fleet.open_client(target.selection(), target.say, observers, audit=audit) as client,
     ):
         yield client
 
@@ -138,7 +144,7 @@ def roll_back_image(
         summary = "--to and --secrets need the cluster's state, which a kubeconfig does not give"
         raise UsageError("usage/command-line", summary, detail="You can deploy an earlier image.", hint="sloth app deploy --help")
     app = choose_deployed(list_deployed(target, name), name)
-    with target.client(warns=False) as client:
+    with target.client(warns=False) as client, patiently(target.say, app.namespace):
         image, build = ImageChange(app, client, target.say).find_previous()
     _guard_unkept_files(options, target, app, allowed=lose_volumes)
     if not yes:
@@ -158,7 +164,7 @@ def roll_back_image(
 
 def _guard_unkept_files(options: Options, target: KubeTarget, app: Application, *, allowed: bool) -> None:
     """Refuse to delete files that only the present pods have, unless that is `allowed`. Raises KubernetesError."""
-    with target.client(warns=False) as client:
+    with target.client(warns=False, audit=WriteLog(options)) as client, patiently(target.say, app.namespace):
         losses = list_unkept_files(list_own(app, client, "deployments"), client)
     refused = select_consenting({app.name: losses})
     if refused and not (allowed or ask_waiver(options, Waiver(ALLOW_DATA_LOSS, "\n".join(describe_losses(refused)), app.name))):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-import time
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
@@ -77,7 +76,7 @@ def print_app_logs(options: Options, name: str, process: str, wanted: LogOptions
             lines, what = (journal.failed_log, "a failed deploy") if failed else (journal.previous_log, "the previous version")
             return _show_saved(app, process, lines, what, wanted.tail)
         started = (datetime.fromisoformat(pod["metadata"]["creationTimestamp"]).timestamp() for pod in pods)
-        age = time.time() - min(started, default=0)
+        age = client.transport.read_clock() - min(started, default=0)
         if isinstance(wanted.since, float | int) and age < wanted.since:
             target.say(f"the logs reach back only {format_age(max(0, round(age)))}; for older lines, try `--previous`")
     is_mixed = not process and len(components) > 1

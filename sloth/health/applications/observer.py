@@ -41,7 +41,7 @@ _RENEWAL_SECONDS = 3600
 
 
 class ApplicationObserver:
-    """Makes one observation of each application. `tallies` are those of the last one."""
+    """Makes one observation of each application. `tallies` are those of the last one, and `now` is the API server's time."""
 
     def __init__(self, client: Client, tallies: Mapping[str, Tally], now: int, *, has_own_ingress: bool = True) -> None:
         self._client = client
@@ -82,7 +82,8 @@ class ApplicationObserver:
                 image=self._find_serving_image(dict(deployment), journal),
                 unfinished_image=journal.unfinished,
                 is_deploying=bool(journal.unfinished and journal.holder) and self._is_renewed(stored),
-                deployed_at=journal.finished_at,
+                at=self._now,
+                deployed_at=journal.finished_at if journal.finished_at <= self._now + LOCK_SECONDS else 0,  # not in the future
                 failure=journal.failure,
                 site=site,
                 services=[meta["name"] for meta in services if meta["labels"][LABEL] == name],
@@ -106,7 +107,7 @@ class ApplicationObserver:
         return next((image for image in images if image != wanted), wanted if images else last_good)
 
     def _is_renewed(self, journal: Map) -> bool:
-        """Return whether the journal was written just now. If the two clocks differ, a running deploy counts as unfinished."""
+        """Return whether the journal was written just now."""
         times = [when(entry.get("time")) for entry in parts(journal["metadata"], "managedFields")]
         return any(time and abs(self._now - time.timestamp()) < LOCK_SECONDS for time in times)
 

@@ -76,9 +76,12 @@ def check_last_deploy(name: str, record: Record, now: float, seen: Observation |
         )
         unfinished = warning(AREA, name, summary, f"sloth app rollback {name} --dry-run", code="deploy-unfinished")
         yield replace(unfinished, brief="Deploy has not finished")
-    failed = max(filter(None, (record.failed_deploys.get(name), seen.failure)), key=lambda each: each.at, default=None)
+    # All these times are the API server's. A good deploy clears the journal's failure, but a pipeline cannot clear the state's.
+    stored = record.failed_deploys.get(name)
+    failures = (stored if stored and stored.at >= seen.deployed_at else None, seen.failure)
+    failed = max(filter(None, failures), key=lambda each: each.at, default=None)
     is_pending = record.goal or name in record.rolled_back_deploys
-    if not failed or failed.at < seen.deployed_at or (now - failed.at > DAY and not is_pending):
+    if not failed or ((seen.at or now) - failed.at > DAY and not is_pending):
         return
     outage = f"it was down for {format_age(failed.down_seconds)}" if failed.down_seconds else "it stopped no pod"
     if failed.is_still_down:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError, UsageError
@@ -197,7 +196,7 @@ class AsyncEvictions:
         if pod is None:
             return True
         due, rules = when(pod["metadata"].get("deletionTimestamp")), self._rules
-        return due is not None and (rules.dead or 0 < rules.overdue < (datetime.now(UTC) - due).total_seconds())
+        return due is not None and (rules.dead or 0 < rules.overdue < self._client.transport.read_clock() - due.timestamp())
 
     async def _ask(self, pods: Sequence[Object]) -> None:
         requests = [self._eviction(pod) for pod in pods]

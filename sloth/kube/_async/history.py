@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from sloth.errors import ConnectError
 from sloth.kube._async.access import who_am_i
 from sloth.kube._async.apply import carry_out
 from sloth.kube.applying.history import KEPT, Kept, Note, SelectPublic, counted, kept_in, noted, pieces, selector
@@ -56,12 +58,10 @@ async def _who(client: AsyncCore) -> str:
 
 
 async def _forget(client: AsyncCore, parts: Sequence[Object]) -> None:
+    """The apply is complete, so an error here must not fail the apply. The next apply deletes what is left."""
     for part in parts:
-        try:
+        with suppress(ApiError, ConnectError):
             await client.delete("configmaps", part["metadata"]["name"], part["metadata"]["namespace"])
-        except ApiError as error:
-            if error.status != 404:
-                raise
 
 
 async def history(client: AsyncCore, chosen: ApplySet) -> list[Kept]:

@@ -17,7 +17,7 @@ from sloth.errors import ConnectError, CredentialsError, SlothError
 from sloth.kube.connection import Connection
 from sloth.kube.http_async import FAULTS, Connections, Stream, Upgraded
 from sloth.kube.request import subject_of
-from sloth.kube.retry import Policy
+from sloth.kube.retry import PATIENCE, Policy
 from sloth.kube.tasks import aside, sleep
 from sloth.kube.telemetry.observer import About, Begun, Observer, Outcome
 from sloth.kube.wire import Answer, Broken, Request, ok
@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 
 O = TypeVar("O")  # noqa: E741  what was opened
 Send: TypeAlias = Callable[[Request], Awaitable[Answer | Broken]]
+# The errors of an SSH route whose node is restarting.
+_ROUTE_DOWN = ("connect/lost", "connect/no-banner", "connect/refused", "connect/unreachable", "kube/no-route", "kube/route-lost")
 
 
 class Tally:
@@ -65,6 +67,15 @@ class AsyncTransport:
         self._connections: Connections | None = None
         self._certificate: tuple[bytes, Secret] | None = None
         self._old: list[Connections] = []
+        self._date = ("", 0.0)  # the last header `Date`, and the monotonic time of its arrival
+
+    def read_clock(self) -> float:
+        """Return the API server's Unix time without a request. Until the server has responded, return this computer's time."""
+        from sloth.kube.workloads.times import read_http_date
+
+        header, arrived = self._date
+        date = read_http_date(header)
+        return date.timestamp() + time.monotonic() - arrived if date else time.time()
 
     async def answer(self, request: Request, plan: str = "") -> Answer:
         """The final answer, whatever its status. `plan`: digest of the plan that it is a part of.
@@ -111,7 +122,8 @@ class AsyncTransport:
         """Send it until there is a final answer. `tally` counts along. Raises ConnectError, CredentialsError."""
         tally = tally or Tally()
         who = await self._authorization()
-        renewed = False
+        renewed, began = False, time.monotonic()
+        patience = PATIENCE.get() if self.policy.attempts > 1 else None
         while True:
             with self._lock:  # a bucket of tokens, kept as the time at which it is empty
                 now = time.monotonic()
@@ -122,8 +134,17 @@ class AsyncTransport:
                 await sleep(delay)
             tally.attempts += 1
             asked = request.with_headers(who) if who else request
-            result = await (send(asked) if send else self._now().send(asked))
+            try:
+                result = await (send(asked) if send else self._now().send(asked))
+            except ConnectError as error:
+                result = Broken(error.summary, sent=False)
+                delay = patience.delay(request, result, tally.attempts, began) if patience and error.code in _ROUTE_DOWN else None
+                if delay is None:
+                    raise
+                await self._pause(delay, tally)
+                continue
             if isinstance(result, Answer) and result.status < 400:
+                self._note_success(request, result)
                 return result
             if isinstance(result, Answer) and result.status == 401 and not renewed:
                 renewed = True
@@ -131,11 +152,26 @@ class AsyncTransport:
                 if again != who:  # the same credentials would be refused again
                     who = again
                     continue
-            delay = self.policy.delay(request, result, tally.attempts)
+            delay = patience.delay(request, result, tally.attempts, began) if patience else None
+            if delay is None:
+                delay = self.policy.delay(request, result, tally.attempts)
             if delay is None:
                 return result if isinstance(result, Answer) else no_answer(result, request, self.connection.server)
-            tally.waited += delay
-            await sleep(delay)
+            await self._pause(delay, tally)
+
+    def _note_success(self, request: Request, answer: Answer) -> None:
+        if date := answer.headers.get("date"):
+            self._date = date, time.monotonic()
+        if patience := PATIENCE.get():
+            patience.note_success(request)
+
+    async def _pause(self, seconds: float, tally: Tally) -> None:
+        """Wait before the next attempt. Raises what an observer's `before_pause` raises."""
+        for observer in self.observers:
+            if before_pause := getattr(observer, "before_pause", None):
+                before_pause()
+        tally.waited += seconds
+        await sleep(seconds)
 
     async def _authorization(self, refused: Mapping[str, str] | None = None) -> Mapping[str, str]:
         """The header that says who we are. `refused`: the one that the server has just answered with 401."""

@@ -4,9 +4,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from sloth.errors import ConnectError
 from sloth.kube._sync.access import who_am_i
 from sloth.kube._sync.apply import carry_out
 from sloth.kube.applying.history import KEPT, Kept, Note, SelectPublic, counted, kept_in, noted, pieces, selector
@@ -57,12 +59,10 @@ def _who(client: Core) -> str:
 
 
 def _forget(client: Core, parts: Sequence[Object]) -> None:
+    """The apply is complete, so an error here must not fail the apply. The next apply deletes what is left."""
     for part in parts:
-        try:
+        with suppress(ApiError, ConnectError):
             client.delete("configmaps", part["metadata"]["name"], part["metadata"]["namespace"])
-        except ApiError as error:
-            if error.status != 404:
-                raise
 
 
 def history(client: Core, chosen: ApplySet) -> list[Kept]:

@@ -48,7 +48,8 @@ class Begun(msgspec.Struct, frozen=True):
 class Observer(Protocol):
     """Thread-safe; may be shared by clients of several clusters.
 
-    One that has a true attribute `only_changes` is not asked about requests that only read.
+    One that has a true attribute `only_changes` is not asked about requests that only read. One that has a method
+    `before_pause` is called between two attempts, and what that method raises ends the request.
     """
 
     def waits(self, about: About) -> bool:

@@ -16,6 +16,9 @@ from sloth.catalogue.folder import name_image_version
 from sloth.catalogue.history import find_rollback_losses, go_back
 from sloth.catalogue.releases import DEPLOYED, SUPERSEDED
 from sloth.catalogue.rollback_target import Target, find_target, list_revisions
+from sloth.catalogue.source import Say
+from sloth.kube.retry import patiently
+from sloth.model.addon_plan import AddonLoss
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.record import DeployedImage, Record
@@ -73,8 +76,7 @@ class FindPrevious:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         if self.spec.use:
-            find = partial(revisions.find_target, self.spec, self.number, seal=self.seal, restores_secrets=self.restores_secrets)
-            target, losses = yield api_order("read the history", None, cluster, lambda client, _: find(client), changes=False)
+            target, losses = yield api_order("read the history", None, cluster, self._find_revision, changes=False)
             self.report({"target": target, "losses": losses})
             return cluster
         installed = cluster.record.addons.get(self.spec.name, "")
@@ -85,6 +87,10 @@ class FindPrevious:
         losses = yield api_order("find what is lost", None, cluster, judge, changes=False)
         self.report({"target": target, "losses": losses})
         return cluster
+
+    def _find_revision(self, client: Client, say: Say) -> tuple[Target, list[AddonLoss]]:
+        with patiently(say, self.spec.namespace):
+            return revisions.find_target(self.spec, self.number, client, seal=self.seal, restores_secrets=self.restores_secrets)
 
 
 @dataclass(frozen=True)

@@ -174,3 +174,10 @@ def test_revisions_and_the_audit_log_name_the_author_of_each_deploy(app, kubecon
     calls = [call for call in entries(app.world.options.state_dir / "audit") if call["by"] == "pipeline"]
     assert {"app deploy shop:3", app.name} <= {call["name"] for call in calls}
     assert f"{app.name}-deploys" not in {call["name"] for call in calls}
+
+
+def test_pipeline_deploys_although_its_audit_log_cannot_be_written(app, kubeconfig, tmp_path):
+    (tmp_path / "runner").mkdir()
+    (tmp_path / "runner" / "audit").touch()
+    sloth("deploy", "shop:2", "--kubeconfig", kubeconfig, "--state-dir", tmp_path / "runner")
+    assert read_images(app) == {"shop:2"}

@@ -1,31 +1,36 @@
 """However a deploy ends, an application runs one version, and two versions never share an unshared volume."""
 
 import itertools
+import json
 import random
 import threading
 import time
-from contextlib import suppress
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
 from sloth.applications import journal, migration, rollout, stopping
 from sloth.applications.application import Application
-from sloth.applications.images import change_image
+from sloth.applications.images import change_image, find_applications
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError
 from sloth.health.applications.observer import ApplicationObserver
 from sloth.health.applications.rule import check_last_deploy
-from sloth.kube import Client
+from sloth.kube import Client, http_sync, retry
 from sloth.kube.request import is_dry
+from sloth.kube.wire import Answer, Broken
 from sloth.model.last_write import IS_LAST_WRITE
 from sloth.model.record import Record
-from sloth.operations.addons.app_actions import roll_back_app
+from sloth.operations.addons.app_actions import deploy_app, roll_back_app
 from tests.kube.addons import toy
 from tests.kube.addons.rollouts import read_image
 from tests.kube.addons.test_app_deploys import read_images
 
 pytestmark = pytest.mark.kube
 ENDINGS = ("interrupt", "kill", "fail")
+IS_DISTURBED = ContextVar("is_disturbed", default=False)
 
 
 class Accident:
@@ -49,6 +54,41 @@ class Accident:
             raise Interrupted("run/interrupted", "interrupted", hint="")
         if (self.has_happened and self._ending == "kill") or (is_now and self._ending == "fail"):
             raise KubernetesError("kube/test", "no request of a killed process arrives", hint="")
+
+
+def render_error(status, message):
+    return Answer(status, json.dumps({"kind": "Status", "code": status, "message": message}).encode())
+
+
+REFUSED, LOST = Broken("connection refused", sent=False), Broken("connection reset")
+FAILED = render_error(500, "etcdserver: leader changed")
+FORBIDDEN = render_error(403, 'forbidden: User "ci" cannot get resource')
+RESTART = [FAILED, LOST, *[REFUSED] * 12, FORBIDDEN]  # more attempts than any client makes by itself
+
+
+@contextmanager
+def disturb(choose):
+    """Give a request the results that `choose` returns, before the server's own. With LOST, the server has carried it out."""
+    send, pending = http_sync.Connections.send, threading.local()
+
+    def send_badly(connections, request):
+        if connections._read < http_sync.READ or not IS_DISTURBED.get():  # optional reads, the kubelet, renewals of the lock
+            return send(connections, request)
+        if getattr(pending, "request", None) != request:
+            pending.request, pending.results = request, iter(choose(request))
+        result = next(pending.results, None)
+        answer = send(connections, request) if result in (None, LOST) else None
+        pending.request = result and request
+        return result or answer
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(http_sync.Connections, "send", send_badly)
+        patch.setattr("sloth.kube._sync.transport.sleep", lambda _: None)
+        token = IS_DISTURBED.set(True)
+        try:
+            yield
+        finally:
+            IS_DISTURBED.reset(token)
 
 
 @pytest.fixture(autouse=True)
@@ -140,6 +180,80 @@ def test_up_that_ends_at_some_step_leaves_one_version(app, volume, monkeypatch):
     check_every_step(
         app, steps, attempt, lambda: roll_back_app(app.world.options, "", to=0, yes=True, lose_volumes=False), volume=volume
     )
+
+
+def read_deploys(app):
+    """Return the images in the journal, after checking that the last deploy has left nothing behind."""
+    found = journal.read_journal(describe(app), app.client)
+    assert (found.holder, found.failure, app.client.list("jobs", app.name)) == ("", None, [])
+    return [each["image"] for each in found.deploys]
+
+
+@pytest.mark.parametrize("volume", [{}, {"volume": "/data"}], ids=["rolling", "unshared"])
+def test_every_kind_of_deploy_survives_a_restart_of_the_api_server_at_each_request(app, volume):
+    app.deploy(**volume)
+    deploys = [
+        ("shop:2", 1, lambda: deploy_image(app, "shop:2")),
+        ("shop:1", 0, lambda: roll_back_image(app)),
+        ("shop:3", 1, lambda: app.deploy(image="shop:3", token="new", **volume)),
+        ("shop:4", 1, lambda: deploy_app(app.world.options, app.name, "shop:4", yes=True, lose_volumes=False)),
+        ("shop:3", 0, lambda: roll_back_app(app.world.options, "", to=0, yes=True, lose_volumes=False)),
+    ]
+
+    def choose(request):  # the other checks of `up` have the attempts of their client, and survive a transient error
+        return RESTART if f"/namespaces/{app.name}/" in request.path else [FAILED]
+
+    for image, migrations, deploy in deploys:
+        before, migrated = read_deploys(app), len(app.runner.ran["served"])
+        with disturb(choose):
+            deploy()
+        assert (read_images(app), observe(app), read_deploys(app)) == ({image}, (image, False), [*before, image])
+        assert len(app.runner.ran["served"]) == migrated + migrations
+
+
+@pytest.mark.parametrize("result", [REFUSED, FORBIDDEN], ids=["outage", "revoked"])
+def test_lasting_failure_at_some_step_is_reported_and_a_rollback_leaves_one_version(app, result, monkeypatch):
+    monkeypatch.setattr(retry, "OUTAGE_SECONDS", 0.05)
+    for step in sorted(random.Random(0).sample(range(60), 4)):
+        (good,), new, count = read_images(app), f"shop:{step + 2}", itertools.count()
+        has_succeeded = False
+        with suppress(SlothError), disturb(lambda _: itertools.repeat(result) if next(count) >= step else ()):  # noqa: B023
+            has_succeeded = deploy_image(app, new).changed
+        if observe(app)[1]:
+            roll_back_image(app)
+        image = new if has_succeeded else good
+        assert (read_images(app), observe(app)) == ({image}, (image, False)), step
+
+
+@pytest.mark.parametrize("is_up", [False, True])
+def test_complete_deploy_succeeds_although_its_last_notes_are_refused(app, is_up):
+    written = []
+
+    def refuse_after_marker(request):
+        if request.method == "PATCH" and request.path.endswith("-deployed") and not is_dry(request):
+            written.append(request)
+        is_note = request.method == "DELETE" or (request.method == "PUT" and request.path.endswith("-deploys"))
+        return [render_error(422, "invalid")] if written and is_note else []
+
+    with disturb(refuse_after_marker):
+        app.deploy(image="shop:2") if is_up else deploy_image(app, "shop:2")
+    assert read_images(app) == {find_applications(app.client, app.name)[0].image} == {"shop:2"}
+    deploy_image(app, "shop:2")
+    assert observe(app) == ("shop:2", False)
+
+
+@pytest.mark.parametrize("is_up", [False, True])
+def test_failure_is_reported_after_a_deploy_from_a_fast_clock(app, is_up):
+    def list_findings():
+        now = int(app.client.transport.read_clock())
+        seen = ApplicationObserver(app.client, {}, now).observe([app.name])[app.name]
+        return [each.code for each in check_last_deploy(app.name, app.world.state.load(), now + 10**6, seen)]
+
+    deploy_image(app, "shop:2")
+    journal.update_journal(describe(app), app.client, lambda found: replace(found, finished_at=found.finished_at + 7200))
+    with pytest.raises(SlothError):
+        app.deploy(image="fail") if is_up else deploy_image(app, "fail")
+    assert list_findings() == ["deploy-failed"]
 
 
 def test_second_deploy_waits_for_the_first_and_a_lost_lock_ends_a_deploy(app):

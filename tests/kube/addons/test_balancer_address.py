@@ -47,9 +47,13 @@ class Timeline:
 
     def __init__(self, events=(), *, created=0, address=NEVER):
         self.events, self.created, self.address, self.second = events, created, address, 0
+        self.transport, self.fromtimestamp = self, datetime.fromtimestamp
 
     def now(self, _zone):
-        return START + timedelta(seconds=self.second)
+        return START + timedelta(hours=2, seconds=self.second)  # this computer's clock is fast
+
+    def read_clock(self):
+        return START.timestamp() + self.second
 
     def sleep(self, seconds):
         self.second += seconds

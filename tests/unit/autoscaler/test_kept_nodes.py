@@ -57,7 +57,7 @@ def test_flags_spare_daemon_sets_and_the_stand_in_knows_them():
 def test_migrations_and_scheduled_jobs_are_not_evicted(monkeypatch):
     template, created = {"metadata": {"annotations": {"own": "1"}}, "spec": {}}, []
     monkeypatch.setattr(Migrator, "await_end", lambda *_: {"status": {"conditions": [{"type": "Complete", "status": "True"}]}})
-    Migrator(SimpleNamespace(create=created.append), 1, print, None).run({"spec": {"template": template}})
+    Migrator(SimpleNamespace(create=created.append), 1, print, None).run({"metadata": {}, "spec": {"template": template}})
     scheduled = render_job("shop-mail", "shop", {}, template, schedule="@daily")["spec"]["jobTemplate"]
     for job in (*created, scheduled):
         annotations = job["spec"]["template"]["metadata"]["annotations"]

@@ -80,6 +80,7 @@ class StartWorkloads:
     lacking: dict[str, str] = field(default_factory=dict)  # image, as pods name it -> why the node has none
     held_jobs: list[Check] = field(default_factory=list)
     title: str = "Start workloads"
+    _seen_at: float = field(default=0, init=False)  # the API server's time at the last look
 
     def run(self, cluster: Cluster) -> PhaseRun:
         ask = Ask(title="list images", run=f"{ctr_of(self.distribution)} images ls -q")
@@ -93,7 +94,7 @@ class StartWorkloads:
             yield from self._supply_images(workloads, cluster.architecture(self.node))
             deadline += time.monotonic() - began  # a download is not the workloads' delay
             yield api_order("fit workloads to one node", None, cluster, partial(_adapt, workloads, self.present))
-            judged = [judge_workload(each, self.lacking, self.restored, time.time()) for each in workloads]
+            judged = [judge_workload(each, self.lacking, self.restored, self._seen_at) for each in workloads]
             self.checks = [each.check for each in judged]
             now = time.monotonic()
             since = {_sign(each): since.get(_sign(each), now) for each in judged}
@@ -104,6 +105,7 @@ class StartWorkloads:
     def _look(self, pause: float, client: Client, _say: object) -> list[Workload]:
         time.sleep(pause)
         items = [item for plural in WORKLOADS.values() for item in client.list(plural, "*")]
+        self._seen_at = client.transport.read_clock()
         jobs = (item for plural in ("jobs.batch", "cronjobs.batch") for item in client.list(plural, "*"))
         self.held_jobs = name_held_jobs(jobs, self.host_claims)
         pods = []
