@@ -6,6 +6,7 @@ import subprocess
 import tempfile
 from contextlib import suppress
 from pathlib import Path
+from types import SimpleNamespace
 
 import yaml
 
@@ -34,10 +35,11 @@ def read_released_scripts(commit):
 class Postgres:
     """The pod of a database whose volume is a folder."""
 
-    def __init__(self, volume, stack, password="first", major=18, programs="18"):
+    def __init__(self, volume, stack, password="first", major=18, programs="18", extensions=()):
         self.volume, self.process = volume, None
         self.log = volume.with_suffix(".log")
-        objects = {item["kind"]: item for item in render_database("db", "default", {"version": major}, {})}
+        values = {"version": major, "extensions": list(extensions)}
+        objects = {item["kind"]: item for item in render_database("db", "default", values, {})}
         scripts = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         self._scripts = scripts
         self.use_scripts(objects["ConfigMap"]["data"])
@@ -62,6 +64,7 @@ class Postgres:
         """Start from now on as the pod of release 0.3.0 does."""
         self.use_scripts(read_released_scripts("a13c5b60"))
         del self.env["SLOTH_WAL"]
+        self.env["PGUSER"] = "postgres"
         return self
 
     def launch(self):
@@ -87,6 +90,11 @@ class Postgres:
         done = subprocess.run(words, input=stdin, cwd=cwd, env=self.env | env, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()
+
+    def exec(self, _pod, command, _namespace=None, *, container, stdin=()):
+        """Stand in for the method of the Kubernetes client."""
+        done = subprocess.run(command, input=b"".join(stdin), env=self.env, capture_output=True, check=False)
+        return SimpleNamespace(code=done.returncode, stdout=done.stdout, stderr=done.stderr)
 
     def ask(self, query):
         return self.run("psql", "-Atc", query)

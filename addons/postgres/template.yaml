@@ -31,6 +31,16 @@ values:
       type: string
       description: An image that is built on the official Debian one, such as pgvector/pgvector:pg18-trixie.
       default: ""
+    extensions:
+      type: array
+      examples: [[vector]]
+      description: Extensions that sloth creates, because only a superuser may. The image must contain them.
+      items:
+        type: string
+        pattern: ^[a-z0-9_][-a-z0-9_]{0,62}$
+        x-rule: the name of an extension, such as `vector` or `postgis`
+      uniqueItems: true
+      default: []
     allowFrom:
       type: array
       examples: [[reports]]

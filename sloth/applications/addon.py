@@ -35,7 +35,7 @@ from sloth.applications.marker import (
 )
 from sloth.applications.namespace_level import LevelChange, plan_level
 from sloth.applications.pods import find_web, get_container, is_exclusive, list_running, replaces_pods
-from sloth.applications.postgres import create_password, find_server, lacks_password, without_script_restarts
+from sloth.applications.postgres import create_password, find_server, lacks_password, without_restarts
 from sloth.applications.read_ahead import read_entry_ahead, read_plan_ahead
 from sloth.applications.revisions import Revisions
 from sloth.applications.service_wait import with_wait
@@ -79,7 +79,7 @@ class TemplateAddon(ExternalAddon):
         self._isolation = isolation = Isolation(wanted, self._objects, self._deployed, [self._live_web, live_server], client)
         self._warnings += isolation.list_notes()
         self._objects = isolation.adapt_templates(self._objects, self._live_web)
-        self._templates = without_script_restarts(self._objects, live_server)
+        self._templates = without_restarts(self._objects, live_server)
         self._wait = isolation.wait
         self._level = LevelChange(self._namespace) if isolation.is_postponed else plan_level(self._spec, self._templates, client)
         if self._level.obstacle:

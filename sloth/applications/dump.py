@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sloth.applications.postgres import CONTAINER
+from sloth.applications.postgres import AS_SUPERUSER, CONTAINER, OWNER
 from sloth.errors import SlothError, UsageError
 from sloth.model.program_output import quote_output
 from sloth.model.words import name_some
@@ -17,10 +17,23 @@ from sloth.model.words import name_some
 if TYPE_CHECKING:
     from sloth.kube import Client
 
-_LIVE, _LOADING = "app", "app_loading"
+_LIVE = "app"
+_LOADING = "app_loading"  # the second database, and the superuser that fills it: REASSIGN OWNED refuses the first superuser
 _PLAIN = "plain"
 _TRAILER = b"-- PostgreSQL database dump complete"
-_LOAD = f"psql -X --quiet --set=ECHO=errors --set=VERBOSITY=terse --output=/dev/null --dbname={_LOADING} --file=-"
+_LOAD = f"psql -X --quiet --set=ECHO=errors --set=VERBOSITY=terse --output=/dev/null -U {_LOADING} --dbname={_LOADING} --file=-"
+_CREATE_EXTENSIONS = f'sql=${{SLOTH_WAL%/*}}/extensions; [ ! -e "$sql" ] || psql -Xq -d {_LOADING} -c "$(cat "$sql")"'
+# The application gets every object, apart from the members of extensions and the kinds that only a superuser may own.
+_HAND_OVER = f"""do $$ declare object record; begin
+set local session_replication_role = replica; -- fires no event trigger of the dump
+for object in select replace(type, '-', ' ') as kind, identity from pg_shdepend, pg_identify_object(classid, objid, 0)
+  where refobjid = '{_LOADING}'::regrole::oid and deptype = 'o' and (type in ('event trigger', 'foreign-data wrapper')
+    or (classid, objid) in (select classid, objid from pg_depend where deptype = 'e'))
+  order by type = 'sequence'
+loop execute format('alter %s %s owner to current_user', object.kind, object.identity); end loop;
+reassign owned by {_LOADING} to {OWNER};
+drop role {_LOADING};
+end $$"""  # noqa: S608  of constants
 # Statements that may fail: the source's roles do not exist here, `--clean` finds nothing to drop, and servers before 17
 # lack that setting.
 _DISPENSABLE = re.compile(
@@ -71,9 +84,17 @@ class DumpLoader:
         `drops_tables`: also if the dump lacks tables that have rows.
         """
         # Without `force`, so that a second load fails while the first one runs.
-        self._query("postgres", f"drop database if exists {_LOADING}", f"create database {_LOADING} template template0")
+        self._query(
+            "postgres",
+            f"drop database if exists {_LOADING}",
+            f"drop role if exists {_LOADING}",
+            f"create role {_LOADING} login superuser",
+            f"create database {_LOADING} owner {OWNER} template template0",
+        )
         try:
             self._load(kind, blocks)
+            self._query(_LOADING, _HAND_OVER)
+            self._run("sh", "-c", _CREATE_EXTENSIONS)
             has_rows = self._query(_LOADING, _LIST_TABLES + _HAS_ROWS)  # not after --schema-only
             loaded = self._query(_LOADING, _LIST_TABLES) if has_rows else []
             lacking = sorted(set(self._query(_LIVE, _LIST_TABLES + _HAS_ROWS)) - set(loaded))
@@ -84,7 +105,7 @@ class DumpLoader:
             return self._swap()
         except BaseException:
             with suppress(SlothError):
-                self._query("postgres", f"drop database if exists {_LOADING} with (force)")
+                self._query("postgres", f"drop database if exists {_LOADING} with (force)", f"drop role if exists {_LOADING}")
             raise
 
     def _load(self, kind: str, blocks: Iterator[bytes]) -> None:
@@ -115,15 +136,11 @@ class DumpLoader:
         return former
 
     def _query(self, database: str, *statements: str) -> list[str]:
-        command = [
-            "psql",
-            "-X",
-            "-qAt",
-            "--set=ON_ERROR_STOP=1",
-            f"--dbname={database}",
-            *(f"--command={each}" for each in statements),
-        ]
-        done = self.client.exec(f"statefulset/{self.server}", command, container=CONTAINER)
+        commands = [f"--command={each}" for each in statements]
+        return self._run("psql", "-X", "-qAt", "--set=ON_ERROR_STOP=1", f"--dbname={database}", *commands)
+
+    def _run(self, *command: str) -> list[str]:
+        done = self.client.exec(f"statefulset/{self.server}", [*AS_SUPERUSER, *command], container=CONTAINER)
         if done.code:
             raise refuse_dump(f"{self.server} has refused a statement", quote_output(done.stderr.decode(errors="replace")))
         return done.stdout.decode(errors="replace").splitlines()

@@ -1,4 +1,7 @@
-"""The objects of one PostgreSQL server, its password, and the guard of its major version. See addons/postgres/README.md."""
+"""The objects of one PostgreSQL server, its password and extensions, and the guard of its major version.
+
+See addons/postgres/README.md.
+"""
 
 from __future__ import annotations
 
@@ -9,11 +12,13 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from sloth.applications.parts import render_part
+from sloth.applications.pods import get_container
 from sloth.catalogue.folder import POSTGRES, read_template
 from sloth.catalogue.placement import look_up
 from sloth.catalogue.render import CONFIG, KEEP
 from sloth.catalogue.source import Object
 from sloth.errors import KubernetesError
+from sloth.model.program_output import quote_output
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -25,6 +30,20 @@ MAJOR = "sloth.dev/postgres-major"  # label of its claim
 DEBIAN = "trixie"  # never change it for an existing major: another C library sorts differently, which breaks indexes
 _MAJOR_IN_TAG = re.compile(r"(?:(?:^|/)(?:postgres|postgis):|:(?:[^/]*-)?pg)([1-9][0-9])\b[^/]*$")
 OFFICIAL_IMAGE = "docker.io/library/postgres"
+OWNER = "postgres"  # the application's role. The data decides whether it is a superuser: see docs/decisions/0174-database-role.md
+# Prefixes of a command in the pod. As the owner, a statement fails instead of skipping the rows that a forced policy hides.
+AS_OWNER = ("env", f"PGUSER={OWNER}", "PGOPTIONS=-c row_security=off")
+AS_SUPERUSER = (
+    "sh",
+    "-c",
+    '[ ! -e "$PGDATA/sloth-superuser" ] || read -r PGUSER <"$PGDATA/sloth-superuser"; '
+    'PGOPTIONS="-c search_path=pg_catalog -c role=none" exec "$@"',  # whatever the owner has set for its database
+    "sh",
+)
+_EXTENSIONS = "extensions"  # key of the ConfigMap
+_OWN_EXTENSIONS = (
+    "update pg_extension set extowner = datdba from pg_database where datname = current_database() and extname <> 'plpgsql'"
+)
 
 
 def choose_image(values: Mapping[str, Any]) -> str:
@@ -50,22 +69,62 @@ def render_database(name: str, namespace: str, values: Mapping[str, Any], labels
     tagged = _MAJOR_IN_TAG.search(values["image"])
     major = tagged[1] if tagged else str(values["version"]).partition(".")[0]
     labels = {**labels, DATABASE: name}
-    objects = render_part(POSTGRES, "database", **values, name=name, major=major, labels=labels, scripts=read_scripts())
+    scripts = read_scripts()
+    if values["extensions"]:
+        scripts[_EXTENSIONS] = _write_extensions(values["extensions"])
+    objects = render_part(POSTGRES, "database", **values, name=name, major=major, labels=labels, scripts=scripts)
     for item in objects:
         metadata = item["metadata"]
         metadata.update(name=name, namespace=namespace, labels={**labels, **metadata.get("labels", {})})
     return objects
 
 
-def without_script_restarts(objects: Sequence[Object], live: Object | None) -> list[Object]:
-    """Return the objects with the configuration digest that the pods of the live server already have.
+def _write_extensions(names: Sequence[str]) -> str:
+    """Return the SQL that creates the extensions, with one statement on each line, as the start script needs it.
+
+    The application owns each extension but not the objects in it, as with a trusted extension, because migrations comment on
+    extensions and drop them. PostgreSQL has no statement that changes this owner.
+    """
+    lines = ["set search_path = public", *(f'create extension if not exists "{name}" cascade' for name in names)]
+    lines += ["set search_path = pg_catalog", _OWN_EXTENSIONS]
+    return "".join(f"{line};\n" for line in lines)
+
+
+def create_extensions(objects: Sequence[Object], client: Client) -> None:
+    """Create the listed extensions in the running database among these objects, if there is one. Raises SlothError."""
+    for item in objects:
+        if item["kind"] != "ConfigMap" or not _read_label(item, DATABASE) or _EXTENSIONS not in item["data"]:
+            continue
+        name, namespace = item["metadata"]["name"], item["metadata"]["namespace"]
+        # The pod gets a changed ConfigMap up to a minute later, and the port opens before the server accepts sessions.
+        script = 'for _ in $(seq 60); do pg_isready -q && break; sleep 1; done; psql -Xq --set=VERBOSITY=terse --command="$1"'
+        command = [*AS_SUPERUSER, "sh", "-c", script, "sh", item["data"][_EXTENSIONS]]
+        done = client.exec(f"statefulset/{name}", command, namespace, container=CONTAINER)
+        if done.code:
+            query = "select name from pg_available_extensions order by 1"
+            raise KubernetesError(
+                "addons/postgres-extension",
+                f"the database {namespace}/{name} cannot create its extensions",
+                detail=quote_output(done.stderr.decode(errors="replace")),
+                hint=f"sloth kube exec -n {namespace} statefulset/{name} -- psql -Atc '{query}'",
+            )
+
+
+def without_restarts(objects: Sequence[Object], live: Object | None) -> list[Object]:
+    """Return the objects with the configuration digest and the `PGUSER` that the pods of the live server already have.
 
     The kubelet updates the mounted scripts of a running pod, so a new version of the scripts needs no restart.
     """
     kept = copy.deepcopy(list(objects))
-    digest = live and live["spec"]["template"]["metadata"].get("annotations", {}).get(CONFIG)
-    if digest and (server := find_server(kept)):
-        server["spec"]["template"]["metadata"]["annotations"][CONFIG] = digest
+    server = find_server(kept)
+    if not (live and server):
+        return kept
+    if digest := live["spec"]["template"]["metadata"].get("annotations", {}).get(CONFIG):
+        server["spec"]["template"]["metadata"].setdefault("annotations", {})[CONFIG] = digest
+    user = {"name": "PGUSER", "value": OWNER}
+    if user in get_container(live, CONTAINER).get("env", ()):
+        container = get_container(server, CONTAINER)
+        container["env"] = [user if each["name"] == "PGUSER" else each for each in container["env"]]
     return kept
 
 
@@ -89,8 +148,8 @@ def create_password(name: str, namespace: str, client: Client, labels: Mapping[s
     password = secrets.token_hex(24)
     # The host has no namespace, so that an application that is restored into another one uses the database there.
     # SQLAlchemy refuses the scheme `postgres`, and lib/pq insists on TLS unless it is told.
-    url = f"postgresql://postgres:{password}@{name}:5432/app?sslmode=disable"
-    data = {"url": url, "host": name, "port": "5432", "name": "app", "user": "postgres", "password": password}
+    url = f"postgresql://{OWNER}:{password}@{name}:5432/app?sslmode=disable"
+    data = {"url": url, "host": name, "port": "5432", "name": "app", "user": OWNER, "password": password}
     metadata = {"name": name, "namespace": namespace, "labels": {**labels, DATABASE: name}, "annotations": {KEEP: "true"}}
     try:
         client.create({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data}, namespace)

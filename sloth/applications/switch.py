@@ -30,6 +30,7 @@ from sloth.applications.marker import (
 from sloth.applications.migration import Migrator
 from sloth.applications.pods import find_web, get_container, is_exclusive, list_own
 from sloth.applications.postgres import CONTAINER as SERVER_CONTAINER
+from sloth.applications.postgres import create_extensions
 from sloth.applications.rollout import await_rollouts
 from sloth.applications.stopping import pause_jobs, resume_jobs, stop_pods
 from sloth.catalogue.folder import name_image_version
@@ -154,6 +155,8 @@ class Switch:
         databases = {name_of(item) for item in servers}
         data = [item for item in objects if item["kind"] in _FIRST_KINDS or name_of(item) in databases]
         self._roll_out(version, data)
+        if not is_going_back:
+            create_extensions(data, client)
         is_alone = is_exclusive(objects)
         if is_alone and (version.stops or version.migration or runs_other_version(app, objects, client)):
             pause_jobs(app, client, self._say)

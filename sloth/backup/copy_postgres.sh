@@ -8,6 +8,8 @@ set -eu
 umask 077
 volume=${PGDATA%/*/*} home=${PGDATA%/*}
 token=$2
+[ ! -e "$PGDATA/sloth-superuser" ] || PGUSER=$(cat "$PGDATA/sloth-superuser") # the pod may be older than its data
+export PGUSER
 copy=$volume/.sloth-backup-$token
 reserve=15 # percent of the disk; with less, the kubelet evicts pods
 patience=1800 # seconds for the node to open the pipe

@@ -15,7 +15,7 @@ spec:
 apiVersion: v1
 kind: ConfigMap
 metadata: {}
-data: ${values.scripts}  # the files in ../scripts
+data: ${values.scripts}  # the files in ../scripts, and the SQL for `extensions`
 ---
 apiVersion: v1
 kind: Service
@@ -56,7 +56,7 @@ spec:
           env:
             - {name: PGDATA, value: "/var/lib/postgresql/${values.major}/docker"}
             - {name: PGHOST, value: /var/run/postgresql}
-            - {name: PGUSER, value: postgres}
+            - {name: PGUSER, value: sloth_admin}
             - {name: PGDATABASE, value: app}
             - {name: SLOTH_WAL, value: /etc/sloth/wal}
             - name: POSTGRES_PASSWORD

@@ -6,13 +6,13 @@ umask 077
 volume=${PGDATA%/*/*} home=${PGDATA%/*}
 major=${home##*/} spool=$volume/.sloth-backup-wal replay=$volume/.sloth-replay
 die() { echo "$*" >&2; exit 1; }
-# FOLDER OPTION..: runs the statement on stdin without a server, after a recovery if one is due. No setting makes it log the text.
+# FOLDER DATABASE OPTION..: runs each line of stdin without a server, after a recovery if one is due. No setting makes it log the text.
 run_sql() {
-  folder=$1
-  shift
+  folder=$1 database=$2
+  shift 2
   postgres --single -D "$folder" --exit-on-error=on --default-transaction-read-only=off --log-statement=none \
     --log-min-error-statement=panic --log-min-duration-statement=-1 --log-min-duration-sample=-1 \
-    --log-transaction-sample-rate=0 --pg_stat_statements.track=none "$@" template1 >/dev/null
+    --log-transaction-sample-rate=0 --pg_stat_statements.track=none "$@" "$database" >/dev/null
 }
 
 installed=$(postgres --version | sed 's/^[^0-9]*\([0-9]*\).*/\1/')
@@ -35,11 +35,13 @@ if [ ! -e "$PGDATA/PG_VERSION" ]; then
     [ ! -e "$other" ] || die "${other%/*} has data of PostgreSQL $(cat "$other"), so no database is created in $PGDATA"
   done
   rm -rf "$home/.new"
-  initdb -D "$home/.new" --username=postgres --encoding=UTF8 --data-checksums \
+  initdb -D "$home/.new" --username=sloth_admin --encoding=UTF8 --data-checksums \
     --auth-local=trust --auth-host=scram-sha-256 --no-instructions
   echo 'host all all all scram-sha-256' >>"$home/.new/pg_hba.conf"
-  echo 'create database app' | run_sql "$home/.new"
-  sync "$home/.new/pg_hba.conf"
+  # The application is always `postgres`, so every Secret fits every volume. In data without this file, that role is the superuser.
+  echo sloth_admin >"$home/.new/sloth-superuser"
+  printf '%s\n' 'create role postgres login createdb' 'create database app owner postgres' | run_sql "$home/.new" template1
+  sync "$home/.new/pg_hba.conf" "$home/.new/sloth-superuser"
   rm -rf "$spool" && mkdir "$spool" # an empty database waits for its first backup
   mv -T "$home/.new" "$PGDATA"
   sync "$home" "$volume"
@@ -55,7 +57,13 @@ else
   # The run without a server needs them too: its recovery would delete segments that wait for the archiver.
   set -- "$@" --archive-mode=on --archive-command="sh $SLOTH_WAL archive %p"
 fi
-printf "alter role postgres password E'%s'\n" "$escaped" | run_sql "$PGDATA" "$@"
+{
+  printf "alter role postgres password E'%s'\n" "$escaped"
+  # Restored data may lack the role as which the programs in this pod connect. Without a password, it opens only the local socket.
+  echo "do 'begin if to_regrole(''$PGUSER'') is null then create role $PGUSER login superuser; end if; end'"
+} | run_sql "$PGDATA" template1 "$@"
+extensions=${SLOTH_WAL%/*}/extensions
+[ ! -e "$extensions" ] || run_sql "$PGDATA" app "$@" <"$extensions" || echo 'sloth: the server starts without some extensions' >&2
 # The subshell ends at once, because the server would take the end of an unknown child process for a crash.
 (sh "$SLOTH_WAL" watch $$ </dev/null >/dev/null 2>&1 9>&- &)
 exec postgres -k "$PGHOST" "$@"

@@ -13,7 +13,7 @@ from itertools import chain
 from sloth.applications.application import Application
 from sloth.applications.commands import spell_for_run
 from sloth.applications.dump import DumpLoader, detect_format, refuse_dump
-from sloth.applications.postgres import CONTAINER
+from sloth.applications.postgres import AS_OWNER, CONTAINER
 from sloth.cli.app.namespaced import NO_ACCESS, Access
 from sloth.cli.app.pods import find_app, run_attached
 from sloth.cli.kube.target import KubeTarget
@@ -36,14 +36,14 @@ def open_database(
         raise UsageError("addons/not-installed", f"{app.name} has no `database`", hint="sloth addons show app")
     pod = f"statefulset/{database}"
     if arguments or not sys.stdin or sys.stdin.isatty():
-        return run_attached(target, pod, CONTAINER, ["psql", *arguments])
+        return run_attached(target, pod, CONTAINER, [*AS_OWNER, "psql", *arguments])
     blocks = _read_stdin()
     head = next(blocks, b"")
     if not head.strip():
         raise refuse_dump("stdin is empty", "The command that writes it may have failed.")
     if kind := detect_format(head):
         return _load(app, target, kind, chain([head], blocks), yes=yes)
-    command = ["psql", "--set=ON_ERROR_STOP=1", "--file=-"]
+    command = [*AS_OWNER, "psql", "--set=ON_ERROR_STOP=1", "--file=-"]
     with target.client() as client, client.start(pod, command, container=CONTAINER, stdin=True) as process:
         for piece in process.feed(chain([head], blocks)):
             stream = sys.stdout if piece.channel == 1 else sys.stderr

@@ -5,7 +5,6 @@ import io
 import re
 import subprocess
 from contextlib import ExitStack
-from types import SimpleNamespace
 
 import pytest
 
@@ -55,12 +54,8 @@ def server(tmp_path_factory):
 
 @pytest.fixture
 def load(server):
-    def execute(_pod, command, *, container, stdin=()):
-        done = subprocess.run(command, input=b"".join(stdin), env=server.env, capture_output=True, check=False)
-        return SimpleNamespace(code=done.returncode, stdout=done.stdout, stderr=done.stderr)
-
     def load(dump, *, drops_tables=False):
-        loader = DumpLoader(SimpleNamespace(exec=execute), "db")
+        loader = DumpLoader(server, "db")
         return loader.replace_database(detect_format(dump), iter([dump]), drops_tables=drops_tables)
 
     server.run("psql", "postgres", "-c", "drop database app with (force)", "-c", "create database app")

@@ -43,7 +43,7 @@ def server(tmp_path_factory):
         eventually(lambda: list(made.volume.glob("18/*/PG_VERSION")))
         made.stop(signal.SIGKILL)
         made.run("flock", made.volume / ".lock", "true")
-        made.start().run("pgbench", "--initialize", "--init-steps=dtGp")
+        made.start().run("pgbench", "--initialize", "--init-steps=dtGp", PGUSER="postgres")
         yield made
 
 
@@ -70,12 +70,12 @@ def test_backup_amid_writes_opens_with_the_password_of_another_cluster(server, s
     restored = Postgres(unpack_copy(shop, copy), stack, password)
     restored.run("chmod", "-R", "g+rwXs", restored.volume)  # as the kubelet does for fsGroup
     restored.start()
-    assert restored.run("psql", "-h", "127.0.0.1", "-Atc", BALANCED, PGPASSWORD=password) == "t"
+    assert restored.run("psql", "-h", "127.0.0.1", "-Atc", BALANCED, PGUSER="postgres", PGPASSWORD=password) == "t"
     assert int(restored.ask(COUNT)) >= confirmed and restored.ask("show server_encoding") == "UTF8"
     assert "alter role" not in restored.log.read_text()
     restored.run("pg_amcheck", "--install-missing", "--heapallindexed", "--schema=public")
     with pytest.raises(AssertionError, match="password authentication failed"):
-        restored.run("psql", "-h", "127.0.0.1", PGPASSWORD="first")
+        restored.run("psql", "-h", "127.0.0.1", PGUSER="postgres", PGPASSWORD="first")
 
 
 def test_dump_fills_an_empty_database_as_the_steps_for_another_major_say(server):

@@ -2,11 +2,13 @@
 
 import json
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from sloth.applications.build import Build
 from sloth.applications.marker import render_marker
+from sloth.applications.postgres import render_database
 from sloth.applications.stopping import stop_pods
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
@@ -226,8 +228,30 @@ def test_pods_of_an_earlier_release_stay_until_their_next_image(app, monkeypatch
     assert read_images(app) == {f"shop:2@{ONE}"}
 
 
-def test_new_scripts_restart_no_database(app, monkeypatch):
+def test_extensions_are_created_before_the_migration_and_restart_no_database(app, monkeypatch):
+    app.deploy()
+    server, migrations = app.read()["statefulsets", f"{app.name}-db"], len(app.runner.ran["served"])
+    seen = []
+
+    def execute(_client, pod, command, namespace, *, container):
+        seen.append((pod, namespace, len(app.runner.ran["served"])))
+        return SimpleNamespace(code=int("vektor" in command[-1]), stderr=b"ERROR: not available")
+
+    monkeypatch.setattr(type(app.client), "exec", execute)
+    with pytest.raises(SlothError, match="cannot create its extensions"):
+        app.deploy(image="shop:2", database={"extensions": ["vektor"]})
+    assert "extensions" not in app.client.get("configmaps", f"{app.name}-db", app.name)["data"]
+    app.deploy(image="shop:2", database={"extensions": ["vector"]})
+    assert seen == [(f"statefulset/{app.name}-db", app.name, migrations)] * 2
+    assert (app.read()["statefulsets", f"{app.name}-db"], len(app.runner.ran["served"])) == (server, migrations + 1)
+
+
+def test_new_scripts_and_another_superuser_restart_no_database(app, monkeypatch):
+    def render_released(*arguments):
+        return json.loads(json.dumps(render_database(*arguments)).replace("sloth_admin", "postgres"))
+
     with monkeypatch.context() as released:
+        released.setattr("sloth.applications.app.render_database", render_released)
         released.setattr("sloth.applications.postgres.read_scripts", lambda: {"start": "exec postgres"})
         app.deploy(volume="/data")
     before = app.read()

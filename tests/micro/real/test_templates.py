@@ -7,6 +7,7 @@ import subprocess
 import pytest
 import yaml
 
+from sloth.applications import postgres
 from sloth.applications.domain import render_domain
 from sloth.catalogue.folder import addon
 from sloth.config.assemble import values_schema
@@ -63,6 +64,7 @@ def addons(client):
     [
         ('deploy.domain = "https://shop.test"', "without `https://`"),
         ("deploy.namespaces.other.database.version = 9", "database.version"),
+        ('deploy.database.extensions = ["a; drop"]', "database.extensions"),
         ('deploy.database = "postgres://me:hunter2@db"', "name of a database"),
         (JOB.replace("0 3 * * *", "daily"), "five fields"),
         (JOB.replace("jobs.tidy", f"jobs.{'a' * 50}"), "52 characters"),
@@ -173,6 +175,23 @@ def test_the_database_comes_first_and_its_data_outlasts_everything(shop, client,
     shop.json("undeploy", "--yes")
     assert [*client.list("statefulsets", shop.name), *client.list("services", shop.name)] == []
     assert read_kept() == kept
+
+
+def test_a_database_keeps_its_superuser_and_gets_extensions_without_a_restart(shop, client, monkeypatch):
+    name, render, created = f"{shop.name}-db", postgres.render_database, []
+    write(shop, DATABASE)
+    with monkeypatch.context() as released:
+        released.setattr(
+            postgres, "render_database", lambda *given: json.loads(json.dumps(render(*given)).replace("sloth_admin", "postgres"))
+        )
+        shop.deploy()
+    server = client.get("statefulsets", name, shop.name)
+    monkeypatch.setattr(database, "wait_ready", lambda *_, **__: None)
+    monkeypatch.setattr(postgres, "create_extensions", lambda objects, _: created.extend(objects))
+    write(shop, 'deploy.database.extensions = ["vector"]')
+    shop.deploy()
+    assert client.get("statefulsets", name, shop.name)["spec"] == server["spec"]
+    assert 'if not exists "vector"' in str(created)
 
 
 def test_jobs_follow_the_pods_that_serve(shop, client, monkeypatch):

@@ -85,7 +85,7 @@ def deploy(release: Release, *, dry_run: bool, yes: bool, wait: float, lose_even
         seconds = stretched(wait or _MIGRATION_SECONDS)
         if release.settings.own_database is not None:
             proposal = _compare_again(release, target, home, objects, changes)
-            database.start_database(release, target, home, proposal, seconds if wait or job else 0)
+            database.start_database(release, target, home, proposal, seconds, waits=bool(wait or job))
         migration.apply(seconds, user.notify)
         if missing or job or home.database:
             proposal = _compare_again(release, target, home, objects, changes)
@@ -195,7 +195,7 @@ def _create_objects(
         home = replace(home, gateway_namespace=shared.namespace, gateway_mark="1")
     if not shared and "envoy" not in home.images:
         home = replace(home, gateway_mark="")
-    templated = [*database.create_database(release, home), *ingress.create_ingress(release, home)]
+    templated = [*database.fit_database(release, target, home), *ingress.create_ingress(release, home)]
     if "envoy" not in home.images:
         if shared and shared.settings and release.project.gateway and shared.project != release.project.name:
             release.options.user.warn(f"the gateway belongs to {shared.project}, whose [tool.sloth.micro.gateway] counts there")

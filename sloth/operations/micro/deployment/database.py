@@ -46,6 +46,12 @@ def create_database(release: Release, home: Home, *, is_exported: bool = False) 
     return objects
 
 
+def fit_database(release: Release, target: Target, home: Home) -> list[Object]:
+    """Return the objects of the project's own database, so that a running server does not restart needlessly."""
+    objects = create_database(release, home)
+    return objects and postgres.without_restarts(objects, target.find("statefulsets", home.database, home.namespace))
+
+
 def add_database_gate(job: Object, home: Home) -> None:
     """Let an exported migration wait for the database, which other tools create at the same time."""
     if home.database:
@@ -74,17 +80,21 @@ def create_password(target: Target, project: str, namespace: str, database: str)
     postgres.create_password(database, namespace, target.client, {PROJECT_LABEL: project})
 
 
-def start_database(release: Release, target: Target, home: Home, proposal: Proposal, seconds: float) -> None:
-    """Apply the database's part of a plan, and wait for it. A server that does not start goes back. Raises SlothError."""
+def start_database(release: Release, target: Target, home: Home, proposal: Proposal, seconds: float, *, waits: bool) -> None:
+    """Apply the database's part of a plan, wait for it, and create its extensions. Raises SlothError.
+
+    A server that does not start goes back. Without `waits`, only extensions are a reason to wait.
+    """
     say, manifests = release.options.user.notify, target.client.manifests
     create_password(target, home.project, home.namespace, home.database)
     changes = [each for each in proposal.changes if each.object and _is_part(each.object)]
     members = {each.key: each for each in (*proposal.plan.before, *manifests.apply(with_changes(proposal, changes)))}
-    if not seconds:
+    if not (waits or (release.settings.own_database or {}).get("extensions")):
         return
     say(Activity(f"waiting for {home.database}"))
     try:
         wait_ready(target.client, home.project, home.namespace, [home.database], seconds=seconds, say=say)
+        postgres.create_extensions(create_database(release, home), target.client)
     except (SlothError, KeyboardInterrupt):
         if reversals := _list_reversals(changes):
             manifests.apply(replace(proposal, plan=replace(proposal.plan, changes=reversals, before=tuple(members.values()))))
