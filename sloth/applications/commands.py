@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Callable, Sequence
 
 from sloth.files.interpolation import DOLLAR, TextError
+from sloth.model.secret import MASK
 
 _PART = re.compile(r"""'[^']*'|"(?:\\.|[^"\\])*+"|\\.|[^'"\\]+""", re.DOTALL)
 _HOLE = "\0"  # stands for `$$` or a reference while the line is examined
@@ -24,6 +25,8 @@ def split_line(line: str, resolve: Callable[[str], str], reveal: Callable[[str],
 
     `resolve` replaces a reference, with a placeholder for each secret. `reveal` replaces those placeholders.
     """
+    if line == MASK:  # `sloth addons show` hides a command that has a secret
+        return [line]
     line = line.strip(" \t\r\n")
     masked, references = DOLLAR.sub(_HOLE, line), (found[0] for found in DOLLAR.finditer(line))
     if _PART.sub("", masked):

@@ -117,10 +117,12 @@ def _find_problems(entry: AddonSpec, secrets: Secrets) -> dict[Place, TextError]
             place = (*process, "env") if own.get("env") else ("env",)
             return {place: TextError(f"exceeds the limit of {_MAX_COUNT} variables", "move variables to the `envFile`")}
         for place, resolve in _list_texts(entry, variables, process, own):
+            if place in problems:  # an earlier process has the same text
+                continue
             try:
                 text = "".join(resolve())
             except TextError as error:
-                problems.setdefault(place, error)
+                problems[place] = error
                 continue
             stored = json.dumps(escape(text), ensure_ascii=False).encode()
             room -= _ITEM_BYTES + len(place[-1]) + max(len(stored), variables.measure(text))

@@ -3,11 +3,15 @@
 import base64
 import json
 import secrets
+from dataclasses import replace
 
 import pytest
 
+from sloth.applications.application import Application
+from sloth.cli.app.one_off import _render_job
 from sloth.cluster.up_action import bring_up
 from sloth.errors import SlothError
+from sloth.kube import Client
 from sloth.operations.addons.actions import plan_addons
 from tests.kube.addons.containers import start
 from tests.kube.addons.test_verbs import up
@@ -52,7 +56,10 @@ def test_value_that_was_literal_changes_only_with_consent(app):
 
 def test_reference_follows_its_variable_and_needs_no_env_file_on_this_computer(app):
     app.deploy(env={"A": "a"})
-    app.deploy(env={"A": "${TOKEN}:${Z}", "Z": {"database": "password"}})
+    app.deploy(env={"A": "${TOKEN}:${Z}", "Z": {"database": "password"}}, entrypoint=["init", "$TOKEN"], command="serve")
+    with Client(replace(app.client.connection, namespace=app.name)) as client:
+        job = _render_job(Application(name=app.name, namespace=app.name), ["echo", "$TOKEN"], client, tty=False)
+    assert job["spec"]["template"]["spec"]["containers"][0]["command"] == ["init", "$(TOKEN)", "echo", "$$TOKEN"]
     container = app.read()["deployments", app.name]["template"]["spec"]["containers"][0]
     assert start(container, {"TOKEN": "first-token"})[0]["A"] == "first-token:db-password"
     (app.world.directory / "production.env").unlink()
@@ -64,7 +71,7 @@ def test_reference_follows_its_variable_and_needs_no_env_file_on_this_computer(a
 
 
 def test_variables_at_their_limits_are_deployed(app):
-    app.write(env={f"A{number}": secrets.token_hex(50) for number in range(990)})
+    app.write(env={f"A{number}": "word " * 2500 for number in range(10)})
     lines = [f"B{number}={secrets.token_urlsafe(98_000)}\n" for number in range(4)]
     (app.world.directory / "production.env").write_text("".join(lines))
     assert up(app.world)["changed_addons"] == [app.name]

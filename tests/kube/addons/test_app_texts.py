@@ -150,6 +150,11 @@ def test_manifests_show_references_that_the_env_file_decides(sloth):
     assert "value: $(KEY)" in shown and "value: fast" in shown and "https://a:$(KEY)@b" in shown and "plum" not in shown
 
 
+def test_manifests_hide_a_command_with_a_secret(sloth):
+    done = sloth([app(command="run --password=plum-Harbour-71 --now")], "addons", "show", "shop", "--manifests")
+    assert done.exit_code == 0 and "plum" not in done.output
+
+
 @pytest.mark.parametrize(
     ("text", "told"),
     [
