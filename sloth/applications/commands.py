@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from sloth.files.interpolation import DOLLAR, TextError
 from sloth.model.secret import MASK
 
-_PART = re.compile(r"""'[^']*'|"(?:\\.|[^"\\])*+"|\\.|[^'"\\]+""", re.DOTALL)
+_PART = re.compile(r"""'[^']*'|"(?>\\.|[^"\\])*+"|\\.|[^'"\\]+""", re.DOTALL)
 _HOLE = "\0"  # stands for `$$` or a reference while the line is examined
 _NEEDS_SHELL = re.compile(r"[`&|;<>]|\$\(|\A\w+=")
 _ONE_PROGRAM = re.compile(r"\A((?>\w+=[^\s'\"`(\\&|;]* +)*+)(?!(?:exec|eval|exit|\.) )([-\w./]+(?: [^&|;\n]*)?)\Z")

@@ -13,10 +13,10 @@ from dotenv.variables import Variable, parse_variables
 from sloth.errors import ConfigError
 from sloth.files.interpolation import MAX_VARIABLES_BYTES, TextError, UnsetError, add_size, interpolate, require_size
 
-_SINGLE_QUOTED = re.compile(r"[^=]*=\s*'((?:\\.|[^'\\])*+)'", re.DOTALL)
+_SINGLE_QUOTED = re.compile(r"[^=]*=\s*'((?>\\.|[^'\\])*+)'", re.DOTALL)
 # Shells, Compose and dotenv libraries read the following forms differently.
 _UNCLEAR_DOLLAR = re.compile(r"\\\$|\$[$(]")
-_UNCLEAR_ESCAPE = re.compile(r"""[^=]*=\s*"(?:\\[^'0]|[^"\\])*+\\""")
+_UNCLEAR_ESCAPE = re.compile(r"""[^=]*=\s*"(?>\\[^'0]|[^"\\])*+\\""")
 _UNCLEAR_COMMENT = re.compile(r"""[^=]*=(?:[ \t]++#|[ \t]*+(?!["'])(?:(?! #).)*?\t#)""")
 _QUOTE_DOLLAR = "put a value with a literal `$` into single quotes, and write one `$` there for each `$$` of a Compose file"
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 MAX_VARIABLE_BYTES = 128 << 10  # Linux starts no process with a longer variable or argument, including the final NUL
 MAX_VARIABLES_BYTES = 512 << 10  # together, because a Secret or ConfigMap holds 1 MiB
 _NAME = "[A-Za-z_][A-Za-z0-9_]*+"
-_DEFAULT = r"(?:\$\$|\$\{(?:\$\$|\$\{[^{}\n]*+\}|[^{}\n])*+\}|[^{}\n])*+"  # with two further levels of references
+_DEFAULT = r"(?>\$\$|\$\{(?>\$\$|\$\{[^{}\n]*+\}|[^{}\n])*+\}|[^{}\n])*+"  # with two further levels of references
 DOLLAR = re.compile(
     rf"\$\$|\$(?P<bare>{_NAME})|\$\{{(?:(?P<name>{_NAME})(?:(?P<operator>:?[-+?])(?P<word>{_DEFAULT}))?\}})?",
 )
