@@ -77,6 +77,10 @@ values:
       description: Class of the Ingresses through which names are proved.
       pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
       default: traefik
+    skipSelfCheck:
+      type: boolean
+      description: Whether the issuer `acme` skips its own request for a name, which fails behind a router without NAT loopback. Needs v1.21.
+      default: false
     dnsToken:
       description: Token of your DNS service. With it, there is a ClusterIssuer `acme-dns`, which proves names by DNS, also wildcards.
       secret: true

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from sloth.applications.issuance import has_issuer, read_issuance
 from sloth.applications.parts import render_part
 from sloth.catalogue.folder import APP
 from sloth.catalogue.placement import look_up
 from sloth.catalogue.source import Object
 from sloth.errors import KubernetesError
+from sloth.kube.threads import sleep
 from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
@@ -19,11 +22,7 @@ if TYPE_CHECKING:
 TRAEFIK, CERT_MANAGER = "traefik", "cert-manager"
 ACME, ACME_DNS, PRIVATE = ISSUERS = ("acme", "acme-dns", "private")  # the ClusterIssuers of the addon cert-manager
 PRIVATE_DOMAINS = ("home.arpa", "internal", "lan", "local", "localhost", "test")  # no public authority signs these
-_CERTIFICATES = "certificates.cert-manager.io"
-_CHALLENGES = "challenges.acme.cert-manager.io"
-_UNRESOLVED = re.compile(r"lookup (\S+)(?: on \S+)?: no such host")  # Go's net.DNSError
 _ISSUING_SECONDS = 120.0
-_ISSUER_ANNOTATION = "cert-manager.io/cluster-issuer"
 
 
 def list_domains(values: Mapping[str, Any]) -> list[str]:
@@ -172,25 +171,16 @@ def list_addresses(ingress: Object) -> set[str]:
 def await_certificate(ingress: Object, client: Client) -> str:
     """Wait for the certificate of a site. Return why it has none yet, or "": its DNS record may come later."""
     namespace, tls = ingress["metadata"]["namespace"], ingress["spec"]["tls"][0]
-    if _ISSUER_ANNOTATION not in ingress["metadata"].get("annotations", {}):
+    if not has_issuer(ingress):
         return _check_own_certificate(tls["secretName"], namespace, client)
-
-    def is_issued(certificate: Mapping[str, Any]) -> bool:
-        conditions = (certificate.get("status") or {}).get("conditions") or ()
-        states = [(each["type"], each["status"], each.get("observedGeneration")) for each in conditions]
-        has_names = set(tls["hosts"]) <= set(certificate["spec"].get("dnsNames", ()))
-        return has_names and ("Ready", "True", certificate["metadata"]["generation"]) in states
-
-    def is_settled(certificate: Mapping[str, Any]) -> bool:
-        return is_issued(certificate) or _lacks_dns_record(tls["hosts"], namespace, client)
-
-    seconds = stretched(_ISSUING_SECONDS)
-    try:
-        client.wait(_CERTIFICATES, tls["secretName"], namespace, until="create", seconds=seconds)
-        (certificate,) = client.wait(_CERTIFICATES, tls["secretName"], namespace, until=is_settled, seconds=seconds)
-    except KubernetesError:
-        return _explain_missing(ingress, client)
-    return "" if is_issued(certificate) else _explain_missing(ingress, client)
+    end = time.monotonic() + stretched(_ISSUING_SECONDS)
+    while (issuance := read_issuance(ingress, client)) and not issuance.is_renewal:
+        if issuance.is_unknown:
+            return f"{', '.join(tls['hosts'])}: {issuance.explanation}"
+        if issuance.is_blocked or time.monotonic() > end:
+            return f"{', '.join(tls['hosts'])} has no certificate yet: {issuance.explanation}"
+        sleep(1)
+    return ""
 
 
 def _check_own_certificate(secret: str, namespace: str, client: Client) -> str:
@@ -199,22 +189,3 @@ def _check_own_certificate(secret: str, namespace: str, client: Client) -> str:
         return ""
     command = f"sloth kube create secret tls {secret} --cert FILE --key FILE --namespace {namespace}"
     return f"the Secret {secret} with its certificate and key does not exist yet\n{command}"
-
-
-def _lacks_dns_record(domains: Sequence[str], namespace: str, client: Client) -> bool:
-    """Return whether cert-manager's self check says that one of the names does not resolve."""
-    try:
-        reasons = [(each.get("status") or {}).get("reason", "") for each in client.list(_CHALLENGES, namespace)]
-    except KubernetesError:  # a member's role may not include Challenges
-        return False
-    return any(name in domains for reason in reasons for name in _UNRESOLVED.findall(reason))
-
-
-def _explain_missing(ingress: Object, client: Client) -> str:
-    meta = ingress["metadata"]
-    lines = [f"{', '.join(ingress['spec']['tls'][0]['hosts'])} has no certificate yet; cert-manager keeps trying"]
-    if meta["annotations"].get(_ISSUER_ANNOTATION) == ACME:
-        status = client.get("ingresses", meta["name"], meta["namespace"]).get("status") or {}
-        addresses = [each.get("ip") or each.get("hostname") for each in status.get("loadBalancer", {}).get("ingress", ())]
-        lines.append(f"its DNS record must lead to port 80 of {' or '.join(addresses) or 'the ingress controller'}")
-    return "\n".join([*lines, f"sloth kube describe clusterissuers,certificates,challenges --namespace {meta['namespace']}"])

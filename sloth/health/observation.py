@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from sloth.applications.issuance import Issuance
 from sloth.health.tally import Tally
 from sloth.model.finding import Finding, Part
 from sloth.model.record import FailedDeploy
@@ -47,6 +48,7 @@ class Site:
     tally: Tally | None = None  # None if the controller has no counters
     own_secret: str = ""  # the Secret of a certificate that the user supplies
     is_renewal_planned: bool = False  # cert-manager's time for it has not come yet
+    issuance: Issuance | None = None  # why cert-manager has not issued or renewed the certificate
 
     @property
     def url(self) -> str:

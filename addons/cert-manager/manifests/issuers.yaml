@@ -19,6 +19,7 @@ spec:
             podTemplate:
               spec:
                 securityContext: {runAsNonRoot: true, runAsUser: 1000, seccompProfile: {type: RuntimeDefault}}
+        waitInsteadOfSelfCheck: {sloth.dev/if: "${values.skipSelfCheck}", value: 30s}  # for the solver's pod to start
 ---
 apiVersion: v1
 kind: Secret

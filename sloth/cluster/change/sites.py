@@ -9,6 +9,7 @@ from time import sleep, time
 
 from sloth.applications.application import Application
 from sloth.catalogue.ingress import list_balanced_addons, list_ingress_addons, list_transient_addresses, publishes_balancer
+from sloth.cluster.change.certificates import retry_certificates
 from sloth.cluster.change.public_route import PublicRoute, check_public_route
 from sloth.cluster.change.result import Result, SiteAddress
 from sloth.cluster.ingress_balancer import await_ingress_balancer, read_ingress_balancer
@@ -33,10 +34,10 @@ def finish_up(context: RunContext, result: Result, *, waits: bool) -> Result:
     """Add the addresses and the errors of the load balancer and the sites to the result. Raises SlothError."""
     refusal = await_ingress_balancer(context, result.cluster) if waits else None
     result = replace(result, site_errors=[refusal] if refusal else [])
-    return _with_addresses(context, result) if context.options.dry_run is None else result
+    return _with_addresses(context, result, retries=waits) if context.options.dry_run is None else result
 
 
-def _with_addresses(context: RunContext, result: Result) -> Result:
+def _with_addresses(context: RunContext, result: Result, *, retries: bool) -> Result:
     """Add the sites and the load balancer to the result.
 
     Only a site that has not worked since its last change, or since a change of its ingress controller, fails the command.
@@ -55,6 +56,8 @@ def _with_addresses(context: RunContext, result: Result) -> Result:
     judged = changed & awaited
     rerouted = awaited if changed.intersection(list_ingress_addons(cluster.spec)) else set()
     observed = _observe_settled(context, cluster, judged, rerouted)
+    if retries and (retried := retry_certificates(context, replace(result, cluster=cluster), observed)):
+        observed = _observe_settled(context, cluster, {*judged, *retried}, rerouted)
     local = (find_local_ingress(context) or {}).get("https", "") if observed and not context.is_managed else ""
     stopped = _list_stopped(cluster)
     transient = list_transient_addresses(cluster)

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.applications.domain import name_in_traefik, name_issued_secret
 from sloth.applications.going_back import read_database
+from sloth.applications.issuance import has_issuer, read_issuance
 from sloth.applications.journal import JOURNAL_LABEL, LOCK_SECONDS, Journal, parse_journal
 from sloth.applications.pods import get_container, list_live_pods
 from sloth.catalogue.render import LABEL
@@ -184,6 +185,8 @@ class ApplicationObserver:
         secret = next((text(each, "secretName") for each in parts(ingress["spec"], "tls")), "")
         if secret != name_issued_secret(ingress["metadata"]["name"]):
             site = replace(site, own_secret=secret)
+        if has_issuer(ingress) and not self._has_lasting_certificate(site, visit):
+            site = replace(site, issuance=read_issuance(ingress, self._client))
         if not isinstance(visit, Visit):
             return site, visit
         site = replace(site, visit=visit, is_renewal_planned=self._is_renewal_planned(ingress, visit))
@@ -202,6 +205,10 @@ class ApplicationObserver:
             page = advance_front_page(page, visit.status, counts, mixed=mixed, has_health=_has_health(deployment))
             visit = replace(visit, failure=f"refuses requests with {visit.status}" if page.refusal else "")
         return replace(site, visit=visit, tally=replace(tally, front_page=page)), ""
+
+    def _has_lasting_certificate(self, site: Site, visit: Visit | str) -> bool:
+        served = visit.certificate if isinstance(visit, Visit) else None
+        return bool(served and all(map(served.covers, site.domains)) and served.expires - self._now > WARNING_DAYS * DAY)
 
     def _tally(self, deployment: Map, pods: Sequence[IngressPod], counts: Mapping[str, Mapping[int, int]], visit: Visit) -> Tally:
         meta, revision = deployment["metadata"], _identify_version(deployment)

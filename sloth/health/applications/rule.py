@@ -132,18 +132,25 @@ def _describe_share(tally: Tally) -> str:
 
 def _check_certificate(name: str, namespace: str, site: Site, now: float) -> Iterator[Finding]:
     certificate = site.visit.certificate if site.visit else None
+    issuance = site.issuance
+    why = f": {issuance.explanation}" if issuance else ""
+    source = f"secret {site.own_secret}" if site.own_secret else "certificates,challenges"
+    hint = "sloth up" if issuance and issuance.has_failed else f"sloth kube describe {source} --namespace {namespace}"
+    about = Part("Ingress", namespace, name)
+    if certificate:
+        uncovered = [domain for domain in site.domains if not certificate.covers(domain)]
+    else:
+        uncovered = list(site.domains) if issuance and not (issuance.is_renewal or issuance.is_unknown) else []
+    if uncovered:
+        summary = f"there is no certificate for {', '.join(uncovered)}{why}"
+        yield replace(
+            warning(AREA, name, summary, hint, code="site-certificate-missing"), about=about, brief="Has no certificate"
+        )
     if certificate is None:
         return
-    source = f"secret {site.own_secret}" if site.own_secret else "certificates,challenges"
-    hint, about = f"sloth kube describe {source} --namespace {namespace}", Part("Ingress", namespace, name)
     days = (certificate.expires - now) / DAY
-    if uncovered := [domain for domain in site.domains if not certificate.covers(domain)]:
-        missing = warning(
-            AREA, name, f"there is no certificate for {', '.join(uncovered)}", hint, code="site-certificate-missing"
-        )
-        yield replace(missing, about=about, brief="Has no certificate")
     if days < WARNING_DAYS and not site.is_renewal_planned:
         end = "has expired" if days < 0 else f"expires in {pluralize(max(1, round(days)), 'day')}"
-        summary = f"the certificate of {site.domains[0]} {end}"
+        summary = f"the certificate of {site.domains[0]} {end}{why}"
         ending = (critical if days < CRITICAL_DAYS else warning)(AREA, name, summary, hint, code="site-certificate-expiring")
         yield replace(ending, about=about, brief=f"Certificate {end}")

@@ -27,6 +27,7 @@ from sloth.operations.micro.deployment import (
     subscriptions,
 )
 from sloth.operations.micro.deployment.broker import name_mover, name_plain
+from sloth.operations.micro.deployment.exposure import choose_service_type
 from sloth.operations.micro.deployment.key import keep_login_key, trust_own_key
 from sloth.operations.micro.deployment.migration import Migration, create_job
 from sloth.operations.micro.deployment.policies import refuse_unprotected_trust
@@ -99,7 +100,7 @@ def deploy(release: Release, *, dry_run: bool, yes: bool, wait: float, lose_even
         _clean_up(target, name, delivery, changes)
         outcome = _report(release, target, data)
         if wait:
-            _await_address(release, target, objects, data["address"])
+            _await_address(release, target, objects, changes, data["address"])
     return outcome
 
 
@@ -110,9 +111,9 @@ def _clean_up(target: Target, project: str, delivery: Delivery, changes: Sequenc
         target.open_port(None)
 
 
-def _await_address(release: Release, target: Target, objects: Sequence[Object], address: str) -> None:
+def _await_address(release: Release, target: Target, objects: Sequence[Object], changes: Sequence[Object], address: str) -> None:
     if release.settings.domain:
-        ingress.await_certificates(release, target, objects)
+        ingress.await_certificates(release, target, objects, changes)
     elif address and not wait_for_answer(address):
         release.options.user.warn(f"{address} does not respond from this machine yet")
 
@@ -202,7 +203,7 @@ def _create_objects(
         trusted = shared.settings if shared and shared.settings and not settings.jwt else settings
         return [*keys, *create_services(release, home, create_environment(release, home, trusted)), *templated], shared
     settings, key = (settings, []) if settings.jwt else trust_own_key(target, home, settings)
-    kind = release.settings.service_type or ("NodePort" if target.is_local else "LoadBalancer")
+    kind = choose_service_type(release, target)
     services = create_services(release, home, create_environment(release, home, settings))
     own = gateway.create_gateway(home, settings, release.settings.gateway_replicas, kind, is_local=target.is_local)
     return [*keys, *services, *key, *own, *templated], gateway.Installed(home.project, home.namespace, settings)

@@ -12,6 +12,7 @@ from msgspec import structs
 
 from sloth.applications import domain
 from sloth.applications.domain import ACME, ACME_DNS, CERT_MANAGER, PRIVATE, TRAEFIK
+from sloth.applications.issuance import is_requested_by, restart_issuance
 from sloth.catalogue.folder import addon
 from sloth.errors import ConfigError, UsageError
 from sloth.kube.wire import Object
@@ -74,10 +75,12 @@ def refuse_taken_domains(target: Target, objects: Sequence[Object]) -> None:
         unless_forbidden(partial(domain.refuse_taken_domains, ingress, target.client))
 
 
-def await_certificates(release: Release, target: Target, objects: Sequence[Object]) -> None:
-    """Wait for the domain's certificate, and warn if it does not come. Raises ApiError."""
+def await_certificates(release: Release, target: Target, objects: Sequence[Object], changes: Sequence[Object]) -> None:
+    """Restart an attempt that failed earlier, wait for the certificate, and warn if it is not issued. Raises ApiError."""
     for ingress in (each for each in objects if each["kind"] == "Ingress"):
         release.options.user.notify(Activity("waiting for the certificate"))
+        if not is_requested_by(changes):
+            unless_forbidden(partial(restart_issuance, ingress, target.client))
         if missing := domain.await_certificate(ingress, target.client):
             release.options.user.warn(missing)
 
