@@ -32,7 +32,10 @@ def encode_answer(action: Action, context: Context, codec: Codec, value: Any) ->
     if action.returns is File:
         described = write_file_headers(value) | {"x-content-type-options": "nosniff"}
         own = dict(context.answer_headers)
-        return [encode_header(name, text) for name, text in described.items() if name.encode() not in own], value.content
+        headers = [encode_header(name, text) for name, text in described.items() if name.encode() not in own]
+        if not value.trusted:  # browsers apply every policy, so a middleware's own policy does not lift the sandbox
+            headers.append((b"content-security-policy", b"sandbox"))
+        return headers, value.content
     headers.append((b"content-type", codec.media_type.encode()))
     try:
         return headers, codec.encode(action.shape(value))

@@ -182,7 +182,7 @@ def _check_setting(name: str, value: Any) -> str:
         return "takes a number"
     if name == "threads_per_handler" and not (isinstance(value, int) and value > 0):
         return "takes a whole number above 0"
-    if name == "forward_token" and not isinstance(value, int):
+    if name == "forward_token" and not isinstance(value, int | None):
         return "takes True or False"
     return ""
 

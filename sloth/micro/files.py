@@ -14,15 +14,19 @@ _MEDIA_TYPE = re.compile(r"[\w.+-]+/[\w.+-]+( *;([ -~]*[!-~])?)?", re.ASCII)
 
 
 class File:
-    """Content with its media type. In a request, `media_type` and `name` are what the caller claims."""
+    """Content with its media type. In a request, `media_type` and `name` are what the caller claims.
+
+    Browsers run no script of a returned file, unless the file is `trusted`, such as a page that belongs to the project.
+    """
 
     # Not a dataclass, which msgspec would write into JSON.
-    __slots__ = ("content", "media_type", "name")
+    __slots__ = ("content", "media_type", "name", "trusted")
 
-    def __init__(self, content: bytes, media_type: str = BINARY, name: str = "") -> None:
+    def __init__(self, content: bytes, media_type: str = BINARY, name: str = "", *, trusted: bool = False) -> None:
         self.content = content
         self.media_type = media_type
         self.name = name
+        self.trusted = trusted
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, File) and all(getattr(self, name) == getattr(other, name) for name in File.__slots__)

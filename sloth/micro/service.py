@@ -28,7 +28,7 @@ class Service:
     max_body_bytes: ClassVar[int] = 4 * 1024 * 1024  # also of one message in a stream
     threads_per_handler: ClassVar[int] = 40  # calls of one `def` handler that run at once
     pass_headers: ClassVar[Sequence[str]] = ()  # passed on to other services, besides context.PASSED_HEADERS
-    forward_token: ClassVar[bool] = True  # whether its clients pass on the Authorization header of the request in hand
+    forward_token: ClassVar[bool | None] = None  # whether its clients pass on the caller's token; None: unless given a URL
     service_codecs: ClassVar[Sequence[Codec]] = CODECS  # the first is the default
     service_login: ClassVar[Login | None] = None  # where its callers send their tokens
     service_guards: ClassVar[Sequence[Guard]] = ()  # for every route, after those of the bases

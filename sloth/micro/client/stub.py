@@ -25,9 +25,10 @@ def create_client(service: type[S], url: str | Sequence[str] = (), **options: Un
     if not (options.get("timeout", 1) > 0 and options.get("retries", 0) >= 0):
         raise ValueError("a client needs timeout > 0 and retries >= 0")
     target = Target(service, [url] if isinstance(url, str) else url, options)
+    forward_token = not url if service.forward_token is None else service.forward_token
     client: S = object.__new__(_create_class(cast(Any, service)))
     vars(client)["_methods"] = {
-        action.name: Method(target, action, options, forward_token=service.forward_token) for action in service.actions()
+        action.name: Method(target, action, options, forward_token=forward_token) for action in service.actions()
     }
     return client
 

@@ -107,18 +107,13 @@ def test_the_store_grows_only_after_its_volume(shop, client):
     assert has_claim(client, shop)
 
 
-def test_the_old_server_stays_untouched_until_asked_and_until_its_last_pod_is_gone(shop, client):
+def test_the_old_server_stays_untouched_until_its_last_pod_is_gone(shop, client):
     old, mover = f"nats-{shop.name}", f"event-mover-{shop.name}"
     shop.write("deploy.jetstream = false")
     shop.deploy()
     pod = client.get("deployments", "orders", shop.name)["spec"]["template"]
     shop.write()
-    assert "jetstream = true" in " ".join(shop.run("deploy", "--registry", f"{shop.registry}/team", "--wait", "0").output.split())
-    assert (read_url(client, shop), has_claim(client, shop)) == (f"nats://{old}:4222", False)
-
-    shop.write("deploy.jetstream = true")
     assert shop.deploy("--registry", f"{shop.registry}/other")["broker"] == "moving"
-    shop.write()  # a colleague's older checkout continues the move
     assert shop.deploy()["broker"] == "moving"
     assert client.get("deployments", old, shop.name)["metadata"]["generation"] == 1
 
@@ -144,7 +139,9 @@ def test_a_chart_cannot_skip_the_move_and_helm_never_deletes_the_claim(shop, cli
         shop.run("deploy", "--chart", "chart")
         return run_helm("upgrade", "--install", "shop", "chart", "--create-namespace")
 
-    assert install("deploy.jetstream = false") == install("") == ""
+    assert install("deploy.jetstream = false") == ""
+    shop.write(JWT)
+    assert shop.json("deploy", "--chart", "chart", code=10)["code"] == "micro/export-undecided"
     assert 'jetstream = "move"' in install("deploy.jetstream = true")
     assert not has_claim(client, shop)
     assert install('deploy.jetstream = "move"') == install("deploy.jetstream = true") == install("") == ""
@@ -184,7 +181,7 @@ def test_each_suggested_command_names_the_chosen_cluster(shop, client):
     (shop.folder / "shop.py").write_text(ISSUING)
     shop.write("deploy.jetstream = false")
     shop.deploy()
-    shop.write("deploy.jetstream = true")
+    shop.write(test_deploy.EXPORTABLE)
     commands = list_commands("--context", "real")
     assert "event-mover" in str(commands) and all("--context real" in each for each in commands)
     for flag in ("--context", "--cluster", "--kubeconfig"):
@@ -198,7 +195,7 @@ def test_a_server_that_cannot_flush_is_announced_before_it_runs(shop, client, tm
     is_old = "v2.9." in subprocess.check_output([program, "--version"], text=True)
     write_layer(tmp_path / "layer", {"usr/sbin/nats-server": program})
     publish_base(tmp_path, shop.registry, "debian-nats", (tmp_path / "layer").read_bytes())
-    shop.write(JWT + "deploy.jetstream = true")
+    shop.write(JWT + test_deploy.EXPORTABLE)
     settings = shop.folder / "pyproject.toml"
     settings.write_text(settings.read_text().replace("/nats:1", "/debian-nats:1"))
     assert ("NATS 2.9" in shop.run("deploy", "--registry", f"{shop.registry}/team", *words).output) == is_old

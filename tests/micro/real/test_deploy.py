@@ -52,6 +52,7 @@ class Orders(Service):
 """
 TEXT = '{{ fail "text" }} $(HOME)\nsecond line'
 JWT = 'gateway.jwt = {issuer = "https://login.test", audience = "shop", jwks = "https://login.test/keys"}\n'
+EXPORTABLE = 'deploy.jetstream = true\ndeploy.expose = "LoadBalancer"\n'
 STORAGE = {
     "apiVersion": "storage.k8s.io/v1",
     "kind": "StorageClass",
@@ -239,7 +240,7 @@ def test_kind_and_minikube_are_given_whole_archives(shop, client, tmp_path, monk
 
 
 def test_the_chart_is_the_manifests_and_its_values_count(shop, client):
-    shop.write(f"deploy.prefix = '/shop'\ndeploy.env.NOTE = {json.dumps(TEXT)}\n{JWT}")
+    shop.write(f"deploy.prefix = '/shop'\ndeploy.env.NOTE = {json.dumps(TEXT)}\n{JWT}{EXPORTABLE}")
     rendered = list(yaml.safe_load_all(shop.run("deploy", "--render").stdout))
     shop.run("deploy", "--chart", "chart")
     assert shop.json("deploy", "--chart", ".", code=2)["code"] == "micro/deploy-options"
@@ -285,7 +286,7 @@ def test_the_chart_is_the_manifests_and_its_values_count(shop, client):
 
 
 def test_the_export_has_routes_in_place_of_the_gateway(shop):
-    shop.write(JWT)
+    shop.write(JWT + EXPORTABLE)
     objects = list(yaml.safe_load_all(shop.run("deploy", "--render", "gateway-api").stdout))
     assert {"HTTPRoute", "SecurityPolicy", "Deployment"} <= {each["kind"] for each in objects}
     assert [each for each in objects if (each["kind"], each["metadata"]["name"]) == ("Deployment", "sloth-gateway")] == []

@@ -97,6 +97,7 @@ def test_an_owned_prefix_is_announced_and_withdrawn(shop, client):
 def test_an_owner_believes_headers_only_behind_sloths_gateway(shop, client):
     (shop.folder / "shop.py").write_text(CODE + APP)
     settings = test_deploy.JWT + 'owns = { "shop:Orders" = ["/"] }\ndeploy.allow_from = ["ingress"]\n'
+    settings += test_deploy.EXPORTABLE
     shop.write(settings)
     assert "SLOTH_OWNS_PREFIX" in shop.run("deploy", "--render").stdout
     assert "SLOTH_OWNS_PREFIX" not in shop.run("deploy", "--render", "gateway-api").stdout

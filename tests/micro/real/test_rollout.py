@@ -106,7 +106,7 @@ def test_what_another_deploy_adds_during_the_migration_is_not_deleted(shop, clie
 
 def test_a_failed_migration_stops_helm_and_the_pods_of_plain_manifests(shop, client):
     (shop.folder / "shop.py").write_text(ISSUING.replace('"10/s"', '"10/s", limit_by="address"'))
-    shop.write(MIGRATE)
+    shop.write(test_deploy.EXPORTABLE + MIGRATE)
     assert shop.json("deploy", "--render", code=2)["code"] == "micro/no-key"
     assert shop.json("deploy", "--render", "--login-key", "shop.py", code=2)["code"] == "micro/no-key"
     shop.run("deploy", "--chart", "chart", "--login-key", "a.key")
@@ -129,7 +129,7 @@ def test_a_failed_migration_stops_helm_and_the_pods_of_plain_manifests(shop, cli
 
 @pytest.mark.parametrize("words", [[], ["--dry-run"], ["--render"], ["--render", "gateway-api"], ["--chart", "chart"]])
 def test_a_refused_route_fails_every_way_before_any_change(shop, client, words):
-    shop.write(JWT)
+    shop.write(JWT + test_deploy.EXPORTABLE)
     (shop.folder / "shop.py").write_text(CODE.replace("/health", "/healthz"))
     error = shop.deploy(*words, code=10)
     assert (error["code"], "GET /healthz (shop.py:16)" in error["detail"]) == ("micro/routes-refused", True)

@@ -223,7 +223,7 @@ def test_exports_have_the_same_objects_without_the_password(shop, client, addons
     def run_helm(*words):
         return subprocess.run([f"{helm()}/helm", "-n", shop.name, *words], capture_output=True, text=True, check=False)
 
-    write(shop, JWT + MIGRATE + DOMAIN + DATABASE + JOB)
+    write(shop, JWT + "deploy.jetstream = true\n" + MIGRATE + DOMAIN + DATABASE + JOB)
     planned = {each["kind"] for each in shop.deploy("--dry-run")["changes"]} - {"Namespace", "Secret"}
     assert {each["kind"] for each in yaml.safe_load_all(shop.run("deploy", "--render").stdout)} == planned
     shop.run("deploy", "--render", "gateway-api", code=2)

@@ -189,16 +189,19 @@ async def test_partial_answer_makes_the_callers_answer_partial():
         assert current().missing == ("orders", "prices")
 
 
+@pytest.mark.parametrize(
+    ("setting", "url", "is_forwarded"),
+    [(None, (), True), (None, A, False), (None, [A], False), (True, A, True), (False, (), False)],
+)
 @in_loop
-async def test_token_can_be_kept_from_a_foreign_api():
-    class Foreign(Stock):
-        forward_token = False
-
+async def test_token_goes_only_to_a_registered_service_unless_its_class_decides(setting, url, is_forwarded):
+    called = type("Called", (Stock,), {} if setting is None else {"forward_token": setting})
     script = Script(a=[OK])
     with handling(authorization="Bearer ann", cookie="ann", baggage="user=ann", traceparent=TRACE):
         current().passed += ("cookie",)  # as `pass_headers` does
-        await Foreign.client(A, transport=script).read()
-    assert "ann" not in str(script.headers)
+        await called.client(url, transport=script, registry=f"static:called={A}").read()
+    personal = {name for name, value in script.headers.items() if "ann" in value}
+    assert personal == ({"authorization", "cookie", "baggage"} if is_forwarded else set())
     assert script.headers["traceparent"] == TRACE
 
 

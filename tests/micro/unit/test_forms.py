@@ -11,12 +11,12 @@ import pytest
 import schemathesis
 from msgspec import Meta, Struct
 
-from sloth.micro import Body, File, Form, Service, post
+from sloth.micro import Body, File, Form, Service, current, get, post
 from sloth.micro.app import App
 from sloth.micro.client.memory import MemoryTransport
 from sloth.micro.openapi import create_openapi
 from sloth.operations.micro.openapi_client.module import write_module
-from tests.micro.asgi import ask, call
+from tests.micro.asgi import ask, call, scope_of
 
 
 class Profile(Struct):
@@ -93,6 +93,28 @@ def test_a_cut_form_is_refused_and_no_damage_gives_a_500():
             assert (await ask(app, "POST", "/photos", damaged, content_type=kind)).status < 500
 
     asyncio.run(check())
+
+
+@pytest.mark.parametrize(("trusted", "policies"), [(False, {b"sandbox", b"img-src *"}), (True, {b"img-src *"})])
+def test_only_a_trusted_file_leaves_the_sandbox(trusted, policies):
+    class Pages(Service):
+        @get("/page")
+        async def page(self) -> File:
+            current().set_header("content-security-policy", "img-src *")
+            return File(b"<script></script>", "text/html", trusted=trusted)
+
+    sent = []
+
+    async def send(message):
+        sent.append(message)
+
+    asyncio.run(App(Pages())(scope_of("http", "/page", {}) | {"method": "GET"}, asyncio.Event().wait, send))
+    assert {value for name, value in sent[0]["headers"] if name == b"content-security-policy"} == policies
+
+
+def test_a_returned_upload_is_sandboxed():
+    answer = call(Photos(), "POST", "/echo", b"<script></script>", content_type="text/html")
+    assert (answer.headers["content-type"], answer.headers["content-security-policy"]) == ("text/html", "sandbox")
 
 
 def test_a_raw_body_and_a_download_are_untouched():

@@ -48,7 +48,7 @@ def create_target(objects):
     [
         (CLASSES, None, "jetstream", 0),
         ({"storageclasses": None}, None, "jetstream", 0),
-        (RUNNING, None, "plain", 1),
+        (RUNNING | CLASSES, None, "moving", 0),
         (RUNNING, False, "plain", 0),
         (RUNNING | CLASSES, True, "moving", 0),
         (RUNNING | CLAIMED, None, "moving", 0),
@@ -56,7 +56,7 @@ def create_target(objects):
         (DELETING, None, "jetstream", 1),
     ],
 )
-def test_a_deployment_keeps_its_broker_until_it_is_asked(objects, setting, stage, warnings):
+def test_a_deployment_gets_jetstream_unless_it_is_switched_off(objects, setting, stage, warnings):
     release = create_release(jetstream=setting)
     assert (broker_stage.choose_broker(release, create_target(objects)).stage, len(release.warnings)) == (stage, warnings)
 
@@ -106,7 +106,22 @@ def test_an_export_protects_its_claim_and_each_server(setting, servers):
     assert not release.warnings
 
 
-@pytest.mark.parametrize(("setting", "warnings"), [(None, 1), (False, 0)])
-def test_an_export_changes_no_broker_unasked(setting, warnings):
-    release = create_release(jetstream=setting)
-    assert (broker_stage.choose_exported_broker(release).stage, len(release.warnings)) == ("plain", warnings)
+@pytest.mark.parametrize(
+    ("setting", "earlier", "stage"),
+    [
+        (None, "", "jetstream"),
+        (None, "name: orders", "jetstream"),
+        (None, "name: jetstream-shop", "jetstream"),
+        (None, "name: nats-shop name: jetstream-shop name: event-mover-shop", "moving"),
+        (False, None, "plain"),
+    ],
+)
+def test_an_export_has_jetstream_unless_it_is_switched_off(setting, earlier, stage):
+    assert broker_stage.choose_exported_broker(create_release(jetstream=setting), earlier).stage == stage
+
+
+@pytest.mark.parametrize("earlier", [None, "name: nats-shop"])
+def test_an_export_that_may_replace_a_plain_server_needs_the_setting(earlier):
+    with pytest.raises(SlothError) as raised:
+        broker_stage.choose_exported_broker(create_release(), earlier)
+    assert raised.value.code == "micro/export-undecided"

@@ -29,7 +29,7 @@ _DEFAULT_CLASS = ("storageclass.kubernetes.io/is-default-class", "storageclass.b
 
 
 def choose_broker(release: Release, target: Target) -> OwnBroker | None:
-    """Keep what runs, unless the setting `jetstream` asks for the other. Raises SlothError."""
+    """Choose JetStream, or the move to JetStream, unless the setting `jetstream` is false. Raises SlothError."""
     project, namespace, wanted = release.project.name, release.namespace, release.settings.jetstream
     if not release.has_nats:
         if wanted and release.settings.broker and "jetstream=true" not in release.settings.broker:
@@ -39,9 +39,6 @@ def choose_broker(release: Release, target: Target) -> OwnBroker | None:
         return OwnBroker(stage="plain")
     plain = target.find("deployments", name_plain(project), namespace)
     claim = unless_forbidden(lambda: target.find("persistentvolumeclaims", name_jetstream(project), namespace))
-    if plain and not (wanted or claim):
-        _warn_of_plain(release, "true")
-        return OwnBroker(stage="plain")
     if not claim:
         _require_storage(release, target)
     elif claim["metadata"].get("deletionTimestamp"):
@@ -57,28 +54,26 @@ def choose_broker(release: Release, target: Target) -> OwnBroker | None:
     return broker
 
 
-def choose_exported_broker(release: Release, earlier: str = "") -> OwnBroker | None:
-    """Choose without a cluster. `earlier` is the text that this export replaces, if that is known.
+def choose_exported_broker(release: Release, earlier: str | None = None) -> OwnBroker | None:
+    """Choose without a cluster. `earlier` is the text of the replaced chart, "" for a new chart, or None for manifests.
 
-    It adds JetStream only when asked: a pipeline may apply it over a running plain server.
+    Raises ConfigError if the export may be applied over a plain server, whose events would be lost without a move.
     """
-    wanted = release.settings.jetstream
-    if wanted is None and f"name: {name_jetstream(release.project.name)}" in earlier:
-        wanted = "move" if f"name: {name_mover(release.project.name)}" in earlier else True
+    project, wanted = release.project.name, release.settings.jetstream
     if not release.has_nats:
         return None
-    if wanted is None:
-        _warn_of_plain(release, 'true ("move" if that server runs already)')
-    if not wanted:
+    if wanted is False:
         return OwnBroker(stage="plain")
+    if wanted is None and earlier and f"name: {name_mover(project)}" in earlier:
+        wanted = "move"
+    if wanted is None and (earlier is None or f"name: {name_plain(project)}" in earlier):
+        raise ConfigError(
+            "micro/export-undecided",
+            f"the settings of {project} do not say how its events are stored: nothing was exported",
+            detail=f"An export cannot see the cluster, where {name_plain(project)} may hold events in memory.",
+            hint=f'set jetstream = true in {TABLE}, or jetstream = "move" if {name_plain(project)} runs',
+        )
     return replace(_fit_claim(release, None), stage="moving" if wanted == "move" else "jetstream", is_exported=True)
-
-
-def _warn_of_plain(release: Release, value: str) -> None:
-    release.options.user.warn(
-        f"{name_plain(release.project.name)} keeps no events, so a rollout or a crash can lose some:"
-        f" set jetstream = {value} in {TABLE} to move to JetStream, or false to stay"
-    )
 
 
 def _fit_claim(release: Release, claim: Object | None) -> OwnBroker:

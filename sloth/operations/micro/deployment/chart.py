@@ -15,6 +15,7 @@ from sloth.micro.routes import PROJECT_LABEL
 from sloth.operations.micro.deployment import gateway
 from sloth.operations.micro.deployment.broker import name_plain, write_plain_url
 from sloth.operations.micro.deployment.database import add_database_gate, create_database
+from sloth.operations.micro.deployment.exposure import CHOICES, find_chosen_type
 from sloth.operations.micro.deployment.ingress import create_ingress
 from sloth.operations.micro.deployment.migration import create_job
 from sloth.operations.micro.deployment.policies import admits_only_gateway
@@ -51,6 +52,12 @@ _MOVE_GUARD = """\
 {{- if contains (quote "%(url)s") (toJson $workloads) -}}
 {{- fail `pods still use %(server)s: first install a chart written with jetstream = "move", and wait until they are gone` -}}
 {{- end -}}
+{{- end -}}
+"""
+_BALANCER_GUARD = """\
+{{- $running := lookup "v1" "Service" .Release.Namespace "%(gateway)s" | dig "spec" "type" "" -}}
+{{- if and .Values.gateway.enabled (eq $running "LoadBalancer") (ne .Values.gateway.serviceType $running) -}}
+{{- fail "the gateway would lose its load balancer: %(choices)s, and write the chart again" -}}
 {{- end -}}
 """
 # The gateway gives a domain to one namespace, and believes whoever reaches it.
@@ -129,6 +136,8 @@ def create_chart(release: Release, home: Home, registry: str) -> dict[str, str]:
     objects += [*database, *create_ingress(release, home)]
     if release.settings.domain:
         guard += _DOMAIN_GUARD % {"namespace": home.namespace}
+    if release.settings.gateway and not find_chosen_type(release):
+        guard += _BALANCER_GUARD % {"gateway": gateway.NAME, "choices": CHOICES.replace('"', r"\"")}
     if release.project.migrate:
         job = create_job(release, marked)
         add_database_gate(job, marked)
@@ -166,7 +175,7 @@ def _create_gateway(release: Release, home: Home, template: _Template) -> list[O
 def _list_values(release: Release, home: Home, registry: str, services_registry: str) -> dict[str, Any]:
     settings = msgspec.json.decode(msgspec.json.encode(release.gateway))
     jwt = {"roles_claim": "roles", **settings.pop("jwt", {})}
-    own = {"enabled": True, "serviceType": release.settings.service_type or "LoadBalancer", "settings": settings}
+    own = {"enabled": True, "serviceType": find_chosen_type(release) or "ClusterIP", "settings": settings}
     return {
         "image": {"registry": registry, "pullPolicy": home.pull_policy},
         "registry": services_registry,

@@ -18,9 +18,11 @@ from sloth.micro.gateway.settings import Jwt
 from sloth.micro.gateway.tokens import create_key, project_issuer
 from sloth.model.architecture import AMD64
 from sloth.model.options import Outcome
+from sloth.operations.micro.deploy_settings import TABLE
 from sloth.operations.micro.deployment.broker_stage import choose_exported_broker, warn_without_fsync
 from sloth.operations.micro.deployment.chart import create_chart
 from sloth.operations.micro.deployment.database import add_database_gate, create_database
+from sloth.operations.micro.deployment.exposure import find_chosen_type, require_chosen_type
 from sloth.operations.micro.deployment.gateway import create_gateway
 from sloth.operations.micro.deployment.ingress import create_ingress
 from sloth.operations.micro.deployment.key import KEY_FIELD, name_login_key, open_login_key
@@ -42,8 +44,8 @@ def render_manifests(release: Release) -> Outcome:
     objects = _create_services(release, home)
     if release.settings.gateway:
         check_alone(release, release.gateway, objects)
-        kind = release.settings.service_type or "LoadBalancer"
-        objects += create_gateway(home, release.gateway, release.settings.gateway_replicas, kind)
+        require_chosen_type(release)
+        objects += create_gateway(home, release.gateway, release.settings.gateway_replicas, find_chosen_type(release))
     return _print(release, [*objects, *create_ingress(release, home)])
 
 
@@ -62,6 +64,10 @@ def render_gateway_api(release: Release) -> Outcome:
     home = replace(home, gateway_labels=labels, gateway_mark="")
     objects = _create_services(release, home)
     routes, warnings = export.export_objects(check_alone(release, release.gateway, objects), release.gateway, release.namespace)
+    if find_chosen_type(release) != "LoadBalancer":
+        summary = "Envoy Gateway would publish the services over plain HTTP: nothing was exported"
+        hint = f'set `tls` in [tool.sloth.micro.gateway], or expose = "LoadBalancer" in {TABLE}'
+        raise ConfigError("micro/export-undecided", summary, hint=hint)
     for warning in warnings:
         release.options.user.warn(warning)
     return replace(_print(release, [*objects, *routes]), warnings=tuple(warnings))
@@ -95,8 +101,9 @@ def write_chart(release: Release, folder: Path) -> Outcome:
     if not ours and folder.exists() and (not folder.is_dir() or any(folder.iterdir())):
         summary = f"{folder} exists, and is no chart that sloth wrote"
         raise UsageError("micro/deploy-options", summary, hint="fill in `sloth micro deploy --chart NEW-FOLDER`")
-    services = folder / "templates/services.yaml"
-    earlier = services.read_text(encoding="utf-8", errors="replace") if services.is_file() else ""
+    if release.settings.gateway and "serviceType: LoadBalancer" in _read_earlier(folder / "values.yaml"):
+        require_chosen_type(release)
+    earlier = _read_earlier(folder / "templates/services.yaml")
     home, registry = _build(release, gateway=release.settings.gateway, earlier=earlier)
     if release.settings.gateway:
         issuer = release.gateway.jwt or project_issuer(home.project, home.namespace, create_key())  # a value may name it later
@@ -111,7 +118,11 @@ def write_chart(release: Release, folder: Path) -> Outcome:
     return Outcome("ServicesChart", data={"folder": str(folder), "files": list(files)}, text=text)
 
 
-def _build(release: Release, *, gateway: bool, earlier: str = "") -> tuple[Home, str]:
+def _read_earlier(file: Path) -> str:
+    return file.read_text(encoding="utf-8", errors="replace") if file.is_file() else ""
+
+
+def _build(release: Release, *, gateway: bool, earlier: str | None = None) -> tuple[Home, str]:
     """The images are built because their names follow from their content."""
     registry = ToRegistry(release.registry, release.list_registries()).registry if release.registry else LOADED
     issuer, settings = _choose_issuer(release), release.settings
@@ -128,9 +139,10 @@ def _build(release: Release, *, gateway: bool, earlier: str = "") -> tuple[Home,
     check_prefixed_apps(release, None)
     if not (gateway or settings.gateway_namespace):
         warn_of_unknown_gateway(release)
-    images, broker = release.build(AMD64, gateway=gateway), choose_exported_broker(release, earlier)
+    broker = choose_exported_broker(release, earlier)
+    images = release.build(AMD64, gateway=gateway)
     warn_without_fsync(release, broker, images)
-    warn_of_exported_changes(release, earlier)
+    warn_of_exported_changes(release, earlier or "")
     return replace(release.create_home(images, registry), issuer=issuer, broker=broker), registry
 
 
