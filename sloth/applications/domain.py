@@ -7,13 +7,11 @@ import time
 from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from sloth.applications.issuance import has_issuer, read_issuance
 from sloth.applications.parts import render_part
 from sloth.catalogue.folder import APP
 from sloth.catalogue.placement import look_up
 from sloth.catalogue.source import Object
 from sloth.errors import KubernetesError
-from sloth.kube.threads import sleep
 from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
@@ -170,6 +168,9 @@ def list_addresses(ingress: Object) -> set[str]:
 
 def await_certificate(ingress: Object, client: Client) -> str:
     """Wait for the certificate of a site. Return why it has none yet, or "": its DNS record may come later."""
+    from sloth.applications.issuance import has_issuer, read_issuance  # every command that reads a spec loads this module
+    from sloth.kube.threads import sleep
+
     namespace, tls = ingress["metadata"]["namespace"], ingress["spec"]["tls"][0]
     if not has_issuer(ingress):
         return _check_own_certificate(tls["secretName"], namespace, client)

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
-from sloth.applications.issuance import Issuance
 from sloth.health.tally import Tally
 from sloth.model.finding import Finding, Part
 from sloth.model.record import FailedDeploy
+
+if TYPE_CHECKING:
+    from sloth.applications.issuance import Issuance
 
 
 @dataclass(frozen=True, kw_only=True)

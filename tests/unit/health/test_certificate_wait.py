@@ -4,13 +4,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.applications import domain
 from sloth.applications.domain import await_certificate, render_domain
 from sloth.applications.issuance import CERTIFICATES, read_issuance, restart_issuance
+from sloth.catalogue.folder import addon
+from sloth.catalogue.render import render_file
 from sloth.cluster.change import certificates
 from sloth.health.applications.rule import check_site
 from sloth.health.observation import Observation, Site
-from sloth.kube import Client
+from sloth.kube import Client, threads
 from sloth.testing.kube import FakeKube
 
 COVERS = ("sloth/applications/domain.py", "sloth/applications/issuance.py", "sloth/cluster/change/certificates.py")
@@ -75,7 +76,7 @@ def ingress(client):
 
 @pytest.fixture
 def issues_while_waiting(client, monkeypatch):
-    monkeypatch.setattr(domain, "sleep", lambda _: put_certificate(client, ready="True", issuing=""))
+    monkeypatch.setattr(threads, "sleep", lambda _: put_certificate(client, ready="True", issuing=""))
 
 
 @pytest.mark.usefixtures("issues_while_waiting")
@@ -148,7 +149,7 @@ def test_no_attempt_starts_during_a_rate_limit(client, ingress, year, restarts):
 def test_up_starts_one_attempt_unless_the_same_run_has_requested_the_certificate(client, ingress, monkeypatch, changes, restarts):
     fail(client)
     said = []
-    monkeypatch.setattr(domain, "sleep", lambda _: fail(client, 2))
+    monkeypatch.setattr(threads, "sleep", lambda _: fail(client, 2))
     monkeypatch.setattr(certificates, "query_api", lambda _context, _cluster, _title, work: work(client))
     context = SimpleNamespace(options=SimpleNamespace(user=SimpleNamespace(notify=said.append)))
     result = SimpleNamespace(cluster=None, data={"addons": [{"name": "shop", "objects": changes}]})
@@ -156,3 +157,11 @@ def test_up_starts_one_attempt_unless_the_same_run_has_requested_the_certificate
     certificates.retry_certificates(context, result, {"shop": seen})
     failures = client.get(CERTIFICATES, "shop-tls", "default")["status"]["failedIssuanceAttempts"]
     assert (len(said), failures, read_issuing(client)["status"]) == (restarts, 1 + restarts, "False")
+
+
+@pytest.mark.parametrize(("values", "wait"), [({}, None), ({"skipSelfCheck": True}, "30s")])
+def test_the_issuer_skips_the_self_check_only_if_asked(values, wait):
+    manager = addon("cert-manager")
+    scope = {f"values.{name}": value for name, value in {"dnsToken": "", **manager.defaults(), "acme": True, **values}.items()}
+    [issuer] = render_file("issuers.yaml", (manager.folder / "manifests/issuers.yaml").read_text(), scope)
+    assert issuer["spec"]["acme"]["solvers"][0].get("waitInsteadOfSelfCheck") == wait
