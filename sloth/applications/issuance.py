@@ -39,7 +39,8 @@ class Issuance:
 
 
 def has_issuer(ingress: Mapping[str, Any]) -> bool:
-    return ISSUER_ANNOTATION in ingress["metadata"].get("annotations", {})
+    tls = ingress["spec"].get("tls") or [{}]
+    return ISSUER_ANNOTATION in ingress["metadata"].get("annotations", {}) and {"hosts", "secretName"} <= tls[0].keys()
 
 
 def read_issuance(ingress: Mapping[str, Any], client: Client) -> Issuance | None:

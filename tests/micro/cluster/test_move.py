@@ -59,8 +59,8 @@ def test_no_event_is_lost_in_the_move_or_in_a_later_rollout(bed):
     for _ in range(300):
         customer.order(address)
     with customer.ordering(address, pause=0.2):
-        assert deploy(f"{slow}jetstream = true", "--wait", "5", code=15)["errors"][0]["code"] == "micro/not-ready"
-        assert deploy(f"{slow}jetstream = true")["data"]["broker"] == "jetstream"
+        assert deploy(slow, "--wait", "5", code=15)["errors"][0]["code"] == "micro/not-ready"
+        assert deploy(slow)["data"]["broker"] == "jetstream"
         assert list_names(bed, "deployments") == ["orders", "payments", "sloth-gateway"]
         deploy("")
     eventually(check_charges, timeout=180, every=3)
