@@ -8,7 +8,7 @@ from sloth.micro.client.transport import Response
 from sloth.micro.testing import serving
 from tests.micro.asgi import ask, call
 from tests.micro.call_contract import fault_of
-from tests.micro.unit.test_client import BUSY, OK, Script, quick  # noqa: F401
+from tests.micro.unit.test_client import BUSY, OK, Script, Stock, quick  # noqa: F401
 from tests.micro.waiting import in_loop
 
 
@@ -62,5 +62,6 @@ async def test_only_the_client_next_to_a_failure_retries():
     ],
 )
 def test_a_refusal_reaches_the_public_only_if_it_is_about_the_caller(refusal, options, status):
-    answer = call(Front(Script(a=[Response(refusal.status, {}, refusal.encode())]).client(**options)), "GET", "/plain")
+    script = Script(a=[Response(refusal.status, {}, refusal.encode())])
+    answer = call(Front(Stock.client(registry="static:stock=http://a", transport=script, **options)), "GET", "/plain")
     assert (answer.status, answer.json["detail"] == "why") == (status, status != 502)
