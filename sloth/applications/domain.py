@@ -176,10 +176,9 @@ def await_certificate(ingress: Object, client: Client) -> str:
         return _check_own_certificate(tls["secretName"], namespace, client)
     end = time.monotonic() + stretched(_ISSUING_SECONDS)
     while (issuance := read_issuance(ingress, client)) and not issuance.is_renewal:
-        if issuance.is_unknown:
-            return f"{', '.join(tls['hosts'])}: {issuance.explanation}"
         if issuance.is_blocked or time.monotonic() > end:
-            return f"{', '.join(tls['hosts'])} has no certificate yet: {issuance.explanation}"
+            state = "" if issuance.is_unknown else " has no certificate yet"
+            return f"{', '.join(tls['hosts'])}{state}: {issuance.explanation}"
         sleep(1)
     return ""
 

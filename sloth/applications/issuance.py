@@ -48,11 +48,11 @@ def read_issuance(ingress: Mapping[str, Any], client: Client) -> Issuance | None
     try:
         certificate = _find_certificate(ingress, client)
     except (ConnectError, KubernetesError) as error:
-        return Issuance(f"its Certificate cannot be read: {error.summary}", is_unknown=True)
+        return Issuance(f"its Certificate cannot be read: {error.summary}", is_blocked=True, is_unknown=True)
     hosts = ingress["spec"]["tls"][0]["hosts"]
     spec, issuer = certificate.get("spec"), ingress["metadata"]["annotations"][ISSUER_ANNOTATION]
     if not (spec and set(hosts) <= set(spec.get("dnsNames", ())) and spec["issuerRef"]["name"] == issuer):
-        return Issuance("cert-manager has not requested it yet")
+        return Issuance("cert-manager has not requested a certificate yet", is_unknown=True)
     is_ready = _get_condition(certificate, "Ready").get("status") == "True"
     issuing = _get_condition(certificate, "Issuing")
     if is_ready and not issuing:

@@ -39,7 +39,10 @@ def test_a_site_below_localhost_is_served_on_another_https_port(stage, app):
 def test_health_misses_a_certificate_for_a_redirected_name(stage, app):
     stage.publish(app.name, app.server_port, redirect=f"www.{app.name}.test")
     assert [(each.code, each.summary) for each in stage.check(app.name)] == [
-        ("site-certificate-missing", f"there is no certificate for www.{app.name}.test: cert-manager has not requested it yet")
+        (
+            "site-certificate-missing",
+            f"there is no certificate for www.{app.name}.test: cert-manager has not requested a certificate yet",
+        )
     ]
 
 

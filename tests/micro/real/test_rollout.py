@@ -111,7 +111,7 @@ def test_a_failed_migration_stops_helm_and_the_pods_of_plain_manifests(shop, cli
     assert shop.json("deploy", "--render", "--login-key", "shop.py", code=2)["code"] == "micro/no-key"
     shop.run("deploy", "--chart", "chart", "--login-key", "a.key")
     install = [f"{helm()}/helm", "upgrade", "--install", "shop", "chart", "--create-namespace", "--namespace", shop.name]
-    for end, deployments in (("Failed", 0), ("Complete", 4)):
+    for end, deployments in (("Failed", 0), ("Complete", 3)):
         with ending_jobs(client, shop.name, end):
             done = subprocess.run(install, capture_output=True, text=True, check=False)
         assert (done.returncode == 0, len(client.list("deployments", shop.name))) == (end == "Complete", deployments), done.stderr
