@@ -80,7 +80,7 @@ def test_an_owned_prefix_is_announced_and_withdrawn(shop, client):
     (shop.folder / "shop.py").write_text(CODE + APP)
     shop.write('owns = { "shop:Orders" = ["/"] }\n')
     assert "accept_stripped_prefix" in shop.deploy(*words, code=10)["hint"]
-    shop.write('owns = { "shop:Orders" = ["/"] }\ndeploy.accept_stripped_prefix = true\n')
+    shop.write('owns = { "shop:Orders" = ["/"] }\ndeploy.accept_stripped_prefix = true\ndeploy.expose = "LoadBalancer"\n')
     assert (list_owned(), list_owned(*words)) == (["/"], [f"/{staging}/"])
     variables = [test_deploy.list_variables(each) for each in client.list("deployments", staging)]
     assert [each["SLOTH_OWNS_PREFIX"] for each in variables if "SLOTH_OWNS_PREFIX" in each] == ["1"]
