@@ -44,7 +44,7 @@ values:
       default: {}
     health:
       type: string
-      description: Path that answers with a status below 400 when a pod can serve. Without it, an open port is enough.
+      description: Path that answers with a status below 400 when a pod can serve. Without it, a pod serves once its port is open, and a deploy checks the front page.
       pattern: ^/[!-~]*$
       x-rule: a path such as `/healthz`
       default: ""
@@ -131,8 +131,8 @@ values:
     volume:
       type: [string, array, object]
       examples: [/data]
-      description: Folder whose files are kept, or a list of them; or a map with that `path`, and `size`, `class` and `shared`.
-      pattern: *path
+      description: Folder whose files are kept, or a list of them; or a map with that `path`, and `size`, `class` and `shared`. The image's VOLUMEs are kept too, unless this is `none`.
+      pattern: "^(/[^:]+|none)$"
       items: &folder {type: string, pattern: *path, x-rule: an absolute path}
       minItems: 1
       additionalProperties: false
@@ -142,7 +142,7 @@ values:
         size: {type: string, pattern: "^[1-9][0-9]*[MGT]i?$", x-rule: a size such as `10Gi`, default: 10Gi}
         class: {type: string, pattern: *name, default: ""}
         shared: {type: boolean, default: false}
-      x-rule: an absolute path, a list of them, or a map with `path`
+      x-rule: an absolute path, a list of them, a map with `path`, or `none`
       default: ""
     command: &command
       type: [string, array]

@@ -14,6 +14,14 @@ from sloth.applications.changed_texts import list_changed_texts
 from sloth.applications.database_image import read_image_digest, with_image_digest
 from sloth.applications.domain import await_certificate, get_path, refuse_taken_domains
 from sloth.applications.folders import list_folders, read_layout
+from sloth.applications.image_folders import (
+    can_provision,
+    list_unkept,
+    may_share_volume,
+    parse_folders,
+    read_kept,
+    refuse_replicas,
+)
 from sloth.applications.isolation import Isolation
 from sloth.applications.journal import lock_application, name_journal, parse_journal
 from sloth.applications.kept_secrets import complete_secrets, keep_newer_secrets, list_outdated
@@ -74,7 +82,7 @@ class TemplateAddon(ExternalAddon):
         super().__init__(wanted, client, earlier)
         self._database = self._app.database if has_own_database(self._spec) else ""
         self._server = find_server(self._objects)
-        live_server = look_up([self._server], client)[0] if self._server else None
+        live_server = self._live_server = look_up([self._server], client)[0] if self._server else None
         self._server_digest = read_image_digest(self._server, live_server) if self._server else ""
         self._isolation = isolation = Isolation(wanted, self._objects, self._deployed, [self._live_web, live_server], client)
         self._warnings += isolation.list_notes()
@@ -97,6 +105,8 @@ class TemplateAddon(ExternalAddon):
             self._deployed = convert_marker(self._deployed, self._live_web, self._digest_objects(self._pin_images(Build())))
         build = read_build(self._deployed, self._image) if self._web else Build()
         self._must_pull = build is None or self._spec.pulls_again
+        if build and not self._must_pull:
+            self._keep_image_folders(build, self._warnings.append)
         self._render(build or Build(has_shell=self._deployed.get("shell") == "true"))
 
     def _read_objects(self, source: Source) -> Sequence[Object]:
@@ -108,12 +118,12 @@ class TemplateAddon(ExternalAddon):
             ("deployments", entry.name),
             ("persistentvolumeclaims", f"{entry.name}-data"),
         ]
-        marker, journal, self._live_web, claim = client.look_up(
+        marker, journal, self._live_web, self._claim = client.look_up(
             [(client.resource(kind), self._namespace, name) for kind, name in names]
         )
         self._deployed = (marker or {}).get("data") or {}
         self._journal = parse_journal(journal if self._live_web else None)
-        folders, warn = list_folders(entry.values), self._warnings.append
+        warn = self._warnings.append
         secrets = complete_secrets(entry, source.app_secrets, client, warn)
         main = self._fetcher.read_main_values([entry.env_file, *(each.get("env", "") for each in entry.secrets.values())])
         if shared := sorted(name for name, value in secrets.variables.items() if value in main):
@@ -122,10 +132,43 @@ class TemplateAddon(ExternalAddon):
         outdated = [name for name in outdated if not source.app_secrets.may_restore(name)]
         if outdated or entry.is_deploy:
             secrets = keep_newer_secrets(entry, secrets, outdated, client, warn)
-        layout = read_layout(claim, self._live_web, folders) if folders else {}
-        return render_entry(
-            entry.with_image(IMAGE_PLACEHOLDER) if self._app.image else entry, secrets.variables, secrets.files, layout
-        )
+        self._secrets, self._kept = secrets, read_kept(self._claim, self._live_web)
+        refuse_replicas(entry.name, entry.values, self._kept)
+        return self._render_entry(self._kept)
+
+    def _render_entry(self, declared: Sequence[str]) -> list[Object]:
+        entry = self._spec.with_image(IMAGE_PLACEHOLDER) if self._app.image else self._spec
+        folders = [*list_folders(entry.values), *declared]
+        layout = read_layout(self._claim, self._live_web, folders) if folders else {}
+        return render_entry(entry, self._secrets.variables, self._secrets.files, layout, declared)
+
+    def _keep_image_folders(self, build: Build, say: Say) -> None:
+        """Add the VOLUMEs of this build to the PVC, if the application can have one."""
+        if not (self._web and build.has_shell and may_share_volume(self._spec.values, self._live_web)):
+            return
+        declared = build.folders
+        if declared is None and self._live_web:  # a marker of 0.5.0 lacks them
+            declared = parse_folders(find_unkept_folders(self._live_web, self._client))
+        added = list_unkept(self._web, declared or ())
+        if not added:
+            return
+        if build.folders is None and not self._is_web_edited():  # an update of sloth must not stop the site
+            say(f"its image keeps data in {', '.join(added)}, which every restart discards: add that path to `volume`")
+            return
+        objects = self._complete_objects(self._render_entry([*self._kept, *added]))
+        objects = self._isolation.adapt_templates(objects, self._live_web)
+        claim = next(item for item in objects if (item["kind"], name_of(item)) == (_CLAIM, f"{self._name}-data"))
+        if self._claim or list_folders(self._spec.values) or can_provision(claim, self._client):
+            say(f"the PVC {name_of(claim)} keeps {', '.join(added)}, which the image declares as a VOLUME")
+            self._templates = without_script_restarts(objects, self._live_server)
+            self._configuration = self._build_configuration(self._configuration.application)
+            self._unpinned = with_image(self._templates, self._app.image)
+            self._web = find_web(self._name, self._unpinned)
+
+    def _is_web_edited(self) -> bool:
+        before = read_configuration(self._deployed)
+        workloads = before.workloads if before else self._templates
+        return find_web(self._name, workloads) != find_web(self._name, self._templates)
 
     def _choose_image(self, written: str) -> str:
         """Return the image that was deployed last, unless this is a deploy or the spec's image has been edited since."""
@@ -180,11 +223,13 @@ class TemplateAddon(ExternalAddon):
         """List the workloads whose image a node must pull before anything changes."""
         return [*([self._name] if self._must_pull else []), *([self._database] if self._server_digest is None else [])]
 
-    def _pull(self, switch: Switch) -> None:
+    def _pull(self, switch: Switch, say: Say) -> None:
         """Pull the new images, and render the objects with the builds that have arrived."""
         build = switch.pull(self._unpinned, again=self._spec.pulls_again) if self._must_pull else self._build
         if self._server and self._server_digest is None:
             self._server_digest = switch.pull_database(self._server)
+        if self._must_pull:
+            self._keep_image_folders(build, lambda text: say(f"{self._name}: {text}"))
         self._must_pull = False
         self._render(build)
 
@@ -267,11 +312,7 @@ class TemplateAddon(ExternalAddon):
         if not self._is_new_version(comparison.proposal):
             consent.announce(self._name, comparison.plan.losses, say)
             return self._apply(comparison.proposal, seal, consent, say)
-        is_new_image = self._must_pull
         entries = self._switch(comparison, seal, consent, say)
-        if self._web and is_new_image:
-            for folder in find_unkept_folders(self._web, self._client):
-                say(f"{self._name}: its image keeps data in {folder}, which every restart discards: add that path to `volume`")
         wait(entries)
         for ingress in self._select("Ingress"):
             say(Activity(f"{self._name}: waiting for its certificate"))
@@ -289,7 +330,7 @@ class TemplateAddon(ExternalAddon):
             compared = comparison
             if self._list_pulls():  # compare again afterwards, because the pulled build may be the one that runs
                 is_new_image = self._must_pull
-                self._pull(switch)
+                self._pull(switch, say)
                 compared = retry_until_admitted(lambda _: self.compare(lambda _: None))
                 self.deployed_plan = compared.plan if is_new_image and self._deployed.get("image") == self._image else None
             consent.announce(self._name, compared.plan.losses, say)

@@ -5,12 +5,22 @@ from __future__ import annotations
 import base64
 import hashlib
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from sloth.applications.application import get_database_values, has_own_database, list_workers, name_database
 from sloth.applications.domain import choose_host, get_path, list_domains, list_redirects, render_domain
-from sloth.applications.folders import Layout, describe_layout, extend_layout, list_folders, list_mounts
+from sloth.applications.folders import (
+    DISCARD,
+    IMAGE_FOLDERS,
+    Layout,
+    describe_layout,
+    extend_layout,
+    list_folders,
+    list_mounts,
+    normalize,
+    render_fill,
+)
 from sloth.applications.network_policy import render_policy, select_ingress_controllers
 from sloth.applications.parts import render_part
 from sloth.applications.postgres import DATABASE, render_database
@@ -32,16 +42,18 @@ def render_entry(
     secrets: Mapping[str, str],
     files: Mapping[str, bytes] | None = None,
     layout: Layout | None = None,
+    declared: Sequence[str] = (),
     *,
     env_file: Secrets = EMPTY,
 ) -> list[Object]:
     """Return all of its objects. The only Job among them is its migration. Raises ConfigError.
 
     `files` has the contents by their paths in the container. `layout` is that of its existing PVC.
+    `declared` lists the VOLUMEs of the image that the PVC keeps.
     `env_file` has further secret variables that texts may refer to, and is None if this computer lacks the `envFile`.
     """
     known = None if env_file is None else {**env_file, **secrets}
-    objects = _App(entry, layout or {}, known).render(secrets, files or {}) if entry.use == APP else []
+    objects = _App(entry, layout or {}, known, declared).render(secrets, files or {}) if entry.use == APP else []
     if has_own_database(entry):
         name, values = name_database(entry), get_database_values(entry)
         objects += render_database(name, entry.namespace, values, {PART_OF: entry.name})
@@ -86,7 +98,7 @@ def render_job(name: str, namespace: str, labels: Mapping[str, str], pod: Object
 class _App:
     """Fills the parts of the template with one entry's values."""
 
-    def __init__(self, entry: AddonSpec, layout: Layout, secrets: Secrets) -> None:
+    def __init__(self, entry: AddonSpec, layout: Layout, secrets: Secrets, declared: Sequence[str]) -> None:
         for error in list_text_errors(entry, secrets).values():
             raise error
         self._secrets = secrets
@@ -102,7 +114,10 @@ class _App:
         }
         self._values |= volume if isinstance(volume, Mapping) else {}
         folders = list_folders(entry.values)
-        layout = extend_layout(layout, folders)
+        declared = [] if volume == DISCARD else sorted(set(declared) - set(map(normalize, folders)))
+        layout = extend_layout(layout, folders, declared)
+        folders += declared
+        self._values |= {"declared": DISCARD if volume == DISCARD else " ".join(declared), "fill": render_fill(layout, declared)}
         files = [
             {"name": "files", "mountPath": path, "subPath": name_file_key(path), "readOnly": True}
             for path in sorted(entry.config_files)
@@ -160,6 +175,7 @@ class _App:
             labels=pod["metadata"]["labels"],
             pod=pod,
             replicas=replicas,
+            metadata={"annotations": {IMAGE_FOLDERS: self._values["declared"]}} if self._values["declared"] else {},
             overlaps=self._overlaps,
             strategy="RollingUpdate" if self._overlaps else "Recreate",
             isSpread=replicas > 1 and not self._values["hasVolume"],  # on one node, a budget would block its drain
@@ -178,6 +194,7 @@ class _App:
             allPods=self._all_pods,
             hasNeighbours=bool(values["hasVolume"] and (not is_web or self._overlaps or values["workers"])),
             opensVolume=values["hasVolume"] and not values["user"],
+            preparesVolume=bool(values["fill"] or (values["hasVolume"] and not values["user"])),
             restartPolicy=restart,
             dropsRaw=self._entry.is_isolated,
             context=self._render_context() or "",

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from sloth.applications.domain import get_path, list_domains
+from sloth.applications.folders import is_shared
 from sloth.catalogue.folder import APP, POSTGRES
 from sloth.model.addon_settings import IgnoreRule
 from sloth.model.limits import stretched
@@ -39,7 +40,7 @@ class Application:
     def from_entry(cls, entry: AddonSpec) -> Application:
         """Parse a validated entry of `spec.addons`."""
         values = entry.values if entry.use == APP else {}
-        migrate, entrypoint, volume = values.get("migrate", ""), values.get("entrypoint"), values.get("volume")
+        migrate, entrypoint = values.get("migrate", ""), values.get("entrypoint")
         return cls(
             name=entry.name,
             namespace=entry.namespace,
@@ -52,7 +53,7 @@ class Application:
             database=name_database(entry),
             migrate=migrate if isinstance(migrate, str) else tuple(migrate),
             entrypoint=None if entrypoint is None else tuple(entrypoint),
-            is_volume_shared=isinstance(volume, Mapping) and bool(volume.get("shared")),
+            is_volume_shared=is_shared(values),
             timeout=float(entry.timeout),
             ignore=entry.ignore,
         )

@@ -5,14 +5,16 @@ from __future__ import annotations
 import copy
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.applications.app import COMPONENT, PART_OF
 from sloth.applications.failure import Failures
+from sloth.applications.image_folders import LIST_DECLARED, parse_folders
 from sloth.applications.migration import Migrator
 from sloth.applications.pods import CONTAINER, get_container, stay_with_volume
+from sloth.catalogue.folder import APP, read_template
 from sloth.catalogue.placement import look_up, name_of
 from sloth.catalogue.render import CONFIG, LABEL, read_repository
 from sloth.catalogue.source import Object, Say
@@ -25,7 +27,7 @@ if TYPE_CHECKING:
 
 IMAGE_PLACEHOLDER = "sloth.invalid/image"  # stands for the image in objects that a deploy completes
 _BUILD = "sloth.dev/build"  # annotation of pods whose image has no digest in a registry
-_OPENER = "open-volume"  # the init container in pod.yaml
+_OPENER, _FILLER = "open-volume", "fill-volume"  # the init containers in pod.yaml
 _KEPT_FIELDS = ("imagePullSecrets", "serviceAccountName", "nodeSelector", "tolerations", "securityContext", "runtimeClassName")
 _LOWER_BOUNDS = ("min", "maxLimitRequestRatio")  # the fields of a LimitRange that refuse small requests
 _LEFTOVER_SECONDS = 600  # after which Kubernetes deletes the Job of an interrupted run
@@ -37,6 +39,7 @@ class Build:
 
     image_id: str = ""
     has_shell: bool = False
+    folders: tuple[str, ...] | None = field(default=None, compare=False)  # the image's VOLUMEs, or None if they are unknown
 
     def find_digest(self, image: str) -> str:
         """Return the digest by which other nodes get this build; "" for an image that was loaded."""
@@ -67,7 +70,8 @@ def with_build(objects: Sequence[Object], image: str, build: Build) -> list[Obje
     for template in _list_templates(found):
         pod = template["spec"]
         if not build.has_shell or _has_user(pod):  # such a process never changes its user
-            pod["initContainers"] = [each for each in pod.get("initContainers", ()) if each["name"] != _OPENER]
+            dropped = (_OPENER,) if build.has_shell else (_OPENER, _FILLER)
+            pod["initContainers"] = [each for each in pod.get("initContainers", ()) if each["name"] not in dropped]
             if not pod["initContainers"]:
                 del pod["initContainers"]
         own = [each for each in (*pod.get("initContainers", ()), *pod["containers"]) if each.get("image") == image]
@@ -115,7 +119,7 @@ def pull_image(
 
 def _render_pull(name: str, web: Object, main: Object, client: Client, policy: str) -> Object:
     pod = web["spec"]["template"]["spec"]
-    container = {"name": "pull", "image": main["image"], "imagePullPolicy": policy, "command": ["sh", "-c", ":"]}
+    container = {"name": "pull", "image": main["image"], "imagePullPolicy": policy, "command": ["sh", "-c", LIST_DECLARED]}
     container["resources"] = dict(main.get("resources", {}))
     if not _has_minimum_requests(web["metadata"]["namespace"], client):
         container["resources"]["requests"] = {"cpu": "1m", "memory": "1Mi"}  # it fits on a full node
@@ -143,14 +147,33 @@ def _has_minimum_requests(namespace: str, client: Client) -> bool:
     return False
 
 
-def _run_pull(job: Object, runner: Migrator) -> tuple[Build, bool]:
-    """Return the build that the node has, and whether the node has just downloaded that build."""
+def run_in_busybox(image: str, command: Sequence[str], web: Object, failures: Failures, say: Say) -> str:
+    """Run a command in a small pod beside the site, and return its termination message. Raises SlothError.
+
+    `image` is the nodes' BusyBox, or "" for the public image.
+    """
+    app, client, (public,) = failures.app, failures.client, read_template(APP).images
+    main = get_container(web) | {"image": image or public["ref"].format(version=public["version"])}
+    main["securityContext"] = main.get("securityContext", {}) | {"runAsUser": 65534}
+    job = _render_pull(app.name, web, main, client, "IfNotPresent")
+    job["spec"]["template"]["spec"]["containers"][0]["command"] = [word.replace("$", "$$") for word in command]
+    explain = partial(failures.explain_pull, name_of(job))
+    _, states = _run_job(job, Migrator(client, app.step_seconds, say, explain, title=f"the Job with {main['image']}"))
+    return _read_message(states)
+
+
+def _read_message(states: Sequence[Object]) -> str:
+    return "".join(state["state"].get("terminated", {}).get("message", "") for state in states[:1])
+
+
+def _run_job(job: Object, runner: Migrator) -> tuple[Sequence[Object], list[Object]]:
+    """Return the pods of the Job, and the last status of its own container in each pod that has the image."""
     (earlier,) = look_up([job], runner.client)
     if earlier and job["metadata"]["labels"].items() <= earlier["metadata"].get("labels", {}).items():
         runner.delete(earlier)
     created = runner.create(job)
     try:
-        runner.await_end(created, until_running=True)  # an injected sidecar would keep the Job from ending
+        runner.await_end(created, container="pull")  # an injected sidecar would keep the Job from ending
         pods = runner.list_pods(created)
         # In an image without a shell the container ends with StartError, but has its imageID.
         states = [state for pod in pods for state in pod["status"].get("containerStatuses", ()) if state["name"] == "pull"]
@@ -160,10 +183,17 @@ def _run_pull(job: Object, runner: Migrator) -> tuple[Build, bool]:
     finally:
         with suppress(SlothError):
             runner.delete(created)
+    return pods, states
+
+
+def _run_pull(job: Object, runner: Migrator) -> tuple[Build, bool]:
+    """Return the build that the node has, and whether the node has just downloaded that build."""
+    pods, states = _run_job(job, runner)
     if not states:
         return Build(), False
     state, meta = states[0]["state"], pods[0]["metadata"]
-    build = Build(states[0]["imageID"], has_shell="running" in state or state.get("terminated", {}).get("exitCode") == 0)
+    has_shell = state.get("terminated", {}).get("exitCode") == 0
+    build = Build(states[0]["imageID"], has_shell, parse_folders(_read_message(states).splitlines()) if has_shell else None)
     # A missing event only costs the second pull. The message is from kubernetes, pkg/kubelet/images/image_manager.go.
     downloaded = f'Successfully pulled image "{job["spec"]["template"]["spec"]["containers"][0]["image"]}"'
     events = runner.client.events(meta["namespace"], kind="pods", name=meta["name"], uid=meta["uid"])

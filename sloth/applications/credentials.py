@@ -28,7 +28,7 @@ _RULES = [
     # An open watch outlasts a revocation, and would deliver the values that replace the holder's copies.
     {"apiGroups": [""], "resources": ["secrets"], "verbs": ["get", "list"]},
     {"apiGroups": [""], "resources": ["pods"], "verbs": ["delete"]},
-    {"apiGroups": [""], "resources": ["pods/exec", "pods/attach"], "verbs": ["get", "create"]},
+    {"apiGroups": [""], "resources": ["pods/exec", "pods/attach", "pods/portforward"], "verbs": ["get", "create"]},
     {"apiGroups": [""], "resources": ["configmaps"], "verbs": [*_READ, "create", "update", "patch"]},
     {"apiGroups": ["apps"], "resources": ["replicasets", "statefulsets"], "verbs": _READ},
     {"apiGroups": ["apps"], "resources": ["deployments"], "verbs": [*_READ, "create", "patch"]},

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application
+from sloth.applications.pods import CONTAINER
 from sloth.applications.rollout import Problem, choose_worst, examine_pod, read_log
 from sloth.applications.service_wait import CONTAINER as WAIT
 from sloth.catalogue.placement import name_of
@@ -41,6 +42,11 @@ class Failures:
         if worst.pod:
             lines += read_log(self.client, self.app.namespace, worst.pod, worst.crashed)
         return self._fail(f"{worst.deployment} {what}", lines)
+
+    def explain_front_page(self, what: str, pods: Sequence[Object]) -> KubernetesError:
+        log = [line for pod in pods for line in read_log(self.client, self.app.namespace, name_of(pod), CONTAINER)]
+        advice = "If that is intended, set `health` to a path that works."
+        return self._fail(f"{self.app.name} {what} at its front page", [*log, advice])
 
     def explain_migration(self, what: str, pods: Sequence[Object]) -> KubernetesError:
         namespace = self.app.namespace

@@ -11,15 +11,41 @@ from sloth.catalogue.source import Object
 
 Layout: TypeAlias = Mapping[str, str]  # folder in the container -> its `subPath`; "" for the top of the PVC
 LAYOUT = "sloth.dev/folders"  # annotation of a PVC that has had several folders
+IMAGE_FOLDERS = "sloth.dev/image-folders"  # annotation of the PVC and the Deployments: the kept VOLUMEs, or DISCARD
+DISCARD = "none"  # the value of `volume` that keeps nothing
 _SUBFOLDERS = ".folders"
+_FROM_IMAGE = f"{_SUBFOLDERS}/.image"
 _VOLUME = "data"
+# Like Docker, it copies the image's files into a new volume. Arguments: pairs of source and target.
+# The rename makes the copy complete or absent, even if several pods start at once.
+FILL_SCRIPT = """\
+command -v cp >/dev/null || exit 0
+while [ $# -gt 0 ]; do
+  if [ -d "$1" ] && [ ! -e "$2" ]; then
+    new=$2.$HOSTNAME
+    rm -rf "$new"
+    (umask 0; mkdir -p "${2%/*}")
+    cp -a "$1/." "$new" || { rm -rf "$new"; exit 1; }
+    mv -T "$new" "$2" 2>/dev/null || [ -e "$2" ] || mv "$new" "$2"
+    rm -rf "$new"
+  fi
+  shift 2
+done
+"""
 
 
 def list_folders(values: Mapping[str, Any]) -> list[str]:
     """Return the folders in `volume`, as they are written."""
     volume = values.get("volume") or []
     given = volume["path"] if isinstance(volume, Mapping) else volume
+    if given == DISCARD:
+        return []
     return [given] if isinstance(given, str) else list(given)
+
+
+def is_shared(values: Mapping[str, Any]) -> bool:
+    volume = values.get("volume")
+    return isinstance(volume, Mapping) and bool(volume.get("shared"))
 
 
 def normalize(path: str) -> str:
@@ -32,19 +58,34 @@ def read_layout(claim: Object | None, deployment: Object | None, folders: Sequen
         return dict(json.loads(written))
     mounts = deployment["spec"]["template"]["spec"]["containers"][0].get("volumeMounts", ()) if deployment else ()
     found = {normalize(mount["mountPath"]): mount.get("subPath", "") for mount in mounts if mount["name"] == _VOLUME}
-    layout = {folder: below for folder, below in found.items() if below in ("", _SUBFOLDERS + folder)}
+    layout = {folder: below for folder, below in found.items() if below in ("", _SUBFOLDERS + folder, _place_copy(folder))}
     return layout or ({normalize(folders[0]): ""} if claim else {})
 
 
-def extend_layout(present: Layout, folders: Sequence[str]) -> Layout:
-    """Give each new folder a subfolder. No data moves, and a folder that has left the list finds its files again."""
+def _place_copy(folder: str) -> str:
+    """Return the `subPath` of a declared directory. It is flat, so that no other folder creates it before it is filled."""
+    return _FROM_IMAGE + folder.replace("/", "%")
+
+
+def extend_layout(present: Layout, folders: Sequence[str], declared: Sequence[str] = ()) -> Layout:
+    """Give each new folder a subfolder. No data moves, and a folder that has left the list finds its files again.
+
+    `folders` are those of `volume`, and `declared` those of the image.
+    """
     wanted = list(map(normalize, folders))
-    if not any(present.values()):
-        if len(wanted) == 1:
+    if wanted and not any(present.values()):
+        if len(wanted) == 1 and not declared:
             return {wanted[0]: ""}  # the only folder may be renamed
-        if present and present.keys().isdisjoint(wanted):
+        if present and present.keys().isdisjoint([*wanted, *declared]):
             present = {wanted[0]: ""}
-    return {folder: _SUBFOLDERS + folder for folder in wanted} | dict(present)
+    copies = {folder: _place_copy(folder) for folder in declared}
+    return {folder: _SUBFOLDERS + folder for folder in wanted} | copies | dict(present)
+
+
+def render_fill(layout: Layout, declared: Sequence[str]) -> list[str]:
+    """Return the command that copies the image's files into the declared directories of the PVC, if there are any."""
+    paths = [path for folder in declared if layout[folder] for path in (folder, f"/sloth-volume/{layout[folder]}")]
+    return ["sh", "-ec", FILL_SCRIPT.replace("$", "$$"), "sh", *paths] if paths else []
 
 
 def describe_layout(layout: Layout) -> str:

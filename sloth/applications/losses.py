@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -10,11 +11,12 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application
 from sloth.applications.domain import list_addresses
-from sloth.applications.marker import name_marker
-from sloth.applications.pods import drops_raw, get_container, list_live_pods, list_running, replaces_pods
+from sloth.applications.image_folders import discards_files, is_temporary, list_unkept
+from sloth.applications.marker import find_marker_data, name_marker, read_deployed
+from sloth.applications.pods import drops_raw, find_web, get_container, list_live_pods, list_own, list_running, replaces_pods
 from sloth.catalogue.guard import list_losses
 from sloth.catalogue.placement import name_of
-from sloth.catalogue.source import Object
+from sloth.catalogue.source import Object, Say
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube.applying.plan import Change
 from sloth.kube.applying.proposal import Proposal
@@ -27,8 +29,7 @@ from sloth.model.words import printable
 if TYPE_CHECKING:
     from sloth.kube import Client
 
-# containerd mounts a folder of the container's own for each VOLUME of an image (internal/cri/server/container_create.go).
-# Files that it has copied from the image keep their times, and the pod's /etc/hostname is as old as the pod.
+# Files that containerd copies from the image into a VOLUME keep their times, and the pod's /etc/hostname is as old as the pod.
 _LIST_UNKEPT = r"""
 while read -r _ _ _ source target _; do
   case $source in */containers/*/volumes/*)
@@ -38,7 +39,6 @@ while read -r _ _ _ source target _; do
 done </proc/self/mountinfo
 """
 _SECONDS = 20.0
-_TEMPORARY_FOLDERS = ("/tmp/", "/run/", "/var/tmp/", "/var/run/", "/var/cache/", "/var/log/")  # noqa: S108  only compared
 
 
 def list_deploy_losses(
@@ -55,7 +55,8 @@ def list_deploy_losses(
             verb = "regain" if drops_raw(change.live) else "drop"
             text = f"the pods of {change.entry.name} are replaced, because they {verb} the capability NET_RAW"
             losses.append(AddonLoss(kind="Deployment", namespace=app.namespace, name=change.entry.name, text=text))
-    replaced = [change.live for change in running if change.live and (stops or is_new_build or replaces_pods(change))]
+    guarded = [change for change in running if not discards_files(change.object or change.live or {})]
+    replaced = [change.live for change in guarded if change.live and (stops or is_new_build or replaces_pods(change))]
     return [*losses, *list_unkept_files(replaced, client)]
 
 
@@ -85,6 +86,33 @@ def _describe(change: Change, text: str) -> AddonLoss:
     return AddonLoss(kind=change.entry.kind, namespace=change.entry.namespace, name=change.entry.name, text=text)
 
 
+def report_unkept_folders(name: str, objects: Sequence[Object], say: Say) -> None:
+    """Name the VOLUMEs of a deployed version that its PVC does not keep."""
+    web, deployed = find_web(name, objects), read_deployed(find_marker_data(name, objects))
+    if web and deployed and (unkept := list_unkept(web, deployed[1].folders or ())):
+        say(
+            f"{name}: its image keeps data in {', '.join(unkept)}, which every restart discards. `sloth up` keeps that data "
+            "if the cluster has a default StorageClass, and the site has one replica or a `shared` volume"
+        )
+
+
+def list_live_losses(app: Application, client: Client) -> list[AddonLoss]:
+    """List the files that are deleted when all pods of the application are replaced. Raises ApiError."""
+    return list_unkept_files([item for item in list_own(app, client, "deployments") if not discards_files(item)], client)
+
+
+def refuse_lossy_restart(app: Application, client: Client) -> None:
+    """Refuse a restart that would delete files which no volume keeps. Raises KubernetesError."""
+    if losses := [loss for loss in list_live_losses(app, client) if loss.needs]:
+        discard = f"sloth kube rollout restart deployment/{losses[0].name} -n {app.namespace}"
+        raise KubernetesError(
+            "addons/data-loss",
+            f"{app.name}: stopped before a restart that destroys data",
+            detail="\n".join([*(loss.text for loss in losses), f"To discard the files, run `{discard}`."]),
+            hint="sloth addons plan",
+        )
+
+
 def list_unkept_files(deployments: Sequence[Object], client: Client) -> list[AddonLoss]:
     """Return a loss for each folder whose files are deleted when the pods of these Deployments are replaced."""
     return [loss for losses in together([partial(_list_unkept, item, client) for item in deployments]) for loss in losses]
@@ -96,7 +124,9 @@ def _list_unkept(deployment: Object, client: Client) -> list[AddonLoss]:
     for folder, is_written in find_unkept_folders(deployment, client).items():
         if is_written:
             text = f"the files that {name} has written to {folder} are lost: no volume has kept that folder"
-            needs: Needs = "" if f"{folder}/".startswith(_TEMPORARY_FOLDERS) else "lose-volumes"
+            needs: Needs = "" if is_temporary(folder) else "lose-volumes"
+            save = f"sloth kube exec -n {namespace} deployment/{name} -- tar -cC {shlex.quote(folder)} . >{name}.tar"
+            text += f". To save the files, first run `{save}`" if needs else ""
             losses.append(AddonLoss(kind="Deployment", namespace=namespace, name=name, text=text, needs=needs))
     return losses
 

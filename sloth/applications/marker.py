@@ -16,6 +16,7 @@ import msgspec
 
 from sloth.applications.application import Application
 from sloth.applications.build import Build, with_build, with_image
+from sloth.applications.image_folders import parse_folders
 from sloth.applications.pods import find_web, get_container
 from sloth.applications.service_wait import with_wait
 from sloth.catalogue.placement import identify
@@ -104,14 +105,16 @@ def read_configuration(data: Mapping[str, str]) -> Configuration | None:
 
 def describe_build(image: str, build: Build) -> dict[str, str]:
     """Return the keys from which `read_deployed` reads the build."""
-    return {"image": image, "imageID": build.image_id, "shell": str(build.has_shell).lower()}
+    folders = {} if build.folders is None else {"volumes": " ".join(build.folders)}
+    return {"image": image, "imageID": build.image_id, "shell": str(build.has_shell).lower(), **folders}
 
 
 def read_deployed(data: Mapping[str, str]) -> tuple[str, Build] | None:
     """Return the image and build of a marker, if they are well-formed. Members of the namespace can edit these keys."""
     image, image_id = data.get("image", ""), data.get("imageID", "")
     is_valid = is_image_reference(image) and _IMAGE_ID.fullmatch(image_id)
-    return (image, Build(image_id, data.get("shell") == "true")) if is_valid else None
+    folders = parse_folders(data["volumes"].split()) if "volumes" in data else None
+    return (image, Build(image_id, data.get("shell") == "true", folders)) if is_valid else None
 
 
 def convert_marker(data: Mapping[str, str], live_web: Object | None, digests: Mapping[str, str]) -> dict[str, str]:

@@ -77,15 +77,15 @@ class Migrator:
         meta = job["metadata"]
         return self.client.list("pods", meta["namespace"], labels=f"batch.kubernetes.io/controller-uid={meta['uid']}")
 
-    def await_end(self, job: Object, *, until_running: bool = False) -> Object:
-        """Return the Job when it has ended, or with `until_running` when its pod has started. Raises SlothError."""
+    def await_end(self, job: Object, *, container: str = "") -> Object:
+        """Return the Job when it has ended, or when its `container` has. Raises SlothError."""
         reads: list[Callable[[], Sequence[Any]]] = [partial(look_up, [job], self.client), partial(self.list_pods, job)]
         start = unstuck = time.monotonic() - count_outage_seconds()
         while True:
             (live,), pods = together(reads)
             if not live or live["metadata"]["uid"] != job["metadata"]["uid"]:
                 raise self.explain(f"{self.title} was deleted, or replaced by another deploy", pods)
-            if _read_end(live) or (until_running and any(map(_has_started, pods))):
+            if _read_end(live) or any(_has_ended(pod, container) for pod in pods):
                 return live
             now = time.monotonic() - count_outage_seconds()
             if not any(examine_pod("", pod).stuck for pod in pods):
@@ -109,11 +109,10 @@ def delete_job(live: Object, client: Client) -> None:
             raise
 
 
-def _has_started(pod: Object) -> bool:
+def _has_ended(pod: Object, container: str) -> bool:
     # The pod's phase and the Job's condition follow the end of a container only after some seconds.
-    states = pod["status"].get("containerStatuses", ())
-    has_ended = bool(states) and all(state.get("imageID") and "terminated" in state["state"] for state in states)
-    return has_ended or pod["status"].get("phase") == "Running"
+    states = [state for state in pod["status"].get("containerStatuses", ()) if state["name"] == container]
+    return any(state.get("imageID") and "terminated" in state["state"] for state in states)
 
 
 def _read_end(job: Object) -> str:

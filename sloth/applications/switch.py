@@ -14,9 +14,11 @@ from sloth.applications.app import PART_OF
 from sloth.applications.application import Application
 from sloth.applications.build import Build, identify_version, pull_image
 from sloth.applications.failure import Failures
+from sloth.applications.front_page import FrontPage
 from sloth.applications.journal import Journal, read_journal, update_journal
 from sloth.applications.kept_secrets import list_replaced
 from sloth.applications.last_lines import read_last_lines
+from sloth.applications.losses import report_unkept_folders
 from sloth.applications.marker import (
     AT,
     AUTHOR,
@@ -106,8 +108,12 @@ class Switch:
         """
         try:
             if version := prepare():
+                front_page = FrontPage(version.objects, self._client, self._failures, self._say)
+                if self.deployed:
+                    front_page.note_old_version()
                 self._begin(version)
-                self._start(version)
+                self._start(version, verify=front_page.require_new_version)
+                report_unkept_folders(self._app.name, version.objects, self._say)
         except (SlothError, ManyErrors) as errors:
             with last_write():  # one Ctrl-C must not leave the site stopped
                 self._recover(title, flat([errors])[0], find_last_good)
@@ -147,7 +153,7 @@ class Switch:
             update_journal(app, client, note)
             self._is_noted = True
 
-    def _start(self, version: Version, *, is_going_back: bool = False) -> None:
+    def _start(self, version: Version, *, is_going_back: bool = False, verify: Callable[[], None] = lambda: None) -> None:
         """Stop if the volume is unshared, migrate, start the site, and then the workers and jobs."""
         end_snapshot()
         app, client, objects = self._app, self._client, version.objects
@@ -167,6 +173,7 @@ class Switch:
         processes = [item for item in objects if item["kind"] == "Deployment"]
         self._roll_out(version, [item for item in processes if name_of(item) == app.name])
         self._roll_out(version, [item for item in processes if name_of(item) != app.name])
+        verify()
         update_journal(app, client)
         with last_write():  # all pods are ready, so finishing is faster than going back
             version.apply_all()

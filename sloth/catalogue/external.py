@@ -92,8 +92,7 @@ class ExternalAddon:
             objects = [item for item in self._revision.definitions if name_of(item) not in staying]
             objects += self._revision.release.objects
         else:
-            placed = place_objects(self._read_objects(source), self._namespace, client, earlier.definitions)
-            objects = restarting(patched([labelled(each, spec.name) for each in placed], spec), key)
+            objects = self._complete_objects(self._read_objects(source))
         self._digest = self._revision.digest if self._revision else keyed_digest(key, objects)
         self._confidential = self._revision.confidential if self._revision else has_written_secrets(spec)
         has_secrets = spec.secrets or source.confidential or has_written_secrets(spec)
@@ -105,6 +104,10 @@ class ExternalAddon:
 
     def _read_objects(self, source: Source) -> Sequence[Object]:
         return source.objects
+
+    def _complete_objects(self, objects: Sequence[Object]) -> list[Object]:
+        placed = place_objects(objects, self._namespace, self._client, self._earlier.definitions)
+        return restarting(patched([labelled(each, self._name) for each in placed], self._spec), self._key)
 
     def _hooks(self, moment: str) -> list[Object]:
         """Those that run before (`pre`) or after (`post`) the objects are applied."""

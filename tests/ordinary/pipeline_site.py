@@ -28,16 +28,18 @@ while (my $client = $server->accept) {
 
 
 def write_image(folder, tag):
-    """Write an image that responds with its tag. The version `sick` responds with 500."""
+    """Write an image that responds with its tag. The version `sick` responds with 500, and `files` declares a VOLUME."""
     script, own, archive = (folder / f"shop-{name}" for name in ("server.pl", "own.tar", "image.tar"))
     script.write_text(SERVER.replace("TAG", tag).replace("STATUS", "500" if tag == "sick" else "200"))
-    oci.write_layer(own, {"/server.pl": script})
-    layers = [oci.file_blob(oci.LAYER, path) for path in (tools.debian_layer("dash", "coreutils", "perl-base"), own)]
+    oci.write_layer(own, {"/server.pl": script, "/srv/files/shipped": script})
+    layers = [
+        oci.file_blob(oci.LAYER, path) for path in (tools.debian_layer("dash", "coreutils", "findutils", "perl-base", "tar"), own)
+    ]
     rootfs = {"type": "layers", "diff_ids": [f"sha256:{layer.sha256}" for layer in layers]}
     config = {
         "architecture": "amd64",
         "os": "linux",
-        "config": {"Env": [oci.PATH], "Cmd": ["perl", "/server.pl"]},
+        "config": {"Env": [oci.PATH], "Cmd": ["perl", "/server.pl"], "Volumes": {"/srv/files": {}} if tag == "files" else {}},
         "rootfs": rootfs,
     }
     oci.write_archive(archive, f"sloth.test/shop:{tag}", config=oci.bytes_blob(oci.CONFIG, oci.compact(config)), layers=layers)

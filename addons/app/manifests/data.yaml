@@ -27,6 +27,7 @@ metadata:
   annotations:
     sloth.dev/if: ${values.hasVolume}
     sloth.dev/folders: {sloth.dev/if: "${values.layout}", value: "${values.layout}"}
+    sloth.dev/image-folders: {sloth.dev/if: "${values.declared}", value: "${values.declared}"}
 spec:
   accessModes: [ReadWriteOnce]
   storageClassName: {sloth.dev/if: "${values.class}", value: "${values.class}"}

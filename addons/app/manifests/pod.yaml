@@ -37,19 +37,34 @@ spec:
   # A server that starts as root and then changes its user loses fsGroup. So a cloud's disk gets the mode of local-path.
   # The kubelet has set the setgid bit there. Databases take a folder with lost+found for one that is in use.
   initContainers:
-    sloth.dev/if: ${values.opensVolume}
+    sloth.dev/if: ${values.preparesVolume}
     value:
-      - name: open-volume
-        image: ${values.image}
-        imagePullPolicy: IfNotPresent
-        command: [sh, -c, "[ -O /sloth-volume ] && [ -g /sloth-volume ] && chmod a+rwx /sloth-volume; rmdir /sloth-volume/lost+found 2>/dev/null || :"]
-        volumeMounts: [{name: data, mountPath: /sloth-volume}]
-        resources:
-          requests: {cpu: "${values.cpu}", memory: "${values.memory}"}
-          limits: {sloth.dev/if: "${values.memoryLimit}", memory: "${values.memoryLimit}"}
-        securityContext:
-          runAsUser: 0
-          capabilities: {sloth.dev/if: "${values.dropsRaw}", drop: [NET_RAW]}
+      - sloth.dev/if: ${values.opensVolume}
+        value:
+          name: open-volume
+          image: ${values.image}
+          imagePullPolicy: IfNotPresent
+          command: [sh, -c, "[ -O /sloth-volume ] && [ -g /sloth-volume ] && chmod a+rwx /sloth-volume; rmdir /sloth-volume/lost+found 2>/dev/null || :"]
+          volumeMounts: [{name: data, mountPath: /sloth-volume}]
+          resources:
+            requests: {cpu: "${values.cpu}", memory: "${values.memory}"}
+            limits: {sloth.dev/if: "${values.memoryLimit}", memory: "${values.memoryLimit}"}
+          securityContext:
+            runAsUser: 0
+            capabilities: {sloth.dev/if: "${values.dropsRaw}", drop: [NET_RAW]}
+      - sloth.dev/if: ${values.fill}
+        value:
+          name: fill-volume
+          image: ${values.image}
+          imagePullPolicy: IfNotPresent
+          command: ${values.fill}
+          volumeMounts: [{name: data, mountPath: /sloth-volume}]
+          resources:
+            requests: {cpu: "${values.cpu}", memory: "${values.memory}"}
+            limits: {sloth.dev/if: "${values.memoryLimit}", memory: "${values.memoryLimit}"}
+          securityContext:
+            sloth.dev/if: ${values.context}
+            value: ${values.context}
   containers:
     - name: app
       image: ${values.image}

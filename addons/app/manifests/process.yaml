@@ -4,6 +4,7 @@ metadata:
   name: ${values.name}
   namespace: ${values.namespace}
   labels: ${values.labels}
+  sloth.dev/items: ${values.metadata}
 spec:
   replicas: ${values.replicas}
   minReadySeconds: 10  # a pod that crashes soon after its start replaces no other

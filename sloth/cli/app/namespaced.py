@@ -11,8 +11,7 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application, list_applications
 from sloth.applications.images import ImageChange, change_image, find_applications
-from sloth.applications.losses import list_unkept_files
-from sloth.applications.pods import list_own
+from sloth.applications.losses import list_live_losses
 from sloth.catalogue.consent import describe_losses, refuse_addons, select_consenting
 from sloth.catalogue.folder import name_image_version
 from sloth.cli.kube.target import KubeTarget
@@ -165,7 +164,7 @@ def roll_back_image(
 def _guard_unkept_files(options: Options, target: KubeTarget, app: Application, *, allowed: bool) -> None:
     """Refuse to delete files that only the present pods have, unless that is `allowed`. Raises KubernetesError."""
     with target.client(warns=False, audit=WriteLog(options)) as client, patiently(target.say, app.namespace):
-        losses = list_unkept_files(list_own(app, client, "deployments"), client)
+        losses = list_live_losses(app, client)
     refused = select_consenting({app.name: losses})
     if refused and not (allowed or ask_waiver(options, Waiver(ALLOW_DATA_LOSS, "\n".join(describe_losses(refused)), app.name))):
         raise refuse_addons(refused)

@@ -12,6 +12,7 @@ import msgspec
 from sloth.applications.app import COMPONENT, select_pods
 from sloth.applications.application import Application, list_applications
 from sloth.applications.journal import lock_application, read_journal
+from sloth.applications.losses import refuse_lossy_restart
 from sloth.applications.pods import CONTAINER
 from sloth.applications.switch import Switch
 from sloth.catalogue.folder import APP
@@ -101,6 +102,7 @@ def restart_app(options: Options, name: str, access: Access) -> Outcome:
     """Raises SlothError."""
     app, _, target = find_app(options, [name], (), "restart", access)
     with open_interruptible(target, "app-restart") as client, lock_application(app, client, target.say):
+        refuse_lossy_restart(app, client)
         Switch(app, client, target.say).restart()
     return Outcome("AppRestarted", data={"app": app.name}, text=f"{app.name} was restarted")
 

@@ -21,6 +21,7 @@ from sloth.applications.domain import (
     list_redirects,
     name_issued_secret,
 )
+from sloth.applications.folders import is_shared, list_folders
 from sloth.applications.implied import get_cert_manager_values, is_site, with_site_addons
 from sloth.applications.texts import list_text_errors
 from sloth.catalogue.bundled import is_provided, running_components
@@ -151,8 +152,7 @@ def _check_values(entry: AddonSpec, spec: ClusterSpec) -> Iterator[Problem]:
             yield value, f"has `{value}`, but no `{needed}`", f"add `{needed}` to its values"
     if values.get("entrypoint") == [] and "command" not in values:
         yield "entrypoint", "has an empty `entrypoint`, but no `command`", "add `command` to its values"
-    volume = values.get("volume")
-    if volume and values.get("replicas", 1) > 1 and not (isinstance(volume, Mapping) and volume.get("shared")):
+    if list_folders(values) and values.get("replicas", 1) > 1 and not is_shared(values):
         yield (
             "replicas",
             "has several replicas on one volume",

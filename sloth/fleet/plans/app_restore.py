@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth.applications.application import has_own_database, is_application, list_used_databases, name_database
+from sloth.applications.folders import DISCARD
 from sloth.errors import UsageError
 from sloth.fleet.plans.operations import Request
 from sloth.fleet.plans.part import Command, Part, refuse_change
@@ -20,7 +21,8 @@ def check_restore(spec: ClusterSpec, entry: AddonSpec, request: Request) -> list
     values, database = request.values, name_database(entry)
     if bool(values.backup) == bool(values.at):  # the newest backup could be another one by the time of the run
         raise refuse_change("a restore needs either a backup or a time")
-    names = [*([f"{entry.name}-data"] if entry.values.get("volume") else []), *([database] if database else [])]
+    may_have_volume = is_application(entry) and entry.values.get("volume") != DISCARD  # its image may declare one
+    names = [*([f"{entry.name}-data"] if may_have_volume else []), *([database] if database else [])]
     own = [f"{entry.namespace}/{name}" for name in names]
     if foreign := [claim for claim in values.claims if claim not in own]:
         raise refuse_change(f"{foreign[0]} holds no data of {entry.name}", f"its PVCs: {', '.join(own) or 'none'}")

@@ -106,23 +106,22 @@ def require_no_failure(visitor):
     assert outcomes and not any(outcomes), list(filter(None, outcomes))
 
 
-def test_a_folder_that_is_not_kept_is_named_and_its_files_are_not_discarded_unasked(site):
+def test_a_folder_that_only_the_image_declares_is_kept(site):
     write_spec(site, gitea.FOLDERS[0])
-    assert "its image keeps data in /etc/gitea" in site.laptop.type("sloth up")
-    site.laptop.type("sloth app exec -- sh -c 'echo first >/var/lib/gitea/kept'")
-    declining = "while sleep 2; do echo n || break; done"  # sloth discards what is typed before its question
-    shown = site.laptop.type(f"{declining} | {on_terminal(f'sloth app deploy {IMAGE}:2')}", code=15)
-    assert "written to /etc/gitea are lost" in shown
-    assert "written to /etc/gitea are lost" in site.laptop.type(f"sloth app deploy {IMAGE}:2 --yes", code=15)
+    assert "keeps /etc/gitea" in site.laptop.type("sloth up")
+    site.laptop.type("sloth app exec -- sh -c 'echo first | tee /var/lib/gitea/kept /etc/gitea/kept'")
+    site.laptop.type("sloth app restart")
+    assert site.laptop.type("sloth app exec -- cat /etc/gitea/kept").strip() == "first"
     assert read_images(site) == {f"{IMAGE}:1@{site.digests['1']}"}
 
 
-def test_a_second_folder_leaves_the_first_one_its_files(site, visitor):
+def test_listing_the_second_folder_leaves_both_their_files(site, visitor):
     write_spec(site)
     assert "is down during the deploy" in site.laptop.type("sloth plan")
-    assert "keeps data in" not in site.laptop.type("sloth up --allow-data-loss")
+    site.laptop.type("sloth up")
+    assert site.laptop.type("sloth app exec -- cat /etc/gitea/kept").strip() == "first"
     assert site.laptop.type("sloth app exec -- cat /var/lib/gitea/kept /etc/motd").split() == ["first", "welcome"]
-    assert not site.laptop.type("sloth app exec -- ls -A /var/lib/gitea/.folders")
+    assert not site.laptop.type("sloth app exec -- find /var/lib/gitea -path '*/.folders/*'")
     eventually(lambda: visitor.request("/api/healthz"))
     with socket.create_connection((visitor.address, 2222), timeout=20) as connection:
         assert connection.recv(100).startswith(b"SSH-2.0")

@@ -1,5 +1,7 @@
 """A public site on a real host, which a pipeline deploys with only the namespace's credential while visitors send requests."""
 
+import json
+import re
 import threading
 import time
 from contextlib import contextmanager
@@ -15,7 +17,7 @@ pytestmark = pytest.mark.timeout(3600)  # the first run builds the programs
 
 @pytest.fixture(scope="module")
 def site():
-    with publish_site(("1", "2", "3", "sick")) as made:
+    with publish_site(("1", "2", "3", "sick", "files")) as made:
         yield made
 
 
@@ -85,6 +87,37 @@ def test_failing_deploy_with_an_unshared_volume_goes_back_by_itself(site, visito
     with send_requests(visitor):
         assert "runs as before, in version 2" in run_pipeline(site, "deploy", f"{IMAGE}:sick", code=15)
     assert visitor.request("/") == b"2"
+
+
+def write_entry_without_health(site, values=""):
+    site.write_spec(["server"], (ENTRY % (IMAGE, DOMAIN, f", volume: /data{values}")).replace(" health: /,", ""))
+
+
+def test_failing_front_page_is_rolled_back_without_health(site, visitor):
+    write_entry_without_health(site)
+    site.laptop.type("sloth up")
+    assert "responds with 500 at its front page" in run_pipeline(site, "deploy", f"{IMAGE}:sick", code=15)
+    rules = json.loads(site.lab.kubectl("get", "role/sloth-app-operator", "--namespace=shop", "--output=json"))["rules"]
+    for rule in rules:  # as 0.5.0 granted it
+        rule["resources"] = [name for name in rule["resources"] if name != "pods/portforward"]
+    site.lab.kubectl("patch", "role/sloth-app-operator", "--namespace=shop", "--type=merge", "-p", json.dumps({"rules": rules}))
+    assert "responds with 500 at its front page" in run_pipeline(site, "deploy", f"{IMAGE}:sick", code=15)
+    eventually(lambda: visitor.request("/"))
+
+
+def test_files_in_a_declared_directory_are_moved_to_the_volume_and_kept(site):
+    assert "keeps data in /srv/files" in run_pipeline(site, "deploy", f"{IMAGE}:files")
+    run_pipeline(site, "exec", "-- sh -c 'echo first >/srv/files/written'")
+    run_pipeline(site, "restart", code=15)
+    site.laptop.type(re.search("first run `(.*?)`", site.laptop.type("sloth up --yes", code=15))[1])
+    write_entry_without_health(site, ", replicas: 0")
+    site.laptop.type("sloth up --allow-data-loss")
+    assert site.laptop.type("sloth app run -- ls /srv/files").split() == ["shipped"]
+    site.laptop.type("sloth app run -- tar -xC /srv/files <shop.tar")
+    write_entry_without_health(site)
+    site.laptop.type("sloth up")
+    run_pipeline(site, "restart")
+    assert run_pipeline(site, "exec", "-- cat /srv/files/written").strip() == "first"
 
 
 def test_revoked_credential_is_refused(site):

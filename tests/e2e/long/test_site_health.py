@@ -170,6 +170,10 @@ def test_a_stopped_database(server):
 
 def test_an_image_that_responds_only_with_500(server):
     server.write_spec("only-500")
+    assert "responds with 500 at its front page" in server.laptop.type("sloth up --yes", code=15)
+    server.wait_for_status("200")
+    server.deploy(replicas=0)  # without an old version, nothing is rolled back
+    server.write_spec("only-500")
     assert "responds with 500" in server.laptop.type("sloth up --yes", code=4)
     command = server.expect_one_message("responds with 500")
     assert "responds with 500" in server.laptop.type(command, code=None)

@@ -16,6 +16,7 @@ class RolloutRunner(JobRunner):
     def __init__(self, client, suffix):
         super().__init__(client, suffix)
         self.registry, self._on_node, self.pulls = {}, {}, []
+        self.volumes = {}  # image -> the directories that it declares
 
     def forget_images(self):
         """Play a node that has pulled nothing yet."""
@@ -57,6 +58,8 @@ class RolloutRunner(JobRunner):
         )
         image_id = f"{read_repository(image)}@{digest}" if digest else f"sha256:{image.encode().hex():0>64}"
         ended = {"exitCode": 128, "reason": "StartError"} if "distroless" in image else {"exitCode": 0}
+        if not ended["exitCode"] and image in self.volumes:
+            ended["message"] = "".join(f"{folder}\n" for folder in self.volumes[image])
         state = {"waiting": {"reason": "ErrImagePull", "message": "not found"}} if is_missing else {"terminated": ended}
         status = {"name": "pull", "image": image, "imageID": "" if is_missing else image_id, "ready": False, "restartCount": 0}
         self._client.apply({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "default"}}, self._suffix)

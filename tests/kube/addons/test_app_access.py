@@ -73,8 +73,8 @@ def test_yes_does_not_delete_files_that_no_volume_keeps(app, kubeconfig, monkeyp
     monkeypatch.setattr("sloth.applications.losses.find_unkept_folders", lambda *_: is_written)
     sloth("deploy", "shop:2", *access)
     is_written["/var/logbook"] = True
-    for words in (("deploy", "shop:3"), ("rollback",)):
-        said = sloth(*words, *access, code=15).output
+    for words in (("deploy", "shop:3", *access), ("rollback", *access), ("restart", *access[1:])):
+        said = sloth(*words, code=15).output
         assert "addons/data-loss" in said and "/var/logbook" in said
     assert "/var/logbook" in sloth("deploy", "shop:3", "--dry-run", *access).output
     with pytest.raises(SlothError, match="destroys data"):
@@ -82,6 +82,8 @@ def test_yes_does_not_delete_files_that_no_volume_keeps(app, kubeconfig, monkeyp
     assert read_images(app) == {"shop:2"}
     sloth("deploy", "shop:3", "--allow-data-loss", *access)
     sloth("rollback", "--allow-data-loss", *access)
+    app.deploy(volume="none")
+    sloth("restart", *access[1:])
     assert read_images(app) == {"shop:2"}
 
 

@@ -1,0 +1,85 @@
+"""Finds the directories that an image declares as a VOLUME, and chooses those that the application's PVC keeps."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from sloth.applications.folders import DISCARD, IMAGE_FOLDERS, is_shared, normalize
+from sloth.applications.pods import get_container
+from sloth.catalogue.source import Object
+from sloth.errors import UsageError
+from sloth.kube import ApiError
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+# containerd mounts a folder of the container's own for each VOLUME of an image (internal/cri/server/container_create.go).
+LIST_DECLARED = """\
+while read -r _ _ _ source target _; do
+  case $source in */containers/*/volumes/*) printf '%s\\n' "$target" ;; esac
+done </proc/self/mountinfo >/dev/termination-log
+true
+"""
+_PATH = re.compile(r"(/[-\w.@+]+){1,20}", re.ASCII)
+_MAX_PATH_LENGTH = 200  # the path becomes the name of one directory
+_TEMPORARY = re.compile(r"^/(run|dev|var/run|var/log)/|/(tmp|cache|\.cache)/")
+
+
+def parse_folders(words: Iterable[str]) -> tuple[str, ...]:
+    """Return the well-formed paths among these words. Images and members of the namespace control the words."""
+    paths = {normalize(word) for word in words if len(word) <= _MAX_PATH_LENGTH and word.startswith("/")}
+    return tuple(sorted(filter(_PATH.fullmatch, paths)))
+
+
+def is_temporary(folder: str) -> bool:
+    return bool(_TEMPORARY.search(f"{folder}/"))
+
+
+def discards_files(deployment: Object) -> bool:
+    """Return whether the Deployment belongs to an entry with `volume: none`."""
+    return _read_annotation(deployment) == DISCARD
+
+
+def read_kept(claim: Object | None, deployment: Object | None) -> tuple[str, ...]:
+    """Return the declared directories that are kept already. They stay kept when a later image no longer declares them."""
+    return parse_folders(_read_annotation(claim or deployment or {"metadata": {}}).split())
+
+
+def _read_annotation(item: Object) -> str:
+    return str((item["metadata"].get("annotations") or {}).get(IMAGE_FOLDERS, ""))
+
+
+def list_unkept(web: Object, declared: Iterable[str]) -> list[str]:
+    """Return the declared directories that hold data, and at which the site mounts nothing."""
+    mounted = {normalize(mount["mountPath"]) for mount in get_container(web).get("volumeMounts", ())}
+    unkept = [folder for folder in declared if folder not in mounted and not is_temporary(folder)]
+    return [] if discards_files(web) else unkept
+
+
+def may_share_volume(values: Mapping[str, Any], live_web: Object | None) -> bool:
+    """Return whether one PVC can serve the site. Replicas that had separate files could damage an embedded database."""
+    return is_shared(values) or max(values.get("replicas", 1), live_web["spec"]["replicas"] if live_web else 0) <= 1
+
+
+def refuse_replicas(name: str, values: Mapping[str, Any], kept: Sequence[str]) -> None:
+    """Refuse several replicas on directories that were kept for one replica. Raises UsageError."""
+    if kept and values.get("volume") != DISCARD and not may_share_volume(values, None):
+        raise UsageError(
+            "addons/unshared-volume",
+            f"{name} has several replicas, but keeps {', '.join(kept)} of its image on one volume",
+            detail=f"If the replicas can share the files, write `volume: {{path: [{', '.join(kept)}], shared: true}}`.\n"
+            "If the files are not needed, write `volume: none`.",
+            hint="sloth explain addons/unshared-volume",
+        )
+
+
+def can_provision(claim: Object, client: Client) -> bool:
+    """Ask with a dry run whether the PVC is admitted and gets a StorageClass. Otherwise the site would stop and not start."""
+    try:
+        return bool(client.create(claim, dry_run=True)["spec"].get("storageClassName"))
+    except ApiError as error:
+        if error.status not in (403, 422):
+            raise
+        return False

@@ -1,0 +1,116 @@
+"""The directories that an application's image declares as a VOLUME, with the real API server and real shells."""
+
+import os
+import subprocess
+
+import pytest
+
+from sloth.applications.folders import FILL_SCRIPT, extend_layout
+from sloth.applications.image_folders import is_temporary, parse_folders
+from sloth.errors import SlothError
+from sloth.kube.pod_security import violations
+from sloth.operations.addons.app_actions import deploy_app
+from tests import tools
+from tests.kube.addons.test_verbs import up
+
+pytestmark = pytest.mark.kube
+COVERS = ("sloth/applications/image_folders.py", "sloth/applications/folders.py")
+
+
+@pytest.fixture
+def storage(app):
+    """A default StorageClass, and an image `shop:2` that declares a directory of data and a cache."""
+    meta = {"name": app.name, "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
+    app.client.apply({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": meta, "provisioner": "test/none"})
+    app.runner.volumes["shop:2"] = ["/data", "/var/cache/shop"]
+    yield
+    app.client.delete("storageclasses", app.name)
+
+
+def read_mounts(app):
+    pod = app.read()["deployments", app.name]["template"]["spec"]
+    return {mount["mountPath"]: mount.get("subPath", "") for mount in pod["containers"][0].get("volumeMounts", ())}
+
+
+def test_declared_directory_is_kept_in_one_place_until_the_entry_says_none(app, storage):
+    app.deploy(image="shop:2")
+    kept, deployment = read_mounts(app), app.read()["deployments", app.name]
+    assert list(kept) == ["/data"] and deployment["strategy"]["type"] == "Recreate"
+    assert [each["name"] for each in deployment["template"]["spec"]["initContainers"]] == ["fill-volume"]
+    assert not violations(deployment["template"], "restricted")
+    assert up(app.world)["changed_addons"] == []
+    deploy_app(app.world.options, app.name, "shop:3", yes=True, lose_volumes=False)  # declares nothing
+    assert up(app.world)["changed_addons"] == [] and read_mounts(app) == kept
+    with pytest.raises(SlothError) as refused:
+        app.deploy(image="shop:2", replicas=2)
+    assert refused.value.code == "addons/unshared-volume"
+    app.deploy(image="shop:2", replicas=2, volume={"path": "/data", "shared": True})
+    assert read_mounts(app) == kept
+    app.deploy(image="shop:2", replicas=2, volume="none")
+    assert not read_mounts(app) and ("persistentvolumeclaims", f"{app.name}-data") in app.read()
+
+
+def test_up_keeps_the_directory_of_an_image_that_a_deploy_has_brought(app, storage):
+    app.deploy(volume="/uploads")
+    deploy_app(app.world.options, app.name, "shop:2", yes=True, lose_volumes=False)
+    up(app.world)
+    assert read_mounts(app)["/uploads"] == "" and read_mounts(app)["/data"]
+    assert up(app.world)["changed_addons"] == []
+
+
+def test_replicas_get_no_common_directory_unasked(app, storage):
+    app.deploy(image="shop:2", replicas=2)
+    assert not read_mounts(app)
+
+
+def test_site_keeps_running_in_a_cluster_without_storage(app):
+    app.runner.volumes["shop:2"] = ["/data"]
+    app.deploy(image="shop:2")
+    assert not read_mounts(app)
+
+
+def test_pod_of_the_last_release_stays_until_an_edit_and_its_files_stop_that_edit(app, storage, monkeypatch):
+    app.client.patch("configmaps", f"{app.name}-deployed", {"data": {"volumes": None}}, app.name)
+    is_written = {"/data": True}
+    for module in ("losses", "addon"):
+        monkeypatch.setattr(f"sloth.applications.{module}.find_unkept_folders", lambda *_: is_written)
+    assert up(app.world)["changed_addons"] == []
+    app.write(memory="200Mi")
+    with pytest.raises(SlothError, match="destroys data") as refused:
+        up(app.world)
+    assert "tar -cC /data" in refused.value.detail and not read_mounts(app)
+    is_written["/data"] = False
+    up(app.world)
+    is_written.clear()
+    assert list(read_mounts(app)) == ["/data"] and up(app.world)["changed_addons"] == []
+
+
+def test_declared_directory_is_never_renamed_to_another_one():
+    assert extend_layout({"/data": ""}, ["/uploads"], ["/data"]) == {"/data": "", "/uploads": ".folders/uploads"}
+
+
+def test_only_plain_paths_of_data_are_kept():
+    words = ["/", "relative", "/a b", "/$(HOME)", "/" + "a" * 300, "/x/../data/", "/tmp", "/cache", "/var/log/a", "/var/logbook"]
+    assert [folder for folder in parse_folders(words) if not is_temporary(folder)] == ["/data", "/var/logbook"]
+
+
+@pytest.mark.parametrize("is_busybox", [False, True])
+def test_image_files_are_copied_once_even_by_several_pods(tmp_path, is_busybox):
+    source, target, programs = tmp_path / "image", tmp_path / "volume/.folders/copy", tmp_path / "bin"
+    source.mkdir(mode=0o700)
+    (source / ".shipped").write_text("image")
+    programs.mkdir()
+    for name in ("sh", "cp", "mv", "rm", "mkdir") if is_busybox else ():
+        (programs / name).symlink_to(next(tools.debian("busybox-static").rglob("bin/busybox")))
+
+    def fill():
+        words, path = ["sh", "-ec", FILL_SCRIPT, "sh", source, target], f"{programs}:{os.defpath}"
+        pods = [subprocess.Popen(words, env={"PATH": path, "HOSTNAME": name}) for name in "abc"]
+        assert [pod.wait() for pod in pods] == [0, 0, 0]
+
+    fill()
+    assert os.listdir(target.parent) == ["copy"] and os.listdir(target) == [".shipped"]
+    assert target.stat().st_mode & 0o777 == 0o700
+    (target / ".shipped").unlink()
+    fill()
+    assert not os.listdir(target)
