@@ -205,7 +205,7 @@ def test_command_after_follows_every_command_before(bench):
 def test_health_names_a_stopped_workload_and_is_critical_when_it_is_overdue(bench):
     def judge(seconds_later, kubectl=f"{bench.folder}/kubectl"):
         answer = subprocess.check_output(["sh", "-c", ask_for_holds(kubectl)], text=True)
-        view = SimpleNamespace(now=time.time() + seconds_later, spoken=lambda _key: [("cp-1", answer)])
+        view = SimpleNamespace(cluster_now=time.time() + seconds_later, spoken=lambda _key: [("cp-1", answer)])
         return [(found.severity.word, found.hint) for found in check_holds(view) if found.subject in ("", f"{bench.space}/db")]
 
     bench.start(replicas=2)
