@@ -41,6 +41,7 @@ WITHOUT_NODES = (
     "mesh",
     "mesh-trusted",
     "scale",
+    "round-trips",
 )
 WITH_NODES = (
     "clusters",
@@ -61,7 +62,7 @@ WITH_NODES = (
     "rounds",
     "downloads",
 )
-WITH_MIRROR = ("kube", "informer", "protobuf", "service-clients", "scale", *WITH_NODES)
+WITH_MIRROR = ("kube", "informer", "protobuf", "service-clients", "scale", "round-trips", *WITH_NODES)
 
 
 def _install_wheel(folder: Path) -> tuple[str, str]:
@@ -111,6 +112,7 @@ def _load_groups_without_nodes(sloth: str, python: str) -> dict[str, Callable[[]
         pause,
         plan,
         protobuf,
+        round_trips,
         scale,
         search,
         service,
@@ -130,6 +132,7 @@ def _load_groups_without_nodes(sloth: str, python: str) -> dict[str, Callable[[]
         "mesh": mesh.run,
         "mesh-trusted": mesh_trusted.run,
         "scale": scale.run,
+        "round-trips": round_trips.run,
         "service": service.run,
         "gateway": gateway.run,
         "service-clients": service_clients.run,

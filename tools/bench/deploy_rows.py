@@ -1,4 +1,4 @@
-"""The row of the table that compares a deploy with kubectl."""
+"""The rows of the tables that compare a deploy with kubectl and with Helm."""
 
 from __future__ import annotations
 
@@ -6,6 +6,14 @@ from collections.abc import Mapping
 from typing import Any
 
 DEPLOY_HEADER = ("sloth", "kubectl", "difference", "load")
+TRIP_HEADER = ("command", "sloth", "Helm's command", "Helm", "aim")
+# The key of sloth's result, its command, the key of Helm's result, its command, and the aim as a share of Helm's result.
+_TRIPS = (
+    ("deploy", "`sloth app deploy`", "helm deploy", "`helm upgrade --wait`", 1.0),
+    ("rollback", "`sloth app rollback`", "helm rollback", "`helm rollback --wait`", 1.0),
+    ("variable", "`sloth up` with one changed variable", "helm variable", "`helm upgrade --wait`", 1.0),
+    ("credential", "`sloth app deploy` with an application's credential", "helm deploy", "`helm upgrade --wait`", 0.5),
+)
 
 
 def list_deploy_rows(results: Mapping[str, Any]) -> list[tuple[str, list[str]]]:
@@ -14,3 +22,11 @@ def list_deploy_rows(results: Mapping[str, Any]) -> list[tuple[str, list[str]]]:
     found = results["deploys"]["result"]
     seconds = found["sloth"], found["kubectl"], found["sloth"] - found["kubectl"]
     return [("deploys", [*(f"{each:.1f} s" for each in seconds), f"{found['load']:.1f}"])]
+
+
+def list_trip_rows(results: Mapping[str, Any]) -> list[tuple[str, list[str]]]:
+    found = results["round-trips"]["result"]
+    return [
+        ("round-trips", [command, f"{found[key]:.0f}", peer_command, f"{found[peer]:.0f}", f"{found[peer] * share:.0f}"])
+        for key, command, peer, peer_command, share in _TRIPS
+    ]

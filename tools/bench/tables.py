@@ -13,7 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from tools.bench.backup_rows import DIFFERENCES_HEADER, PAUSE_HEADER, list_difference_rows, list_pause_rows
-from tools.bench.deploy_rows import DEPLOY_HEADER, list_deploy_rows
+from tools.bench.deploy_rows import DEPLOY_HEADER, TRIP_HEADER, list_deploy_rows, list_trip_rows
+from tools.bench.hardware import format_hardware
 from tools.bench.mesh_rows import MESH_ROWS, TRUSTED_ROWS
 from tools.bench.scale_rows import tabulate_scale
 from tools.bench.wal_rows import WAL_HEADER, list_wal_rows
@@ -48,19 +49,13 @@ def _format_memory(value: float) -> str:
     return f"{value:,.0f} MB"
 
 
-def _format_hardware(entry: Mapping[str, Any]) -> str:
-    processor = f" ({entry['cpu']})" if "cpu" in entry else ""
-    linux, python = (".".join(re.findall(r"\d+", entry[key])[:2]) for key in ("kernel", "python"))
-    return f"{entry['cores']} cores{processor}, Linux {linux}, Python {python}"
-
-
 def _render_table(results: Results, header: Sequence[str], rows: Sequence[Row]) -> str:
     """A table with the date of each row, and below it the hardware of each date."""
     lines = [[*header, "measured"], *([*cells, results[name]["at"][:10]] for name, cells in rows)]
     head, *body = ("| " + " | ".join(cells) + " |" for cells in lines)
     dates: dict[str, set[str]] = {}
     for name, _ in rows:
-        dates.setdefault(_format_hardware(results[name]), set()).add(results[name]["at"][:10])
+        dates.setdefault(format_hardware(results[name]), set()).add(results[name]["at"][:10])
     hardware = [text if len(dates) == 1 else f"{text} on {', '.join(sorted(days))}" for text, days in dates.items()]
     return "\n".join([head, "|" + "---|" * len(lines[0]), *body, "", f"Hardware: {'; '.join(hardware)}."])
 
@@ -363,6 +358,7 @@ _RENDERERS: dict[str, Callable[[Results], str]] = {
     "lost-writes": _render_lost_writes,
     "wal-replay": lambda results: _render_table(results, WAL_HEADER, list_wal_rows(results)),
     "deploys": lambda results: _render_table(results, DEPLOY_HEADER, list_deploy_rows(results)),
+    "round-trips": lambda results: _render_table(results, TRIP_HEADER, list_trip_rows(results)),
     "headline": _render_headline,
     "local": _beside_floor(
         {
