@@ -160,7 +160,7 @@ class TemplateAddon(ExternalAddon):
         claim = next(item for item in objects if (item["kind"], name_of(item)) == (_CLAIM, f"{self._name}-data"))
         if self._claim or list_folders(self._spec.values) or can_provision(claim, self._client):
             say(f"the PVC {name_of(claim)} keeps {', '.join(added)}, which the image declares as a VOLUME")
-            self._templates = without_script_restarts(objects, self._live_server)
+            self._templates = without_restarts(objects, self._live_server)
             self._configuration = self._build_configuration(self._configuration.application)
             self._unpinned = with_image(self._templates, self._app.image)
             self._web = find_web(self._name, self._unpinned)

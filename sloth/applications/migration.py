@@ -82,7 +82,8 @@ class Migrator:
         reads: list[Callable[[], Sequence[Any]]] = [partial(look_up, [job], self.client), partial(self.list_pods, job)]
         start = unstuck = time.monotonic() - count_outage_seconds()
         while True:
-            (live,), pods = together(reads)
+            found, pods = together(reads)
+            live: Object | None = found[0]
             if not live or live["metadata"]["uid"] != job["metadata"]["uid"]:
                 raise self.explain(f"{self.title} was deleted, or replaced by another deploy", pods)
             if _read_end(live) or any(_has_ended(pod, container) for pod in pods):
