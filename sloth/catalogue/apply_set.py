@@ -10,7 +10,6 @@ from functools import partial
 from textwrap import indent
 from typing import TYPE_CHECKING, TypeVar
 
-from sloth.applications.postgres import refuse_other_major
 from sloth.catalogue.placement import look_up
 from sloth.catalogue.release_identity import ReleaseIdentity
 from sloth.catalogue.render import LABEL, MARKER_SUFFIX, RELEASE_NAME, RELEASE_NAMESPACE
@@ -86,7 +85,8 @@ def plan_set(
     take_over: Sequence[str] = (),
 ) -> Proposal:
     """What applying these would change. `say` names who changed fields that go back. Raises ApiError, KubernetesError."""
-    from sloth.catalogue.placeholders import without_filled_keys  # loads sloth.kube, which `sloth validate` does without
+    from sloth.applications.postgres import refuse_other_major  # these load sloth.kube, which `sloth validate` does without
+    from sloth.catalogue.placeholders import without_filled_keys
     from sloth.kube.applying.manifests import Manifest
 
     refuse_other_major(objects, client)
