@@ -46,8 +46,9 @@ def has_issuer(ingress: Mapping[str, Any]) -> bool:
 def read_issuance(ingress: Mapping[str, Any], client: Client) -> Issuance | None:
     """Return why the site's certificate is missing or not renewed, or None if the certificate is issued."""
     try:
+        client.resource(CERTIFICATES)  # without cert-manager, a wait is useless
         certificate = _find_certificate(ingress, client)
-    except (ConnectError, KubernetesError) as error:
+    except (ConnectError, KubernetesError, UsageError) as error:
         return Issuance(f"its Certificate cannot be read: {error.summary}", is_blocked=True, is_unknown=True)
     hosts = ingress["spec"]["tls"][0]["hosts"]
     spec, issuer = certificate.get("spec"), ingress["metadata"]["annotations"][ISSUER_ANNOTATION]

@@ -117,6 +117,12 @@ def test_a_failing_self_check_names_the_remedy_and_does_not_blame_dns(client, in
     assert (reason in text, "skipSelfCheck=true" in text, "DNS" in text) == (True, True, False)
 
 
+def test_a_cluster_without_cert_manager_ends_the_wait_at_once(ingress, monkeypatch):
+    monkeypatch.setattr(threads, "sleep", lambda _: pytest.fail("it waits"))
+    with FakeKube() as kube, Client(kube.connection) as bare:
+        assert "its Certificate cannot be read" in await_certificate(ingress, bare)
+
+
 def test_an_unready_issuer_is_the_reason_and_the_challenge_of_an_earlier_attempt_is_not(client, ingress):
     put_certificate(client)
     put_challenge(client, REFUSED, "invalid")
