@@ -127,17 +127,22 @@ class FrontPage:
                 raise
             return self._send_from_job(pod, request, seconds)
         data, end = b"", time.monotonic() + seconds
-        with opened as tunnel, suppress(ConnectError):  # the server has refused or reset the connection
-            tunnel.send(request.encode())
-            while b"\r\n\r\n" not in data and len(data) < _MAX_HEAD_BYTES and (left := end - time.monotonic()) > 0:
-                piece = tunnel.receive(left)
-                if not piece:
-                    break
-                data += piece
+        try:
+            with opened as tunnel:
+                tunnel.send(request.encode())
+                while b"\r\n\r\n" not in data and len(data) < _MAX_HEAD_BYTES and (left := end - time.monotonic()) > 0:
+                    piece = tunnel.receive(left)
+                    if not piece:
+                        break
+                    data += piece
+        except ConnectError as error:  # the server has refused or reset the connection
+            # A port-forward connects to localhost, but a server such as Next.js listens only on the pod's address.
+            if "connection refused" in error.detail:
+                return self._send_from_job(pod, request, seconds)
         return data.partition(b"\r\n\r\n")[0].decode("latin-1")
 
     def _send_from_job(self, pod: Object, request: str, seconds: float) -> str:
-        """Send the request for a caller who may create Jobs, but may not forward ports."""
+        """Send the request to the pod's address, which needs no permission to forward ports."""
         configuration = read_configuration(find_marker_data(self._app.name, self._objects))
         image = configuration.wait.image if configuration and configuration.wait else ""
         arguments = [pod["status"]["podIP"], str(_find_port(pod)), request, f"{seconds:.0f}", "/dev/termination-log"]

@@ -16,6 +16,7 @@ from sloth.applications.application import Application
 from sloth.applications.journal import update_journal
 from sloth.errors import ConnectError, SlothError
 from sloth.kube import ApiError, Client
+from sloth.kube.streams.ports import Port
 from sloth.operations.addons.app_actions import deploy_app
 from tests import tools
 from tests.kube.addons.rollouts import read_image
@@ -35,9 +36,12 @@ def respond(tag, head):
     return texts.get(tag.partition("-")[0], f"HTTP/1.1 {status} Status\r\n\r\n")
 
 
-@pytest.fixture(params=["port-forward", "job"])
+@pytest.fixture(params=["port-forward", "job", "pod-address"])
 def site(app, monkeypatch, tmp_path, request):
-    """The application without `health`. With `job`, the caller may not forward ports, and the Job's script runs here."""
+    """The application without `health`. The Job's script runs here.
+
+    With `job`, the caller may not forward ports. With `pod-address`, the server does not listen on the pod's localhost.
+    """
     app.deploy(health=None)
     busybox = next(tools.debian("busybox-static").rglob("bin/busybox"))
 
@@ -57,6 +61,12 @@ def site(app, monkeypatch, tmp_path, request):
         with socket.create_connection(server.server_address) as connection:
             yield SimpleNamespace(send=connection.sendall, receive=lambda _: connection.recv(7))
 
+    @contextmanager
+    def dial_localhost(*_):
+        port = Port("forward")
+        port.feed(b"\x82\x46\x01\x50\x00" + b"dial tcp4 127.0.0.1:80: connect: connection refused".ljust(0x43))
+        yield SimpleNamespace(send=port.send, receive=lambda _: port.check())
+
     def forbid(*_):
         raise ApiError("kube/forbidden", "no port-forward", hint="sloth app", status=403)
 
@@ -68,7 +78,7 @@ def site(app, monkeypatch, tmp_path, request):
         subprocess.run([*command[:-1], message], env={"PATH": f"{tmp_path}:{busybox.parent}"}, check=True)
         return message.read_text()
 
-    monkeypatch.setattr(Client, "dial", dial if request.param == "port-forward" else forbid)
+    monkeypatch.setattr(Client, "dial", {"port-forward": dial, "job": forbid, "pod-address": dial_localhost}[request.param])
     for name, value in {
         "list_live_pods": list_pods,
         "run_in_busybox": run_job,
