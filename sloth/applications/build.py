@@ -119,7 +119,9 @@ def pull_image(
 
 def _render_pull(name: str, web: Object, main: Object, client: Client, policy: str) -> Object:
     pod = web["spec"]["template"]["spec"]
-    container = {"name": "pull", "image": main["image"], "imagePullPolicy": policy, "command": ["sh", "-c", LIST_DECLARED]}
+    paths = [mount["mountPath"].replace("$", "$$") for mount in main.get("volumeMounts", ())]
+    command = ["sh", "-c", LIST_DECLARED, "sh", *paths]
+    container = {"name": "pull", "image": main["image"], "imagePullPolicy": policy, "command": command}
     container["resources"] = dict(main.get("resources", {}))
     if not _has_minimum_requests(web["metadata"]["namespace"], client):
         container["resources"]["requests"] = {"cpu": "1m", "memory": "1Mi"}  # it fits on a full node

@@ -16,8 +16,11 @@ if TYPE_CHECKING:
     from sloth.kube import Client
 
 # containerd mounts a folder of the container's own for each VOLUME of an image (internal/cri/server/container_create.go).
+# The kernel lists a mount without symbolic links. The arguments are the paths that the site mounts, and their spelling wins,
+# because a second mount of the same directory would hide the site's files.
 LIST_DECLARED = """\
 while read -r _ _ _ source target _; do
+  for path; do [ "$path" -ef "$target" ] && target=$path; done
   case $source in */containers/*/volumes/*) printf '%s\\n' "$target" ;; esac
 done </proc/self/mountinfo >/dev/termination-log
 true

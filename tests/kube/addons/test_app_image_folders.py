@@ -5,8 +5,10 @@ import subprocess
 
 import pytest
 
+from sloth.applications.build import _render_pull
 from sloth.applications.folders import FILL_SCRIPT, extend_layout
 from sloth.applications.image_folders import is_temporary, parse_folders
+from sloth.applications.pods import get_container
 from sloth.errors import SlothError
 from sloth.kube.pod_security import violations
 from sloth.operations.addons.app_actions import deploy_app
@@ -83,6 +85,22 @@ def test_pod_of_the_last_release_stays_until_an_edit_and_its_files_stop_that_edi
     up(app.world)
     is_written.clear()
     assert list(read_mounts(app)) == ["/data"] and up(app.world)["changed_addons"] == []
+
+
+@pytest.mark.parametrize("is_busybox", [False, True])
+def test_listed_directory_that_is_a_symbolic_link_gets_no_second_mount(app, tmp_path, is_busybox):
+    link, real, other, mounts, log = (tmp_path / name for name in ("link", "real", "other", "mountinfo", "log"))
+    real.mkdir()
+    link.symlink_to(real)
+    mounts.write_text("".join(f"2 1 8:1 /cri/containers/a/volumes/b {path} rw - ext4 /dev/sda rw\n" for path in (real, other)))
+    web = app.client.get("deployments", app.name, app.name)
+    get_container(web)["volumeMounts"] = [{"name": "data", "mountPath": str(link)}]
+    job = _render_pull(app.name, web, get_container(web), app.client, "IfNotPresent")
+    shell, option, script, *arguments = get_container(job, "pull")["command"]
+    script = script.replace("/proc/self/mountinfo", str(mounts)).replace("/dev/termination-log", str(log))
+    busybox = [next(tools.debian("busybox-static").rglob("bin/busybox"))] if is_busybox else []
+    subprocess.run([*busybox, shell, option, script, *arguments], check=True)
+    assert log.read_text().split() == [str(link), str(other)]
 
 
 def test_declared_directory_is_never_renamed_to_another_one():
