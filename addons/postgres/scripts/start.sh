@@ -40,6 +40,10 @@ if [ ! -e "$PGDATA/PG_VERSION" ]; then
   echo 'host all all all scram-sha-256' >>"$home/.new/pg_hba.conf"
   # The application is always `postgres`, so every Secret fits every volume. In data without this file, that role is the superuser.
   echo sloth_admin >"$home/.new/sloth-superuser"
+  # From PostgreSQL 15 on, the owner of a database owns this schema anyway. A dump is loaded into a copy of template0.
+  for template in template0 template1; do
+    [ "$major" != 14 ] || echo 'alter schema public owner to pg_database_owner' | run_sql "$home/.new" $template
+  done
   printf '%s\n' 'create role postgres login createdb' 'create database app owner postgres' | run_sql "$home/.new" template1
   sync "$home/.new/pg_hba.conf" "$home/.new/sloth-superuser"
   rm -rf "$spool" && mkdir "$spool" # an empty database waits for its first backup

@@ -118,6 +118,14 @@ def test_application_owns_what_an_old_dump_brings_except_the_members_of_extensio
     )
 
 
+def test_application_owns_the_schema_public_of_postgres_14(tmp_path, stack):
+    server = open_pod(tmp_path / "volume", stack, "today", major=14, programs="14").start()
+    statements = "comment on schema public is 'mine'; create table if not exists public.notes ()"
+    ask_as_application(server, statements)
+    load(server, subprocess.check_output(["pg_dump"], env=server.env))
+    ask_as_application(server, f"{statements}; drop schema public cascade")
+
+
 def test_psql_fails_instead_of_hiding_rows(server, dumps):
     load(server, dumps["-Fc"])
     with pytest.raises(AssertionError, match="would be affected by row-level security"):
