@@ -33,7 +33,9 @@ def encode_answer(action: Action, context: Context, codec: Codec, value: Any) ->
         described = write_file_headers(value) | {"x-content-type-options": "nosniff"}
         own = dict(context.answer_headers)
         headers = [encode_header(name, text) for name, text in described.items() if name.encode() not in own]
-        if not value.trusted:  # browsers apply every policy, so a middleware's own policy does not lift the sandbox
+        # Safari shows no PDF in a sandbox. With parameters, the type could end in `, text/html`, which browsers would prefer.
+        is_pdf = value.media_type == "application/pdf"
+        if not (value.trusted or is_pdf):  # browsers apply every policy, so a middleware's own policy does not lift the sandbox
             headers.append((b"content-security-policy", b"sandbox"))
         return headers, value.content
     headers.append((b"content-type", codec.media_type.encode()))

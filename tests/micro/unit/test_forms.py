@@ -112,9 +112,13 @@ def test_only_a_trusted_file_leaves_the_sandbox(trusted, policies):
     assert {value for name, value in sent[0]["headers"] if name == b"content-security-policy"} == policies
 
 
-def test_a_returned_upload_is_sandboxed():
-    answer = call(Photos(), "POST", "/echo", b"<script></script>", content_type="text/html")
-    assert (answer.headers["content-type"], answer.headers["content-security-policy"]) == ("text/html", "sandbox")
+@pytest.mark.parametrize(
+    ("kind", "policy"), [("text/html", "sandbox"), ("application/pdf; a=b, text/html", "sandbox"), ("application/pdf", None)]
+)
+def test_a_returned_upload_is_sandboxed_unless_it_is_a_pdf(kind, policy):
+    answer = call(Photos(), "POST", "/echo", b"<script></script>", content_type=kind)
+    assert (answer.headers["content-type"], answer.headers.get("content-security-policy")) == (kind, policy)
+    assert answer.headers["x-content-type-options"] == "nosniff"
 
 
 def test_a_raw_body_and_a_download_are_untouched():
