@@ -25,7 +25,6 @@ _LOAD = f"psql -X --quiet --set=ECHO=errors --set=VERBOSITY=terse --output=/dev/
 _CREATE_EXTENSIONS = f'sql=${{SLOTH_WAL%/*}}/extensions; [ ! -e "$sql" ] || psql -Xq -d {_LOADING} -c "$(cat "$sql")"'
 # The application gets every object, apart from the members of extensions and the kinds that only a superuser may own.
 _HAND_OVER = f"""do $$ declare object record; begin
-set local session_replication_role = replica; -- fires no event trigger of the dump
 for object in select replace(type, '-', ' ') as kind, identity from pg_shdepend, pg_identify_object(classid, objid, 0)
   where refobjid = '{_LOADING}'::regrole::oid and deptype = 'o' and (type in ('event trigger', 'foreign-data wrapper')
     or (classid, objid) in (select classid, objid from pg_depend where deptype = 'e'))
@@ -40,8 +39,13 @@ _DISPENSABLE = re.compile(
     r"ALTER [^\n]* OWNER TO |GRANT |REVOKE |ALTER DEFAULT PRIVILEGES |SET SESSION AUTHORIZATION |SET transaction_timeout "
     r"|DROP |ALTER TABLE [^\n]* DROP (CONSTRAINT|DEFAULT)|CREATE SCHEMA public;"
 )
-_LIST_TABLES = """select format('%I.%I', schemaname, tablename) from pg_tables where schemaname !~ '^(pg_|information_schema$)'"""
-_HAS_ROWS = """ and query_to_xml(format('select from %I.%I limit 1', schemaname, tablename), false, true, '')::text <> ''"""
+_LIST_TABLES = """select format('%I.%I', nspname, relname) from pg_class c join pg_namespace n on n.oid = relnamespace
+where relkind in ('r', 'p') and nspname !~ '^(pg_|information_schema$)'"""
+# If the application cannot read all rows of a table, the table's size decides.
+_HAS_ROWS = """ and case
+when has_schema_privilege(n.oid, 'usage') and has_table_privilege(c.oid, 'select') and not row_security_active(c.oid)
+then query_to_xml(format('select from %I.%I limit 1', nspname, relname), false, true, '')::text <> ''
+else pg_relation_size(c.oid) > 0 end"""
 _COPY_SETTINGS = f"""insert into pg_db_role_setting
 select (select oid from pg_database where datname = '{_LOADING}'), setrole, setconfig
 from pg_db_role_setting join pg_database on oid = setdatabase where datname = '{_LIVE}'"""  # noqa: S608  of constants
@@ -95,9 +99,9 @@ class DumpLoader:
             self._load(kind, blocks)
             self._query(_LOADING, _HAND_OVER)
             self._run("sh", "-c", _CREATE_EXTENSIONS)
-            has_rows = self._query(_LOADING, _LIST_TABLES + _HAS_ROWS)  # not after --schema-only
+            has_rows = self._list_filled_tables(_LOADING)  # not after --schema-only
             loaded = self._query(_LOADING, _LIST_TABLES) if has_rows else []
-            lacking = sorted(set(self._query(_LIVE, _LIST_TABLES + _HAS_ROWS)) - set(loaded))
+            lacking = sorted(set(self._list_filled_tables(_LIVE)) - set(loaded))
             if lacking and not drops_tables:
                 detail = "To add the dump to the database, add `-- -1 -v ON_ERROR_STOP=1 -f -`. To replace it, add --yes."
                 raise refuse_dump(f"the dump lacks the rows of {name_some(lacking)}", detail)
@@ -125,6 +129,10 @@ class DumpLoader:
             raise refuse_dump("the dump cannot be loaded", quote_output("\n".join(errors[:5])))
         if kind == _PLAIN and _TRAILER not in tail and b"\n\\unrestrict " not in tail:
             raise refuse_dump("the dump is cut off", f"It does not end with `{_TRAILER.decode()}`.")
+
+    def _list_filled_tables(self, database: str) -> list[str]:
+        """Connect as the application, because even the planning of a query can call the functions of a table's owner."""
+        return self._query(f"dbname={database} user={OWNER} options=''", "set search_path = pg_catalog", _LIST_TABLES + _HAS_ROWS)
 
     def _swap(self) -> str:
         former = time.strftime(f"{_LIVE}_before_%Y%m%d_%H%M%S", time.gmtime())

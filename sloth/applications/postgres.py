@@ -37,7 +37,8 @@ AS_SUPERUSER = (
     "sh",
     "-c",
     '[ ! -e "$PGDATA/sloth-superuser" ] || read -r PGUSER <"$PGDATA/sloth-superuser"; '
-    'PGOPTIONS="-c search_path=pg_catalog -c role=none" exec "$@"',  # whatever the owner has set for its database
+    # Override the owner's settings for its database. A replica fires no event trigger, whose function the owner could edit.
+    'PGOPTIONS="-c search_path=pg_catalog -c role=none -c session_replication_role=replica" exec "$@"',
     "sh",
 )
 _EXTENSIONS = "extensions"  # key of the ConfigMap

@@ -9,7 +9,7 @@ umask 077
 volume=${PGDATA%/*/*} home=${PGDATA%/*}
 token=$2
 [ ! -e "$PGDATA/sloth-superuser" ] || PGUSER=$(cat "$PGDATA/sloth-superuser") # the pod may be older than its data
-export PGUSER
+export PGUSER PGOPTIONS='-c idle_session_timeout=0 -c search_path=pg_catalog' # in PostgreSQL 14, everybody may write to `public`
 copy=$volume/.sloth-backup-$token
 reserve=15 # percent of the disk; with less, the kubelet evicts pods
 patience=1800 # seconds for the node to open the pipe
@@ -45,7 +45,7 @@ offer() {
   floor=$((floor < half ? floor : half))
   backup='pg_basebackup -D - --format=tar --wal-method=fetch --checkpoint=fast --no-manifest --no-password'
   deadline=$(($(date +%s) + patience))
-  PGAPPNAME=sloth_$token PGOPTIONS='-c idle_session_timeout=0' setsid psql -X -d postgres -v ON_ERROR_STOP=1 \
+  PGAPPNAME=sloth_$token setsid psql -X -d postgres -v ON_ERROR_STOP=1 \
     -c "select pg_create_physical_replication_slot('sloth_$token', true, true)" \
     -c "\\! exec >${home##*/} && touch opened && $backup && touch complete" &
   copier=$!

@@ -45,6 +45,8 @@ if [ ! -e "$PGDATA/PG_VERSION" ]; then
     [ "$major" != 14 ] || echo 'alter schema public owner to pg_database_owner' | run_sql "$home/.new" $template
   done
   printf '%s\n' 'create role postgres login createdb' 'create database app owner postgres' | run_sql "$home/.new" template1
+  # The application may own the function of an event trigger, which would run with the permissions of the session.
+  [ "$major" -lt 17 ] || echo 'alter role sloth_admin set event_triggers = off' | run_sql "$home/.new" template1
   sync "$home/.new/pg_hba.conf" "$home/.new/sloth-superuser"
   rm -rf "$spool" && mkdir "$spool" # an empty database waits for its first backup
   mv -T "$home/.new" "$PGDATA"

@@ -10,7 +10,7 @@ import pytest
 
 from sloth.applications.dump import DumpLoader, detect_format
 from sloth.applications.postgres import AS_OWNER, AS_SUPERUSER, create_extensions, render_database
-from sloth.errors import KubernetesError
+from sloth.errors import KubernetesError, UsageError
 from tests.cli.backups.test_postgres import COPY, list_copies, read_base
 from tests.postgres_server import Postgres, show_released
 
@@ -160,3 +160,57 @@ def test_unknown_extension_is_refused_and_does_not_stop_the_server(tmp_path, sta
     assert refusal.value.code == "addons/postgres-extension" and "vektor" in refusal.value.detail
     assert "dblink" in server.run(*shlex.split(refusal.value.hint.partition(" -- ")[2])).split()
     assert server.ask("select count(*) from pg_extension where extname = 'dblink'") == "1"
+
+
+# Only a superuser can run this statement, so its effect shows with whose permissions the application's code has run.
+MARK = "begin alter role postgres superuser; exception when insufficient_privilege then null; end"
+
+
+@pytest.fixture
+def fresh(tmp_path, stack):
+    return open_pod(tmp_path / "volume", stack, "today").start()
+
+
+@pytest.mark.parametrize("major", [16, 18])
+def test_event_trigger_of_a_dump_runs_no_code_of_the_application_as_the_superuser(tmp_path, stack, major):
+    server = open_pod(tmp_path / "volume", stack, "today", major=major, programs=str(major)).start()
+    function = "create or replace function note() returns event_trigger language plpgsql as"
+    server.ask(f"{function} 'begin end'; create event trigger note on ddl_command_end execute function note()")
+    load(server, subprocess.check_output(["pg_dump", "--no-owner"], env=server.env))
+    ask_as_application(
+        server, f"create table log (tag text); {function} 'begin {MARK}; insert into public.log select tg_tag; end'"
+    )
+
+    create_extensions(render_database("db", "default", {"extensions": ["dblink"]}, {}), server)
+    if major >= 17:
+        server.ask("create table by_hand ()")
+
+    assert ask_as_application(server, IS_SUPERUSER) == "f"
+    assert ask_as_application(server, "select tag from log") == "CREATE FUNCTION"  # the trigger still works for the application
+
+
+def test_load_of_a_dump_runs_no_code_of_the_present_database_as_the_superuser(fresh):
+    empty = subprocess.check_output(["pg_dump"], env=fresh.env)
+    ask_as_application(
+        fresh,
+        f"create function mark() returns int language plpgsql as 'begin {MARK}; return 1; end'; "
+        "create function one() returns int immutable language sql as 'select 1'; "
+        "create table items (id int); create index on items ((id + one())); "  # the planner evaluates the function
+        "create or replace function one() returns int immutable language sql as 'select public.mark()'; "
+        f"{TENANTS} delete from notes",  # the policy hides the remaining rows
+    )
+    fresh.ask("create schema closed; create table closed.rows as select 1")
+    with pytest.raises(UsageError, match=r"lacks the rows of closed\.rows\W+(and )?public\.notes:"):
+        load(fresh, empty)
+    assert ask_as_application(fresh, IS_SUPERUSER) == "f"
+
+
+def test_backup_calls_no_function_of_the_application(fresh):
+    fresh.run("psql", "-d", "postgres", "-c", "grant create on schema public to public")  # the default of PostgreSQL 14
+    function = f"pg_create_physical_replication_slot(text, bool, bool) returns void language plpgsql as '{MARK}'"
+    fresh.run(*AS_OWNER, "psql", "-d", "postgres", "-c", f"create function {function}")
+    fresh.run(*COPY, "create", "1a")
+    with read_base(list_copies(fresh)[0]) as reader:
+        reader.communicate()
+    fresh.run(*COPY, "delete", "1a")
+    assert (reader.returncode, ask_as_application(fresh, IS_SUPERUSER)) == (0, "f")
