@@ -78,8 +78,12 @@ def extend_layout(present: Layout, folders: Sequence[str], declared: Sequence[st
             return {wanted[0]: ""}  # the only folder may be renamed
         if present and present.keys().isdisjoint([*wanted, *declared]):
             present = {wanted[0]: ""}
-    copies = {folder: _place_copy(folder) for folder in declared}
-    return {folder: _SUBFOLDERS + folder for folder in wanted} | copies | dict(present)
+    layout = {folder: _SUBFOLDERS + folder for folder in wanted} | dict(present)
+    for folder in sorted(set(declared) - layout.keys()):
+        # Inside another kept directory, a separate place would hide the files that earlier versions have written there.
+        parent = max((each for each in (*wanted, *declared) if folder.startswith(f"{each}/")), key=len, default="")
+        layout[folder] = (layout[parent] + folder.removeprefix(parent)).lstrip("/") if parent else _place_copy(folder)
+    return layout
 
 
 def render_fill(layout: Layout, declared: Sequence[str]) -> list[str]:

@@ -1,5 +1,6 @@
 """The directories that an application's image declares as a VOLUME, with the real API server and real shells."""
 
+import json
 import os
 import subprocess
 
@@ -13,6 +14,7 @@ from sloth.errors import SlothError
 from sloth.kube.pod_security import violations
 from sloth.operations.addons.app_actions import deploy_app
 from tests import tools
+from tests.kube.addons.application import VALUES
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube
@@ -57,6 +59,28 @@ def test_up_keeps_the_directory_of_an_image_that_a_deploy_has_brought(app, stora
     deploy_app(app.world.options, app.name, "shop:2", yes=True, lose_volumes=False)
     up(app.world)
     assert read_mounts(app)["/uploads"] == "" and read_mounts(app)["/data"]
+    assert up(app.world)["changed_addons"] == []
+
+
+@pytest.mark.parametrize("image", ["shop:1", "shop:2"])
+def test_second_up_is_idle_if_the_isolation_begins_together_with_a_declared_directory(app, storage, image):
+    values = {key: value for key, value in VALUES.items() if key != "user"}  # with `user`, pods never have NET_RAW
+    entry = {"name": app.name, "use": "app", "values": {**values, "domain": f"{app.name}.example.com"}}
+    app.world.addons(json.dumps([entry]) + "\n  isolateApplications: false")
+    up(app.world)
+    if image == "shop:1":
+        deploy_app(app.world.options, app.name, "shop:2", yes=True, lose_volumes=False)
+    entry["values"]["image"] = image
+    app.world.addons(json.dumps([entry]))
+    up(app.world)
+    assert list(read_mounts(app)) == ["/data"] and up(app.world)["changed_addons"] == []
+
+
+def test_declared_directory_inside_a_kept_one_shows_the_files_that_are_there(app, storage):
+    app.deploy(volume="/srv")
+    app.runner.volumes["shop:3"] = ["/srv/db"]
+    app.deploy(volume="/srv", image="shop:3")
+    assert read_mounts(app).items() >= {"/srv": "", "/srv/db": "db"}.items()
     assert up(app.world)["changed_addons"] == []
 
 
@@ -105,6 +129,11 @@ def test_listed_directory_that_is_a_symbolic_link_gets_no_second_mount(app, tmp_
 
 def test_declared_directory_is_never_renamed_to_another_one():
     assert extend_layout({"/data": ""}, ["/uploads"], ["/data"]) == {"/data": "", "/uploads": ".folders/uploads"}
+
+
+def test_declared_directory_lies_in_the_nearest_kept_directory():
+    layout = extend_layout({}, ["/srv"], ["/srv/db/log", "/srv/db", "/srv2", "/srv2/a"])
+    assert layout["/srv/db/log"] == ".folders/srv/db/log" and layout["/srv2/a"] == layout["/srv2"] + "/a"
 
 
 def test_only_plain_paths_of_data_are_kept():
