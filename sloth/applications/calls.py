@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import base64
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 
 from sloth.catalogue.source import Calls, Object
+from sloth.kube.pod_security import pod_of
 
 _HOST = re.compile(r"[-.\w]+", re.ASCII)
 
@@ -32,6 +33,13 @@ def find_object_calls(namespace: str, objects: Iterable[Object]) -> Calls:
         if item["kind"] == "Service":
             services.append({**item, "metadata": {"namespace": home}})
     return Calls(frozenset(shown), services=tuple(services))
+
+
+def find_revision_calls(namespace: str, objects: Sequence[Object]) -> Calls:
+    """Find the addresses in the secrets, variables and commands of an application's revision, but not in its public names."""
+    pods = [pod_of(item)["spec"] for item in objects if item["kind"] in ("Deployment", "CronJob")]
+    texts = [each.get(key) for pod in pods for each in pod["containers"] for key in ("env", "command", "args")]
+    return find_calls(namespace, texts) | find_object_calls(namespace, (item for item in objects if item["kind"] == "Secret"))
 
 
 def _decode_secret(item: Object) -> Iterator[bytes]:

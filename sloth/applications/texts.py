@@ -108,6 +108,15 @@ def list_processes(values: Mapping[str, Any]) -> dict[Place, Mapping[str, Any]]:
     return processes | {("jobs", name): own for name, own in values.get("jobs", {}).items()}
 
 
+def list_resolved_texts(entry: AddonSpec, secrets: Secrets) -> Iterator[str]:
+    """List the variables and command lines of all processes with the values of their references, including secrets."""
+    for own in list_processes(entry.values).values():
+        variables = Variables(entry, secrets, own)
+        yield from (variables.reveal(variables.resolve_variable(name)) for name in variables.written)
+        for command in (entry.values.get("entrypoint") or (), own["command"]):
+            yield from map(variables.reveal, variables.resolve_command([command] if isinstance(command, str) else command))
+
+
 def _find_problems(entry: AddonSpec, secrets: Secrets) -> dict[Place, TextError]:
     problems: dict[Place, TextError] = {}
     room = MAX_VARIABLES_BYTES  # the ConfigMap NAME-deployed repeats the texts for each process

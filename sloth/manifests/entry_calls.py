@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.applications.calls import find_calls, find_object_calls
+from sloth.applications.texts import list_resolved_texts
 from sloth.catalogue.folder import name_namespace
 from sloth.catalogue.source import Calls, Source
 from sloth.errors import Interrupted, ManyErrors, SlothError
@@ -32,6 +33,8 @@ def read_entry_calls(
         if entry.use:
             secrets = fetch(entry).app_secrets
             content = [*secrets.variables.values(), *secrets.files.values(), secrets.env_file_error]
+            known = {name: value for name, value in secrets.variables.items() if isinstance(value, str)}
+            content += list_resolved_texts(entry, None if secrets.env_file_error else known)
         elif entry.chart or (entry.external and (entry.values or entry.secrets)):
             chart = ChartValues(entry, locate, reveal)
             calls |= find_calls(namespace, chart.content())

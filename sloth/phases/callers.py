@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Generator, Sequence
+from collections.abc import Callable, Collection, Generator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sloth.applications.application import Application, has_own_database, name_database
+from sloth.applications.calls import find_revision_calls
 from sloth.applications.isolation import read_calls
 from sloth.applications.journal import lock_application
 from sloth.applications.network_policy import is_own_policy, read_callers, with_callers
@@ -15,7 +16,7 @@ from sloth.applications.revisions import Revisions
 from sloth.catalogue.consent import Consent
 from sloth.catalogue.folder import name_namespace
 from sloth.catalogue.placement import name_of
-from sloth.catalogue.source import Fetcher, Say
+from sloth.catalogue.source import Calls, Fetcher, Object, Say
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Order
 from sloth.model.spec import AddonSpec
@@ -42,13 +43,40 @@ def find_edits(callers: Sequence[AddonSpec], cluster: Cluster, fetcher: Fetcher)
     names = {each.name for each in callers}
     # A deploy deletes no secret variable, so the application may still make a call that this checkout lacks.
     settled = {name_namespace(each) for each in callers if not each.is_deploy}
-    callees = [each for each in entries if each.is_isolated and each.name in cluster.record.addons]
+
+    def find_lost(namespaces: set[str], policy: Object) -> set[str]:
+        if lost := namespaces & settled:  # another entry of the same namespace may make the same call
+            others = read_calls(entries, fetcher)
+            lost -= others.list_callers(policy) | others.unknown
+        return lost
+
+    changing = [each for each in entries if each.name in names]
+    return (yield from _compare(names, cluster, lambda _: read_calls(changing, fetcher), find_lost))
+
+
+def allow_earlier_calls(
+    entry: AddonSpec, read_objects: Callable[[Client], Sequence[Object]], cluster: Cluster, seal: Seal
+) -> Generator[Order, Any, None]:
+    """Allow the calls of the revision to which an application rolls back. The next `up` follows the spec again."""
+
+    def read(client: Client) -> Calls:
+        return find_revision_calls(entry.namespace, read_objects(client))
+
+    edits = yield from _compare({entry.name}, cluster, read, lambda *_: set())
+    yield from allow_callers(edits, cluster, seal)
+
+
+def _compare(
+    names: set[str], cluster: Cluster, read: Callable[[Client], Calls], find_lost: Callable[[set[str], Object], set[str]]
+) -> Generator[Order, Any, list[Edit]]:
+    """`find_lost` chooses the namespaces that lose access from a policy's callers whose calls `read` does not show."""
+    callees = [each for each in cluster.spec.addons if each.enabled and each.is_isolated and each.name in cluster.record.addons]
     callees = [each for each in callees if names - {each.name}]
     if not callees:
         return []
 
     def work(client: Client, _: Say) -> list[Edit]:
-        calls = read_calls([each for each in entries if each.name in names], fetcher)
+        calls = read(client)
         policies = [(each, each.name) for each in callees if each.name != name_database(each)]
         policies += [(each, name_database(each)) for each in callees if has_own_database(each)]
         found = client.look_up([(client.resource("networkpolicies"), each.namespace, name) for each, name in policies])
@@ -56,11 +84,7 @@ def find_edits(callers: Sequence[AddonSpec], cluster: Cluster, fetcher: Fetcher)
         for (entry, name), live in zip(policies, found, strict=True):
             if live and is_own_policy(live):
                 shown, present = calls.list_callers(live), read_callers(live)
-                lost = (present & settled) - shown
-                if lost:  # another entry of the same namespace may make the same call
-                    others = read_calls(entries, fetcher)
-                    lost -= others.list_callers(live) | others.unknown
-                edits.append(Edit(entry, name, frozenset(shown - present), frozenset(lost)))
+                edits.append(Edit(entry, name, frozenset(shown - present), frozenset(find_lost(present - shown, live))))
         return edits
 
     edits: list[Edit] = yield api_order("read the callers of applications", working_server(cluster), cluster, work, changes=False)

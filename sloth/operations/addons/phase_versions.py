@@ -16,14 +16,16 @@ from sloth.catalogue.folder import name_image_version
 from sloth.catalogue.history import find_rollback_losses, go_back
 from sloth.catalogue.releases import DEPLOYED, SUPERSEDED
 from sloth.catalogue.rollback_target import Target, find_target, list_revisions
-from sloth.catalogue.source import Say
+from sloth.catalogue.source import Object, Say
 from sloth.kube.retry import patiently
+from sloth.kube.snapshot import remembering_reads
 from sloth.model.addon_plan import AddonLoss
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.record import DeployedImage, Record
 from sloth.model.spec import AddonSpec
 from sloth.phases.addons import digest_key
+from sloth.phases.callers import allow_earlier_calls
 from sloth.phases.server import api_order
 
 if TYPE_CHECKING:
@@ -111,11 +113,18 @@ class RollBack:
             else partial(go_back, silent=cluster.silent_members)
         )
         work = partial(switch, self.spec, self.target, seal=self.seal, key=key, consent=Consent.of(cluster))
+        if self.spec.use:
+            yield from allow_earlier_calls(self.spec, self._read_objects, cluster, self.seal)
         # Saved first: a rollback that does not become ready has changed the objects too.
         yield UpdateRecord(change=lambda record: record.with_rollback(self.spec.name))
         order = api_order(f"install {self.spec.name} {self.target.version}", None, cluster, work, awaits=True)
         yield replace(order, may_need_nodes=True)
         return replace(cluster, record=(yield UpdateRecord(change=self._note)))
+
+    @remembering_reads()
+    def _read_objects(self, client: Client) -> list[Object]:
+        stored = revisions.Revisions(Application.from_entry(self.spec), client, self.seal)
+        return stored.read_target(self.spec, self.target, restores_secrets=self.restores_secrets)
 
     def _note(self, record: Record) -> Record:
         """An application whose image is not the file's keeps the earlier one."""

@@ -3,11 +3,16 @@
 import json
 import secrets
 from contextlib import ExitStack
+from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from sloth.applications.network_policy import list_allowed_namespaces
+from sloth.catalogue.source import AppSecrets
 from sloth.cluster.plan_action import show_plan
+from sloth.manifests.entry_calls import read_entry_calls
+from sloth.model.spec import AddonSpec
 from sloth.operations.addons.actions import apply_addons, remove_addon, show_addon
 from sloth.operations.addons.app_actions import deploy_app, roll_back_app
 from tests.kube.addons.application import App
@@ -63,6 +68,35 @@ def test_every_command_keeps_the_policy_in_step_with_a_secret_call(real_world, a
     assert f"lose access to {shop}, unless you list them in `allowFrom`: {blog}" in json.dumps(show_plan(world.options).data)
     remove_addon(world.options, blog, yes=True)
     assert read_allowed(admin, shop) == set() and show_plan(world.options).data["addons"] == []
+
+
+def test_address_with_a_reference_is_a_call_and_a_rollback_allows_it_again(real_world, admin, names):
+    world, (shop, blog) = real_world, names
+    world.addons(json.dumps([entry(shop), entry(blog, env={"NS": shop, "API": f"http://{shop}.${{NS}}:8000"})]))
+    up(world)
+    assert read_allowed(admin, shop) == {blog}
+    world.addons(json.dumps([entry(shop), entry(blog)]))
+    up(world)
+    assert read_allowed(admin, shop) == set()
+    roll_back_app(world.options, blog, to=0, yes=True, lose_volumes=False)
+    assert read_allowed(admin, shop) == {blog}
+    up(world)
+    assert read_allowed(admin, shop) == set() and show_plan(world.options).data["addons"] == []
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        {"env": {"API": "http://api.${HIDDEN}"}},
+        {"command": "migrate && serve --api=api.$HIDDEN"},
+        {"entrypoint": ["serve", "api.${UNSET:-shop}"]},
+        {"workers": {"mail": {"command": "work api.${NS}", "env": {"NS": "shop"}}}},
+    ],
+)
+def test_every_text_is_searched_after_its_references_are_resolved(values):
+    caller = AddonSpec(name="blog", use="app", namespace="blog", values={"image": "blog:1", **values})
+    source = SimpleNamespace(app_secrets=AppSecrets(variables={"HIDDEN": "shop"}))
+    assert ("blog", "api.shop") in read_entry_calls(caller, lambda _: source, Path, str).shown
 
 
 def test_the_first_up_names_the_losers_and_restarts_nothing(real_world, admin, names):
