@@ -119,14 +119,21 @@ def observe(app):
     return seen.image, "deploy-unfinished" in [each.code for each in check_last_deploy(app.name, Record(cluster=""), 0, seen)]
 
 
+def read_version(item):
+    return int(item["metadata"]["resourceVersion"])
+
+
 def list_overlaps(app, before):
     """Replay all changes of the workloads since the lists `before`, and return the states in which two images could run."""
     events = []
     for kind, items in before.items():
-        version = max((item["metadata"]["resourceVersion"] for item in items), key=int)
-        events += [event.object for event in app.client.watch(kind, app.name, version=version, seconds=1)]
+        first, last = (max(map(read_version, each)) for each in (items, app.client.list(kind, app.name)))
+        for event in app.client.watch(kind, app.name, version=str(first), seconds=60) if last > first else ():
+            events.append(event.object)
+            if read_version(event.object) >= last:
+                break
     state, overlaps = {}, []
-    for item in [*itertools.chain(*before.values()), *sorted(events, key=lambda item: int(item["metadata"]["resourceVersion"]))]:
+    for item in [*itertools.chain(*before.values()), *sorted(events, key=read_version)]:
         spec = item["spec"]
         runs = spec["replicas"] if item["kind"] == "Deployment" else not spec["suspend"]
         state[item["metadata"]["name"]] = read_image(spec.get("jobTemplate", item)) if runs else None
