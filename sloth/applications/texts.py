@@ -39,7 +39,8 @@ class Variables:
     def __init__(self, entry: AddonSpec, secrets: Secrets, own: Mapping[str, Any]) -> None:
         """`own` has the values in which the process differs from the entry."""
         self.written: dict[str, Any] = {"PORT": entry.values["port"]} if entry.values.get("port") else {}
-        if name_database(entry):
+        self._has_database = bool(name_database(entry))
+        if self._has_database:
             self.written[DATABASE_URL] = {"database": "url"}
         self.written |= {**entry.values.get("env", {}), **own.get("env", {})}
         self._secrets = {**dict.fromkeys(entry.secrets, _UNKNOWN), **(secrets or {})}
@@ -91,6 +92,8 @@ class Variables:
     def _look_up(self, chain: tuple[str, ...], name: str) -> str | None:
         if name not in self.written or chain[-1:] == (name,):  # `KEY: ${KEY}` names the secret variable
             secret = self._secrets.get(name, _UNKNOWN if self._may_have_any else None)
+            if secret is None and name == DATABASE_URL and self._has_database:  # a default would name another server
+                raise TextError("replaces the URL that sloth sets for the entry's database", "delete this variable")
             return secret and f"\0{name}\0"
         value = self.resolve_variable(name, chain)
         if name in self._secrets and (isinstance(self.written[name], Mapping) or self.reveal(value) != self._secrets[name]):

@@ -229,3 +229,9 @@ def test_hint_repeats_a_migration_with_its_references(command):
 def test_job_of_a_service_keeps_the_options_on_further_lines():
     assert split_command("python -m jobs\n  --all\n") == ["python", "-m", "jobs", "--all"]
     assert split_command("python -m jobs $DAY\n  --all") == ["sh", "-ec", "exec python -m jobs $DAY --all"]
+
+
+def test_default_of_a_compose_file_does_not_replace_the_url_of_the_database(sloth):
+    env = {"DATABASE_URL": "${DATABASE_URL:-postgresql://postgres@postgres/app}"}
+    assert "replaces the URL" in sloth([app(port=80, database="postgres", env=env)]).output
+    assert sloth([app(port=80, env=env)]).exit_code == 0
