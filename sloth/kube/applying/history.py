@@ -99,7 +99,9 @@ def seal_stored(kept: Kept, chosen: ApplySet, seal: Seal, public: SelectPublic) 
         packed = _join(kept)
         readable = public(public_objects(kept, chosen))
     sealed = _seal_whole(packed, readable, seal, _about(chosen, kept.number))
-    parts = _split(chosen, kept.number, sealed, kept.note, is_sealed=True)
+    # An interrupted attempt may have left more parts, because the compressed size of a ciphertext varies. Those are emptied.
+    count = max((int(part["metadata"]["labels"][_PART]) + 1 for part in kept.parts if _is_sealed(part)), default=0)
+    parts = _split(chosen, kept.number, sealed, kept.note, is_sealed=True, at_least=count)
     return parts[::-1], [part for part in outdated if part["metadata"]["name"] != parts[0]["metadata"]["name"]]
 
 
@@ -112,9 +114,9 @@ def _is_sealed(part: Object) -> bool:
     return _WHOLE in part["metadata"]["labels"]
 
 
-def _split(chosen: ApplySet, number: int, packed: bytes, note: Note, *, is_sealed: bool) -> list[Object]:
+def _split(chosen: ApplySet, number: int, packed: bytes, note: Note, *, is_sealed: bool, at_least: int = 0) -> list[Object]:
     parts = []
-    for at, start in enumerate(range(0, len(packed), _BYTES)):
+    for at, start in enumerate(range(0, max(len(packed), at_least * _BYTES), _BYTES)):
         labels = {_OF: set_id(chosen.name, chosen.namespace), _NUMBER: str(number), _PART: str(at)}
         labels |= {_WHOLE: "true"} if is_sealed else {}
         name = f"{chosen.name}.apply-{number}" + (f".{'sealed-' if is_sealed else ''}{at}" if at else "")

@@ -194,6 +194,7 @@ def test_sealing_a_stored_revision_survives_an_interruption(run, write, client, 
     chosen, seal = ApplySet("app", space), KeySeal(tmp_path)
     before = objects(client.manifests.history("app", space)[0], chosen, seal)
     assert objects(seal_once(steps), chosen, seal) == before
+    monkeypatch.setattr("sloth.kube.applying.history._BYTES", 200)  # so that the next attempt needs fewer parts
     sealed = seal_once(None)
     assert (objects(sealed, chosen, seal), public_objects(sealed, chosen)) == (before, [])
     assert client.list("cm", space, labels=NOT_SEALED) == []
