@@ -128,12 +128,12 @@ def patiently(
 
 def repeating_reads() -> AbstractContextManager[None]:
     """Let reads survive a transient error, so that the checks around a change do not fail the command."""
-    return patiently(print, seconds=_BRIEF_SECONDS, writes=False)
+    return patiently(lambda _: None, seconds=_BRIEF_SECONDS, writes=False)
 
 
 def impatiently() -> AbstractContextManager[None]:
     """Suspend `patiently` for requests that may be refused, or are not worth a wait."""
-    return patiently(print, seconds=0)
+    return patiently(lambda _: None, seconds=0)
 
 
 def count_outage_seconds() -> float:
