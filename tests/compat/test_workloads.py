@@ -78,9 +78,9 @@ class TestApplication:
 
     def test_up_keeps_the_deployed_image_the_secrets_and_the_database(self, client):
         before = read_contents(client)
-        assert list_planned() == []
-        assert run("up --yes")["changed_addons"] == []
-        assert read_contents(client) == before
+        assert {kind for _, kind, _ in list_planned()} <= {"ConfigMap", "Namespace", "NetworkPolicy"}  # the isolation begins
+        run("up --yes")
+        assert (read_contents(client), list_planned()) == (before, [])
         assert read_image(client.get("deployments", "shop", "shop")) == f"shop:2@{DIGESTS['shop:2']}"
 
     def test_a_deploy_keeps_the_password_and_a_rollback_finds_the_released_image(self, client):
@@ -100,7 +100,7 @@ class TestApplication:
         if is_upgraded:
             run("up --yes")
             assert list_readable(client) <= {"ConfigMap", "Ingress"}
-        assert [each["version"] for each in run("addons history shop")["revisions"]] == ["1", "1", "2"]
+        assert [each["version"] for each in run("addons history shop")["revisions"]] == ["1", "1", "2", *["2"] * is_upgraded]
         run("app rollback shop --to 1 --secrets --yes")
         assert read_secret(client, "shop-env", "TOKEN") == "sample-first"
 

@@ -109,7 +109,7 @@ def test_restore_takes_only_its_claims_and_names_the_users_of_a_shared_database(
     spec, at = ClusterSpec(name="demo", addons=(SHOP,)), "2027-01-31T14:05:00Z"
     assert request(at=at).build_command() == ["volumes", "restore", "--yes", f"--at={at}", "--", "shop/main"]
     assert "shared database" in check_restore(spec, SHOP, request(at=at))[-1]
-    for values in ({}, {"at": at, "backup": "a"}, {"at": at, "claims": ["shop/shop-data"]}, {"at": at, "claims": ["bank/main"]}):
+    for values in ({}, {"at": at, "backup": "a"}, {"at": at, "claims": ["shop/wiki-data"]}, {"at": at, "claims": ["bank/main"]}):
         with pytest.raises(UsageError):
             check_restore(spec, SHOP, request(**values))
     dry_run = {"lines": ["  main: data of 12:00 (5 min old, 4.0 MiB)"], "refusal": None}
