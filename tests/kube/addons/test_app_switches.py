@@ -143,8 +143,8 @@ def list_overlaps(app, before):
 
 
 def check_every_step(app, steps, attempt, roll_back, *, volume):
-    before = {kind: app.client.list(kind, app.name) for kind in ("deployments", "cronjobs")}
     for number, (step, ending) in enumerate(steps, 2):
+        before = {kind: app.client.list(kind, app.name) for kind in ("deployments", "cronjobs")}
         (good,), new, accident = read_images(app), f"shop:{number}", Accident(step, ending)
         with suppress(SlothError, ManyErrors):
             attempt(new, accident)
@@ -155,11 +155,11 @@ def check_every_step(app, steps, attempt, roll_back, *, volume):
         assert (read_images(app), is_unfinished) == ({reported}, False) and reported in (good, new), (step, ending)
         workloads = [spec for (kind, _), spec in app.read().items() if kind in ("deployments", "cronjobs")]
         assert all(spec.get("replicas", 1) and not spec.get("suspend") for spec in workloads), (step, ending)
+        assert not (volume and list_overlaps(app, before)), (step, ending)  # now, because the server forgets older changes
         if not accident.has_happened:
             assert reported == new
             break
     if volume:
-        assert list_overlaps(app, before) == []
         assert all(images == set() for images in app.runner.ran["served"][1:])  # nothing ran during a migration
 
 
