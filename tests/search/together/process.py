@@ -23,6 +23,7 @@ import typer.main
 
 from sloth import registry
 from sloth.applications import journal
+from sloth.catalogue.choice import Chosen
 from sloth.cli.main import app
 from sloth.contracts.provider import Machines
 from sloth.engine.stop import Stop
@@ -159,6 +160,8 @@ def _install(line):
     for target, value in {
         "sloth.registry.distribution": lambda _name: distribution,
         "sloth.catalogue.choice.catalogue": list,  # the default addons have images
+        "sloth.applications.implied._find_wait_image": lambda *_: "",  # toys run no pod, so they get no BusyBox
+        "sloth.catalogue.choice.Chosen.needs": lambda addon, needs=Chosen.needs: [] if addon.spec.use else needs(addon),
         "sloth.catalogue.choice.scales_on_nodes": lambda _: False,
         "sloth.clouds.public_address.ask": lambda *_: "203.0.113.9/32",
         "sloth.cluster.bill.query_prices": lambda *_: PriceList(),

@@ -99,7 +99,9 @@ def build_view(monkeypatch, spoken, *, chain=None, age=9000, schedule="@daily", 
     monkeypatch.setattr(database_logs, "installed_schedule", lambda _: (schedule, "s3://a" if schedule else ""))
     backups = SimpleNamespace(wal_chains={"pv": chain} if chain else {}, rows=[describe_backup(copy)], address="s3://a")
     spec = SimpleNamespace(backup=None)
-    return SimpleNamespace(now=NOW, spec=spec, record=Record(cluster="shop"), backups=backups, spoken=lambda _key: spoken)
+    return SimpleNamespace(
+        now=NOW, cluster_now=NOW, spec=spec, record=Record(cluster="shop"), backups=backups, spoken=lambda _key: spoken
+    )
 
 
 @pytest.mark.parametrize(
