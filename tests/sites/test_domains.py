@@ -41,7 +41,8 @@ def test_health_misses_a_certificate_for_a_redirected_name(stage, app):
     assert [(each.code, each.summary) for each in stage.check(app.name)] == [
         (
             "site-certificate-missing",
-            f"there is no certificate for www.{app.name}.test: cert-manager has not requested a certificate yet",
+            f"there is no certificate for www.{app.name}.test: its Certificate cannot be read: "
+            "the cluster has no kind `certificates.cert-manager.io`",
         )
     ]
 

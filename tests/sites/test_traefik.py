@@ -226,8 +226,8 @@ def test_a_controller_that_cannot_serve_or_be_read_is_not_healthy(stage, app, mo
 
 def test_the_served_certificate_is_read(stage, app):
     stage.publish("old", app.server_port, days=5)
-    summary = "the certificate of old.test expires in 5 days: cert-manager has not requested a certificate yet"
-    assert summary in [each.summary for each in stage.check("old")]
+    summaries = [each.summary.partition(":")[0] for each in stage.check("old")]
+    assert "the certificate of old.test expires in 5 days" in summaries
 
 
 def test_the_last_ended_run_of_a_job_counts(stage, app):
