@@ -5,9 +5,16 @@ See docs/decisions/0091-rounds-on-nodes.md.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from dataclasses import replace
+
+from sloth.config.load import Loaded
 from sloth.model.autoscaling import has_sloth_on_nodes
+from sloth.model.options import Environment
 from sloth.phases.maintenance import Installer
 from sloth.runtime.open_run import OpenRun
+from sloth.runtime.spec import data_root
+from sloth.runtime.spec_place import list_applied_files
 
 
 def make_installer(context: OpenRun) -> Installer | None:
@@ -16,4 +23,12 @@ def make_installer(context: OpenRun) -> Installer | None:
         return None
     from sloth.runtime.maintenance.installer import NodeInstaller
 
-    return NodeInstaller(context.loaded, rehearses=context.rehearsal is not None)
+    loaded = with_environment(context.loaded, list_applied_files(data_root(context.options), context.record)[1:])
+    return NodeInstaller(loaded, rehearses=context.rehearsal is not None)
+
+
+def with_environment(loaded: Loaded, overlays: Sequence[str]) -> Loaded:
+    """Treat a spec from the state as one that inherits its cloud logins, because the state has only the merged files."""
+    if overlays and not (loaded.environment.file or loaded.is_written(("metadata", "name"))):
+        return replace(loaded, environment=Environment(overlays[-1]))
+    return loaded

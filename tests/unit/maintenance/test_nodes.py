@@ -31,6 +31,7 @@ from sloth.phases.plan import plan
 from sloth.phases.round_access import AdmitOwnNode
 from sloth.runtime.applied_spec import select_upgraded, with_applied_pins
 from sloth.runtime.logins import make_key
+from sloth.runtime.maintenance import with_environment
 from sloth.runtime.maintenance.installer import NodeInstaller
 from sloth.runtime.maintenance.workplace import enter_workplace
 from sloth.runtime.spec import state_of
@@ -234,6 +235,19 @@ def test_environment_gets_the_cloud_token_only_from_its_overlay(tmp_path, token)
     running = make_cluster(dict.fromkeys(("c-1", "c-2", "c-3"), held))
     sent = run(InstallMaintenance(install(), make_key), running)[1]["c-1"]
     assert not [step for step in sent if steps.SECRETS + "/" in (getattr(step, "path", "") or step.title)]
+
+
+def test_spec_from_the_state_gives_an_environment_no_cloud_token(tmp_path):
+    fields = {"options": {"location": "fsn1"}, "selfHeal": ["workers"], "maintenance": {"window": "@weekly"}}
+    recorded = from_document(load_environment(tmp_path, **fields).raw)
+
+    def read_login(loaded, *overlays):
+        installer = NodeInstaller(with_environment(loaded, overlays), rehearses=False)
+        return installer.read_secrets(Record(cluster="test"))["login-hcloud"]
+
+    assert isinstance(read_login(recorded, "other.yaml"), CredentialsError)
+    assert read_login(recorded) == read_login(load(["sloth.yaml"]), "other.yaml") != {}
+    assert not isinstance(read_login(recorded), CredentialsError)
 
 
 def test_environment_keeps_the_inherited_bucket_keys_on_its_nodes(tmp_path, monkeypatch):
