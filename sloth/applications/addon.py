@@ -16,6 +16,7 @@ from sloth.applications.domain import await_certificate, get_path, refuse_taken_
 from sloth.applications.folders import list_folders, read_layout
 from sloth.applications.image_folders import (
     can_provision,
+    discards_files,
     list_unkept,
     may_share_volume,
     parse_folders,
@@ -104,7 +105,7 @@ class TemplateAddon(ExternalAddon):
         if self._web:
             self._deployed = convert_marker(self._deployed, self._live_web, self._digest_objects(self._pin_images(Build())))
         build = read_build(self._deployed, self._image) if self._web else Build()
-        self._must_pull = build is None or self._spec.pulls_again
+        self._must_pull = build is None or self._spec.pulls_again or self._must_inspect(build)
         if build and not self._must_pull:
             self._keep_image_folders(build, self._warnings.append)
         self._render(build or Build(has_shell=self._deployed.get("shell") == "true"))
@@ -144,7 +145,7 @@ class TemplateAddon(ExternalAddon):
 
     def _keep_image_folders(self, build: Build, say: Say) -> None:
         """Add the VOLUMEs of this build to the PVC, if the application can have one."""
-        if not (self._web and build.has_shell and may_share_volume(self._spec.values, self._live_web)):
+        if not (self._web and (build.has_shell or build.folders) and may_share_volume(self._spec.values, self._live_web)):
             return
         declared = build.folders
         if declared is None and self._live_web:  # a marker of 0.5.0 lacks them
@@ -164,6 +165,11 @@ class TemplateAddon(ExternalAddon):
             self._configuration = self._build_configuration(self._configuration.application)
             self._unpinned = with_image(self._templates, self._app.image)
             self._web = find_web(self._name, self._unpinned)
+
+    def _must_inspect(self, build: Build) -> bool:
+        """Tell whether an edit replaces pods whose VOLUMEs no shell has listed yet."""
+        is_unknown = build.folders is None and not build.has_shell
+        return bool(is_unknown and self._wait and self._web and not discards_files(self._web) and self._is_web_edited())
 
     def _is_web_edited(self) -> bool:
         before = read_configuration(self._deployed)
@@ -194,7 +200,7 @@ class TemplateAddon(ExternalAddon):
         return digests
 
     def _pin_images(self, build: Build) -> list[Object]:
-        return with_image_digest(with_build(self._unpinned, self._image, build), self._server_digest)
+        return with_image_digest(with_build(self._unpinned, self._image, build, self._wait), self._server_digest)
 
     def _render(self, build: Build) -> None:
         """Set the objects, the migration and the marker for this build of the image."""
@@ -225,7 +231,7 @@ class TemplateAddon(ExternalAddon):
 
     def _pull(self, switch: Switch, say: Say) -> None:
         """Pull the new images, and render the objects with the builds that have arrived."""
-        build = switch.pull(self._unpinned, again=self._spec.pulls_again) if self._must_pull else self._build
+        build = switch.pull(self._unpinned, again=self._spec.pulls_again, wait=self._wait) if self._must_pull else self._build
         if self._server and self._server_digest is None:
             self._server_digest = switch.pull_database(self._server)
         if self._must_pull:

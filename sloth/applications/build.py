@@ -5,13 +5,14 @@ from __future__ import annotations
 import copy
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.applications.app import COMPONENT, PART_OF
 from sloth.applications.failure import Failures
-from sloth.applications.image_folders import LIST_DECLARED, parse_folders
+from sloth.applications.image_folders import LIST_DECLARED, discards_files, parse_folders
+from sloth.applications.lent_shell import lend_shell
 from sloth.applications.migration import Migrator
 from sloth.applications.pods import CONTAINER, get_container, stay_with_volume
 from sloth.catalogue.folder import APP, read_template
@@ -20,6 +21,7 @@ from sloth.catalogue.render import CONFIG, LABEL, read_repository
 from sloth.catalogue.source import Object, Say
 from sloth.errors import SlothError
 from sloth.kube.retry import impatiently
+from sloth.model.addon_settings import ServiceWait
 from sloth.model.event import Activity
 
 if TYPE_CHECKING:
@@ -63,17 +65,20 @@ def identify_version(deployment: Object) -> tuple[str, str, str]:
     return get_container(deployment)["image"], annotations.get(_BUILD, ""), annotations.get(CONFIG, "")
 
 
-def with_build(objects: Sequence[Object], image: str, build: Build) -> list[Object]:
-    """Return the objects, with this build in each pod that runs the image."""
+def with_build(objects: Sequence[Object], image: str, build: Build, wait: ServiceWait | None) -> list[Object]:
+    """Return the objects, with this build in each pod that runs the image. `wait` names the nodes' BusyBox."""
     found = copy.deepcopy(list(objects))
     digest = "" if "@" in image else build.find_digest(image)
     for template in _list_templates(found):
         pod = template["spec"]
         if not build.has_shell or _has_user(pod):  # such a process never changes its user
-            dropped = (_OPENER,) if build.has_shell else (_OPENER, _FILLER)
+            dropped = (_OPENER,) if build.has_shell or wait else (_OPENER, _FILLER)
             pod["initContainers"] = [each for each in pod.get("initContainers", ()) if each["name"] not in dropped]
             if not pod["initContainers"]:
                 del pod["initContainers"]
+        filler = next((each for each in pod.get("initContainers", ()) if each["name"] == _FILLER), None)
+        if filler and wait and not build.has_shell:
+            lend_shell(pod, filler, wait.image)
         own = [each for each in (*pod.get("initContainers", ()), *pod["containers"]) if each.get("image") == image]
         for container in own if digest else ():
             container["image"] = f"{image}@{digest}"
@@ -115,6 +120,22 @@ def pull_image(
     if again and "@" not in image and not is_loaded and not is_fresh:
         build, _ = _run_pull(_render_pull(app.name, web, main, client, "Always"), runner)
     return build
+
+
+def complete_folders(build: Build, web: Object, busybox: str, failures: Failures, say: Say) -> Build:
+    """Return the build with the VOLUMEs of an image that has no shell of its own. Raises SlothError."""
+    if build.has_shell or not build.image_id or discards_files(web):
+        return build
+    main = get_container(web)
+    job = _render_pull(failures.app.name, web, main, failures.client, "IfNotPresent")
+    pod = job["spec"]["template"]["spec"]
+    lend_shell(pod, pod["containers"][0], busybox)
+    _, states = _run_job(job, _make_runner(job, f"the inspection of {main['image']}", failures, say))
+    return replace(build, folders=_read_folders(states))
+
+
+def _make_runner(job: Object, title: str, failures: Failures, say: Say) -> Migrator:
+    return Migrator(failures.client, failures.app.step_seconds, say, partial(failures.explain_pull, name_of(job)), title=title)
 
 
 def _render_pull(name: str, web: Object, main: Object, client: Client, policy: str) -> Object:
@@ -159,13 +180,18 @@ def run_in_busybox(image: str, command: Sequence[str], web: Object, failures: Fa
     main["securityContext"] = main.get("securityContext", {}) | {"runAsUser": 65534}
     job = _render_pull(app.name, web, main, client, "IfNotPresent")
     job["spec"]["template"]["spec"]["containers"][0]["command"] = [word.replace("$", "$$") for word in command]
-    explain = partial(failures.explain_pull, name_of(job))
-    _, states = _run_job(job, Migrator(client, app.step_seconds, say, explain, title=f"the Job with {main['image']}"))
+    _, states = _run_job(job, _make_runner(job, f"the Job with {main['image']}", failures, say))
     return _read_message(states)
 
 
 def _read_message(states: Sequence[Object]) -> str:
     return "".join(state["state"].get("terminated", {}).get("message", "") for state in states[:1])
+
+
+def _read_folders(states: Sequence[Object]) -> tuple[str, ...] | None:
+    """Return what LIST_DECLARED has found, or None if it could not run."""
+    has_run = any(state["state"].get("terminated", {}).get("exitCode") == 0 for state in states[:1])
+    return parse_folders(_read_message(states).splitlines()) if has_run else None
 
 
 def _run_job(job: Object, runner: Migrator) -> tuple[Sequence[Object], list[Object]]:
@@ -193,9 +219,8 @@ def _run_pull(job: Object, runner: Migrator) -> tuple[Build, bool]:
     pods, states = _run_job(job, runner)
     if not states:
         return Build(), False
-    state, meta = states[0]["state"], pods[0]["metadata"]
-    has_shell = state.get("terminated", {}).get("exitCode") == 0
-    build = Build(states[0]["imageID"], has_shell, parse_folders(_read_message(states).splitlines()) if has_shell else None)
+    folders, meta = _read_folders(states), pods[0]["metadata"]
+    build = Build(states[0]["imageID"], folders is not None, folders)
     # A missing event only costs the second pull. The message is from kubernetes, pkg/kubelet/images/image_manager.go.
     downloaded = f'Successfully pulled image "{job["spec"]["template"]["spec"]["containers"][0]["image"]}"'
     events = runner.client.events(meta["namespace"], kind="pods", name=meta["name"], uid=meta["uid"])

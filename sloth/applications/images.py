@@ -127,8 +127,8 @@ class ImageChange:
     def deploy(self, image: str, make_version: MakeVersion | None = None) -> Switched:
         """Pull the newest build of the image, or of the present tag, and switch to that build after its migration."""
         image = image or self._running[0]
-        pull = self.configuration.render(image, Build())
-        return self._run(image, lambda: self.switch.pull(pull, again=True), make_version or self._apply_directly, migrates=True)
+        pull = partial(self.switch.pull, self.configuration.render(image, Build()), again=True, wait=self.configuration.wait)
+        return self._run(image, pull, make_version or self._apply_directly, migrates=True)
 
     def find_previous(self) -> tuple[str, Build]:
         """Return the last good build after an unfinished deploy, and otherwise the build before the present one."""

@@ -61,7 +61,7 @@ class Configuration:
         web = find_web(self.application.name, workloads)
         image = get_container(web)["image"] if web else image  # a patch may set another image
         data = self.derive_digests(image, build) | describe_build(image, build) | {CONFIGURATION: self.encode()}
-        workloads = with_wait(with_build(workloads, image, build), self.application.name, self.wait)
+        workloads = with_wait(with_build(workloads, image, build, self.wait), self.application.name, self.wait)
         return [*workloads, render_marker(self.application, data)]
 
 

@@ -9,6 +9,13 @@ from sloth.catalogue.source import Object
 from sloth.model.addon_settings import ServiceWait
 
 CONTAINER = "await-services"
+UNPRIVILEGED = {
+    "runAsUser": 65534,
+    "runAsNonRoot": True,
+    "allowPrivilegeEscalation": False,
+    "readOnlyRootFilesystem": True,
+    "capabilities": {"drop": ["ALL"]},
+}
 _MAX_SECONDS = 30
 # A Service without a ready pod refuses connections just as a policy does, so the script always succeeds in the end. The command
 # that follows decides whether it needs that Service. A name that does not resolve belongs to an entry that is not deployed yet.
@@ -53,12 +60,6 @@ def add_wait(pod: Object, wait: ServiceWait | None, *, other_than: str = "") -> 
         "command": ["sh", "-c", SCRIPT.replace("$", "$$"), CONTAINER, str(_MAX_SECONDS), *services],  # Kubernetes unescapes
         # With the same resources as the command, the pod counts for a quota exactly as it did without the wait.
         "resources": copy.deepcopy(pod["containers"][0].get("resources", {})),
-        "securityContext": {
-            "runAsUser": 65534,
-            "runAsNonRoot": True,
-            "allowPrivilegeEscalation": False,
-            "readOnlyRootFilesystem": True,
-            "capabilities": {"drop": ["ALL"]},
-        },
+        "securityContext": copy.deepcopy(UNPRIVILEGED),
     }
     pod["initContainers"] = [*pod.get("initContainers", ()), container]

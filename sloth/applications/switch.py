@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.app import PART_OF
 from sloth.applications.application import Application
-from sloth.applications.build import Build, identify_version, pull_image
+from sloth.applications.build import Build, complete_folders, identify_version, pull_image
 from sloth.applications.failure import Failures
 from sloth.applications.front_page import FrontPage
 from sloth.applications.journal import Journal, read_journal, update_journal
@@ -40,6 +40,7 @@ from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object, Say
 from sloth.errors import ConnectError, Interrupted, KubernetesError, ManyErrors, SlothError, flat
 from sloth.kube.snapshot import end_snapshot, read_ahead, remembering_reads
+from sloth.model.addon_settings import ServiceWait
 from sloth.model.author import find_author
 from sloth.model.event import Activity
 from sloth.model.last_write import last_write
@@ -91,10 +92,11 @@ class Switch:
         self.is_rolled_back = False
         self.deployed = read_marker(app, client)  # as it was before the switch
 
-    def pull(self, objects: Sequence[Object], *, again: bool = False) -> Build:
-        """Have a node pull the image of the site among these objects. Raises SlothError."""
+    def pull(self, objects: Sequence[Object], *, again: bool = False, wait: ServiceWait | None = None) -> Build:
+        """Have a node pull the image of the site among these objects. `wait` names the nodes' BusyBox. Raises SlothError."""
         web = find_web(self._app.name, objects)
-        return pull_image(web, self._client, self._failures, self._say, again=again) if web else Build()
+        build = pull_image(web, self._client, self._failures, self._say, again=again) if web else Build()
+        return complete_folders(build, web, wait.image, self._failures, self._say) if web and wait else build
 
     def pull_database(self, server: Object) -> str:
         """Have a node pull the image of a database server. Return the digest, or "" for a loaded image. Raises SlothError."""

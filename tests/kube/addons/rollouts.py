@@ -57,7 +57,8 @@ class RolloutRunner(JobRunner):
             image.endswith("missing") or (container["imagePullPolicy"] == "Always" and image not in self.registry),
         )
         image_id = f"{read_repository(image)}@{digest}" if digest else f"sha256:{image.encode().hex():0>64}"
-        ended = {"exitCode": 128, "reason": "StartError"} if "distroless" in image else {"exitCode": 0}
+        has_shell = "distroless" not in image or "initContainers" in template["spec"]
+        ended = {"exitCode": 0} if has_shell else {"exitCode": 128, "reason": "StartError"}
         if not ended["exitCode"] and image in self.volumes:
             ended["message"] = "".join(f"{folder}\n" for folder in self.volumes[image])
         state = {"waiting": {"reason": "ErrImagePull", "message": "not found"}} if is_missing else {"terminated": ended}

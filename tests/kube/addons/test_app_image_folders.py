@@ -84,6 +84,24 @@ def test_declared_directory_inside_a_kept_one_shows_the_files_that_are_there(app
     assert up(app.world)["changed_addons"] == []
 
 
+def test_image_without_a_shell_keeps_its_directory(app, storage):
+    app.runner.volumes["distroless:1"] = ["/data"]
+    app.deploy(image="distroless:1")
+    template = app.read()["deployments", app.name]["template"]
+    assert list(read_mounts(app)) == ["/data"] and not violations(template, "restricted")
+    assert [each["name"] for each in template["spec"]["initContainers"]] == ["lend-shell", "fill-volume"]
+    assert up(app.world)["changed_addons"] == []
+
+
+def test_image_without_a_shell_from_the_last_release_is_inspected_at_its_next_edit(app, storage):
+    app.deploy(image="distroless:1")
+    app.client.patch("configmaps", f"{app.name}-deployed", {"data": {"volumes": None}}, app.name)
+    app.runner.volumes["distroless:1"] = ["/data"]
+    assert up(app.world)["changed_addons"] == []
+    app.deploy(image="distroless:1", memory="200Mi")
+    assert list(read_mounts(app)) == ["/data"] and up(app.world)["changed_addons"] == []
+
+
 def test_replicas_get_no_common_directory_unasked(app, storage):
     app.deploy(image="shop:2", replicas=2)
     assert not read_mounts(app)

@@ -23,6 +23,7 @@ class Image:
     entrypoint: Sequence[str] = ()
     links: Mapping[str, str] = field(default_factory=dict)
     command: Sequence[str] = ()
+    volumes: Sequence[str] = ()
 
     def write(self, ref, folder):
         own, archive = folder / "layer.tar", folder / "image.tar"
@@ -34,6 +35,7 @@ class Image:
                 tar.addfile(entry)
         layers = [oci.file_blob(oci.LAYER, path) for path in ([debian_layer(*self.packages), own] if self.packages else [own])]
         start = {"Cmd": self.command} if self.command else {"Entrypoint": self.entrypoint or [*self.files][:1]}
+        start |= {"Volumes": {path: {} for path in self.volumes}} if self.volumes else {}
         config = {
             "architecture": "amd64",
             "os": "linux",

@@ -1,0 +1,37 @@
+"""Lends the nodes' BusyBox to a container whose image has no shell."""
+
+from __future__ import annotations
+
+import copy
+
+from sloth.applications.service_wait import UNPRIVILEGED
+from sloth.catalogue.source import Object
+
+_NAME, _FOLDER = "lend-shell", "/sloth-shell"
+# The public BusyBox is linked dynamically, and its loader is in /lib or /lib64, depending on the architecture.
+SCRIPT = """\
+cd "$1"
+busybox mkdir -p bin lib
+busybox cp "$(command -v busybox)" bin/
+for name in sh cp mv rm mkdir; do busybox ln -sf busybox "bin/$name"; done
+[ ! -d /lib ] || busybox cp -R /lib/. lib/
+"""
+
+
+def lend_shell(pod: Object, container: Object, image: str) -> None:
+    """Let the container run `sh`. It must run none of its own programs, because their libraries are hidden."""
+    mount = {"name": _NAME, "mountPath": _FOLDER}
+    lender = {
+        "name": _NAME,
+        "image": image,
+        "imagePullPolicy": "IfNotPresent",
+        "command": ["sh", "-ec", SCRIPT.replace("$", "$$"), _NAME, _FOLDER],
+        "volumeMounts": [mount],
+        "resources": copy.deepcopy(container.get("resources", {})),
+        "securityContext": copy.deepcopy(UNPRIVILEGED),
+    }
+    pod["initContainers"] = [lender, *pod.get("initContainers", ())]
+    pod["volumes"] = [*pod.get("volumes", ()), {"name": _NAME, "emptyDir": {}}]
+    libraries = [{"name": _NAME, "mountPath": path, "subPath": "lib"} for path in ("/lib", "/lib64")]
+    container["volumeMounts"] = [*container.get("volumeMounts", ()), dict(mount), *libraries]
+    container["env"] = [{"name": "PATH", "value": f"{_FOLDER}/bin"}, {"name": "LD_LIBRARY_PATH", "value": "/lib"}]
