@@ -216,5 +216,5 @@ def test_an_image_without_a_shell_keeps_its_declared_directory(site, tmp_path):
     site.lab.inside(
         site.lab.members[0], "printf written >/opt/local-path-provisioner/*_bare-data/.folders/.image%data/index.html"
     )
-    site.laptop.type("sloth app restart bare --yes")
+    site.laptop.type("sloth app restart bare")
     eventually(lambda: check_page("written"), 120, every=2)
