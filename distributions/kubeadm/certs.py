@@ -6,12 +6,15 @@ Their list: kubernetes.io, "PKI certificates and requirements"; their renewal an
 
 from __future__ import annotations
 
-from sloth.api import CertificateFile, Cluster, Do, Node, Script
+from dataclasses import replace
+
+from sloth.api import EARLY_RENEWAL_DAYS, CertificateFile, Cluster, Do, Node, Script
 
 from .layout import CONFIG, ETCD_PKI, KUBELET_PKI
 from .static_pods import PODS, restart
 
 _PKI = "/etc/kubernetes/pki"
+CLIENT_AUTHORITY = f"{_PKI}/ca"
 _LEAVES = {
     **{
         name: f"{_PKI}/{name}"
@@ -41,7 +44,8 @@ def files() -> list[CertificateFile]:
     serving = CertificateFile(
         name="kubelet server", path=f"{KUBELET_PKI}/kubelet-signed.crt", control_plane=False, renewable=True, optional=True
     )
-    return [*leaves, *configs, rare, kubelet, serving, *signers]
+    found = [*leaves, *configs, rare, kubelet, serving, *signers]
+    return [replace(file, renewal_days=EARLY_RENEWAL_DAYS) for file in found]
 
 
 def renew(node: Node, cluster: Cluster) -> Script[None]:
@@ -54,4 +58,9 @@ def renew(node: Node, cluster: Cluster) -> Script[None]:
             hint="kubeadm certs check-expiration",
         ),
         *(step for pod in PODS for step in restart(pod, node, unless=_ETCD_HAS_RELOADED if pod == "etcd" else "")),
+        Do(
+            title="update the configuration for joining nodes",
+            # After an expiry, the other members of etcd may still be down.
+            run=f"timeout 30 kubeadm init phase upload-config kubeadm --config {CONFIG} >/dev/null 2>&1 || true",
+        ),
     ]

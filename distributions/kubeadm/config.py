@@ -9,6 +9,7 @@ from typing import Any
 from sloth.api import (
     API_PORT,
     AUDIT_FOLDER,
+    LIFETIME_DAYS,
     OWN_AUTHENTICATION_FLAGS,
     Cluster,
     JoinInfo,
@@ -71,6 +72,7 @@ def cluster_configuration(cluster: Cluster) -> dict[str, Any]:
         "clusterName": cluster.spec.name,
         "kubernetesVersion": cluster.version,
         "controlPlaneEndpoint": BALANCER,
+        "certificateValidityPeriod": f"{LIFETIME_DAYS * 24}h0m0s",
         "networking": {
             "podSubnet": network.pods,
             "serviceSubnet": network.services,

@@ -44,6 +44,7 @@ from . import (
     joining,
     kube_proxy,
     kubeconfig,
+    kubelet_login,
     layout,
     leaving,
     needs,
@@ -62,6 +63,7 @@ from . import (
 )
 from .kubelet import restart_kubelet
 from .layout import ADMIN, ENCRYPTION
+from .placement import BESIDE, USUAL, placement_of
 from .text import text
 
 
@@ -157,6 +159,15 @@ class Kubeadm(Distribution):
     def ctr(self) -> str:
         return "ctr --namespace k8s.io"
 
+    def containerd_log(self) -> str:
+        return f"journalctl --unit {USUAL.unit} --unit {BESIDE.unit} --lines 2000 --output cat"
+
+    def containerd_root(self, node: Node, cluster: Cluster) -> str:
+        return placement_of(node, cluster).root
+
+    def stop_containers(self, node: Node, cluster: Cluster) -> Step:
+        return reset.stop_containers(node, cluster)
+
     def certificates(self) -> Sequence[CertificateFile]:
         return certs.files()
 
@@ -174,6 +185,18 @@ class Kubeadm(Distribution):
 
     def install_kubelet(self, node: Node, certificate: str) -> list[Step]:
         return serving.install(node, certificate)
+
+    def kubelet_login_key(self) -> Ask:
+        return kubelet_login.public_key()
+
+    def sign_kubelet_login(self, node: Node, key: str) -> Step:
+        return kubelet_login.sign(node, key)
+
+    def install_kubelet_login(self, node: Node, certificate: str) -> list[Step]:
+        return kubelet_login.install(node, certificate)
+
+    def client_authority(self) -> str:
+        return certs.CLIENT_AUTHORITY
 
     def authorities(self) -> Mapping[str, str]:
         return authorities.PATHS

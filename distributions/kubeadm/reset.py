@@ -78,6 +78,12 @@ def reset(node: Node, cluster: Cluster, *, is_founder: bool = False) -> Do:
     return reset_step(node_state(node, cluster), ETCD, node, cluster, is_founder=is_founder)
 
 
+def stop_containers(node: Node, cluster: Cluster) -> Do:
+    place = placement_of(node, cluster)
+    script = text("stop-containers.sh", UNIT=place.unit, PROGRAMS=place.programs, STATE=place.state, ROOT=place.root)
+    return Do(title="stop the pods", run=f"(\n{mount_functions()}{script}{forget_pod_addresses()})", timeout=240.0)
+
+
 def host_paths(node: Node, cluster: Cluster) -> list[str]:
     """What kubeadm, containerd and etcd write on a host, and their programs."""
     place = placement_of(node, cluster)

@@ -7,9 +7,10 @@ kubernetes.io/kubelet-serving (kubernetes.io, "Certificates and Certificate Sign
 
 from __future__ import annotations
 
-from shlex import quote
+from collections.abc import Sequence
+from shlex import join, quote
 
-from sloth.api import WHY, Ask, Cluster, Do, Node, Step
+from sloth.api import LIFETIME_DAYS, WHY, Ask, Cluster, Do, Node, Step
 
 from .kubelet import brings_certificate
 from .layout import KUBELET_PKI
@@ -26,9 +27,16 @@ def public_key() -> Ask:
 
 
 def sign(node: Node, key: str) -> Do:
+    names = f"subjectAltName=DNS:{node.name},IP:{node.mesh_address}"
+    return sign_key(node, key, ["extendedKeyUsage=serverAuth", names], LIFETIME_DAYS)
+
+
+def sign_key(node: Node, key: str, extensions: Sequence[str], days: int) -> Do:
+    """Return the step that prints a certificate in the name of this node's kubelet."""
+    script = text("sign-kubelet.sh", NODE=node.name, EXTENSIONS=join(extensions), DAYS=str(days))
     return Do(
         title=f"sign the kubelet's certificate of {node.name}",
-        run=f"(key={quote(key)}\n{text('sign-kubelet.sh', NODE=node.name, ADDRESS=node.mesh_address)})",
+        run=f"(key={quote(key)}\n{script})",
         hint=f"sloth ssh {node.name} -- {WHY}",
     )
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sloth.backup.aside import delete_old_data_step, keep_copy_step, reset_step, scratch_folder, set_aside_step
 from sloth.backup.record import revision_bump
-from sloth.certificates.file import CertificateFile
+from sloth.certificates.file import EARLY_RENEWAL_DAYS, LIFETIME_DAYS, CertificateFile
 from sloth.certificates.rotation import Rotation
 from sloth.certificates.steps import published, restart_workloads
 from sloth.certificates.token_keys import TokenKeys
@@ -68,12 +68,14 @@ __all__ = [
     "AUDIT_FOLDER",
     "AUDIT_POLICY",
     "CONTROL_PLANE_PORTS",
+    "EARLY_RENEWAL_DAYS",
     "EXEMPT_NAMESPACES",
     "HARDENING_OPTIONS",
     "HOSTING",
     "HOST_TOOLS",
     "IDENTITY",
     "KUBELET_SYSCTL",
+    "LIFETIME_DAYS",
     "OWN_AUTHENTICATION_FLAGS",
     "OWN_FLAGS",
     "POD_WORDS",

@@ -54,6 +54,28 @@ class SignsKubelets(Protocol):
 
 
 @runtime_checkable
+class RenewsKubeletLogins(Protocol):
+    """A kubelet renews its own client certificate, but needs sloth once that certificate has expired."""
+
+    def kubelet_login_key(self) -> Ask:
+        """On any member: prints the public key of its kubelet's client certificate."""
+
+    def sign_kubelet_login(self, node: Node, key: str) -> Step:
+        """On a control-plane node: prints a client certificate for that key, with the name of `node`."""
+
+    def install_kubelet_login(self, node: Node, certificate: str) -> list[Step]:
+        """Restart the kubelet of this node with it. The API may still be down."""
+
+
+@runtime_checkable
+class SignsAdministrators(Protocol):
+    """The kubeconfig on the nodes lasts for years, so sloth issues another certificate for the kubeconfig in the state."""
+
+    def client_authority(self) -> str:
+        """Path of the CA for clients on control-plane nodes, without `.crt` and `.key`."""
+
+
+@runtime_checkable
 class RotatesAuthorities(Protocol):
     """Certificate authorities can be replaced in stages, so that all components trust each other at any time."""
 

@@ -4,6 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+# Certificates that stay on the nodes last as long as a new CA, whose key is on the control plane's disks anyway.
+LIFETIME_DAYS = 3650
+RENEWAL_DAYS = 60
+EARLY_RENEWAL_DAYS = 730  # for those with LIFETIME_DAYS; it also catches the one-year certificates of older clusters
+
 
 @dataclass(frozen=True, kw_only=True)
 class CertificateFile:
@@ -16,3 +21,4 @@ class CertificateFile:
     control_plane: bool = True  # only on control-plane nodes; false = on every node
     renewable: bool = False  # on every node, and yet renewed without its help
     optional: bool = False  # that it is not there is no fault
+    renewal_days: int = RENEWAL_DAYS  # `sloth up` renews it when fewer days are left

@@ -6,16 +6,17 @@ leased to it.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass, replace
+from typing import Any
 
-from sloth.certificates.abilities import SignsKubelets
+from sloth.certificates.abilities import RenewsKubeletLogins, SignsKubelets
 from sloth.certificates.clocks import CLOCK_LIMIT, require_issuer_clocks
 from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Ask, Script, once, run_step, run_steps
+from sloth.model.phase import Each, Order, PhaseRun
+from sloth.model.step import Ask, Script, Step, once, run_step, run_steps
 
 SIGNED = "kube.serving"  # fact: the kubelet's certificate is of this cluster's authority, and good for another month
 
@@ -31,20 +32,35 @@ def sign_kubelets(distribution: Distribution, nodes: Sequence[Node], cluster: Cl
     if not isinstance(distribution, SignsKubelets) or not cluster.record.hardening:
         return cluster
     nodes = [node for node in nodes if distribution.needs_signing(node, cluster)]
+    if not (
+        yield from _sign(nodes, cluster, distribution.kubelet_key(), distribution.sign_kubelet, distribution.install_kubelet)
+    ):
+        return cluster
+    facts = {x.name: replace(cluster.fact(x.name), values={**cluster.fact(x.name).values, SIGNED: "signed"}) for x in nodes}
+    return replace(cluster, facts={**cluster.facts, **facts}, changed=cluster.changed | set(facts))
+
+
+def _sign(
+    nodes: Sequence[Node],
+    cluster: Cluster,
+    ask: Ask,
+    sign: Callable[[Node, str], Step],
+    install: Callable[[Node, str], list[Step]],
+) -> Generator[Order, Any, bool]:
+    """Give each node a certificate for its key. Return False if there is no node, or no control-plane node to sign."""
     servers = [node for node in cluster.control_plane if cluster.fact(node.name).get("kube.state") == "joined"]
     if not nodes or not servers:
-        return cluster
+        return False
     # A certificate is valid from the signer's time, so the API servers would refuse one from a clock that is ahead.
     signer = min(servers, key=lambda node: max(abs(cluster.fact(node.name).clock_offset), CLOCK_LIMIT))
     if cluster.fact(signer.name).clock_offset > 0:
         require_issuer_clocks([signer], cluster)
-    keys = yield Each(title="read the kubelets' public keys", scripts={x.name: _read(distribution.kubelet_key()) for x in nodes})
-    steps = [distribution.sign_kubelet(node, keys[node.name]) for node in nodes]
+    keys = yield Each(title="read the kubelets' public keys", scripts={node.name: _read(ask) for node in nodes})
+    steps = [sign(node, keys[node.name]) for node in nodes]
     signed = yield Each(title="sign the kubelets' certificates", scripts={signer.name: run_steps(steps)})
-    scripts = {x.name: once(distribution.install_kubelet(x, got.out)) for x, got in zip(nodes, signed[signer.name], strict=True)}
+    scripts = {node.name: once(install(node, got.out)) for node, got in zip(nodes, signed[signer.name], strict=True)}
     yield Each(title="install the kubelets' certificates", scripts=scripts)
-    facts = {name: replace(cluster.fact(name), values={**cluster.fact(name).values, SIGNED: "signed"}) for name in scripts}
-    return replace(cluster, facts={**cluster.facts, **facts}, changed=cluster.changed | set(scripts))
+    return True
 
 
 def _read(ask: Ask) -> Script[str]:
@@ -63,3 +79,18 @@ class RenewKubelets:
         members = [node for node in cluster.nodes if cluster.fact(node.name).get("kube.state") == "joined"]
         chosen = [node for node in members if not self.nodes or node.name in self.nodes]
         return (yield from sign_kubelets(self.distribution, chosen, cluster))
+
+
+@dataclass(frozen=True)
+class RenewKubeletLogins:
+    """Renew the expired client certificates of these kubelets. It needs no API, which may be down for that very reason."""
+
+    distribution: Distribution
+    nodes: Sequence[str]
+    title: str = "Renew the kubelets' client certificates"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        plugin, nodes = self.distribution, [node for node in cluster.nodes if node.name in self.nodes]
+        if isinstance(plugin, RenewsKubeletLogins):
+            yield from _sign(nodes, cluster, plugin.kubelet_login_key(), plugin.sign_kubelet_login, plugin.install_kubelet_login)
+        return replace(cluster, changed=cluster.changed | set(self.nodes))

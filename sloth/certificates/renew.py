@@ -95,7 +95,7 @@ class RenewCertificates:
             if node.is_control_plane:
                 yield Each(title=f"renew certificates of {node.name}", scripts={node.name: plugin.renew(node, cluster)})
                 cluster = replace(cluster, changed=cluster.changed | {node.name})
-        if isinstance(plugin, RenewsWorkers) and not self.nodes:
+        if isinstance(plugin, RenewsWorkers) and (self.expired or not self.nodes):
             scripts = {node.name: plugin.renew_worker(node, cluster) for node in nodes if not node.is_control_plane}
             yield Each(title="renew certificates of workers", scripts=scripts)
             cluster = replace(cluster, changed=cluster.changed | frozenset(scripts))

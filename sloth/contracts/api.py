@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
 from typing import Any, Protocol
 
 from sloth.model.node import Login
@@ -13,6 +14,18 @@ API_PORT = 6443
 # Every API server certificate includes this name, regardless of the server's addresses (kubernetes.io, "PKI certificates and
 # requirements").
 SERVER_NAME = "kubernetes.default.svc"
+_EXPIRY = "# The client certificate expires on "  # a kubeconfig's first line, which spares each command a slow import
+
+
+def with_expiry(kubeconfig: Secret, end: datetime) -> Secret:
+    """Return the kubeconfig with the last day of its certificate in a comment."""
+    return Secret(f"{_EXPIRY}{end:%Y-%m-%d}\n{kubeconfig.reveal()}")
+
+
+def expires_within(kubeconfig: Secret, days: int) -> bool:
+    """Tell whether the comment of `with_expiry` names one of the next days, or an earlier one."""
+    line = kubeconfig.reveal().partition("\n")[0]
+    return line.startswith(_EXPIRY) and line.removeprefix(_EXPIRY) <= f"{datetime.now(UTC) + timedelta(days=days):%Y-%m-%d}"
 
 
 @dataclass(frozen=True, kw_only=True)

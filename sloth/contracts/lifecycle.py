@@ -61,6 +61,20 @@ class HasContainerd(Protocol):
 
 
 @runtime_checkable
+class ResetsContainerd(HasContainerd, Protocol):
+    """`sloth recover` can replace containerd's data if its database is damaged."""
+
+    def containerd_log(self) -> str:
+        """Return a shell command that prints the end of containerd's log."""
+
+    def containerd_root(self, node: Node, cluster: Cluster) -> str:
+        """Return the folder with containerd's data."""
+
+    def stop_containers(self, node: Node, cluster: Cluster) -> Step:
+        """Return a step that ends the kubelet, containerd and all pods, even though containerd does not work."""
+
+
+@runtime_checkable
 class Scannable(Protocol):
     """A distribution whose nodes `sloth scan` can check against the CIS benchmark."""
 

@@ -6,7 +6,9 @@ Their list and renewal (`certificate rotate` while the service is stopped): docs
 
 from __future__ import annotations
 
-from sloth.certificates.file import CertificateFile
+from dataclasses import replace
+
+from sloth.certificates.file import EARLY_RENEWAL_DAYS, CertificateFile
 from sloth.k3s_family.state import wait_working
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
@@ -33,7 +35,7 @@ def files(variant: K3sVariant) -> list[CertificateFile]:
     tls, agent = f"{variant.data}/server/tls", f"{variant.data}/agent"
     leaves = [(tls, _LEAVES), (f"{tls}/etcd", _ETCD_LEAVES)]
     signers = [(tls, _AUTHORITIES), (f"{tls}/etcd", _ETCD_AUTHORITIES)]
-    return [
+    found = [
         *(CertificateFile(name=name, path=f"{at}/{file}.crt") for at, some in leaves for name, file in some.items()),
         *(
             CertificateFile(name=name, path=f"{at}/{file}.crt", authority=True)
@@ -42,6 +44,7 @@ def files(variant: K3sVariant) -> list[CertificateFile]:
         ),
         *(CertificateFile(name=name, path=f"{agent}/{file}.crt", control_plane=False) for name, file in _AGENT.items()),
     ]
+    return [replace(file, renewal_days=EARLY_RENEWAL_DAYS) for file in found]
 
 
 def renew(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:

@@ -35,6 +35,10 @@ def stop_all(variant: K3sVariant) -> str:
     )
 
 
+def stop_step(variant: K3sVariant, hint: str) -> Do:
+    return Do(title=f"stop {variant.name}", run=f"sh -c {quote(stop_all(variant))}", hint=hint)
+
+
 def node_state(node: Node, cluster: Cluster, variant: K3sVariant) -> NodeState:
     """Describe what makes the node a member. Its password, images, snapshots and the owner's manifests are no part of it."""
     server = ["tls", "cred", "token", "node-token", "agent-token", "db/reset-flag"]
@@ -84,7 +88,7 @@ def host_paths(node: Node, cluster: Cluster, variant: K3sVariant) -> list[str]:
 def remove(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
     """Stop everything on the host, and take it out of the kernel."""
     yield [
-        Do(title=f"stop {variant.name}", run=f"sh -c {quote(stop_all(variant))}", hint="sloth down"),
+        stop_step(variant, "sloth down"),
         sweep_network(),
         delete_old_data_step(node_state(node, cluster, variant)),
     ]

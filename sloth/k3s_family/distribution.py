@@ -194,6 +194,15 @@ class K3sFamily(Distribution):
     def ctr(self) -> str:
         return self.variant.containerd
 
+    def containerd_log(self) -> str:
+        return f"tail -n 2000 {self.variant.data}/agent/containerd/containerd.log"
+
+    def containerd_root(self, node: Node, cluster: Cluster) -> str:
+        return f"{self.variant.data}/agent/containerd"
+
+    def stop_containers(self, node: Node, cluster: Cluster) -> Step:
+        return clean.stop_step(self.variant, "sloth recover")
+
     def certificates(self) -> Sequence[CertificateFile]:
         return certs.files(self.variant)
 
@@ -207,8 +216,11 @@ class K3sFamily(Distribution):
         return token_rotation.take(node, tokens, self.variant)
 
     def renew_worker(self, node: Node, cluster: Cluster) -> Script[None]:
-        """Agents renew their certificates when they start; they are valid for a year."""
+        """Agents renew their certificates when they start."""
         return certs.renew(node, cluster, self.variant)
+
+    def client_authority(self) -> str:
+        return f"{self.variant.data}/server/tls/client-ca"
 
     def authorities(self) -> Mapping[str, str]:
         return authorities.paths(self.variant, "crt")

@@ -13,6 +13,7 @@ from dataclasses import replace
 from shlex import quote
 from typing import Any
 
+from sloth.certificates.file import LIFETIME_DAYS
 from sloth.contracts.delivery import deliver
 from sloth.k3s_family.agents import mark_agent
 from sloth.k3s_family.config import AUTHENTICATION, config_text, containerd_text, kubelet, kubelet_text
@@ -49,6 +50,12 @@ _INGRESS = "-ingress-nginx"
 # As RKE2's own units do. The control group tells these processes from a containerd of the host's owner.
 _STOP_CHILDREN = """\
 ExecStopPost=-/bin/sh -c 'for pid in $$(pgrep -x "containerd|kubelet"); do grep -qs /%n /proc/$$pid/cgroup && kill $$pid; done'
+"""
+# The variable is that of rancher/dynamiclistener, cert/cert.go, with which servers also sign the agents' certificates.
+_LIFETIMES = f"""\
+Environment=CATTLE_NEW_SIGNED_CERT_EXPIRATION_DAYS={LIFETIME_DAYS}
+# The API server has a certificate in its memory that expires three years after its start.
+RuntimeMaxSec=1000d
 """
 _MEMBER = """\
 # etcd leaves this file where its member was taken out. Started again, the node would join anew by itself.
@@ -202,6 +209,7 @@ def _places(node: Node, variant: K3sVariant) -> dict[str, str]:
         "DOCS": f"https://docs.{variant.name}.io",
         "MEMBERSHIP": variant.membership,
         "MEMBER": _MEMBER.format(variant.tombstone) if variant.tombstone else "",
+        "LIFETIMES": _LIFETIMES if server else "",
         "BINARY": variant.binary,
         "DATA": variant.data,
         "STOP": _STOP_CHILDREN if variant.static_pods else "",

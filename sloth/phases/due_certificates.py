@@ -1,4 +1,4 @@
-"""Renews the certificates that expire within 60 days."""
+"""Renews the certificates that expire soon."""
 
 from __future__ import annotations
 
@@ -19,8 +19,6 @@ from sloth.phases.kubeconfig import ReadKubeconfig
 from sloth.phases.quorum import guard_restart, other_server
 from sloth.phases.silence import wait_for_servers
 
-RENEWAL_DAYS = 60
-
 
 def find_due(distribution: Distribution, cluster: Cluster) -> dict[str, bool]:
     """Map each node whose certificates are due for renewal to whether the renewal restarts its services."""
@@ -30,13 +28,14 @@ def find_due(distribution: Distribution, cluster: Cluster) -> dict[str, bool]:
     renews_workers = isinstance(distribution, RenewsWorkers)
     files = [x for x in distribution.certificates() if not x.authority and (x.control_plane or x.renewable or renews_workers)]
     signed = {file.path for file in files if file.renewable}
+    limits = {file.path: file.renewal_days for file in files}
     due, now = {}, time.time()
     for node in cluster.nodes:
         fact = cluster.fact(node.name)
         if fact.get("kube.state") != "joined" or fact.is_untouched or record.node(node.name).leaving:
             continue
         own = read(node.name, fact, files, control_plane=node.is_control_plane)
-        paths = {each.path for each in own if (days := each.days(now)) is not None and days < RENEWAL_DAYS}
+        paths = {each.path for each in own if (days := each.days(now)) is not None and days < limits[each.path]}
         if CERTIFICATES in record.node(node.name).missed:
             due[node.name] = True
         elif paths:

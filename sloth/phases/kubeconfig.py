@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Generator
 from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any
 
 from sloth.catalogue.ingress import has_ingress
-from sloth.contracts.api import SERVER_NAME
+from sloth.certificates.abilities import SignsAdministrators
+from sloth.certificates.file import RENEWAL_DAYS
+from sloth.contracts.api import SERVER_NAME, expires_within, with_expiry
 from sloth.contracts.distribution import Distribution
 from sloth.files.yaml_text import yaml_text
 from sloth.mesh.ways import bracketed
 from sloth.model.cluster import Cluster
-from sloth.model.phase import BalanceApi, Each, PhaseRun, UpdateRecord
+from sloth.model.node import Node
+from sloth.model.phase import BalanceApi, Each, Order, PhaseRun, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.phases.dns import published_names
 from sloth.phases.server import working_server
@@ -27,7 +33,7 @@ class Kubeconfig:
     title: str = "Kubeconfig"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Ask the provider for the API's address; read the kubeconfig if it is missing or the address has changed."""
+        """Ask the provider for the API's address; read the kubeconfig if it is missing, due or has another address."""
         server = working_server(cluster)
         if server is None:
             return cluster
@@ -46,9 +52,9 @@ class Kubeconfig:
             return replace(cluster, endpoint=read_endpoint(kept.reveal()))
         words = kept.reveal().split() if kept else []
         tls_name = _tls_name(cluster, endpoint)
-        if f"https://{endpoint}" not in words or (tls_name and tls_name not in words):
-            read = yield Each(title=self.title, scripts={server.name: self.distribution.kubeconfig(server, cluster)})
-            text = named(read[server.name], cluster.spec.name, endpoint, tls_name)
+        is_due = kept and expires_within(kept, RENEWAL_DAYS)
+        if is_due or f"https://{endpoint}" not in words or (tls_name and tls_name not in words):
+            text = yield from _issue(self.distribution, server, cluster, endpoint)
             record = yield UpdateRecord(change=lambda record: replace(record, kubeconfig=text))
             cluster = replace(cluster, record=record)
         return replace(cluster, endpoint=endpoint)
@@ -60,6 +66,7 @@ class ReadKubeconfig:
 
     distribution: Distribution
     title: str = "Kubeconfig"
+    saves: bool = True  # False for a run without the lock
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Read the kubeconfig again. If the state has no kubeconfig yet, do nothing and leave the first read to `up`."""
@@ -67,11 +74,21 @@ class ReadKubeconfig:
         endpoint = read_endpoint(kept.reveal()) if kept else ""
         if server is None or not endpoint:
             return cluster
-        read = yield Each(title=self.title, scripts={server.name: self.distribution.kubeconfig(server, cluster)})
-        text = named(read[server.name], cluster.spec.name, endpoint, _tls_name(cluster, endpoint))
-        return replace(
-            cluster, record=(yield UpdateRecord(change=lambda record: replace(record, kubeconfig=text))), endpoint=endpoint
-        )
+        change = partial(replace, kubeconfig=(yield from _issue(self.distribution, server, cluster, endpoint)))
+        record = (yield UpdateRecord(change=change)) if self.saves else change(cluster.record)
+        return replace(cluster, record=record, endpoint=endpoint)
+
+
+def _issue(distribution: Distribution, server: Node, cluster: Cluster, endpoint: str) -> Generator[Order, Any, Secret]:
+    read = yield Each(title=Kubeconfig.title, scripts={server.name: distribution.kubeconfig(server, cluster)})
+    text, end = read[server.name], None
+    if isinstance(distribution, SignsAdministrators):
+        from sloth.certificates.admin_login import issue_login  # an idle `up` does not need it
+
+        issued = yield Each(title=Kubeconfig.title, scripts={server.name: issue_login(text, distribution.client_authority())})
+        text, end = issued[server.name]
+    text = named(text, cluster.spec.name, endpoint, _tls_name(cluster, endpoint))
+    return with_expiry(text, end) if end else text
 
 
 def _by_name(cluster: Cluster, balancer: str) -> str:

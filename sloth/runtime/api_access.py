@@ -9,11 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from sloth.contracts.api import ApiEndpoint, endpoints
+from sloth.contracts.api import ApiEndpoint, endpoints, expires_within
 from sloth.errors import SlothError, UsageError
 from sloth.hints import advise_renewal
 from sloth.model.command_needs import READING, Command
@@ -47,6 +48,11 @@ def load_admin_kubeconfig(options: Options) -> tuple[Record, str]:
         from sloth.runtime.managed import for_this_machine
 
         return record, for_this_machine(record.kubeconfig.reveal(), options, record)
+    if expires_within(record.kubeconfig, 1):
+        from sloth.runtime.api_transport import renew_if_expired
+        from sloth.runtime.context import run_context
+
+        return record, renew_if_expired(record.kubeconfig, partial(run_context, options, known_spec(options))).reveal()
     return record, record.kubeconfig.reveal()
 
 

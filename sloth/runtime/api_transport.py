@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from sloth import tracing
-from sloth.contracts.api import ApiEndpoint, ApiSession
+from sloth.contracts.api import ApiEndpoint, ApiSession, expires_within
 from sloth.errors import Interrupted
+from sloth.model.command_needs import LOOKUP
 from sloth.model.last_write import IS_LAST_WRITE
 from sloth.model.limits import stretched
 from sloth.model.options import Options
@@ -69,9 +71,13 @@ class KubeTransport:
         direct: Callable[[Connection], Connection] = lambda connection: connection,
         attempts: int = 0,
         logs_for: Options | None = None,
+        renew: Callable[[Secret], Secret] = lambda kubeconfig: kubeconfig,
     ) -> None:
-        """With `logs_for`, writes go to the audit log in the data directory of these options."""
-        self._direct, self._attempts, self._logs_for = direct, attempts, logs_for
+        """With `logs_for`, writes go to the audit log in the data directory of these options.
+
+        `renew` replaces a kubeconfig that has expired.
+        """
+        self._direct, self._attempts, self._logs_for, self._renew = direct, attempts, logs_for, renew
         self._shared = get_shared_logins()
 
     def open(
@@ -89,7 +95,7 @@ class KubeTransport:
         from sloth.kube.retry import Policy
         from sloth.ssh.route import SshRoute
 
-        document = read(kubeconfig.reveal().encode(), "of the state")
+        document = read(self._renew(kubeconfig).reveal().encode(), "of the state")
         route = SshRoute(lambda: endpoints, shared=self._shared) if endpoints else None
         connection = replace(merge([(document, Path())]).connection(), route=route, patience=stretched(READ))
         made = Client(
@@ -104,3 +110,22 @@ class KubeTransport:
             on_warning=None,  # the engine gives each order a client that shows them
         )
         return KubeSession(made, route)
+
+
+def renew_if_expired(kubeconfig: Secret, open_run: Callable[..., AbstractContextManager[Any]]) -> Secret:
+    """Return the state's kubeconfig, or a new one from a control-plane node. Only `sloth up` saves one. Raises SlothError.
+
+    `open_run` is `run_context` with its options and spec.
+    """
+    if not expires_within(kubeconfig, 1):
+        return kubeconfig
+    from sloth.phases.connect import Connect
+    from sloth.phases.kubeconfig import ReadKubeconfig
+    from sloth.phases.server import FindServer
+    from sloth.phases.survey import Survey
+
+    with open_run(LOOKUP, lock=False, quiet=True) as context:
+        tools = context.tools
+        phases = [Survey(), Connect(tools.login_for, rotate=False), FindServer(tools.distribution)]
+        context.run([*phases, ReadKubeconfig(tools.distribution, saves=False)], context.cluster(as_recorded=True))
+        return context.record.kubeconfig or kubeconfig

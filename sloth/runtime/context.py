@@ -379,7 +379,7 @@ def run_context(
 
     The run passes the command's gate. With the lock it then admits this machine's address at the clouds.
     """
-    from sloth.runtime.api_transport import KubeTransport
+    from sloth.runtime.api_transport import KubeTransport, renew_if_expired
     from sloth.ssh.session import SshTransport
     from sloth.ssh.shared_logins import sharing_logins
 
@@ -400,9 +400,10 @@ def run_context(
             command = command.as_preview()
         log, bus = open_events(stack, options, spec.name, command.name, changes=lock, quiet=quiet)
         transport = CountingTransport(SshTransport())
+        renew = partial(renew_if_expired, open_run=partial(run_context, options, loaded))
         adapters = Adapters(
             transport=with_node_downloads(transport, spec, bus.emit),
-            api=KubeTransport(lambda connection: context.with_tokens(connection), logs_for=options),  # noqa: PLW0108
+            api=KubeTransport(lambda connection: context.with_tokens(connection), logs_for=options, renew=renew),  # noqa: PLW0108
             service=lambda: context.service,
             state=state,
             machines=lambda name: context.machines(name),  # noqa: PLW0108  `context` is made below, of these adapters

@@ -17,16 +17,25 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 )
 
-// Leaves live a year and are made anew at a start within 120 days of their end (docs.k3s.io/cli/certificate); authorities
+// Leaves live a year by default, and are made anew at a start within 120 days of their end (docs.k3s.io/cli/certificate); authorities
 // live ten years.
 const (
-	leafLife   = 365 * 24 * time.Hour
 	renewSpan  = 120 * 24 * time.Hour
 	authorLife = 10 * 365 * 24 * time.Hour
 )
+
+// leafLife follows rancher/dynamiclistener cert/cert.go, NewSignedCert.
+func leafLife() time.Duration {
+	days, err := strconv.Atoi(os.Getenv("CATTLE_NEW_SIGNED_CERT_EXPIRATION_DAYS"))
+	if err != nil {
+		days = 365
+	}
+	return time.Duration(days) * 24 * time.Hour
+}
 
 // Authority signs certificates.
 type Authority struct {
@@ -92,7 +101,7 @@ func (a *Authority) sign(leaf Leaf, public any) ([]byte, error) {
 	now := time.Now().UTC()
 	template := &x509.Certificate{
 		SerialNumber: serial(), Subject: pkix.Name{CommonName: leaf.Name, Organization: leaf.Groups},
-		NotBefore: a.cert.NotBefore, NotAfter: now.Add(leafLife),
+		NotBefore: a.cert.NotBefore, NotAfter: now.Add(leafLife()),
 		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment,
 	}
 	if leaf.Server {

@@ -19,6 +19,7 @@ ABILITIES = {
     "rewrite_secrets", "components", "settings_applied", "apply_settings", "authorities", "has_authorities",
     "apply_authorities", "spread_authorities", "rotate_secret_key", "take_secret_key", "await_secret_key",
     "authority_keys", "renew_worker", "new_tokens", "take_tokens", "advice", "audit_log", "sign_kubelet", "blockers", "scale_dns",
+    "client_authority", "sign_kubelet_login", "containerd_log",
 }  # optional (sloth.contracts.lifecycle): `Named` has none of them  # fmt: skip
 
 
