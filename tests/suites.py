@@ -451,6 +451,7 @@ SUITES = (
     long("released_backup", 20, builds=9, covers="sloth/state sloth/backup sloth/operations/upgrade"),
     long("released_pipeline", 20, builds=18, covers="sloth/applications sloth/backup/wal sloth/runtime/maintenance"),
     long("released_site", 15, builds=18, covers="sloth/applications sloth/runtime/maintenance"),
+    long("years", 25, builds=10, covers="sloth/operations/recover sloth/certificates sloth/health/hosts.py"),
     long("virtual_ip", 10, covers="sloth/phases/virtual_ip.py sloth/phases/virtual_ip_check.py"),
     long("relays", 13, covers="sloth/mesh/ways.py sloth/ssh/relays.py"),
     long("rotation", 29, covers="sloth/certificates sloth/operations/certificates"),

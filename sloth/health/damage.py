@@ -1,4 +1,4 @@
-"""Detects damaged data of an etcd member from its last log lines.
+"""Detects damaged data of etcd or containerd from the last log lines. Both store it with bbolt.
 
 Only errors that no restart can fix count, not a full disk, a used port or unreachable peers. Sources: bbolt, errors/errors.go
 (invalid database, checksum); etcd 3.6, server/storage/wal/wal.go and server/etcdserver/api/snap/snapshotter.go (CRC, missing
@@ -20,6 +20,7 @@ _SIGNS = re.compile(
     r"|failed to find database snapshot file"
     r"|failed to get all reachable pages"
     r"|invalid (?:page|freelist) (?:type|page)[^\"]*"
+    r"|assertion failed: Page expected to be"
     r"|found data inconsistency with peers"
     r"|tocommit\(\d+\) is out of range"
     r"|unexpected fault address"
@@ -31,7 +32,7 @@ _SIGNS = re.compile(
 
 
 def damage(words: str) -> str:
-    """The newest sign of damaged data in these lines, as etcd wrote it; "" if there is none."""
+    """The newest sign of damaged data in these lines, as the program wrote it; "" if there is none."""
     # Some builds of Go's protobuf write a no-break space after "proto:" (protobuf-go, internal/errors/errors.go).
     lines = words.replace("\N{NO-BREAK SPACE}", " ").splitlines()
     found = [match[0] for line in lines if (match := _SIGNS.search(line))]

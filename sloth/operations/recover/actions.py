@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import asdict, replace
 from functools import partial
 from typing import Any
 
 from sloth.backup.volumes import kept_volumes
+from sloth.certificates.abilities import RenewsKubeletLogins
 from sloth.cluster.aftermath import Aftermath, restore_lost, with_advice
 from sloth.cluster.change.goal import is_repeated
 from sloth.cluster.change.planning import Change, plan_change
@@ -35,6 +36,7 @@ from sloth.model.command_needs import ALL_SECRETS, CHANGING_NODES, READING, RECO
 from sloth.model.goal import name_request
 from sloth.model.gone_node import REPLACING_DELETES, advise_replacement
 from sloth.model.options import Options, Outcome
+from sloth.model.phase import Phase
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.round_state import find_own_job
@@ -44,6 +46,7 @@ from sloth.operations.recover import flow as recover
 from sloth.operations.recover.diagnosis import APPLYING_RECORD, Problem
 from sloth.operations.recover.flow import diagnosis
 from sloth.operations.recover.move import with_unfinished_move
+from sloth.phases.tools import Tools
 from sloth.phases.unfinished import explain_unchecked_import, find_blocker, find_replacement, is_unchecked_import
 from sloth.phases.volume_guard import describe_return
 from sloth.runtime.applied_spec import find_applied, index_addons
@@ -242,32 +245,41 @@ def _diagnosis(context: RunContext, to_replace: Sequence[str] = ()) -> list[Prob
 
 def _cure(context: RunContext, plan: Sequence[Problem], to_replace: Sequence[str], *, lose_volumes: bool) -> Result | None:
     """Run the repairs; return the result of changing nodes, or None if no machine was touched."""
+    consent = Consent(allows_data_loss=lose_volumes, removals=frozenset([*_losing_disks(context, plan), *to_replace]))
+    cures = {problem.cure for problem in plan}
+    prepares_nodes = not cures.isdisjoint(APPLYING_RECORD)
+    if prepares_nodes or cures & {"services", "containerd"}:  # these use the applied spec, but this computer's secrets
+        refuse_replaced(context, is_any if prepares_nodes else is_in_spec)
+    if prepares_nodes or "containerd" in cures:
+        context.require_artifacts()
+    _repair_in_place(context, plan, registers=not prepares_nodes)  # the phases of `up` register nodes too
+    return change_nodes(context, _build_request(context, plan, to_replace), consent) if prepares_nodes else None
+
+
+def _repair_in_place(context: RunContext, plan: Sequence[Problem], *, registers: bool) -> None:
+    # Other distributions renew a kubelet's certificate together with the node's others.
+    signs_logins = isinstance(context.tools.distribution, RenewsKubeletLogins)
+    locked_out = [problem for problem in plan if signs_logins and problem.locks_out_kubelet]
 
     def of(cure: str) -> list[str]:
-        return [problem.node for problem in plan if problem.cure == cure]
+        return [problem.node for problem in plan if problem.cure == cure and problem not in locked_out]
 
-    consent = Consent(allows_data_loss=lose_volumes, removals=frozenset([*_losing_disks(context, plan), *to_replace]))
-    prepares_nodes = any(map(of, APPLYING_RECORD))
-    if prepares_nodes or of("services"):  # a repair works from the applied spec, but with this computer's secrets
-        refuse_replaced(context, is_any if prepares_nodes else is_in_spec)
-    if prepares_nodes:
-        context.require_artifacts()
+    def run(flow: Callable[[Tools, Sequence[str]], list[Phase]], names: Sequence[str]) -> None:
+        if names:
+            context.run(flow(context.tools, names), context.cluster(as_recorded=True))
+
     broken: list[str] = []
-    if of("services"):
-        context.run(recover.services(context.tools, of("services"), broken.append), context.cluster(as_recorded=True))
+    run(recover.kubelet_logins, [problem.node for problem in locked_out])
+    run(recover.containerd, of("containerd"))
+    run(partial(recover.services, report_broken=broken.append), of("services"))
     if broken:
         context.warn(f"services did not start on {', '.join(broken)}: installing them again")
         context.require_artifacts()
-        context.run(recover.reinstall(context.tools, broken), context.cluster(as_recorded=True))
-    if any(problem.kind == "node-deleted" for problem in plan) and not prepares_nodes:  # the phases of `up` include this
+        run(recover.reinstall, broken)
+    if registers and any(problem.kind == "node-deleted" for problem in plan):
         context.run(recover.register(context.tools), context.cluster(as_recorded=True))
-    if of("certificates"):
-        context.run(recover.certificates(context.tools, of("certificates")), context.cluster(as_recorded=True))
-    if of("member"):
-        context.run(recover.members(context.tools, of("member")), context.cluster(as_recorded=True))
-    if not prepares_nodes:
-        return None
-    return change_nodes(context, _build_request(context, plan, to_replace), consent)
+    run(recover.certificates, of("certificates"))
+    run(recover.members, of("member"))
 
 
 def _listed(context: RunContext, found: Sequence[Problem]) -> str:
@@ -279,15 +291,18 @@ def _name_cure(context: RunContext, problem: Problem) -> str:
     if problem.may_be_healthy and problem.cure == "by-hand":
         return "left as it is"
     is_host = any(lease.name == problem.node and not lease.ordinal for lease in context.record.leases)
+    if (problem.kind, problem.cure) == ("node-silent", "replace"):
+        if is_host:
+            return "bring its host back, or put another one into the spec"
+        return "restart its machine at the provider; only --replace deletes the machine and its volumes, and recreates it"
     if problem.cure != "replace" or not is_host:
         return _WORDS.get(problem.kind, _WORDS[problem.cure])
-    if problem.kind == "node-silent":
-        return "bring its host back, or put another one into the spec"
     return "clean its host and join it again (name it with --replace)"
 
 
 _WORDS = {  # by a problem's kind, or else by its cure
     "node-deleted": "restart its kubelet",
+    "containerd": "stop its pods, move containerd's data aside, and deliver its images again; volumes are kept",
     "services": "start its services",
     "certificates": "renew its certificates",
     "member": "remove the member, move its data aside, and rejoin with a copy of the others' data",

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Literal
+from typing import Literal, get_args
 
 from sloth.health import certificates
 from sloth.health.damage import damage
@@ -21,18 +21,21 @@ from sloth.model.finding import Finding
 from sloth.model.gone_node import REFRESH, advise_replacement
 from sloth.model.registration import find_registering_unit, list_unregistered
 from sloth.model.severity import Severity
+from sloth.operations.recover.containerd import find_damage
 
 Kind = Literal[
     "half-replaced",
     "quorum-lost", "service-stopped", "certificate-expired", "machine-stopped", "machine-lost", "half-joined", "address-changed",
     "node-silent", "authority-expired", "member-damaged", "member-missing", "mesh-cut", "api-down", "node-deleted",
+    "containerd-damaged",
 ]  # fmt: skip
-# services: start them; certificates: renew them; member: take the node out, and have it join without its data; up: the phases of
-# `up`, for the nodes of the record; replace: recreate the node
-Repair = Literal["services", "certificates", "member", "up", "replace", "by-hand"]
-ORDER: Mapping[Repair, int] = {"by-hand": 0, "services": 1, "certificates": 2, "member": 3, "up": 4, "replace": 5}
+# containerd: give it empty data; services: start them; certificates: renew them; member: take the node out, and have it join
+# without its data; up: the phases of `up`, for the nodes of the record; replace: recreate the node
+Repair = Literal["by-hand", "containerd", "services", "certificates", "member", "up", "replace"]
+ORDER: Mapping[Repair, int] = {cure: number for number, cure in enumerate(get_args(Repair))}
 # They make all nodes and the mesh as the record says: by an outdated one, they cut off new nodes and let former ones in.
 APPLYING_RECORD = ("member", "up", "replace")
+KUBELET_EXPIRED = "its Kubernetes credentials have expired"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -48,7 +51,11 @@ class Problem:
     @property
     def is_repairable(self) -> bool:
         """Whether `sloth recover` repairs it without further options."""
-        return self.cure in ("services", "certificates", "member", "up")
+        return self.cure not in ("by-hand", "replace")
+
+    @property
+    def locks_out_kubelet(self) -> bool:
+        return self.cause.startswith(KUBELET_EXPIRED)
 
     @property
     def may_be_healthy(self) -> bool:
@@ -71,13 +78,16 @@ class Snapshot:
     members: frozenset[str]  # nodes that are recorded to have joined
     stopped: frozenset[str] = frozenset()  # their machine is there and does not run
     moved: frozenset[str] = frozenset()  # the mesh in force on them is not the one that the record asks for
+    renews_kubelets: bool = True  # the distribution can renew a kubelet's expired client certificate
 
 
 def diagnose(case: Snapshot) -> list[Problem]:
     """All problems in the order of their repair. Unseen parts are never treated as lost."""
-    lost = _quorum(case)
-    found = [*lost, *_services(case), *_expired(case), *_machines(case, quorum=not lost), *_joins(case, quorum=not lost)]
-    found += [] if lost else [*_members(case), *_deleted(case)]
+    lost = _quorum(case) or _damaged_quorum(case)
+    found = [*lost, *_containerd(case), *_expired(case), *_machines(case, quorum=not lost), *_joins(case, quorum=not lost)]
+    found += [] if lost else _members(case)
+    damaged = {each.node for each in found if each.kind in ("containerd-damaged", "member-damaged")}  # no start can help
+    found += [each for each in (*_services(case), *([] if lost else _deleted(case))) if each.node not in damaged]
     return sorted(found, key=lambda problem: ORDER[problem.cure]) or _api_servers(case)
 
 
@@ -122,6 +132,39 @@ def _quorum(case: Snapshot) -> list[Problem]:
     return []
 
 
+def _damaged_quorum(case: Snapshot) -> list[Problem]:
+    """Members with damaged data, if too few others are left to copy it from."""
+    view, servers = case.view, [lease.name for lease in case.view.servers if lease.name in case.members]
+    signs = {name: sign for name in servers if (sign := _find_etcd_damage(view.fact(name)))}
+    if len(servers) - len(signs) > len(servers) // 2:
+        return []
+    alive = next((name for name in servers if name not in signs and view.answered(name)), "")
+    restore = f"sloth backup restore --survivor {alive}" if alive else "sloth backup restore"
+    return [
+        Problem(kind="member-damaged", node=name, cause=_describe_damage(sign), cure="by-hand", command=restore)
+        for name, sign in signs.items()
+    ]
+
+
+def _find_etcd_damage(fact: Facts) -> str:
+    """Return the sign in etcd's log, unless that log may be old because nothing tries to start etcd."""
+    is_off = "inactive" in fact.below("unit.").values() or find_damage(fact)
+    return "" if is_off else damage(fact.get(WORDS))
+
+
+def _describe_damage(sign: str) -> str:
+    return f"the data of its etcd member is damaged: “{sign}”"
+
+
+def _containerd(case: Snapshot) -> list[Problem]:
+    joined = [name for name in case.view.names if case.view.fact(name).get("kube.state") == "joined"]
+    causes = {name: f"containerd's database is damaged: {sign}" for name in joined if (sign := find_damage(case.view.fact(name)))}
+    return [
+        Problem(kind="containerd-damaged", node=name, cause=cause, cure="containerd", command="sloth recover")
+        for name, cause in causes.items()
+    ]
+
+
 def _stands_still(case: Snapshot, name: str) -> bool:
     """Whether the node answers but has stopped services: starting them may bring its member back."""
     fact = case.view.fact(name)
@@ -159,8 +202,8 @@ def _members(case: Snapshot) -> list[Problem]:
     found = []
     for lease in case.view.servers if listed else ():
         name, fact = lease.name, case.view.fact(lease.name)
-        works = case.view.answered(name) and fact.get("kube.state") == "joined" and not _stands_still(case, name)
-        if not works or name not in case.members:
+        is_joined = case.view.answered(name) and fact.get("kube.state") == "joined" and name in case.members
+        if not is_joined or (_stands_still(case, name) and not _find_etcd_damage(fact)):  # K3s exits with its etcd
             continue
         own = find_member(known, lease.mesh_address)
         silent = own is not None and not own.answered
@@ -169,7 +212,7 @@ def _members(case: Snapshot) -> list[Problem]:
             cause = "it is a control-plane node without an etcd member"
             found.append(Problem(kind="member-missing", node=name, cause=cause, cure="member", command="sloth recover"))
         elif sign:
-            cause = f"the data of its etcd member is damaged: “{sign}”"
+            cause = _describe_damage(sign)
             found.append(Problem(kind="member-damaged", node=name, cause=cause, cure="member", command="sloth recover"))
         elif silent and name in up:
             cause = "its etcd member is running but cannot reach the others over the mesh"
@@ -182,7 +225,7 @@ def _expired(case: Snapshot) -> list[Problem]:
 
 
 def _expired_on(case: Snapshot, name: str) -> list[Problem]:
-    """Expired authorities need a person; control-plane certificates are renewed; a kubelet that cannot log in rejoins."""
+    """Expired authorities need a person, and other certificates are renewed. A plugin may be unable to renew a kubelet's."""
     mine = [each for each in certificates.of(case.view) if each.node == name]
     gone = [each for each in mine if (days := each.days(case.view.now)) is not None and days < 0]
     kubelets = {file.name for file in case.view.certificates if not (file.control_plane or file.renewable)}
@@ -197,9 +240,11 @@ def _expired_on(case: Snapshot, name: str) -> list[Problem]:
         return found("authority-expired", signers, why, "by-hand", "sloth certs check")
     leaves = [each.name for each in gone if each.name not in kubelets]
     own = [each.name for each in gone if each.name in kubelets]
+    cure: Repair = "certificates" if case.renews_kubelets else "replace"
+    command = "sloth recover" if case.renews_kubelets else f"sloth up --replace {name}"
     return [
         *found("certificate-expired", leaves, "certificates expired", "certificates", "sloth certs rotate"),
-        *found("certificate-expired", own, "its Kubernetes credentials have expired", "replace", f"sloth up --replace {name}"),
+        *found("certificate-expired", own, KUBELET_EXPIRED, cure, command),
     ]
 
 

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
+from sloth.certificates.kubelets import RenewKubeletLogins
 from sloth.certificates.renew import RenewCertificates
 from sloth.cluster.up import phases as up
 from sloth.cluster.versions import Versions
 from sloth.model.maintenance import own_node
 from sloth.model.phase import Phase
+from sloth.operations.recover.containerd import ResetContainerd, ask_for_damage
 from sloth.operations.recover.diagnosis import Problem
 from sloth.operations.recover.phase import Diagnose, PrepareAgain, RemoveDamagedMembers, StartServices
 from sloth.phases.addon_packages import AddonPackages
@@ -32,7 +34,7 @@ def diagnosis(tools: Tools, report: Callable[[Sequence[Problem]], None]) -> list
         Survey(),
         Connect(tools.login_for, rotate=False),
         # A round must not wait minutes for an API that it is about to repair.
-        HealthProbe(tools.distribution, impatient=bool(own_node())),
+        HealthProbe(tools.distribution, impatient=bool(own_node()), more=ask_for_damage(tools.distribution)),
         Diagnose(tools.distribution, report),
     ]
 
@@ -54,6 +56,19 @@ def register(tools: Tools) -> list[Phase]:
 def reinstall(tools: Tools, names: Sequence[str]) -> list[Phase]:
     """Install Kubernetes on these nodes again."""
     return [*_inspect(tools), Versions(), PrepareAgain(tools.distribution, names)]
+
+
+def containerd(tools: Tools, names: Sequence[str]) -> list[Phase]:
+    """Give these nodes' containerd empty data, one node at a time, because a member of etcd may still run there."""
+    resets = [
+        ResetContainerd(tools.distribution, name, PrepareAgain(tools.distribution, [name]), tools.kept_images) for name in names
+    ]
+    return [*_inspect(tools), Versions(), *resets]
+
+
+def kubelet_logins(tools: Tools, names: Sequence[str]) -> list[Phase]:
+    """Let these kubelets log in again. A kubelet with an expired certificate does not start."""
+    return [*_inspect(tools), RenewKubeletLogins(tools.distribution, names)]
 
 
 def certificates(tools: Tools, names: Sequence[str]) -> list[Phase]:

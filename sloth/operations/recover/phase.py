@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
+from sloth.certificates.abilities import RenewsKubeletLogins, RenewsWorkers
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.saves import require_backups
 from sloth.model.cluster import Cluster
@@ -15,6 +16,7 @@ from sloth.model.phase import Each, PhaseRun, SurveyMachines, Together
 from sloth.model.step import Do, Script, run_step
 from sloth.operations.recover.diagnosis import Problem, Snapshot, diagnose, list_stopped_units
 from sloth.phases.drain import drain_if_alive
+from sloth.phases.etcd_version import unbaked
 from sloth.phases.health_probe import view_of
 from sloth.phases.mesh import is_mesh_current, with_mtu
 from sloth.phases.mesh import view_of as mesh_view
@@ -43,7 +45,11 @@ class Diagnose:
         joined = {name for name in names if cluster.record.node(name).joined}
         view = view_of(cluster, self.distribution, self.now())
         seen = Snapshot(
-            view=view, members=frozenset(joined), stopped=frozenset(stopped & names), moved=frozenset(_moved(cluster))
+            view=view,
+            members=frozenset(joined),
+            stopped=frozenset(stopped & names),
+            moved=frozenset(_moved(cluster)),
+            renews_kubelets=isinstance(self.distribution, (RenewsKubeletLogins, RenewsWorkers)),
         )
         self.report(diagnose(seen))
         return cluster
@@ -89,14 +95,16 @@ class StartServices:
 
 @dataclass(frozen=True)
 class PrepareAgain:
-    """Prepare these nodes, whatever their stamps say."""
+    """Prepare these nodes, whatever their stamps and their machine images say."""
 
     distribution: Distribution
     names: Sequence[str]
     title: str = "Prepare hosts"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        scripts = {node.name: self._prepare(node, with_mtu(cluster)) for node in cluster.nodes if node.name in self.names}
+        scripts = {
+            node.name: self._prepare(unbaked(node), with_mtu(cluster)) for node in cluster.nodes if node.name in self.names
+        }
         yield Each(title=self.title, scripts=scripts)
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
 

@@ -14,7 +14,7 @@ from sloth.operations.recover.diagnosis import ORDER, Snapshot, diagnose
 from tests.unit.health.test_rules import with_etcd
 from tests.unit.health.views import certificate, healthy_view, member, status, told, told_by_all
 
-COVERS = ("sloth/operations/recover/diagnosis.py", "sloth/model/registration.py")
+COVERS = ("sloth/operations/recover/diagnosis.py", "sloth/operations/recover/containerd.py", "sloth/model/registration.py")
 
 ALL = [member(n, f"cp-{n}") for n in (1, 2, 3)]
 
@@ -96,9 +96,29 @@ def test_expired_leaves_are_renewed_and_expired_authorities_are_not():
     assert found(case(both)) == [("authority-expired", "cp-1", "by-hand")]
 
 
-def test_a_kubelet_that_cannot_log_in_any_more_is_rejoined_by_name():
+def test_a_kubelet_that_cannot_log_in_any_more_is_replaced_only_if_its_certificate_cannot_be_renewed():
     view = told(healthy_view(), "work-1", values={"cert./pki/kubelet.pem": certificate(-1)})
-    assert found(case(view)) == [("certificate-expired", "work-1", "replace")]
+    assert found(case(view)) == [("certificate-expired", "work-1", "certificates")]
+    assert found(case(view, renews_kubelets=False)) == [("certificate-expired", "work-1", "replace")]
+
+
+BAD_START = 'starting containerd level=warning msg="failed to load plugin" error="invalid database" '
+GOOD_START = "starting containerd containerd successfully booted "
+
+
+@pytest.mark.parametrize(
+    ("values", "cure"),
+    [
+        ({"containerd.log": GOOD_START + BAD_START}, "containerd"),
+        ({"containerd.log": BAD_START + "starting containerd"}, "containerd"),
+        ({"containerd.unfinished": "yes"}, "containerd"),
+        ({"containerd.log": BAD_START + GOOD_START}, "services"),
+        ({"containerd.log": 'starting containerd level=fatal error="no space left on device"'}, "services"),
+    ],
+)
+def test_containerd_loses_its_data_only_if_its_last_start_found_damage(values, cure):
+    view = told(healthy_view(), "work-1", values={"unit.containerd": "activating", **values})
+    assert [each.cure for each in diagnose(case(view))] == [cure]
 
 
 def test_a_changed_address_is_put_right_by_the_mesh_phase():
@@ -119,6 +139,21 @@ def test_a_member_whose_data_is_damaged_leaves_and_joins_again():
     (problem,) = diagnose(case(view))
     assert (problem.kind, problem.node, problem.cure) == ("member-damaged", "cp-3", "member")
     assert problem.cause == "the data of its etcd member is damaged: “invalid database”"
+
+
+def test_member_that_takes_its_service_down_is_named_instead_of_that_service():
+    view = told(damaged(with_etcd(ALL, [status(1), status(2)]), "cp-3"), "cp-3", values={"unit.k3s": "activating"})
+    assert found(case(view)) == [("member-damaged", "cp-3", "member")]
+
+
+@pytest.mark.parametrize("unit", ["active", "activating", "inactive"])
+def test_damage_of_the_only_member_leads_to_a_restore(unit):
+    view = told(damaged(healthy_view(), "cp-1", "cp-2", "cp-3"), "cp-1", values={"unit.kubelet": unit})
+    view = replace(view, leases=tuple(lease for lease in view.leases if lease.name not in ("cp-2", "cp-3")))
+    (problem,) = diagnose(case(view))
+    wanted = ("service-stopped", "services") if unit == "inactive" else ("member-damaged", "by-hand")
+    assert (problem.kind, problem.cure) == wanted
+    assert unit == "inactive" or problem.command == "sloth backup restore"
 
 
 def test_without_a_majority_of_others_nobody_leaves_and_a_member_with_its_data_is_the_survivor():

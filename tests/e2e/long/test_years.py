@@ -1,0 +1,155 @@
+"""What time does to a default cluster with one site. After each fault, only the commands that sloth prints are used."""
+
+import base64
+import re
+from datetime import UTC, datetime, timedelta
+
+import pytest
+import yaml
+from cryptography import x509
+
+from tests.e2e.cluster import eventually
+from tests.e2e.long.addons.images import Image
+from tests.ordinary.site import site_lab
+
+pytestmark = pytest.mark.timeout(3600)  # the first run builds the programs
+DOMAIN = "notes.example.test"
+ENTRY = f"""\
+- name: notes
+  use: app
+  values:
+    image: sloth.test/notes:1
+    command: busybox httpd -f -p 8000 -h /data
+    port: 8000
+    domain: {DOMAIN}
+    volume: /data
+"""
+HOSTS = ("server", "worker")
+LIST_CERTIFICATES = r"""find /etc/kubernetes /etc/sloth /var/lib/kubelet/pki -type f | while read -r file; do
+  { cat "$file"; sed -n 's/^ *client-certificate-data: //p' "$file" | base64 -d; } | sed -n '/^-*BEGIN CERT/,/^-*END CERT/p' |
+    { grep . >/run/found.pem && echo "$file $(base64 -w0 /run/found.pem)" || true; }
+done"""
+# The certificate that the kubelet would have if its node had been off for a year.
+EXPIRE_KUBELET = """cd /var/lib/kubelet/pki
+cat >/run/ca.pem
+openssl pkey -in kubelet-client-current.pem >/run/key.pem
+openssl req -new -key /run/key.pem -subj /O=system:nodes/CN=system:node:{node} |
+  openssl x509 -req -CA /run/ca.pem -days -1 -set_serial 1 | cat - /run/key.pem >kubelet-client-old.pem
+ln -sf "$PWD/kubelet-client-old.pem" kubelet-client-current.pem
+rm /run/ca.pem /run/key.pem"""
+# Runs a command that stores the administrator's certificate, as it was run more than a year ago.
+YEAR_AGO = """"$(uv tool dir)/sloth-kubernetes/bin/python" -c 'import datetime, runpy, sloth.certificates.admin_login as login
+login.LIFETIME = datetime.timedelta(0)
+runpy.run_module("sloth", run_name="__main__")' """
+
+
+@pytest.fixture(scope="module")
+def site():
+    with site_lab(HOSTS) as made:
+        image = Image(packages=["busybox-static"], links={"/usr/bin/sh": "busybox"}, command=["sh"])
+        archive = image.write("sloth.test/notes:1", made.laptop.programs)
+        archive.chmod(0o644)
+        made.point_name(DOMAIN, "worker")
+        write_spec(made, "")
+        made.laptop.type(f"sloth up --yes && sloth images load /lab/{archive.name}")
+        write_spec(made, ENTRY)
+        made.laptop.type("sloth up --yes && sloth app exec notes -- sh -c 'printf only-copy >/data/index.html'")
+        yield made
+
+
+def write_spec(site, entries):
+    site.write_spec(HOSTS, entries)
+    document = yaml.safe_load((site.laptop.home / "sloth.yaml").read_text())
+    del document["spec"]["backup"]
+    site.laptop.write("sloth.yaml", yaml.safe_dump(document))
+
+
+def require_site(site):
+    def check():
+        assert site.neighbour.get(f"https://{DOMAIN}", site.authority) == "only-copy"
+
+    eventually(check, 600, every=3)
+
+
+def await_advice(site, command):
+    """Wait until `sloth status` leads to this command."""
+
+    def check():
+        assert command in site.laptop.type("sloth status", code=None)
+
+    eventually(check, 300, every=5)
+
+
+def read_expiry(site):
+    user = yaml.safe_load(site.laptop.type("sloth kubeconfig 2>/dev/null", quiet=True))["users"][0]["user"]
+    return x509.load_pem_x509_certificate(base64.b64decode(user["client-certificate-data"])).not_valid_after_utc
+
+
+def test_every_certificate_on_the_nodes_outlasts_three_years(site):
+    require_site(site)
+    for host in HOSTS:
+        files = dict(line.split() for line in site.lab.inside(host, LIST_CERTIFICATES).splitlines())
+        certificates = {file: x509.load_pem_x509_certificates(base64.b64decode(text)) for file, text in files.items()}
+        limit = datetime.now(UTC) + timedelta(days=9 * 365)
+        short = [file for file, found in certificates.items() if any(each.not_valid_after_utc < limit for each in found)]
+        assert len(files) >= (15 if host == "server" else 3)
+        assert all("/kubelet-client-" in file for file in short), short
+        assert "rotateCertificates: true" in site.lab.inside(host, "cat /var/lib/kubelet/config.yaml")
+    assert read_expiry(site) < datetime.now(UTC) + timedelta(days=366)
+
+
+def test_commands_work_after_the_kubeconfig_in_the_state_has_expired(site):
+    site.laptop.type(f"{YEAR_AGO} state refresh")
+    assert "notes-" in site.laptop.type("sloth kube get pods -n notes")
+    assert read_expiry(site) > datetime.now(UTC) + timedelta(days=360)
+    assert read_expiry(site) != read_expiry(site), "the state still has the expired certificate"
+    site.laptop.type("sloth plan && sloth up --yes")
+    assert read_expiry(site) == read_expiry(site) > datetime.now(UTC) + timedelta(days=360)
+
+
+def test_up_renews_the_one_year_certificates_of_an_older_cluster(site):
+    config = "sed /^certificateValidityPeriod/d /etc/kubernetes/sloth-kubeadm.yaml"
+    site.lab.inside("server", f"kubeadm certs renew all --config <({config})")
+    assert "enew certificates" in site.laptop.type("sloth plan")
+    site.laptop.type("sloth up --yes")
+    assert not re.search(r"apiserver .* 36[45] ", site.laptop.type("sloth certs check"))
+    assert "enew certificates" not in site.laptop.type("sloth plan")
+    require_site(site)
+
+
+def test_kubelets_that_have_missed_their_renewal_log_in_again(site):
+    authority = site.lab.inside("server", "cat /etc/kubernetes/pki/ca.crt /etc/kubernetes/pki/ca.key")
+    for number, host in enumerate(HOSTS, 1):
+        site.lab.inside(host, EXPIRE_KUBELET.format(node=f"h{number}"), authority)
+        site.lab.inside(host, "systemctl restart kubelet")
+    site.lab.inside("server", "pkill -KILL -x kube-apiserver; pkill -KILL -x etcd")  # as after a boot: nothing starts them
+    await_advice(site, "sloth recover")
+    assert "--replace" not in site.laptop.type("sloth recover --yes")
+    eventually(lambda: site.laptop.type("sloth recover --dry-run"), 300, every=5)
+    require_site(site)
+
+
+@pytest.mark.parametrize("host", HOSTS)
+def test_damaged_containerd_gets_its_images_back(site, host):
+    database = "/var/lib/containerd/io.containerd.metadata.v1.bolt/meta.db"
+    site.lab.inside(host, f"dd if=/dev/zero of={database} bs=8k count=1 conv=notrunc; systemctl restart containerd")
+    await_advice(site, "sloth recover")
+    assert "containerd's database is damaged" in site.laptop.type("sloth recover --yes")
+    require_site(site)
+    eventually(lambda: site.laptop.type("sloth recover --dry-run"), 300, every=5)
+    assert site.lab.inside(host, "pgrep -cf '^busybox httpd|^etcd '") == "1", "the old process must have ended"
+
+
+def test_damaged_etcd_on_the_only_server_leads_to_the_restore(site):
+    site.laptop.type("sloth backup create")
+    database = "/var/lib/etcd/member/snap/db"
+    site.lab.inside("server", f"pkill -KILL -x etcd; dd if=/dev/zero of={database} bs=8k count=1 conv=notrunc")
+    await_advice(site, "sloth recover")
+
+    def check_advice():
+        said = site.laptop.type("sloth recover --yes", code=None)
+        assert "etcd member is damaged" in said and "next: sloth backup restore" in said
+
+    eventually(check_advice, 300, every=5)
+    site.laptop.type("sloth backup restore --yes")
+    require_site(site)
