@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
+from sloth.health.containerd import find_damage
 from sloth.health.finding import RECOVER, UP, Repair, critical, healthy, repair, unknown, warning
 from sloth.health.silence import describe_silence
 from sloth.health.view import NODES, View
@@ -130,27 +131,19 @@ def _services(name: str, view: View) -> Iterator[Finding]:
     fact = view.fact(name)
     if fact.get("kube.state") != "joined":
         return
+    if cause := find_damage(fact):
+        yield critical("nodes", name, cause, RECOVER, code="containerd-damaged")
     for key, value in sorted(fact.values.items()):
         if key.startswith("unit.") and value != "active":
             unit = key.removeprefix("unit.")
-            yield critical(
-                "nodes",
-                name,
-                f"its service {unit} is {value}",
-                f"sloth ssh {name} -- journalctl -u {unit} -n 50",
-                code="service-stopped",
-            )
+            yield critical("nodes", name, f"its service {unit} is {value}", RECOVER, code="service-stopped")
     server = any(lease.name == name for lease in view.servers)
     if server and view.kubectl and not fact.get("kube.api"):
         yield unknown("nodes", name, "it did not report whether its API server is ready", f"sloth ssh {name}")
     if fact.get("kube.api") == "down":
-        yield critical(
-            "nodes", name, "its API server is not ready", f"sloth ssh {name} -- /usr/local/lib/sloth/kube-why", code="api-down"
-        )
+        yield critical("nodes", name, "its API server is not ready", RECOVER, code="api-down")
     if fact.get("kube.etcd") == "down":
-        yield critical(
-            "nodes", name, "its etcd is not ready", f"sloth ssh {name} -- /usr/local/lib/sloth/kube-why", code="etcd-down"
-        )
+        yield critical("nodes", name, "its etcd is not ready", RECOVER, code="etcd-down")
 
 
 def uncordon(name: str) -> Repair:

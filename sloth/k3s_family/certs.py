@@ -52,7 +52,7 @@ def renew(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
     unit = variant.unit(server=node.is_control_plane)
     yield [
         Do(
-            title="renew certificates",
+            title=f"restart {unit} with new certificates",
             # Started again whatever came of it: a server must not stay down because its certificates could not be renewed.
             run=f"systemctl stop {unit}; {variant.binary} certificate rotate >/dev/null; code=$?; "
             f"systemctl start --no-block {unit}; [ $code = 0 ] || {{ {WHY} >&2; false; }}",

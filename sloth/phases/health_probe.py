@@ -20,7 +20,7 @@ from sloth.certificates.file import CertificateFile
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd, HasKubectl
 from sloth.errors import SlothError
-from sloth.health import addons, autoscaling, certificates, nodes, pods, system, volumes
+from sloth.health import addons, autoscaling, certificates, containerd, nodes, pods, system, volumes
 from sloth.health.balancers import ask_for_balancers, ask_for_events, expects_balancers
 from sloth.health.holds import ask_for_holds
 from sloth.health.operations import ask_for_restores
@@ -111,7 +111,8 @@ class HealthProbe:
         if self.first:
             asks = {"first": _ask("announce the probe", self.first), **asks}
         own = certificates.question(files_of(self.distribution), control_plane=node.is_control_plane)
-        text = question(node, cluster, self.distribution.probe(), more=f"{PROBE}{own}{self.more}")
+        more = f"{PROBE}{own}{containerd.ask_for_damage(self.distribution)}{self.more}"
+        text = question(node, cluster, self.distribution.probe(), more=more)
         results = yield from run_steps([*asks.values(), Ask(title="inspect the node", run=text, timeout=_PATIENCE)])
         said = {key: result.out for key, result in zip(asks, results, strict=False) if _of_use(key, result)}
         for key in asks.keys() & {VOLUMES, BALANCERS}:

@@ -1,4 +1,4 @@
-"""Finds a damaged database of containerd, and gives the node an empty one."""
+"""Gives a node whose containerd has a damaged database an empty one."""
 
 from __future__ import annotations
 
@@ -8,9 +8,8 @@ from shlex import quote
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import ResetsContainerd
-from sloth.health.damage import damage
+from sloth.health.containerd import REPAIR_MARKER
 from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
 from sloth.model.kept_image import KeptImage
 from sloth.model.missed import LOAD
 from sloth.model.phase import Each, Phase, PhaseRun, Say
@@ -18,32 +17,7 @@ from sloth.model.step import Do, once
 from sloth.node_setup.sweep import sweep_network
 from sloth.phases.loaded_images import catch_up_images
 
-_LOG, _UNFINISHED = "containerd.log", "containerd.unfinished"  # facts
-_MARKER = "/var/lib/sloth/containerd-repair"  # exists until the node has its images again
-_START, _READY = "starting containerd", "containerd successfully booted"  # containerd, cmd/containerd/command/main.go
 _ASIDE = "sloth-damaged"
-
-
-def ask_for_damage(distribution: Distribution) -> str:
-    """Return shell text that prints the facts for `find_damage`."""
-    if not isinstance(distribution, ResetsContainerd):
-        return ""
-    lines = f"grep -aE '{_START}|{_READY}|level=(fatal|error|warning)|panic|fault|SIGBUS' | tail -n 60 | cut -c-400"
-    return (
-        f"[ ! -e {_MARKER} ] || echo {_UNFINISHED}=yes\n"
-        f"timeout 10 {distribution.ctr()} images ls -q >/dev/null 2>&1 ||\n"
-        f"  echo \"{_LOG}=$({distribution.containerd_log()} 2>/dev/null | {lines} | tr '\\n' ' ')\"\n"
-    )
-
-
-def find_damage(fact: Facts) -> str:
-    """Return the evidence that containerd's database is damaged, or "". What precedes a good start does not count."""
-    for run in reversed(fact.get(_LOG).split(_START)):
-        if sign := damage(run):
-            return f"“{sign[:100]}”"
-        if _READY in run:
-            break
-    return "its repair is not finished" if fact.get(_UNFINISHED) else ""
 
 
 @dataclass(frozen=True)
@@ -65,7 +39,7 @@ class ResetContainerd:
             f'to=$(mktemp -d {_ASIDE}-XXXXXX) && find . -mindepth 1 -maxdepth 1 -name "io.containerd.*" -exec mv -t "$to" {{}} +'
         )
         steps = [
-            Do(title="record the repair", run=f"touch {_MARKER} && sync {_MARKER}"),
+            Do(title="record the repair", run=f"touch {REPAIR_MARKER} && sync {REPAIR_MARKER}"),
             self.distribution.stop_containers(node, cluster),
             sweep_network(),
             Do(title="move containerd's data aside", run=f"(cd {quote(root)} && {move})", hint="sloth recover"),
@@ -76,6 +50,6 @@ class ResetContainerd:
         own = [image.name for image in kept if image.is_for(self.name, cluster.architecture(self.name))]
         if loaded := dict.fromkeys([*own, *cluster.record.loaded_images], LOAD):
             yield from catch_up_images(self.distribution, kept, self.name, loaded, cluster)
-        yield Each(title=self.title, scripts={self.name: once([Do(title="end the repair", run=f"rm -f {_MARKER}")])})
+        yield Each(title=self.title, scripts={self.name: once([Do(title="end the repair", run=f"rm -f {REPAIR_MARKER}")])})
         yield Say(text=f"{self.name} keeps containerd's old data in {root}/{_ASIDE}-*, which you can delete", warning=True)
         return cluster

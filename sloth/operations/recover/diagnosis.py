@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Literal, get_args
 
 from sloth.health import certificates
+from sloth.health.containerd import find_damage
 from sloth.health.damage import damage
 from sloth.health.etcd import find_member, members, responding_nodes
 from sloth.health.finding import RECOVER
@@ -21,7 +22,6 @@ from sloth.model.finding import Finding
 from sloth.model.gone_node import REFRESH, advise_replacement
 from sloth.model.registration import find_registering_unit, list_unregistered
 from sloth.model.severity import Severity
-from sloth.operations.recover.containerd import find_damage
 
 Kind = Literal[
     "half-replaced",
@@ -158,7 +158,7 @@ def _describe_damage(sign: str) -> str:
 
 def _containerd(case: Snapshot) -> list[Problem]:
     joined = [name for name in case.view.names if case.view.fact(name).get("kube.state") == "joined"]
-    causes = {name: f"containerd's database is damaged: {sign}" for name in joined if (sign := find_damage(case.view.fact(name)))}
+    causes = {name: cause for name in joined if (cause := find_damage(case.view.fact(name)))}
     return [
         Problem(kind="containerd-damaged", node=name, cause=cause, cure="containerd", command="sloth recover")
         for name, cause in causes.items()

@@ -11,7 +11,7 @@ from sloth.cluster.up import phases as up
 from sloth.cluster.versions import Versions
 from sloth.model.maintenance import own_node
 from sloth.model.phase import Phase
-from sloth.operations.recover.containerd import ResetContainerd, ask_for_damage
+from sloth.operations.recover.containerd import ResetContainerd
 from sloth.operations.recover.diagnosis import Problem
 from sloth.operations.recover.phase import Diagnose, PrepareAgain, RemoveDamagedMembers, StartServices
 from sloth.phases.addon_packages import AddonPackages
@@ -34,7 +34,7 @@ def diagnosis(tools: Tools, report: Callable[[Sequence[Problem]], None]) -> list
         Survey(),
         Connect(tools.login_for, rotate=False),
         # A round must not wait minutes for an API that it is about to repair.
-        HealthProbe(tools.distribution, impatient=bool(own_node()), more=ask_for_damage(tools.distribution)),
+        HealthProbe(tools.distribution, impatient=bool(own_node())),
         Diagnose(tools.distribution, report),
     ]
 

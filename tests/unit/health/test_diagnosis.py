@@ -14,7 +14,7 @@ from sloth.operations.recover.diagnosis import ORDER, Snapshot, diagnose
 from tests.unit.health.test_rules import with_etcd
 from tests.unit.health.views import certificate, healthy_view, member, status, told, told_by_all
 
-COVERS = ("sloth/operations/recover/diagnosis.py", "sloth/operations/recover/containerd.py", "sloth/model/registration.py")
+COVERS = ("sloth/operations/recover/diagnosis.py", "sloth/health/containerd.py", "sloth/model/registration.py")
 
 ALL = [member(n, f"cp-{n}") for n in (1, 2, 3)]
 
@@ -119,6 +119,7 @@ GOOD_START = "starting containerd containerd successfully booted "
 def test_containerd_loses_its_data_only_if_its_last_start_found_damage(values, cure):
     view = told(healthy_view(), "work-1", values={"unit.containerd": "activating", **values})
     assert [each.cure for each in diagnose(case(view))] == [cure]
+    assert ("containerd-damaged" in {each.code for each in assess(view).findings}) == (cure == "containerd")
 
 
 def test_a_changed_address_is_put_right_by_the_mesh_phase():
