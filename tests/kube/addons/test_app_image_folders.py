@@ -31,6 +31,11 @@ def storage(app):
     app.client.delete("storageclasses", app.name)
 
 
+@pytest.fixture
+def busybox(app, monkeypatch):
+    monkeypatch.setattr("sloth.applications.implied._find_wait_image", lambda *_: "busybox:1")
+
+
 def read_mounts(app):
     pod = app.read()["deployments", app.name]["template"]["spec"]
     return {mount["mountPath"]: mount.get("subPath", "") for mount in pod["containers"][0].get("volumeMounts", ())}
@@ -84,7 +89,7 @@ def test_declared_directory_inside_a_kept_one_shows_the_files_that_are_there(app
     assert up(app.world)["changed_addons"] == []
 
 
-def test_image_without_a_shell_keeps_its_directory(app, storage):
+def test_image_without_a_shell_keeps_its_directory(app, storage, busybox):
     app.runner.volumes["distroless:1"] = ["/data"]
     app.deploy(image="distroless:1")
     template = app.read()["deployments", app.name]["template"]
@@ -93,7 +98,7 @@ def test_image_without_a_shell_keeps_its_directory(app, storage):
     assert up(app.world)["changed_addons"] == []
 
 
-def test_image_without_a_shell_from_the_last_release_is_inspected_at_its_next_edit(app, storage):
+def test_image_without_a_shell_from_the_last_release_is_inspected_at_its_next_edit(app, storage, busybox):
     app.deploy(image="distroless:1")
     app.client.patch("configmaps", f"{app.name}-deployed", {"data": {"volumes": None}}, app.name)
     app.runner.volumes["distroless:1"] = ["/data"]
