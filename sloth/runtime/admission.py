@@ -196,7 +196,7 @@ def warn_of_move(context: OpenRun) -> None:
 def is_admission_unconfirmed(context: OpenRun) -> bool:
     """Return whether a run has reached no node, and has not asked the cloud why, because it only reads."""
     only_reads = context.adapters.state is not context.guard.state
-    return only_reads and not context.transport.sessions
+    return only_reads and not context.transport.round_trips
 
 
 def _list_admitted(spec: ClusterSpec, record: Record) -> list[str]:

@@ -1,10 +1,12 @@
 import contextlib
+import gc
 import hashlib
 import os
 import pwd
 import subprocess
 import threading
 import time
+import weakref
 from pathlib import Path
 
 import pytest
@@ -12,6 +14,7 @@ import pytest
 from sloth.errors import ConnectError, StepError
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Upload, Wait
+from sloth.runtime.counting_transport import CountingTransport
 from sloth.ssh import channel
 from sloth.ssh import session as ssh
 from sloth.ssh.connect import Patience
@@ -92,6 +95,23 @@ def test_a_list_of_steps_is_one_round_trip(server, session, tmp_path) -> None:
     assert (tmp_path / "new/file").stat().st_mode & 0o777 == 0o640
     assert session.round_trips == 1 == len(server.commands)
     assert server.commands == ["sh"]
+
+
+def test_a_run_counts_round_trips_and_keeps_no_closed_session(server) -> None:
+    transport, login, wires = CountingTransport(SshTransport(SHORT)), server.login(), []
+    for _ in range(3):
+        session = transport.open(login)
+        session.run([Ask(title="who", run="echo me")])
+        wires.append(weakref.ref(session.real._link.wire))
+        session.close()
+    del session
+
+    def are_freed() -> bool:
+        gc.collect()
+        return not any(wire() for wire in wires)
+
+    wait_for(are_freed)
+    assert transport.round_trips == {login.node: 3}
 
 
 def test_the_connection_is_kept(server, session) -> None:
