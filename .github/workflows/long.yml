@@ -138,15 +138,19 @@ jobs:
           ADDONS: ${{ matrix.addons }}
           TEXT: ${{ vars.ACCEPT_SETTINGS }}
           HCLOUD_TOKEN: ${{ secrets.ACCEPT_HCLOUD_TOKEN }}
+          CLUSTER_HCLOUD_TOKEN: ${{ secrets.ACCEPT_HCLOUD_TOKEN }}
           AWS_ACCESS_KEY_ID: ${{ secrets.ACCEPT_AWS_ACCESS_KEY_ID }}
           AWS_SECRET_ACCESS_KEY: ${{ secrets.ACCEPT_AWS_SECRET_ACCESS_KEY }}
           GOOGLE_CREDENTIALS: ${{ secrets.ACCEPT_GOOGLE_CREDENTIALS }}
+          CLUSTER_GOOGLE_CREDENTIALS: ${{ secrets.ACCEPT_GOOGLE_CREDENTIALS }}
           GOOGLE_PROJECT: ${{ secrets.ACCEPT_GOOGLE_PROJECT }}
           ARM_CLIENT_ID: ${{ secrets.ACCEPT_ARM_CLIENT_ID }}
           ARM_CLIENT_SECRET: ${{ secrets.ACCEPT_ARM_CLIENT_SECRET }}
+          CLUSTER_ARM_CLIENT_SECRET: ${{ secrets.ACCEPT_ARM_CLIENT_SECRET }}
           ARM_TENANT_ID: ${{ secrets.ACCEPT_ARM_TENANT_ID }}
           ARM_SUBSCRIPTION_ID: ${{ secrets.ACCEPT_ARM_SUBSCRIPTION_ID }}
           DIGITALOCEAN_TOKEN: ${{ secrets.ACCEPT_DIGITALOCEAN_TOKEN }}
+          CLUSTER_DIGITALOCEAN_TOKEN: ${{ secrets.ACCEPT_DIGITALOCEAN_TOKEN }}
           LINODE_TOKEN: ${{ secrets.ACCEPT_LINODE_TOKEN }}
           VULTR_API_KEY: ${{ secrets.ACCEPT_VULTR_API_KEY }}
           OS_AUTH_URL: ${{ secrets.ACCEPT_OS_AUTH_URL }}

@@ -18,6 +18,8 @@ from sloth.model.spec import ClusterSpec, KubernetesSpec
 from sloth.model.versions import numbers
 
 _INGRESS_ADDON = "traefik"
+_ROLE_POLICIES = "addonPolicies"
+_ROLE_POOL = "control"  # applications do not run there once the cluster has workers
 _DISABLE_LINE = re.compile(r"(?m)^    disable: .*\n")
 
 
@@ -28,7 +30,9 @@ def list_cloud_addons(cloud: Cloud) -> list[Addon]:
 
 
 def list_addon_credentials(cloud: Cloud) -> list[Credential]:
-    """Return the cloud's credentials that its addons need as values."""
+    """Return the cloud's credentials that its addons need as values; none if they use the role of their nodes."""
+    if _ROLE_POLICIES in cloud.kubernetes:
+        return []
     names = {name for declared in list_cloud_addons(cloud) for name in declared.values["properties"]}
     names -= derive_values(cloud.name).keys()
     return [credential for credential in cloud.credentials if credential.option in names]
@@ -36,16 +40,12 @@ def list_addon_credentials(cloud: Cloud) -> list[Credential]:
 
 def find_addon_values(cloud: Cloud, environment: Mapping[str, str]) -> dict[str, Any]:
     """Return references for the addons' secrets, and the ids that the shell has; "" for those that it lacks."""
-    needed = list_addon_credentials(cloud)
-    # A profile or a temporary key cannot serve the cluster, which then gets a key of its own.
-    has_other_login = any(environment.get(other.variable) for other in cloud.credentials if other.ways and other not in needed)
-    values: dict[str, Any] = {}
-    for credential in needed:
-        variable = next(filter(environment.get, (credential.variable, *credential.also)), credential.variable)
-        if credential.secret:
-            values[credential.option] = {"env": f"CLUSTER_{variable}" if has_other_login else variable}
-        else:
-            values[credential.option] = environment.get(variable, "")
+    values: dict[str, Any] = {"pool": _ROLE_POOL} if _ROLE_POLICIES in cloud.kubernetes else {}
+    for credential in list_addon_credentials(cloud):
+        # The operator's own key can delete machines, and whoever controls the cluster could read it there.
+        own = f"CLUSTER_{credential.variable}"
+        ids = filter(None, map(environment.get, (own, credential.variable, *credential.also)))
+        values[credential.option] = {"env": own} if credential.secret else next(ids, "")
     return values
 
 
@@ -68,6 +68,10 @@ def with_cloud_addons(text: str, cloud: Cloud, values: Mapping[str, Any]) -> str
     if not is_complete:
         settings += _write_ingress_line(kubernetes["distribution"], version)
     text = re.sub(r"(?m)^    version: .*\n", settings, text)
+    if policies := cloud.kubernetes.get(_ROLE_POLICIES, "").split():
+        start = f"    - name: {_ROLE_POOL}\n"
+        items = "".join(f"        - {policy}\n" for policy in policies)
+        text = text.replace(start, f"{start}      {cloud.role_field}:               # for the addons, in place of a key\n{items}")
     if finds_by_name(cloud.name):
         pool = f"{document.get('metadata')['name']}-work"
         text = text.replace("- name: work\n", f"- name: {pool}  # load balancers need the cluster's name in front\n")
@@ -77,7 +81,7 @@ def with_cloud_addons(text: str, cloud: Cloud, values: Mapping[str, Any]) -> str
 
 
 def _write_addons(cloud: Cloud, values: Mapping[str, Any]) -> list[str]:
-    lines = ["addons:                     # their credentials are stored in the cluster"]
+    lines = ["addons:" if "pool" in values else "addons:                     # their own key is stored in the cluster"]
     for declared, purpose in zip(list_cloud_addons(cloud), ("load balancers", "volumes for PVCs"), strict=True):
         lines += [f"  - name: {declared.name:<17} # {purpose}", "    values:"]
         lines += [f"      {name}: {yaml_line(value)}" for name, value in values.items() if name in declared.values["properties"]]

@@ -384,6 +384,7 @@ class Cloud(CloudSpec):
           drop requests.
         - `proxyAnnotation`, `proxyOn`: the annotation and value that enable the PROXY protocol on a Service's load balancer.
         - `proxyOff`: the value that disables the PROXY protocol, if removing the annotation is not enough.
+        - `addonPolicies`: the values of `role_field` with which `sloth init` lets the addons work without a key.
         - `probes`: `balancer` if health checks arrive with the load balancer's address as their destination.
         """
         return self._data("kubernetes.json")

@@ -9,7 +9,7 @@ from sloth.catalogue.clouds import provider_of
 from sloth.catalogue.folder import addon_of
 from sloth.clouds.node_identity import cloud_named
 from sloth.contracts.secret_ref import resolve
-from sloth.errors import ConfigError
+from sloth.errors import ConfigError, CredentialsError
 from sloth.model.command_needs import Command
 from sloth.model.dns_services import is_octodns
 from sloth.names.providers import load_provider
@@ -29,7 +29,12 @@ def require_cloud_addon_secrets(loaded: Loaded) -> None:
             for name in filter(addon_spec.values.get, addon_of(addon_spec).secrets()):
                 reference = addon_spec.values[name]
                 if reference.keys() & SILENT_KINDS:
-                    _refuse_unfit_secret(addon_spec, name, resolve(reference))
+                    try:
+                        _refuse_unfit_secret(addon_spec, name, resolve(reference))
+                    except CredentialsError as error:
+                        advice = f"{addon_spec.name} stores its `{name}` in the cluster, so create a separate one for the cluster"
+                        error.detail = f"{error.detail}\n{advice}".strip()
+                        raise
 
 
 def _refuse_unfit_secret(addon_spec: AddonSpec, name: str, secret: Secret) -> None:

@@ -29,6 +29,7 @@ TOKEN = "k7Qw2Zr9Lm4Xv8Tb"
 @pytest.fixture(autouse=True)
 def quick(monkeypatch):
     monkeypatch.setenv("HCLOUD_TOKEN", TOKEN)
+    monkeypatch.setenv("CLUSTER_HCLOUD_TOKEN", TOKEN)
     monkeypatch.setattr("tools.accept.commands._PAUSE", 0)
     monkeypatch.setattr("tools.accept.commands._ATTEMPTS_PER_MINUTE", 1)
 

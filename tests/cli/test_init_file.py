@@ -115,16 +115,31 @@ def test_a_clouds_spec_has_its_addons_and_no_warning(enter, cloud, distribution)
 @pytest.mark.parametrize(
     ("cloud", "env", "advice"),
     [
-        ("hcloud", {}, "set HCLOUD_TOKEN, then run sloth up"),
+        ("hcloud", {}, "set CLUSTER_HCLOUD_TOKEN and HCLOUD_TOKEN, then run sloth up"),
         ("vultr", {}, "set VULTR_API_KEY, then run sloth up"),
-        ("hcloud", {"HCLOUD_TOKEN": "token-k2Jx81"}, "sloth up"),
-        ("digitalocean", {"DIGITALOCEAN_ACCESS_TOKEN": "token-k2Jx81"}, "sloth up"),
-        ("aws", {"AWS_SESSION_TOKEN": "token-k2Jx81"}, "set CLUSTER_AWS_ACCESS_KEY_ID and"),
+        ("hcloud", {"HCLOUD_TOKEN": "token-k2Jx81", "CLUSTER_HCLOUD_TOKEN": "token-k2Jx81"}, "sloth up"),
+        ("digitalocean", {"DIGITALOCEAN_ACCESS_TOKEN": "token-k2Jx81"}, "set CLUSTER_DIGITALOCEAN_TOKEN, then"),
     ],
 )
 def test_it_names_the_missing_variables_and_writes_no_secret(cloud, env, advice):
     assert f"next: {advice}" in run(f"init --provider {cloud}", **env).stdout
     assert "token-k2Jx81" not in Path("sloth.yaml").read_text()
+
+
+@pytest.mark.parametrize("cloud", sorted(WITH_ADDONS))
+def test_the_addons_never_get_the_operators_key(cloud):
+    keys = {each.variable: "key-k2Jx81" for each in registry.provider(cloud).credentials if each.secret}
+    run(f"init --provider {cloud}", **keys, **IDS)
+    values = [value for entry in read_spec()["spec"]["addons"] for value in entry["values"].values()]
+    variables = [value["env"] for value in values if isinstance(value, dict)]
+    assert [name.startswith("CLUSTER_") for name in variables] == ([] if cloud == "aws" else [True, True])
+
+
+def test_the_addons_of_aws_use_the_role_of_the_control_plane():
+    run("init --provider aws")
+    spec = read_spec()["spec"]
+    assert [entry["values"] for entry in spec["addons"][:2]] == [{"pool": "control"}] * 2
+    assert {pool["name"]: len(pool.get("policies", ())) for pool in spec["pools"]} == {"control": 2, "work": 0}
 
 
 @pytest.mark.parametrize(("typed", "has_addons"), [("\n", False), ("My Shop\n" + f"{IDS['ARM_CLIENT_ID']}\n" * 3, True)])
@@ -171,7 +186,9 @@ def test_validate_warns_of_a_pool_without_provider_beside_a_cloud(provider, fiel
 )
 def test_a_later_login_that_serves_no_pod_is_refused(monkeypatch, cloud, variable, value, refusal):
     run(f"init --provider {cloud}", **IDS)
-    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "secret-k2Jx81")
-    monkeypatch.setenv(variable, value)
+    key = "accessKeyId: {env: CLUSTER_AWS_ACCESS_KEY_ID}\n        secretAccessKey: {env: CLUSTER_AWS_SECRET_ACCESS_KEY}"
+    Path("sloth.yaml").write_text(Path("sloth.yaml").read_text().replace("pool: control", key))
+    monkeypatch.setenv("CLUSTER_AWS_SECRET_ACCESS_KEY", "secret-k2Jx81")
+    monkeypatch.setenv(f"CLUSTER_{variable}", value)
     with pytest.raises(ConfigError, match=refusal) if refusal else nullcontext():
         require_cloud_addon_secrets(load(["sloth.yaml"]))

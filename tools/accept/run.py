@@ -20,6 +20,7 @@ from sloth.files.paths import data_dir
 from sloth.files.yaml_text import yaml_text
 from sloth.model.redaction import learn_secrets
 from sloth.operations.autoscaler.recorded import install_engine
+from sloth.runtime.references import require_cloud_addon_secrets
 from tools.accept.addons import add_addons, find_upgrade, refuse_bundled
 from tools.accept.checks import Checks
 from tools.accept.commands import Failed, Sloth, Stopped, say
@@ -103,6 +104,7 @@ def _prepare(sloth: Sloth, arguments: argparse.Namespace) -> Report:
     provider = registry.provider(arguments.provider)
     if isinstance(provider, Cloud):
         provider.environment(loaded.spec)  # refuses missing credentials, and masks the others from now on
+        require_cloud_addon_secrets(loaded)
         say("Installing Pulumi and the cloud's plugin, if they are missing")
         install_engine(loaded)
     with sloth.catch_signals():

@@ -35,7 +35,7 @@ def new_shop(any_shop):
 def test_they_give_servers_a_default_class_and_a_balanced_ingress(new_shop):
     with FakeKube() as server, Client(server.connection) as client:
         client.create(GATEWAY_CLASSES)
-        new_shop.run("up --yes", TEST_ADDON_API=server.url)
+        new_shop.run("up --yes", TEST_ADDON_API=server.url, CLUSTER_HCLOUD_TOKEN="of-the-cluster")
         assert "true" in client.get("storageclasses", "hcloud-volumes")["metadata"]["annotations"].values()
         annotations = client.get("services", "traefik", "kube-system")["metadata"]["annotations"]
     assert annotations["load-balancer.hetzner.cloud/uses-proxyprotocol"] == "true"
@@ -43,6 +43,7 @@ def test_they_give_servers_a_default_class_and_a_balanced_ingress(new_shop):
 
 
 def test_no_server_is_rented_without_the_addons_token(new_shop):
-    new_shop.bed.write(new_shop.bed.spec.read_text().replace("HCLOUD_TOKEN", "CLUSTER_TOKEN"))
-    assert "CLUSTER_TOKEN" in str(new_shop.refusal("up --yes"))
+    refusal = str(new_shop.refusal("up --yes"))
+    assert "CLUSTER_HCLOUD_TOKEN" in refusal
+    assert "create a separate one" in refusal
     assert new_shop.changes == []

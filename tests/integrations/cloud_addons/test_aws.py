@@ -1,10 +1,12 @@
 """The real controller manager and CSI driver of AWS, against moto."""
 
 import io
+import json
 
 import boto3
 import pytest
 from moto.elb.models import ELBBackend
+from moto.iam.aws_managed_policies import aws_managed_policies_data
 from moto.server import DomainDispatcherApplication
 from typer.testing import CliRunner
 from werkzeug import Request
@@ -34,6 +36,14 @@ def machine(ec2):
     (made,) = ec2.run_instances(ImageId=image, MinCount=1, MaxCount=1, SubnetId=subnet, SecurityGroupIds=[group])["Instances"]
     ec2.create_tags(Resources=[made["InstanceId"]], Tags=[{"Key": "kubernetes.io/cluster/shop", "Value": "shared"}])
     return vpc, group, made["InstanceId"]
+
+
+def list_role_actions(cluster):
+    """The actions that the first policy of the control plane's role allows, according to moto's copy of that policy."""
+    name = cluster.spec.pool("control").options["policies"][0].rpartition("/")[2]
+    statements = json.loads(aws_managed_policies_data)[name]["Document"]["Statement"]
+    actions = [statement["Action"] for statement in statements if statement["Effect"] == "Allow"]
+    return {action for each in actions for action in ([each] if isinstance(each, str) else each)}
 
 
 @pytest.fixture(autouse=True)
@@ -120,6 +130,7 @@ def test_the_documented_policy_allows_the_life_of_the_balancer_of_init(aws, cont
     assert elb.describe_load_balancers()["LoadBalancerDescriptions"] == []
     allows = policy("aws")
     assert sorted(right for right in rights if not allows(right)) == []
+    assert sorted(rights - list_role_actions(first)) == []
 
 
 @pytest.mark.parametrize("addon", ["aws-csi"])
