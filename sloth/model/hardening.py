@@ -5,24 +5,17 @@ from __future__ import annotations
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 
-NONE = ""  # clusters of releases before the safe defaults, and those that declined them
+NONE = ""  # clusters of early releases until their next `up`, and those that declined the safe defaults
 STANDARD = "standard"  # the safe defaults
 CIS = "cis"
 
 
-def wanted_level(spec: ClusterSpec, record: Record, *, new: bool) -> str:
-    """The level that the spec asks for. Without a field, an existing cluster keeps what it has."""
+def wanted_level(spec: ClusterSpec) -> str:
+    """The level that the spec asks for."""
     options = spec.kubernetes.options
-    defaults = options.get("safeDefaults", new or bool(record.hardening))
-    if options.get("hardening") == CIS and (defaults or not _had_own_profile(record)):
+    if options.get("hardening") == CIS:
         return CIS
-    return STANDARD if defaults else NONE
-
-
-def _had_own_profile(record: Record) -> bool:
-    """In earlier releases the field meant RKE2's own profile and no more."""
-    kubernetes = record.document.get("spec", {}).get("kubernetes", {})
-    return (kubernetes.get("distribution"), kubernetes.get("hardening")) == ("rke2", CIS)
+    return STANDARD if options.get("safeDefaults", True) else NONE
 
 
 def verifies_kubelets(spec: ClusterSpec, record: Record) -> bool:

@@ -31,9 +31,9 @@ HARDENING_OPTIONS: Mapping[str, Mapping[str, Any]] = {
     "safeDefaults": {
         "type": "boolean",
         "title": "Safe defaults",
-        "description": "An audit log of the API server, signed and verified certificates of kubelets, and strict file modes. New "
-        "clusters have them unless this is `false`; `true` gives them to an existing cluster. They cannot be turned off again.",
-        "examples": [True],
+        "description": "An audit log of the API server, signed and verified certificates of kubelets, and strict file modes. "
+        "`sloth up` gives them to every cluster unless this is `false`. They cannot be turned off again.",
+        "examples": [False],
     },
     "hardening": {
         "title": "Hardening",

@@ -34,20 +34,21 @@ class Harden:
 
     distribution: Distribution
     found_only: bool = False  # configure only a new cluster, and leave a cluster with data unchanged
+    is_up: bool = False  # only `sloth up`, whose plan announces the restarts, gives a running cluster its first level
     title: str = "Hardening"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Apply the hardening level. Raises ConfigError if the spec turns off the safe defaults in a cluster that has them."""
         if not isinstance(self.distribution, Hardens):
             return cluster
-        new = _is_new(cluster)
-        level = wanted_level(cluster.spec, cluster.record, new=new)
-        if new:
+        level = wanted_level(cluster.spec)
+        if _is_new(cluster):
             return (yield from _keep(cluster, level, switching=False))
-        coming = cluster if self.found_only else replace(cluster, record=replace(cluster.record, hardening=level))
+        stays = self.found_only or not (self.is_up or cluster.record.hardening)
+        coming = cluster if stays else replace(cluster, record=replace(cluster.record, hardening=level))
         for text in hardening_warnings(coming):
             yield Say(text=text, warning=True)
-        if self.found_only or (level == cluster.record.hardening and not cluster.record.hardening_under_way):
+        if stays or (level == cluster.record.hardening and not cluster.record.hardening_under_way):
             return cluster
         if level == NONE:
             raise _cannot_turn_off(cluster)
@@ -106,7 +107,8 @@ def _until_working(script: Script[None], node: Node) -> Script[None]:
 
 
 def _announcement(before: str, level: str) -> str:
-    what = "gets the CIS settings" if level == CIS else "loses the CIS settings" if before == CIS else "gets the safe defaults"
+    defaults = "gets the safe defaults (an audit log and verified kubelet certificates; `safeDefaults: false` declines them)"
+    what = "gets the CIS settings" if level == CIS else "loses the CIS settings" if before == CIS else defaults
     restart = "API servers and kubelets restart" if CIS in (before, level) else "API servers restart"
     return f"the cluster {what}, one node at a time: {restart}, and pods keep running"
 

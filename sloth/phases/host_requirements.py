@@ -68,7 +68,7 @@ def _list_unmet(node: Node, facts: Facts) -> list[SlothError]:
 
 
 def list_firewall_warnings(cluster: Cluster) -> list[str]:
-    """Return warnings about which outside traffic can reach pods and Services on hosts that have their own firewall."""
+    """Return warnings about which outside traffic can reach pods and Services, for hosts whose rules are about to change."""
     published = "host ports (such as Traefik's 80 and 443), NodePorts and load balancers pass the host's firewall"
     limits = {
         "dropped": "other traffic from outside the cluster to pods and ClusterIPs is dropped after `sloth up`",
@@ -80,6 +80,9 @@ def list_firewall_warnings(cluster: Cluster) -> list[str]:
         names = [name for name, facts in cluster.facts.items() if facts.get("forwarding") == firewall]
         if names:
             warnings.append(f"{', '.join(names)}: {published}; {limit}{exception}")
+    if names := [name for name, facts in cluster.facts.items() if facts.get("unfiltered") and not facts.get("forwarding")]:
+        kept = "host ports, NodePorts and load balancers stay open"
+        warnings.append(f"{', '.join(names)}: {kept}; {limits['dropped']}{exception}")
     if names := [name for name, facts in cluster.facts.items() if facts.get("early_filter")]:
         warnings.append(
             f"{FILTER_REMOVAL} {', '.join(names)}, so machines in the same network can then reach pods "

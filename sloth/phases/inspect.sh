@@ -74,6 +74,10 @@ if ! grep -qs print_pod_limits /usr/local/lib/sloth/pod-network; then
   elif command -v firewall-cmd >/dev/null && firewall-cmd -q --state 2>/dev/null; then echo forwarding=firewalld
   fi
 fi
+# The scripts of earlier releases set no limits on a host without a firewall.
+if [ -e /usr/local/lib/sloth/pod-network ] && ! grep -q is_forward_closed /usr/local/lib/sloth/pod-network; then
+  nft list chain ip sloth_pods forward >/dev/null 2>&1 || echo unfiltered=pods
+fi
 case $seen in
 *kube.state=joined*)
   for script in kernel cloud-filter pod-network; do [ ! -x /usr/local/lib/sloth/$script ] || /usr/local/lib/sloth/$script state; done

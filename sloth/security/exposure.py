@@ -119,7 +119,7 @@ def check_trusted(answers: Mapping[str, NodeAnswer]) -> Iterator[ScanFinding]:
 
 
 def check_bypassed_firewalls(answers: Mapping[str, NodeAnswer]) -> Iterator[ScanFinding]:
-    """Name, in one finding, the hosts that refuse forwarded traffic while eBPF delivers it to pods."""
+    """Name, in one finding, the hosts on which eBPF delivers traffic to pods before the host can filter it."""
     nodes = list_some(name for name, answer in answers.items() if answer.ebpf)
     if not nodes:
         return

@@ -188,7 +188,7 @@ def test_every_field_of_a_distribution_has_an_effect(distribution: str, key: str
         of = sample_cluster(distribution, plugin.versions()[0])
         kubernetes = dataclasses.replace(of.spec.kubernetes, options=each.kubernetes.options)
         of = dataclasses.replace(of, spec=dataclasses.replace(of.spec, kubernetes=kubernetes))
-        record = dataclasses.replace(of.record, hardening=wanted_level(of.spec, of.record, new=False))
+        record = dataclasses.replace(of.record, hardening=wanted_level(of.spec))
         steps.append(list(plugin.prepare(of.nodes[0], dataclasses.replace(of, record=record))))
     assert steps[0] != steps[1]
     if key in registry.distribution("kubeadm").options_schema()["properties"]:

@@ -1,4 +1,4 @@
-"""Who reaches the pods of a host that drops forwarded traffic. tests/e2e/long/test_lan.py has kube-router and kube-proxy."""
+"""Who reaches a host's pods, with and without a firewall. tests/e2e/long/test_lan.py has kube-router and kube-proxy."""
 
 from dataclasses import replace
 
@@ -72,15 +72,33 @@ def hosts():
         yield host, neighbour
 
 
+@pytest.mark.parametrize("policy", ["DROP", "ACCEPT"])
 @pytest.mark.parametrize(("cni", "link"), [("mesh", "cni0"), ("calico", "cali12ab"), ("cilium", "lxc12ab"), ("none", "any0")])
-def test_a_neighbour_reaches_only_published_ports(hosts, cni, link):
+def test_a_neighbour_reaches_only_published_ports(hosts, cni, link, policy):
     host, neighbour = hosts
+    host(f"iptables -P FORWARD {policy}")
     rename_link(host, "cni0", link)
     start_pod_network(host, cni)
     host(f"iptables -I FORWARD -d {POD} -j ACCEPT")  # as kube-router does for a pod without a NetworkPolicy
     assert host(f"{SCRIPT} scan") == ""
     assert list_reached(neighbour) == PUBLISHED
     assert list_reached(host.pod, {NEIGHBOUR}) == {NEIGHBOUR}
+
+
+def test_a_host_without_a_firewall_still_routes_for_its_containers_and_other_networks(hosts):
+    host, neighbour = hosts
+    host("iptables -P FORWARD ACCEPT")
+    container, address = host.lab.host("container"), "172.17.0.2"
+    container._link(host, "", "docker0")
+    host("ip address add 172.17.0.1/24 dev docker0")
+    container(f"ip address add {address}/24 dev eth0; ip route add default via 172.17.0.1")
+    host(f"iptables -t nat -A PREROUTING -d {HOST} -p tcp --dport 8080 -j DNAT --to {address}:80")
+    serve(container)
+    start_pod_network(host)
+    assert list_reached(neighbour, {address}) == {address}
+    assert list_reached(neighbour, {HOST}, 8080) == {HOST}
+    assert list_reached(container, {*EVERYTHING, NEIGHBOUR}) == {*PUBLISHED, NEIGHBOUR}
+    assert list_reached(host, {POD}) == {POD}
 
 
 def test_an_address_of_the_pod_range_does_not_make_a_pod(hosts):
@@ -213,7 +231,7 @@ def test_ufw_that_is_enabled_later(joined):
         host(command)
         expect_closed(host, neighbour)
     host("ufw disable")
-    until(lambda: list_reached(neighbour) == EVERYTHING)
+    expect_closed(host, neighbour)
 
 
 @pytest.mark.parametrize("backend", ["nftables", "iptables"])
@@ -241,13 +259,15 @@ def test_the_dns_cache_answers_only_the_cluster(hosts):
     assert [list_reached(caller, {dns}, 53) for caller in (host, host.pod, neighbour)] == [{dns}, {dns}, set()]
 
 
-def test_the_limits_follow_the_firewall_and_end_with_down(hosts):
+def test_the_limits_outlast_the_firewall_and_end_with_down(hosts):
     host, neighbour = hosts
     before = host("nft -s list ruleset")
     start_pod_network(host)
-    for policy, reached in (("ACCEPT", EVERYTHING), ("DROP", PUBLISHED)):
-        assert host(f"iptables -P FORWARD {policy}; {SCRIPT} state") == "drift.rules=forwarding"
-        host(f"{SCRIPT} repair")
-        assert list_reached(neighbour) == reached
-    host(f"{SCRIPT} down")
+    assert host(f"iptables -P FORWARD ACCEPT; {SCRIPT} state") == ""
+    assert list_reached(neighbour) == PUBLISHED
+    assert host(f"nft delete table ip sloth_pods; {SCRIPT} state") == "drift.rules=masquerading forwarding"
+    assert list_reached(neighbour) == EVERYTHING
+    host(f"{SCRIPT} repair")
+    assert list_reached(neighbour) == PUBLISHED
+    host(f"iptables -P FORWARD DROP; {SCRIPT} down")
     assert host("nft -s list ruleset") == before

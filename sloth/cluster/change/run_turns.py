@@ -22,6 +22,7 @@ from sloth.engine.rehearse import Planned, Rehearsal
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Phase
 from sloth.model.plan import SERVER, Action, MachineChange
+from sloth.phases.harden import Harden
 from sloth.phases.silence import refuse_silent
 from sloth.phases.tools import Tools
 from sloth.runtime.confirmation import make_confirm
@@ -72,6 +73,7 @@ def list_phases(tools: Tools, request: Request, turn: Turn, checks: Sequence[Pha
     if turn.only_removes:
         return list_removal_phases(tools)
     phases = request.list_phases(tools)
+    phases = [replace(phase, is_up=request.raises_schema) if isinstance(phase, Harden) else phase for phase in phases]
     at = next((at for at, phase in enumerate(phases, 1) if isinstance(phase, Versions)), len(phases))
     phases = [*phases[:at], *checks, *phases[at:]]
     return only(phases, request.targets) if request.targets else phases

@@ -9,19 +9,15 @@ first_pause=120 max_pause=3600 # seconds between restarts for the same loss
 @FORWARDING@
 is_filter_bypassed() { @BYPASS_TEST@; }
 has_firewalld() { case $tables$forward in *'inet firewalld'* | *FORWARD_ZONES* | *FORWARD_POLICIES*) ;; *) false ;; esac; }
-# Prints what refuses forwarded traffic on this host, if anything: iptables (by its policy or a rule for all) or firewalld's table.
-name_firewall() {
-  if printf '%s\n' "$forward" | grep -Eq '^-(P FORWARD DROP|A FORWARD -j (DROP|REJECT))( |$)'; then echo iptables; return; fi
-  ! has_firewalld || echo firewalld
-}
+# Whether iptables refuses forwarded traffic, by its policy or by a rule for all.
+is_forward_closed() { printf '%s\n' "$forward" | grep -Eq '^-(P FORWARD DROP|A FORWARD -j (DROP|REJECT))( |$)'; }
 # A FelixConfiguration turns on Calico's eBPF, whatever the spec says. Felix then creates this interface and this map.
 has_calico_ebpf() { [ -e /sys/class/net/bpfin.cali ] || ls /sys/fs/bpf/tc/globals/cali_v4_nat_fe* >/dev/null 2>&1; }
 @OUTER_DEVICES@
-# Limits what passes a closed host to what the cluster needs. A narrower rule in FORWARD would not do: before it, kube-router
-# accepts everything for pods that no NetworkPolicy forbids. `accept` ends only this table's part, so policies still apply.
+# Keeps other machines away from pods and ClusterIPs, except through published ports. A rule in FORWARD would not do:
+# before it, kube-router accepts everything for pods that no NetworkPolicy forbids. `accept` ends only this table's part, so
+# policies still apply.
 print_limits() {
-  firewall=$(name_firewall)
-  [ -n "$firewall" ] || return 0
   # firewalld lets in whatever was translated, and a ClusterIP can lead to the host itself, as that of the API does.
   local_services='ct status dnat ct original ip daddr @SERVICES@ goto only_cluster'
   cat <<NFT
@@ -57,11 +53,10 @@ print_pod_limits() {
     echo "ip saddr $pods drop; $published"
   fi
   # No rule of sloth's or of a pod network overrules firewalld's table, so its zones decide.
-  [ "$firewall" = firewalld ] || echo "ip daddr $pods drop"
+  if is_forward_closed || ! has_firewalld; then echo "ip daddr $pods drop"; fi
 }
 # LIMITS: the name of an empty chain that tells which limits are loaded.
 name_limits() { echo "limits_$(echo "$1" | cksum | cut -d' ' -f1)"; }
-has_limits() { nft list chain ip sloth_pods forward 2>/dev/null | grep -q 'hook forward'; }
 has_current_limits() { nft list chain ip sloth_pods "$(name_limits "$(print_limits)")" >/dev/null 2>&1; }
 # kube-proxy translates a Service's address only after the host has found a route to it, and a host may lack a default route.
 route_services() {
@@ -98,8 +93,7 @@ look() {
   case $tables in @SERVICES_INTACT@) ;; *) [ ! -e $seen.services ] || lost="$lost services" ;; esac
   case $forward in *KUBE-ROUTER-FORWARD*) ;; *) [ ! -e $seen.policies ] || lost="$lost policies" ;; esac
   has_calico || [ ! -e $seen.calico ] || lost="$lost calico"
-  if [ -n "$(name_firewall)" ]; then has_current_limits; else ! has_limits; fi &&
-    [ -z "$(printf '%s\n' "$forward" | plan_forwarding "$pods")" ] || lost="$lost forwarding"
+  has_current_limits && [ -z "$(printf '%s\n' "$forward" | plan_forwarding "$pods")" ] || lost="$lost forwarding"
   case $ports in *'-A PREROUTING'*) ;; *) [ ! -s $seen.ports ] || lost="$lost ports" ;; esac
 }
 # Restarts kube-proxy or kube-router, which would write their rules again only after up to an hour. Fails if it does not run.
@@ -161,7 +155,7 @@ up) mkdir -p /run/sloth; up ;;
 repair) max_pause=$((first_pause * 2)) && repair ;; # somebody waits for it
 watch) while :; do repair; sleep 5; done ;;
 state) look && [ -z "$lost" ] || echo "drift.rules=${lost# }" ;;
-scan) if has_limits && { is_filter_bypassed || has_calico_ebpf; }; then echo ebpf bypass; fi ;;
+scan) if is_filter_bypassed || has_calico_ebpf; then echo ebpf bypass; fi ;;
 down)
   ip -4 route del "$services" proto 91 2>/dev/null
   nft delete table ip sloth_pods 2>/dev/null

@@ -60,7 +60,7 @@ def show_api_log(options: Options, wanted: Wanted) -> Outcome:
         path = distribution.audit_log(cluster) if isinstance(distribution, Hardens) else ""
         if not path:
             is_own = "audit-log-path" in cluster.spec.kubernetes.args.get("apiServer", {})
-            change = "remove audit-log-path from the API server's args" if is_own else "set spec.kubernetes.safeDefaults to true"
+            change = "remove audit-log-path from the API server's args" if is_own else "remove any `safeDefaults: false`"
             hint = f"{change}, then run sloth up"
             raise UsageError("audit/no-api-log", f"the API servers of {name} write no audit log on their nodes", hint=hint)
         phase = _ReadLogs(ask_log(path, wanted))

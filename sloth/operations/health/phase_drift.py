@@ -187,7 +187,7 @@ class KubernetesDrift:
             if settings and fact.get("kube.api") and not settings.settings_applied(fact, cluster.at(node.name)):
                 what = "its control plane uses other settings than the spec"
                 self.report(Drifted(layer="kubernetes", node=node.name, what=what))
-        level = wanted_level(cluster.spec, cluster.record, new=not cluster.record.founded)
+        level = wanted_level(cluster.spec)
         if isinstance(self.distribution, Hardens) and (level != cluster.record.hardening or cluster.record.hardening_under_way):
             self.report(Drifted(layer="kubernetes", node="", what="it is not hardened as the spec says"))
         server = working_server(cluster)

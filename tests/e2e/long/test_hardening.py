@@ -45,16 +45,15 @@ def kubelet_processes(bed):
     return [bed.inside(node, "systemctl show -p MainPID kubelet") for node in NODES]
 
 
-def test_existing_cluster_stays_as_it_is_without_a_field(bed):
+def test_existing_cluster_stays_as_it_is_while_the_spec_declines(bed):
     bed.write(extra="  kubernetes: {safeDefaults: false}\n")
     bed.up()
-    bed.write()
     assert bed.up()["changed"] == []
     assert "--kubelet-insecure-tls" in metrics_arguments(bed) and not served_by_cluster(bed, "work-1")
 
 
-def test_field_gives_the_safe_defaults_without_restarting_a_kubelet(bed):
-    bed.write(extra="  kubernetes: {safeDefaults: true}\n")
+def test_up_gives_the_safe_defaults_without_restarting_a_kubelet(bed):
+    bed.write()
     assert "one node at a time" in bed.sloth("plan", code=None).stderr
     assert "not hardened as the spec says" in bed.sloth("status", "--drift", code=None).stdout
     before = kubelet_processes(bed)

@@ -1,11 +1,14 @@
 """Which level a cluster gets, and how a running one reaches it."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from sloth import registry
 from sloth.certificates.renew import RenewCertificates
+from sloth.cluster.change.request import Request
+from sloth.cluster.change.run_turns import list_phases
 from sloth.errors import ConfigError, ManyErrors, StepError
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, Say, UpdateRecord
@@ -49,15 +52,16 @@ def done_on(driver, title):
         (None, {}, "standard"),
         (None, {"safeDefaults": False}, ""),
         (None, {"hardening": "cis"}, "cis"),
-        ("", {"hardening": "default"}, ""),
+        ("", {}, "standard"),
+        ("", {"safeDefaults": False}, ""),
         ("", {"safeDefaults": True}, "standard"),
         ("", {"hardening": "cis"}, "cis"),
         ("standard", {}, "standard"),
         ("cis", {}, "standard"),
     ],
 )
-def test_level_follows_the_spec_and_else_the_record(before, options, after):
-    _, done = play(Harden(KUBEADM), make(before, options=options))
+def test_level_follows_the_spec(before, options, after):
+    _, done = play(Harden(KUBEADM, is_up=True), make(before, options=options))
     assert (done.record.hardening, done.record.hardening_under_way) == (after, False)
 
 
@@ -68,18 +72,24 @@ def test_leftovers_on_a_host_do_not_make_a_cluster_old(name, before, state, afte
     assert play(Harden(registry.distribution(name)), made)[1].record.hardening == after
 
 
-def test_cluster_of_an_earlier_release_is_not_touched():
-    made = make("")
+@pytest.mark.parametrize("options", [{}, {"hardening": "cis"}])
+def test_other_commands_than_up_do_not_touch_a_cluster_of_an_earlier_release(options):
+    made = make("", options=options)
     assert [play(phase, made)[0].orders for phase in (Harden(KUBEADM), Workers(KUBEADM))] == [[], []]
     assert b"hardening" not in record_json.dump(made.record)
 
 
-def test_rke2_with_its_released_profile_stays_until_asked():
-    document = {"spec": {"kubernetes": {"distribution": "rke2", "hardening": "cis"}}}
-    for options, level in (({}, ""), ({"safeDefaults": True}, "cis")):
-        made = make("", members=(), options={"hardening": "cis", **options})
-        record = replace(made.record.with_node("control-1", joined=True), document=document)
-        assert play(Harden(registry.distribution("rke2")), replace(made, record=record))[1].record.hardening == level
+@pytest.mark.parametrize(
+    ("fields", "level"),
+    [({}, "standard"), ({"command": "nodes add work"}, ""), ({"command": "recover"}, ""), ({"targets": ["work-1"]}, "")],
+)
+def test_only_an_up_for_all_nodes_starts_and_announces_the_safe_defaults(fields, level):
+    request = Request(list_phases=lambda tools: [Harden(KUBEADM)], **fields)
+    [phase] = list_phases(None, request, SimpleNamespace(only_removes=False))
+    driver, done = play(phase, make(""))
+    assert done.record.hardening == level
+    announced = [order.text for order in driver.orders[:1] if isinstance(order, Say) and order.warning]
+    assert ["`safeDefaults: false`" in text and "API servers restart" in text for text in announced] == [True] * bool(level)
 
 
 def test_distribution_without_the_ability_gets_no_level():
@@ -88,7 +98,7 @@ def test_distribution_without_the_ability_gets_no_level():
 
 def test_safe_defaults_cannot_be_turned_off():
     with pytest.raises(ConfigError, match="cannot be turned off"):
-        play(Harden(KUBEADM), make("standard", options={"safeDefaults": False}))
+        play(Harden(KUBEADM, is_up=True), make("standard", options={"safeDefaults": False}))
 
 
 def test_targets_and_restores_leave_a_running_cluster_as_it_is():
@@ -97,12 +107,12 @@ def test_targets_and_restores_leave_a_running_cluster_as_it_is():
 
 def test_level_waits_for_the_end_of_an_upgrade():
     made = make("", options={"safeDefaults": True})
-    driver, _ = play(Harden(KUBEADM), replace(made, record=replace(made.record, upgrade={"to": "v1.37.0"})))
+    driver, _ = play(Harden(KUBEADM, is_up=True), replace(made, record=replace(made.record, upgrade={"to": "v1.37.0"})))
     assert [type(order) for order in driver.orders] == [Say]
 
 
 def test_kubelets_are_signed_first_and_nodes_change_one_at_a_time():
-    driver, done = play(Harden(KUBEADM), make("", options={"safeDefaults": True}))
+    driver, done = play(Harden(KUBEADM, is_up=True), make("", options={"safeDefaults": True}))
     kept = next(place for place, order in enumerate(driver.orders) if isinstance(order, UpdateRecord))
     assert driver.orders[kept - 1].title == "install the kubelets' certificates"
     assert [list(order.scripts) for order in driver.orders[kept:] if isinstance(order, Each)] == [[name] for name in NODES]
@@ -121,9 +131,9 @@ def test_interrupted_change_goes_on_one_node_at_a_time():
     broken = StepError("step/failed", "no kubelet", hint="sloth up")
     driver = Driver(made.record, lambda node, step: broken if (node, step.title) == ("work-1", "start kubelet") else "")
     with pytest.raises(StepError):
-        driver.follow(Harden(KUBEADM).run(made))
+        driver.follow(Harden(KUBEADM, is_up=True).run(made))
     assert done_on(driver, "start kubelet") == ["control-1", "work-1"]
-    again, done = play(Harden(KUBEADM), replace(made, record=driver.record))
+    again, done = play(Harden(KUBEADM, is_up=True), replace(made, record=driver.record))
     assert "work-2" in done_on(again, "start kubelet") and not done.record.hardening_under_way
 
 

@@ -164,6 +164,19 @@ def test_dropped_forwarding_is_seen_until_the_host_has_the_limits(tmp_path):
     assert firewall(tmp_path, **closed, pod_network=script.content) == {}
 
 
+def test_a_host_whose_older_script_sets_no_limits_is_announced(tmp_path):
+    assert firewall(tmp_path, "unfiltered", nft="exit 1") == {}
+    assert firewall(tmp_path, "unfiltered", nft="exit 0", pod_network="# print_pod_limits") == {}
+    facts = firewall(tmp_path, "unfiltered", nft="exit 1", pod_network="# print_pod_limits")
+    driver = Driver(record=None, answer=lambda name, step: text(GOOD | (facts if name == "a-2" else {})))
+    driver.follow(inspect().run(cluster([node("a-1", 1), node("a-2", 2)])))
+    [warning] = (order.text for order in driver.orders if isinstance(order, Say) and order.warning)
+    assert warning.startswith("a-2: ")
+    assert "pods and ClusterIPs is dropped after `sloth up`" in warning
+    [script] = (step for step in pod_network_steps(WORKER, cluster([])) if getattr(step, "path", "").endswith("/pod-network"))
+    assert firewall(tmp_path, "unfiltered", nft="exit 1", pod_network=script.content) == {}
+
+
 @pytest.mark.parametrize(
     ("cni", "kind", "words"),
     [("mesh", "dropped", "pods and ClusterIPs is dropped"), ("mesh", "firewalld", "trusted zones"), ("none", "dropped", "eBPF")],

@@ -97,9 +97,9 @@ def test_etcd_decides_where_too_few_members_answer(healthy, goes_on):
 
 def test_hardening_stays_under_way_for_a_worker_and_waits_for_a_control_plane_node():
     spec = kubernetes(options={"safeDefaults": True})
-    _, done = play(Harden(KUBEADM), running("work-1", spec=spec))
+    _, done = play(Harden(KUBEADM, is_up=True), running("work-1", spec=spec))
     assert (done.record.hardening, done.record.hardening_under_way) == ("standard", True)
-    driver, done = play(Harden(KUBEADM), running("control-3", spec=spec))
+    driver, done = play(Harden(KUBEADM, is_up=True), running("control-3", spec=spec))
     assert (driver.trips, driver.kept) == ([], [])
     assert done.waiting == {"control-3": ("the change of the hardening",)}
 
