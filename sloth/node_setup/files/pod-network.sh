@@ -18,8 +18,6 @@ has_calico_ebpf() { [ -e /sys/class/net/bpfin.cali ] || ls /sys/fs/bpf/tc/global
 # before it, kube-router accepts everything for pods that no NetworkPolicy forbids. `accept` ends only this table's part, so
 # policies still apply.
 print_limits() {
-  # firewalld lets in whatever was translated, and a ClusterIP can lead to the host itself, as that of the API does.
-  local_services='ct status dnat ct original ip daddr @SERVICES@ goto only_cluster'
   cat <<NFT
   chain admit {
     ct state established,related accept
@@ -38,7 +36,7 @@ $(print_pod_limits)
   chain input {
     type filter hook input priority filter - 1; policy accept;
     ip daddr @SERVICES@ meta l4proto { tcp, udp } th dport 53 goto only_cluster # node-local-dns accepts it in INPUT
-$(! has_firewalld || echo "$local_services")
+    ct status dnat ct original ip daddr @SERVICES@ goto only_cluster # a ClusterIP can lead to the host, as that of the API does
   }
   chain only_cluster { jump admit; drop; }
 NFT
