@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sloth.catalogue.ingress import list_keeping_pools
 from sloth.clouds.user_data import host_key
 from sloth.contracts.aws_roles import replace_aws_profile
 from sloth.contracts.aws_session import open_aws_session
@@ -32,7 +33,7 @@ from sloth.model.cloud import (
     image_for,
 )
 from sloth.model.credential_provider import CREDENTIAL_PROVIDERS, CredentialProvider
-from sloth.model.kept_address import AddressRules, is_kept, list_keeping_pools
+from sloth.model.kept_address import AddressRules, is_kept
 from sloth.model.names import Listed, NamePlan
 from sloth.model.sizes import Sizing, SystemDisk
 

@@ -11,6 +11,7 @@ from sloth.catalogue.site_address import choose_node, rank_lifetime
 from sloth.clouds.node_identity import cloud_named
 from sloth.model.bundled import INGRESS, INGRESS_PORTS, has_bundled_ingress
 from sloth.model.cluster import Cluster
+from sloth.model.kept_address import KEEP_ADDRESSES
 from sloth.model.spec import AddonSpec, ClusterSpec, PoolSpec
 
 
@@ -172,6 +173,14 @@ def find_address_pool(spec: ClusterSpec) -> PoolSpec | None:
         return pool.role != "worker", bool(pool.taints), pool.options.get("public") is False, *rank_lifetime(pool)
 
     return min(_list_record_pools(spec), key=rank, default=None)
+
+
+def list_keeping_pools(spec: ClusterSpec, provider: str) -> list[str]:
+    """List the provider's pools that keep their addresses: by their option, or else because visitors come to those addresses."""
+    cloud = cloud_named(provider)
+    serving = _list_record_pools(spec) if cloud and cloud.abilities.addresses and _opens_ingress_ports(spec) else []
+    pools = [pool for pool in spec.pools if pool.provider == provider and pool.options.get("public") is not False]
+    return [pool.name for pool in pools if pool.options.get(KEEP_ADDRESSES, pool in serving)]
 
 
 def find_address_node(cluster: Cluster) -> str:

@@ -71,8 +71,8 @@ def pool_fields(example: Mapping[str, str]) -> dict[str, Any]:
         "keepAddresses": {
             "type": "boolean",
             "title": "Keep public addresses",
-            "description": "Keeps each node's public IPv4 address across replacements. Only at Hetzner, AWS and Google Cloud.",
-            "default": False,
+            "description": "Keeps each node's public IPv4 address across replacements. Only at Hetzner, AWS and Google Cloud. "
+            "Default: on for nodes that serve sites without a load balancer.",
             "examples": [True],
         },
         "spot": {

@@ -12,7 +12,6 @@ from typing import Any
 
 from sloth.model.cloud import CloudPlan, Found, PublicAddress, ServerPlan
 from sloth.model.cloud_drift import CloudReader
-from sloth.model.spec import ClusterSpec
 
 KEEP_ADDRESSES = "keepAddresses"  # the pool option
 KEPT_ADDRESS = "kept address"  # the kind of a row in a plan
@@ -44,8 +43,3 @@ def make_kept_id(cluster_id: str) -> str:
 def is_kept(item: Found) -> bool:
     """Return whether a resource is an address that this cluster, or an earlier cluster with the same name, has kept."""
     return item.kind == "address" and (item.cluster_id or "").startswith(_PREFIX)
-
-
-def list_keeping_pools(spec: ClusterSpec, provider: str) -> list[str]:
-    """List the names of the provider's pools that keep their addresses."""
-    return [pool.name for pool in spec.pools if pool.provider == provider and pool.options.get(KEEP_ADDRESSES)]

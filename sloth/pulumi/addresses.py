@@ -1,4 +1,4 @@
-"""Keeps one public address for each node name in pools with `keepAddresses`.
+"""Keeps one public address for each node name in pools with `keepAddresses`, and by default for nodes that serve sites.
 
 The addresses are in no stack and not in the state: their tags at the cloud are the only record. Only `down` releases them.
 docs/decisions/0150-kept-addresses.md gives the reasons.
@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 
+from sloth.catalogue.ingress import find_address_pool, list_keeping_pools
 from sloth.clouds.choose import pool_of
 from sloth.contracts.cloud import Cloud
 from sloth.engine.stop import Stop
@@ -18,7 +20,7 @@ from sloth.model.cloud import CloudPlan, Found, PublicAddress, ServerPlan
 from sloth.model.event import Event
 from sloth.model.goal import Goal
 from sloth.model.identity import id_of
-from sloth.model.kept_address import KEEP_ADDRESSES, KEPT_ADDRESS, list_keeping_pools, make_kept_id
+from sloth.model.kept_address import KEEP_ADDRESSES, KEPT_ADDRESS, make_kept_id
 from sloth.model.ownership import Owners
 from sloth.model.plan import Action, MachineChange
 from sloth.model.record import Record
@@ -59,7 +61,7 @@ class KeptAddresses:
                     "cloud/address-location",
                     f"{node}: its kept address {address.ip} is in {address.location}, which pool {pool} does not list",
                     where=f"spec.pools[{pool}].location",
-                    hint=f"list {address.location} again, or remove {KEEP_ADDRESSES} to give the node a new address",
+                    hint=f"list {address.location} again, or set `{KEEP_ADDRESSES}: false` to give the node a new address",
                 )
             locations[name] = address.location
         return locations
@@ -141,7 +143,21 @@ class KeptAddresses:
         return (record.goal if record else None) or Goal()
 
     def _keeps(self, node: str) -> bool:
-        return pool_of(node) in list_keeping_pools(self.spec, self.cloud.name) and node not in self._goal.spares
+        if pool_of(node) not in self._keeping_pools or node in self._goal.spares:
+            return False
+        pool, ordinal = self.spec.pool(pool_of(node)), int(node.rpartition("-")[2])
+        if KEEP_ADDRESSES in pool.options:
+            return True
+        if self.cloud.address_rules().adopts:  # the autoscaler would leave a billed address behind with each further node
+            return not pool.autoscale or ordinal <= max(pool.autoscale.min, 1)
+        # Here the quota is small, and reserving an address would change that of a running node, even one that a survey omits.
+        record = self.record()
+        is_running = self._find_ip(node) or (record and record.node(node).joined)
+        return ordinal == 1 and pool == find_address_pool(self.spec) and (self._find_kept(node) is not None or not is_running)
+
+    @cached_property
+    def _keeping_pools(self) -> list[str]:
+        return list_keeping_pools(self.spec, self.cloud.name)
 
     def _is_ours(self, item: Found) -> bool:
         return item.cluster_id == make_kept_id(id_of(self.record()))
@@ -217,7 +233,8 @@ class KeptAddresses:
         if address is None:
             address = self._find(node)
             if rules.adopts and address is None and self._find_ip(node):
-                self._say(f"{node}: its address was not created with its server, so sloth does not manage it", warning=True)
+                is_asked = KEEP_ADDRESSES in self.spec.pool(pool_of(node)).options
+                self._say(f"{node}: its address was not created with its server, so sloth does not manage it", warning=is_asked)
                 return None
         tags = rules.tags(replace(plan, cluster_id=make_kept_id(plan.cluster_id)), server)
         if address and tags.items() <= address.tags.items():

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 
+from sloth.catalogue.ingress import list_keeping_pools
 from sloth.clouds.access import with_node_sources
 from sloth.clouds.choose import catalogue_request, doubtful_size_notes, skipped_size_notes
 from sloth.clouds.faults import obstacle_fault
@@ -19,7 +20,6 @@ from sloth.errors import MachinesError
 from sloth.model.cloud import CloudPlan, Found
 from sloth.model.event import Activity, Event
 from sloth.model.identity import id_of
-from sloth.model.kept_address import list_keeping_pools
 from sloth.model.names import NamePlan
 from sloth.model.node import Machine
 from sloth.model.originals import Originals

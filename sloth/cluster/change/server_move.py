@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from sloth import registry
+from sloth.catalogue.ingress import list_keeping_pools
 from sloth.cluster.change.request import UP, Request
 from sloth.cluster.change.turns import Turn
 from sloth.cluster.volume_loss import include_leaving_hosts
@@ -14,7 +15,7 @@ from sloth.contracts.cloud import Cloud
 from sloth.contracts.cloud_spec import words
 from sloth.errors import ConfigError, KubernetesError
 from sloth.mesh.invitations.login import list_hosts
-from sloth.model.kept_address import KEEP_ADDRESSES, list_keeping_pools
+from sloth.model.kept_address import KEEP_ADDRESSES
 from sloth.model.node import Lease
 from sloth.model.outage import Outages
 from sloth.phases.looks import find_server_phases
@@ -67,7 +68,7 @@ def _explain_kept_address(server: Lease, applied: Mapping[str, Any]) -> ConfigEr
             lines.append(f"To get the address back after that move, run `{second}`, which creates a new {name}.")
             lines.append("The address does not respond between the two moves, and cannot leave its location or region.")
         lines.append(f"To keep the address without a move, resize {name} in the cloud's console and run `sloth up` again.")
-    reason = "its pool has keepAddresses, but the new server would get another address"
+    reason = "its pool keeps its addresses, but the new server would get another address"
     return explain_blocked(name, reason, f"{command} --dry-run", "\n".join(lines))
 
 

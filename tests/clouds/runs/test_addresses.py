@@ -43,6 +43,28 @@ def refusal(shop, *words):
     return done.answer["errors"][0]["code"]
 
 
+def write_site(shop):
+    text = SPEC.replace("OPTIONS", "count: 1").replace("access: {", "access: {ports: [80, 443], ")
+    shop.write(text + "  addons: [traefik]\n")
+
+
+@pytest.mark.parametrize("is_applied", [True, False])
+def test_a_site_keeps_its_address_by_default_until_down(shop, is_applied):
+    write(shop, "count: 1")
+    shop.run("up")
+    address, calls = find_server(shop, "work-1")["ipv4Address"], shop.calls()
+    write_site(shop)
+    assert f"work-1 keeps {address}" in shop.run("plan", code=None).stdout
+    if is_applied:
+        shop.run("up")
+        assert (list_kept(shop), shop.calls()) == ({"work-1": address}, calls)
+        write(shop, "count: 1")
+        shop.run("up")
+        assert list_kept(shop) == {"work-1": address}
+    assert (f"address {address}" in shop.run("down", "--yes").text) == is_applied
+    assert shop.fakes["hcloud"].all(PRIMARY_IP) == []
+
+
 def test_running_server_keeps_its_address_through_a_replacement(shop):
     write(shop, "count: 1")
     shop.run("up")

@@ -15,7 +15,7 @@ from sloth.model.cloud import CloudPlan, Found, PublicAddress, ServerPlan
 from sloth.model.ownership import Deletion, Owners
 from sloth.model.record import Record
 from sloth.model.secret import Secret
-from sloth.model.spec import ClusterSpec, PoolSpec
+from sloth.model.spec import AccessSpec, AddonSpec, AutoscaleSpec, ClusterSpec, OpenPort, PoolSpec
 from sloth.pulumi.addresses import KeptAddresses
 from sloth.pulumi.inventory import Inventory
 
@@ -37,20 +37,54 @@ def make_server(ip, *, is_adoptable=False):
     return Found(kind="server", id="1", name="shop-work-1", node="work-1", cluster_id="1111", machine=machine, address=address)
 
 
-def survey(*found, keeps=True, cloud="hcloud"):
+def survey(*found, keeps=True, cloud="hcloud", joined=False, autoscale=None, **fields):
     plugin = registry.provider(cloud)
-    pool = PoolSpec(name="work", role="worker", provider=cloud, count=1, options={"keepAddresses": keeps})
-    record = Record(cluster="shop", cluster_id="1111").with_placements(cloud, {"work-1": {}})
+    options = {} if keeps is None else {"keepAddresses": keeps}
+    pool = PoolSpec(name="work", role="worker", provider=cloud, count=1, options=options, autoscale=autoscale)
+    record = Record(cluster="shop", cluster_id="1111").with_placements(cloud, {"work-1": {}}).with_node("work-1", joined=joined)
     inventory = Inventory(cloud=plugin, survey=lambda: found, record=lambda: record, stacks=list)
     events = []
     engine = SimpleNamespace(emit=events.append, events=events, before_change=lambda: None)
-    spec = ClusterSpec(name="shop", pools=(pool,))
+    spec = ClusterSpec(name="shop", pools=(pool,), **fields)
     return KeptAddresses(cloud=plugin, spec=spec, engine=engine, stop=Stop(), inventory=inventory, record=lambda: record)
 
 
 def make_plans(**changes):
     server = ServerPlan(name="work-1", pool="work", role="worker", size="", location="fsn1", image="", user_data=Secret("boot"))
     return {0: CloudPlan(cluster="shop", cluster_id="1111", network="", options={}, servers=(replace(server, **changes),))}
+
+
+SITE = {"addons": (AddonSpec(name="traefik"),), "access": AccessSpec(ports=(OpenPort(port=443),))}
+
+
+@pytest.mark.parametrize(
+    ("changes", "kept"),
+    [
+        ({}, [1, 2, 3]),
+        ({"cloud": "gcp"}, [1, 2, 3]),
+        ({"cloud": "aws"}, [1]),
+        ({"cloud": "vultr"}, []),
+        ({"autoscale": AutoscaleSpec(min=2, max=5)}, [1, 2]),
+        ({"keeps": False}, []),
+        ({"keeps": True, "cloud": "aws", "addons": ()}, [1, 2, 3]),
+        ({"addons": ()}, []),
+        ({"addons": (AddonSpec(name="traefik", values={"loadBalancer": True}),)}, []),
+        ({"access": AccessSpec()}, []),
+    ],
+)
+def test_by_default_only_nodes_to_which_visitors_come_keep_their_addresses(changes, kept):
+    addresses = survey(**{"keeps": None, **SITE, **changes})
+    assert [number for number in (1, 2, 3) if addresses._keeps(f"work-{number}")] == kept
+
+
+@pytest.mark.parametrize(
+    ("found", "joined", "rows"),
+    [((), False, ["a new address for work-1"]), ((make_server(IP),), False, []), ((), True, [])],
+    ids=["new", "running", "omitted-by-the-survey"],
+)
+def test_the_default_changes_no_running_address_at_aws(found, joined, rows):
+    addresses = survey(*found, keeps=None, cloud="aws", joined=joined, **SITE)
+    assert [row.detail for row in addresses.preview(make_plans(), [], ())] == rows
 
 
 def test_down_releases_only_own_unprotected_addresses_that_nobody_else_uses():
