@@ -5,6 +5,7 @@ namespace: cert-manager
 tested: run
 provides: [certificates]
 versions:  # upstream lists each minor: cert-manager/website, content/docs/releases/README.md
+  - {version: v1.22.0, kubernetes: ["1.34", "1.37"], from: v1.21.3, builtAs: v1.21.3}  # compiling 1.22 needs Go 1.27
   - {version: v1.21.3, kubernetes: ["1.33", "1.36"], from: v1.20.0}
   - {version: v1.20.2, kubernetes: ["1.32", "1.35"], from: v1.19.0}
 images:

@@ -4,6 +4,7 @@ stage: platform
 tested: run
 provides: [ingress, gateway]
 versions:
+  - {version: v3.7.23, kubernetes: ["1.33", "1.37"]}
   - {version: v3.7.15, kubernetes: ["1.33", "1.37"]}
   - {version: v3.7.1, kubernetes: ["1.33", "1.36"]}
 images:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.api import Components, Need, cni_needs, version_data
+from sloth.api import Components, Need, cni_needs, version_data, version_numbers
 
 from . import releases
 
@@ -147,7 +147,10 @@ def _runc(own: Set) -> Need:
 
 
 def _containerd(name: str, own: Set) -> Need:
-    built = version_data().newest_source("containerd")
+    folders = version_data().source["containerd"]
+    # No newer one than the cluster has chosen, because a new recipe must not replace the containerd of running nodes.
+    reached = [version for version in folders if version_numbers(version) <= version_numbers(own.containerd)]
+    built = max(reached, key=version_numbers, default=min(folders, key=version_numbers))
     return Need(
         name=name,
         version=own.containerd,
@@ -156,7 +159,7 @@ def _containerd(name: str, own: Set) -> Need:
         url=_CONTAINERD_URL,
         checksum_url=f"{_CONTAINERD_URL}.sha256sum",
         member=f"bin/{name}",
-        source="containerd",
+        source=folders[built],
         source_version="" if built == own.containerd else built,
         package=f"github.com/containerd/containerd/v2/cmd/{name}",
         tags="no_btrfs",

@@ -17,7 +17,7 @@ RUNTIME_OPTIONS = {
         "x-rule": f"an exact version such as `{example}`",
         "examples": [example],
     }
-    for name, example in (("containerd", "v2.4.2"), ("runc", "v1.5.1"))
+    for name, example in (("containerd", "v2.4.4"), ("runc", "v1.5.1"))
 }
 
 

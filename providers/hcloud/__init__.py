@@ -71,7 +71,8 @@ class Hcloud(Cloud):
     fluid = frozenset({"hcloud:index/networkRoute:NetworkRoute"})
     power_on = "hcloud server poweron {id}"
     faults = (
-        (r"unauthorized|unable to authenticate|token_readonly", "credentials", "export HCLOUD_TOKEN=… (read and write access)"),
+        (r"unauthorized|unable to authenticate|token_readonly|\bforbidden\b", "credentials",
+         "export HCLOUD_TOKEN=… (read and write access)"),
         (r"resource_unavailable|placement_error|error during placement", "capacity", ""),
         (r"rate_limit_exceeded", "rate-limit", "wait a few minutes, because the limit is per project and hour; then `sloth up`"),
         (r"resource_in_use|must be (detached|unused)|are attached to it", "in-use", ""),

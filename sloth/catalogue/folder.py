@@ -33,6 +33,7 @@ class Release:
     oldest: str = ""  # version that can be upgraded to this one in one step; "" = any
     broken_since: str = ""  # first Kubernetes minor on which it is known to fail
     broken_reason: str = ""
+    built_as: str = ""  # the version that a build from source gives, if this one has no recipe
     listed_as: str = ""  # of a patch that the catalogue does not list: the version whose entry stands for it
 
     def supports(self, kubernetes: str) -> bool:
@@ -164,7 +165,7 @@ class Addon:
         return [*(self._image(image, release) for image in self.images), *(_file(file, release) for file in self.files)]
 
     def _image(self, image: Mapping[str, Any], release: Release) -> Need:
-        version = release.version
+        version, built = release.version, release.built_as or release.version
         if release.listed_as and "version" not in image:  # the recipe would build the listed patch under this one's name
             image = {key: value for key, value in image.items() if key not in ("source", "sourceVersion")}
         return Need(
@@ -173,14 +174,14 @@ class Addon:
             kind="image",
             ref=image["ref"],
             path=image.get("path", ""),
-            source=_source(image["source"], version) if "source" in image else "",
-            source_version=image.get("sourceVersion", ""),
+            source=_source(image["source"], built) if "source" in image else "",
+            source_version=image.get("sourceVersion", release.built_as if "source" in image else ""),
             package=image.get("package", ""),
             tags=image.get("tags", ""),
             packages=tuple(image.get("packages", ())),
             architectures=tuple(image.get("architectures", ())),
             earlier=tuple(image.get("earlier", ())),
-            ldflags=image.get("ldflags", "").replace("{version}", version),
+            ldflags=image.get("ldflags", "").replace("{version}", built),
         )
 
     def probe(self, given: Mapping[str, str]) -> Mapping[str, Any]:
@@ -311,6 +312,7 @@ def _read_release(given: Mapping[str, Any]) -> Release:
         version=given["version"],
         kubernetes=tuple(given["kubernetes"]),
         oldest=given.get("from", ""),
+        built_as=given.get("builtAs", ""),
         broken_since=broken.get("since", ""),
         broken_reason=broken.get("reason", ""),
     )

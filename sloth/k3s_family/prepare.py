@@ -113,7 +113,16 @@ def delivered(node: Node, cluster: Cluster, *, below: str = "") -> list[Step]:
         and each.path.startswith(below)
         and (not each.name.endswith(_INGRESS) or _INGRESS.strip("-") in used)
     ]
-    return [step for artifact in wanted for step in deliver(artifact, delivery, baked=baked)]
+    return [step for artifact in wanted for step in (*deliver(artifact, delivery, baked=baked), *_round_time(artifact.path))]
+
+
+def _round_time(path: str) -> list[Step]:
+    """Give an archive a time in whole seconds. Up to 1.37.2, `.cache.json` has no fractions, so any other looks changed."""
+    if "/agent/images/" not in path:
+        return []
+    is_round = f'[ "$(date -r {path} +%N)" = 000000000 ]'
+    touch = f'touch -c -d "@$(stat -c %Y {path})" {path}'
+    return [Do(title=f"round the time of {path}", unless=is_round, run=touch, hint=f"ls -l {path}")]
 
 
 def addon_images(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
@@ -123,7 +132,7 @@ def addon_images(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step
         if image.kind == "image":
             archive = replace(image, kind="binary", path=f"{variant.data}/agent/images/{image.name}.tar")
             there = f"! [ -S {CONTAINERD} ] || {variant.containerd} images ls -q name=={quote(image.ref)} | grep -q ."
-            steps += deliver(archive, cluster.delivery)
+            steps += [*deliver(archive, cluster.delivery), *_round_time(archive.path)]
             steps.append(Do(title=f"import {image.ref}", unless=there, run=f"{variant.containerd} images import {archive.path}"))
     return steps
 

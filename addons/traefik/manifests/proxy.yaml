@@ -41,6 +41,8 @@ spec:
               value: --entryPoints.websecure.proxyProtocol.trustedIPs=${cluster.proxy.network}
             - --providers.kubernetesIngress=true
             - --providers.kubernetesIngressNGINX=${values.nginx}
+            # `safeNaming` must stay off, although the log recommends it: it renames the Middlewares that applications refer to.
+            # Off is the default, and v3.7.1 does not start with the flag.
             - --providers.kubernetesCRD=true
             - --providers.kubernetesGateway=true
             # A site without a ready pod responds with 503. Traefik would otherwise drop its route and respond with 404.

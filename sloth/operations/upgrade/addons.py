@@ -15,7 +15,7 @@ from dataclasses import dataclass
 
 from sloth.catalogue.folder import addon, in_catalogue
 from sloth.model.finding import Finding
-from sloth.model.versions import minor, minor_text
+from sloth.model.versions import minor, minor_text, numbers
 from sloth.phases.rolling.finding import blocks, unknown, warns
 
 Minor = tuple[int, int]
@@ -149,6 +149,7 @@ def outdated(installed: Mapping[str, str], running: str, target: str) -> list[Fi
         if own is None or after is None:
             continue
         usable = [release for release in known.usable_releases(target) if not release.refusal(running)]
+        usable.sort(key=lambda release: numbers(installed[name]) < numbers(release.oldest))  # one step away first
         better = next((release for release in usable if own.refusal(target) or release.supports(target)), None)
         hint = f"sloth addons upgrade {name} --to {better.version}" if better else f"sloth addons show {name}"
         if better and own.refusal(target):

@@ -500,7 +500,7 @@ spec:
             app: cert-manager-cainjector
       containers:
       - name: cainjector
-        image: quay.io/jetstack/cert-manager-cainjector:v1.21.3
+        image: quay.io/jetstack/cert-manager-cainjector:v1.22.0
         args:
         - --config=/etc/config/config.yaml
         ports:
@@ -542,7 +542,7 @@ data:
     kind: ControllerConfiguration
     clusterResourceNamespace: cert-manager
     leaderElectionConfig: {namespace: cert-manager}
-    acmeHTTP01Config: {solverImage: "quay.io/jetstack/cert-manager-acmesolver:v1.21.3"}
+    acmeHTTP01Config: {solverImage: "quay.io/jetstack/cert-manager-acmesolver:v1.22.0"}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -567,7 +567,7 @@ spec:
       annotations:
         prometheus.io/scrape: 'true'
         prometheus.io/port: '9402'
-        sloth.dev/config: 837eb91ea2197393
+        sloth.dev/config: 9c85dc616d3625ee
     spec:
       serviceAccountName: cert-manager
       priorityClassName: system-cluster-critical
@@ -584,7 +584,7 @@ spec:
             app: cert-manager
       containers:
       - name: controller
-        image: quay.io/jetstack/cert-manager-controller:v1.21.3
+        image: quay.io/jetstack/cert-manager-controller:v1.22.0
         args:
         - --config=/etc/config/config.yaml
         ports:
@@ -681,7 +681,7 @@ spec:
             app: cert-manager-webhook
       containers:
       - name: webhook
-        image: quay.io/jetstack/cert-manager-webhook:v1.21.3
+        image: quay.io/jetstack/cert-manager-webhook:v1.22.0
         args:
         - --config=/etc/config/config.yaml
         ports:
@@ -823,7 +823,7 @@ webhooks:
     scope: '*'
 ---
 files:
-  https://github.com/cert-manager/cert-manager/releases/download/v1.21.3/cert-manager.crds.yaml: at
+  https://github.com/cert-manager/cert-manager/releases/download/v1.22.0/cert-manager.crds.yaml: at
     first use
 chart: {}
 patches: []

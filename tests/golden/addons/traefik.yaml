@@ -141,7 +141,7 @@ spec:
           value: '0'
       containers:
       - name: traefik
-        image: docker.io/library/traefik:v3.7.15
+        image: docker.io/library/traefik:v3.7.23
         args:
         - --global.checkNewVersion=false
         - --global.sendAnonymousUsage=false

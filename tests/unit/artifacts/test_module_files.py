@@ -7,8 +7,11 @@ import pytest
 from sloth import registry
 from sloth.artifacts.build_from_source.source import GoBuilder
 from sloth.artifacts.ensure import ensure
+from sloth.artifacts.layout import Variant
 from sloth.artifacts.store import Store
+from sloth.catalogue.folder import addon
 from sloth.model.artifact import Need
+from sloth.versions.data import version_data
 from tests.suites import ROOT
 
 COVERS = ("addons/source", "distributions/kubeadm/source")
@@ -16,6 +19,12 @@ COVERS = ("addons/source", "distributions/kubeadm/source")
 RUNTIME = Need(name="runtime", version="v1", kind="binary", path="/runtime", source="one", package="x.io/one/runtime")
 KUBELET = Need(name="kubelet", version="v1", kind="binary", path="/kubelet", source="two", package="x.io/two/kubelet")
 OTHER = Need(name="other", version="v1", kind="binary", path="/other", source="two", package="x.io/two/other")
+
+
+def list_needs(containerd):
+    row = version_data().releases["kubeadm"]["v1.37.2"]
+    components = {**row, "etcd-source": "v3.7.3", "containerd": containerd}
+    return registry.distribution("kubeadm").needs_with("v1.37.2", components)
 
 
 @pytest.fixture
@@ -63,6 +72,23 @@ def test_the_released_recipes_are_still_known(tmp_path):
     """A changed recipe would give the nodes of existing clusters other programs, and restart them."""
     released = json.loads((ROOT / "tests/compat/source-recipes.json").read_text())
     builder = GoBuilder(Store(tmp_path), ROOT / "distributions/kubeadm/source", lambda event: None)
-    needs = {need.name: need for need in registry.distribution("kubeadm").needs("v1.37.2")}
+    needs = {need.name: need for need in list_needs("v2.4.2")}
     assert released
     assert [name for name, recipe in released.items() if recipe not in builder.recipes(needs[name])] == []
+
+
+@pytest.mark.parametrize(
+    ("chosen", "folder", "built"),
+    [("v2.4.4", "containerd-2.4.4", ""), ("v2.4.9", "containerd-2.4.4", "v2.4.4"), ("v2.4.2", "containerd", ""),
+     ("v2.4.3", "containerd", "v2.4.2"), ("v2.3.8", "containerd", "v2.4.2")],
+)  # fmt: skip
+def test_a_cluster_keeps_its_containerd_until_it_chooses_a_newer_recipes_version(chosen, folder, built):
+    need = next(need for need in list_needs(chosen) if need.name == "containerd")
+    assert (need.version, need.source, need.source_version) == (chosen, folder, built)
+
+
+def test_a_release_without_a_recipe_is_built_as_the_version_that_it_names():
+    known = addon("cert-manager")
+    new, old = (known.needs(known.exactly(version))[0] for version in ("v1.22.0", "v1.21.3"))
+    assert (new.source, new.ldflags) == (old.source, old.ldflags)
+    assert [Variant(need=new, origin=origin).version for origin in ("upstream", "source")] == ["v1.22.0", "v1.21.3"]

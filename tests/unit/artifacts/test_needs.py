@@ -18,6 +18,7 @@ MODULES = {
     "kubernetes-1.35": "k8s.io/kubernetes",
     "kubernetes-1.37": "k8s.io/kubernetes",
     "containerd": "github.com/containerd/containerd/v2",
+    "containerd-2.4.4": "github.com/containerd/containerd/v2",
     "cni-plugins": "github.com/containernetworking/plugins",
     "etcd": "go.etcd.io/etcd/server/v3",
     "etcd-3.6": "go.etcd.io/etcd/server/v3",
@@ -92,7 +93,7 @@ def versions_of(module_file):
 
 
 SOURCES = ROOT / "distributions/kubeadm/source"
-BESIDE_KUBERNETES = [SOURCES / name for name in ("containerd", "coredns", "etcd", "cni-plugins")]
+BESIDE_KUBERNETES = [SOURCES / name for name in ("containerd", "containerd-2.4.4", "coredns", "etcd", "cni-plugins")]
 BESIDE_KUBERNETES += [ROOT / "addons/source" / name for name in ("controllers", "network-policy")]
 DEFAULT_KUBERNETES = version_data().source["kubernetes"][version_data().newest_source("kubernetes")]
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import hashlib
 import io
+import os
+import subprocess
 import tarfile
 from dataclasses import replace
 from pathlib import Path
@@ -98,7 +100,21 @@ def test_images_come_to_every_node_before_the_first_one_is_upgraded(plugin: Dist
     of = cluster(plugin, 3, 1)
     archive = next(need.path.format(arch="amd64") for need in plugin.needs(of.version) if need.name == f"{plugin.name}-images")
     for node in of.nodes:
-        assert [step.title for step in plugin.preload(node, of)] == [f"install {archive}"]
+        assert [step.title for step in plugin.preload(node, of)] == [f"install {archive}", f"round the time of {archive}"]
+
+
+@both
+def test_an_archive_gets_the_whole_second_that_the_cache_of_imports_stores(plugin: Distribution, tmp_path: Path) -> None:
+    of, archive = cluster(plugin, 1, 0), tmp_path / "images.tar"
+    step = plugin.preload(of.nodes[0], of)[-1]
+    archive.touch()
+    os.utime(archive, ns=(0, 1_800_000_000_750_000_000))
+
+    def succeeds(text: str) -> bool:
+        return subprocess.run(["sh", "-c", text.replace(step.title.split()[-1], str(archive))], check=False).returncode == 0
+
+    assert [succeeds(text) for text in (step.unless, step.run, step.unless)] == [False, True, True]
+    assert archive.stat().st_mtime_ns == 1_800_000_000_000_000_000
 
 
 def test_a_checksum_is_found_among_those_of_a_whole_release() -> None:

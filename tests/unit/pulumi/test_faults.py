@@ -123,3 +123,8 @@ def test_a_size_that_the_free_plan_of_aws_refuses_names_one_that_it_takes():
     text = "StatusCode: 400, api error InvalidParameterCombination: The specified instance type is not eligible for Free Tier."
     error = translate("aws", "change", [text], "", registry.provider("aws").faults)
     assert error.code == "cloud/quota" and "m7i-flex.large" in error.hint
+
+
+def test_a_read_only_token_of_hetzner_gets_the_hint_about_write_access():
+    error = translate("hcloud", "change", ["permission denied (forbidden, 8d0e9d4a6c7b)"], "", registry.provider("hcloud").faults)
+    assert (error.code, "read and write access" in error.hint) == ("cloud/credentials", True)
