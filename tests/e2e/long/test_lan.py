@@ -134,8 +134,14 @@ def test_an_interrupted_change_opens_the_ports_and_keeps_the_owners_settings(bed
         assert client.recv(512).endswith(socket.inet_aton("10.43.0.1"))
 
 
-def test_a_closed_host_firewall_needs_no_rule_and_keeps_neighbours_from_pods(bed, lan):
-    assert call_by_route(bed) == ("pod", "service")
+def test_neighbours_reach_no_pods_and_a_closed_host_firewall_needs_no_rule(bed, lan):
+    mark = "FORWARD -i eth0 -j MARK --or-mark 0x20"
+    bed.inside(WORKER, f"iptables -t mangle -A {mark}")
+    try:
+        assert call_by_route(bed) == ("pod", "service")
+    finally:
+        bed.inside(WORKER, f"iptables -t mangle -D {mark}")
+    assert call_by_route(bed) == ()
     for node in NODES:
         bed.inside(node, f"iptables -P FORWARD DROP && iptables -A INPUT -i eth0 -p tcp --dport {NODE_PORT} -j DROP")
     try:

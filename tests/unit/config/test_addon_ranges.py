@@ -17,7 +17,7 @@ from sloth.model.versions import minor_text
 from tests.version_data import OWN
 
 # No statement of their projects is known that covers the default Kubernetes. Only these may warn.
-BEHIND = """calico cert-manager cilium descheduler digitalocean-ccm envoy-gateway external-secrets
+BEHIND = """calico cilium descheduler digitalocean-ccm envoy-gateway external-secrets
     gcp-csi hcloud-ccm hcloud-csi kube-vip kyverno monitoring"""
 
 

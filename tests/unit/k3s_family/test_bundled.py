@@ -1,6 +1,7 @@
 """Addons beside bundled components: every setting has its effect or is reported, and nothing goes unannounced."""
 
 import re
+import textwrap
 from dataclasses import replace
 
 import pytest
@@ -15,7 +16,7 @@ from sloth.catalogue.notices import addon_warnings
 from sloth.catalogue.storage_classes import list_unserved_claims
 from sloth.cluster.commands import PLAN, UP
 from sloth.config.first_addons import without_bundled_ingress
-from sloth.config.load import from_document
+from sloth.config.load import from_document, load
 from sloth.config.templates import first_spec, with_distribution
 from sloth.errors import ConfigError
 from sloth.model.artifact import Delivery
@@ -25,6 +26,7 @@ from sloth.model.spec import AddonSpec, ClusterSpec, KubernetesSpec, PoolSpec
 from sloth.operations.backup.needs import RESTORE
 from sloth.operations.upgrade.actions import UPGRADE
 from sloth.runtime.addon_notices import check_addons
+from tests.suites import ROOT
 from tests.unit.k3s_family.clusters import cluster, files
 
 COVERS = (
@@ -226,3 +228,12 @@ def test_site_of_a_new_spec_gets_the_addon_traefik(distribution):
     spec = from_document(document).spec
     assert "traefik" in [each.addon.name for each in chosen(with_defaults(spec, None), spec.kubernetes.version)]
     assert said(spec, spec.kubernetes.version) == ""
+
+
+@pytest.mark.parametrize("distribution", ["kubeadm", "k3s", "rke2"])
+def test_the_spec_of_the_publishing_guide_has_no_untested_addon(distribution):
+    block = re.search(r"```yaml\n(.*?) *```", (ROOT / "docs/guide/publish.md").read_text(), re.S)[1]
+    text = textwrap.dedent(block) + f"  kubernetes: {{distribution: {distribution}}}\n"
+    spec = with_defaults(load(["guide"], texts={"guide": text.encode()}).spec, None)
+    assert "cert-manager" in [entry.name for entry in spec.addons]
+    assert "untested" not in str(addon_warnings(spec, spec.kubernetes.version))

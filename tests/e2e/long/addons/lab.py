@@ -129,7 +129,8 @@ class Lab(Bed):
         done = self.json("addons", "upgrade", name)["data"]
         assert (done["from"], done["to"]) == (before.version, newest.version)
         self._runs(name, newest)
-        eventually(lambda: self._stopped(name, before), timeout=180, every=2)
+        if newest.built_as != before.version:  # else both have the same images here
+            eventually(lambda: self._stopped(name, before), timeout=180, every=2)
         assert [each for each in self.json("addons", "plan", name)["data"]["changes"] if each["action"] != "same"] == []
 
     def remove(self, name):
@@ -172,7 +173,7 @@ def _older_release(name):
 
 
 def _main_image(name, release):
-    return Variant(need=addon(name).needs(release)[0], origin="upstream").ref
+    return Variant(need=addon(name).needs(release)[0], origin="source" if release.built_as else "upstream").ref
 
 
 def becomes(read, wanted, timeout=120):
