@@ -244,7 +244,7 @@ SUITES = (
                  "sloth/node_setup/files/history.sh"),
     Suite("disks", "gate", 1, ("tests/disks",),
           covers="sloth/backup/aside.sh sloth/node_setup/disks.py sloth/node_setup/files/disks.sh "
-                 "sloth/node_setup/files/grow.sh"),
+                 "sloth/node_setup/files/grow.sh sloth/engine/steps.sh sloth/contracts/delivery.py sloth/phases/stamp.py"),
     Suite("ssh", "gate", 1, ("tests/ssh",), workers=2, covers="sloth/ssh providers/ssh"),
     toy("bad-day/guards", "gate", 2,
         modules("bad_day", "goal rollback returning waivers maintain_guards maintain_halts empty_cache offboard server_move"),

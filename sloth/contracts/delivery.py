@@ -20,6 +20,8 @@ from sloth.model.step import Do, Retry, Step, Upload
 FOLDER = "/var/lib/sloth/artifacts"
 PIN = "io.cri-containerd.pinned"  # an image label; containerd ignores every value except `pinned`
 PINNED, RELEASED = f"{PIN}=pinned", f"{PIN}=released"
+# Otherwise containerd records a layer as unpacked before its files are on disk, and no later import repairs the empty files.
+IMPORT = "images import --local --sync-fs"
 _MARK = "sloth-error"  # the prefix of the stderr line that explains a failure
 _LINE = re.compile(rf"^{_MARK} (artifacts/[a-z-]+) (\S+)(.*)$", re.MULTILINE)
 _TIMEOUT = 900.0  # seconds, enough for 100 MB over a slow connection
@@ -50,7 +52,7 @@ def _binary(artifact: Artifact, delivery: Delivery, baked: bool) -> list[Step]:
     else:
         have = f'[ "$(cat {_stamp(artifact)} 2>/dev/null)" = {stamp} ]'
     folder = quote(str(PurePosixPath(path).parent))
-    place = f'chmod 755 "$part" && mv -fT "$part" {quote(path)} && {remember}'
+    place = f'chmod 755 "$part" && sync "$part" && mv -fT "$part" {quote(path)} && {remember}'
     known = f"if {_right(artifact, quote(path))}; then {remember}; exit; fi"
     text = f"mkdir -p {FOLDER} {folder} || exit\n{known}\npart={quote(path)}.part-$$\n{_fetch(artifact, delivery)}\n{place}"
     return [replace(_do(f"install {path}", text, have, artifact), installs=path)]
@@ -64,7 +66,7 @@ def _image(artifact: Artifact, delivery: Delivery, baked: bool) -> list[Step]:
         same = _listed(f"name=={quote(artifact.ref)},target.digest=={quote(artifact.digest)}")
         have = f"{{ {have} || {same}; }}"
     # Pin the image so that the kubelet does not garbage-collect it, because no registry may be available to pull it again.
-    load = f'ctr -n k8s.io images import --label {PINNED} "$part" >/dev/null && echo {artifact.sha256} >{_stamp(artifact)}'
+    load = f'ctr -n k8s.io {IMPORT} --label {PINNED} "$part" >/dev/null && echo {artifact.sha256} >{_stamp(artifact)}'
     title = f"import {artifact.ref}"
     if not delivery.base and not baked:
         upload = replace(_upload(artifact, delivery, archive), have=have, mode=0o600)

@@ -25,7 +25,7 @@ from shlex import quote
 
 from sloth.model.limits import EXTENSION, factor, stretched
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Step, Upload, Wait
+from sloth.model.step import FLUSH, Ask, Do, Put, Result, Step, Upload, Wait
 from sloth.node_setup.admin import WHY
 from sloth.node_setup.outbound import APT_PROXY
 
@@ -33,6 +33,7 @@ from sloth.node_setup.outbound import APT_PROXY
 LIMIT = 8 << 20
 _DIAGNOSIS = 30.0  # the time limit in seconds for the diagnostic command that runs after a timeout
 _LOCK_WAIT = 300.0  # how many seconds a batch may wait for an earlier batch
+_FLUSH_WAIT = 300.0  # how many more seconds the last step gets while the batch's changes are written to disk
 _WINDOW = 10.0  # seconds over which progress is measured
 _BUSY = 0.5  # the CPU usage, in cores, at which a step counts as making progress
 _CGROUP, _LOADAVG = "/sys/fs/cgroup", "/proc/loadavg"
@@ -67,6 +68,8 @@ def render(steps: Sequence[Step], *, lock: str = "") -> bytes:
         "LIMIT": str(LIMIT),
         "LOCK": _short(lock) if lock else "",
         "LOCK_WAIT": f"{stretched(_LOCK_WAIT):g}",
+        "FLUSH": FLUSH,
+        "FLUSH_TICKS": str(math.ceil(stretched(_FLUSH_WAIT) / tick)),
         "FACTOR": str(math.ceil(factor())),
         "EXTENSION": str(EXTENSION),
         "WINDOW": str(math.ceil(_WINDOW / tick)),

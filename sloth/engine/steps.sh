@@ -1,6 +1,6 @@
 # The inner half of every batch, in a session of its own: $1 the private files' common name, $2 the first step, $3 a diagnosis only.
 # A step's text is evaluated in a subshell of this shell, so that it is never an argument of a process.
-_s_f=$1 _s_from=$2 _s_diag=$3
+_s_f=$1 _s_from=$2 _s_diag=$3 _s_changed=''
 set --
 
 # The login's proxy must not reach Kubernetes: kubeadm would use it for the node's own API, and copy it into the control plane.
@@ -29,12 +29,18 @@ _s_begin() {
   [ "$1" -ge "$_s_from" ] || return 1
   [ ! -e "$_s_f.gone" ] || exit
   echo "b $*" >>"$_s_f.log"
-  _s_k=$1 _s_kind=$3
+  _s_k=$1 _s_ticks=$2 _s_kind=$3 _s_limit=$4
   read -r _s_began _ </proc/uptime
 }
 
-# _s_done STATUS CHANGED [KIND]: note the outcome; a failure ends the batch.
+# _s_done STATUS CHANGED [KIND]: note the outcome; a failure ends the batch. A batch that changed something ends with a flush.
 _s_done() {
+  [ "$2" = 0 ] || _s_changed=yes
+  if [ -n "$_s_changed" ] && { [ "$_s_k" = @COUNT@ ] || { [ "$1" != 0 ] && [ "$3" != may ]; }; }; then
+    echo "b $_s_k $((_s_ticks + @FLUSH_TICKS@)) $_s_kind $_s_limit" >>"$_s_f.log"
+    # shellcheck disable=SC2046
+    @FLUSH@ 2>>"$_s_f.${_s_k}e" 9>&- || [ "$1" != 0 ] || set -- 74 "$2" "$3"
+  fi
   read -r _s_ended _ </proc/uptime
   echo "r $_s_k $1 $2 $_s_began $_s_ended" >>"$_s_f.log"
   [ "$1" = 0 ] || [ "$3" = may ] || _s_over
@@ -182,8 +188,8 @@ _s_write() {
   _s_new="$_s_home/.sloth-new"
   [ -d "$_s_home/" ] || ( umask 022; mkdir -p -- "$_s_home" ) || return
   if [ -e "$_s_new" ] || [ -L "$_s_new" ]; then rm -f -- "$_s_new" || return; fi
-  _s_fill "$4" "$5" && _s_own "$3" && chmod "$2" "$_s_new" &&
-    { [ -z "$6" ] || : >"$_s_home/$6"; } && mv -fT -- "$_s_new" "$1" && return 0
+  _s_fill "$4" "$5" && _s_own "$3" && chmod "$2" "$_s_new" && sync -- "$_s_new" &&
+    { [ -z "$6" ] || : >"$_s_home/$6"; } && mv -fT -- "$_s_new" "$1" && sync -- "$_s_home/" && return 0
   _s_status=$?
   rm -f -- "$_s_new"
   return "$_s_status"

@@ -153,12 +153,12 @@ def _proxy(node: Node, cluster: Cluster) -> list[str]:
 
 
 def containerd_text(node: Node) -> str:
-    """A drop-in for containerd (config version 3) with the machine's special settings; "" if there are none."""
+    """A drop-in for containerd (config version 3) with the machine's special settings, which also flushes unpacked layers."""
     flags = node.machine.profile.containerd
-    if not flags:
-        return ""
     lines = "".join(f"  {key} = {str(bool(value)).lower()}\n" for key, value in sorted(flags.items()))
-    return f"version = 3\n\n[plugins.'io.containerd.cri.v1.runtime']\n{lines}"
+    runtime = f"\n[plugins.'io.containerd.cri.v1.runtime']\n{lines}" if lines else ""
+    # The supervisor's pulls use this service, and so does the first container of an image that the supervisor imported.
+    return f"version = 3\n\n[plugins.'io.containerd.service.v1.diff-service']\n  sync_fs = true\n{runtime}"
 
 
 def _filled(values: Mapping[str, Any]) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from shlex import quote
 from typing import Any
 
 from sloth.certificates.file import LIFETIME_DAYS
-from sloth.contracts.delivery import deliver
+from sloth.contracts.delivery import IMPORT, deliver
 from sloth.k3s_family.agents import mark_agent
 from sloth.k3s_family.config import AUTHENTICATION, config_text, containerd_text, kubelet, kubelet_text
 from sloth.k3s_family.further_config import has_secrets, read_config
@@ -133,15 +133,14 @@ def addon_images(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step
             archive = replace(image, kind="binary", path=f"{variant.data}/agent/images/{image.name}.tar")
             there = f"! [ -S {CONTAINERD} ] || {variant.containerd} images ls -q name=={quote(image.ref)} | grep -q ."
             steps += [*deliver(archive, cluster.delivery), *_round_time(archive.path)]
-            steps.append(Do(title=f"import {image.ref}", unless=there, run=f"{variant.containerd} images import {archive.path}"))
+            steps.append(Do(title=f"import {image.ref}", unless=there, run=f"{variant.containerd} {IMPORT} {archive.path}"))
     return steps
 
 
 def supervisor(node: Node, cluster: Cluster, variant: K3sVariant) -> Unit:
     """The node's unit. Creating or joining the cluster starts it first; a server restarts only while no other one does."""
     server = node.is_control_plane
-    reads = [variant.config, f"{variant.etc}/registries.yaml", _kubelet_file(variant)]
-    reads += [_containerd_file(variant)] if containerd_text(node) else []
+    reads = [variant.config, f"{variant.etc}/registries.yaml", _kubelet_file(variant), _containerd_file(variant)]
     reads += credential_provider_files(node, cluster)
     return Unit(
         name=variant.unit(server=server),
@@ -270,17 +269,15 @@ def _containerd_file(variant: K3sVariant) -> str:
 
 
 def _files(node: Node, cluster: Cluster, variant: K3sVariant, own: Mapping[str, Any]) -> list[Step]:
-    containerd = containerd_text(node)
     config = config_text(node, cluster, variant, own)
     registries = registries_text(cluster.spec, shared=read_config(cluster.spec).get("embedded-registry", False))
     steps: list[Step] = [
         file_with_logins(f"{variant.etc}/registries.yaml", registries, cluster.spec),
         Put(path=_kubelet_file(variant), content=kubelet_text(node, cluster), mode=private_mode(cluster)),
+        Put(path=_containerd_file(variant), content=containerd_text(node)),
         _cache(cluster.version, variant),
         Put(path=variant.config, content=Secret(config, known=False) if has_secrets(node, cluster.spec) else config, mode=0o600),
     ]
-    if containerd:
-        steps.insert(2, Put(path=_containerd_file(variant), content=containerd))
     if node.is_control_plane:
         restart = _restart_text(node, variant)
         authentication = authentication_text(cluster.spec, anonymous=not refuses_anonymous(cluster))

@@ -1,7 +1,7 @@
 """Steps on a node. Scripts yield them; only the engine executes them.
 
 A step's shell text is POSIX `sh`, run as root with `LC_ALL=C` and without `set -e` (so write `a && b`). A list of steps is one
-SSH round trip: they run in order and stop at the first failure.
+SSH round trip: they run in order and stop at the first failure. Their changes are on disk when the results arrive (see `FLUSH`).
 
 Write time limits for an ordinary machine. The engine multiplies `timeout` by the user's factor (`sloth.model.limits`), extends it
 while the step makes progress, and stretches the limits that the text itself gives to `curl`, `kubectl` and `etcdctl`. Other
@@ -20,6 +20,12 @@ from sloth.model.secret import Secret
 
 T = TypeVar("T")
 NO_ENV: Mapping[str, Secret] = MappingProxyType({})
+# Waits until the file systems with a node's programs and settings are on disk. A plain `sync` would also wait for the volumes of
+# pods, whose server may be gone.
+FLUSH = (
+    "sync -f $(ls -d /etc /usr/local /opt /var/lib /var/lib/sloth /var/lib/kubelet /var/lib/etcd /var/lib/rancher/*/agent"
+    " /var/lib/rancher/*/server /var/lib/rancher/*/server/db/etcd 2>/dev/null)"
+)
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)

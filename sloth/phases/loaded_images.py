@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from shlex import quote
 from typing import Any
 
-from sloth.contracts.delivery import PINNED
+from sloth.contracts.delivery import IMPORT, PINNED
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasContainerd
 from sloth.model.cluster import Cluster
@@ -18,7 +18,7 @@ from sloth.model.step import Ask, Do, Script, Step, Upload, once, run_step
 
 LABEL = "sloth.dev/loaded"  # an image label on the node; its value is the start of the archive's digest
 _FOLDER = "/var/lib/sloth/images"
-_OF_SERVICES = "localhost/sloth/"  # images that `sloth micro deploy` builds and loads
+OF_SERVICES = "localhost/sloth/"  # images that `sloth micro deploy` builds and loads
 Marks = Mapping[str, str]  # image -> the value of its label
 
 
@@ -78,7 +78,7 @@ def _name_lost(images: Sequence[str], answers: Mapping[str, Marks | None]) -> Ge
     """Warn about each of these images that no node has."""
     for image in images:
         if not any(image in marks for marks in answers.values() if marks):
-            command = "sloth micro deploy" if image.startswith(_OF_SERVICES) else f"sloth images load {quote(image)}"
+            command = "sloth micro deploy" if image.startswith(OF_SERVICES) else f"sloth images load {quote(image)}"
             yield Say(text=f"{image} was loaded into this cluster, but no node has it: {command}", warning=True)
 
 
@@ -121,7 +121,7 @@ def import_steps(ctr: str, path: str, sha256: str, names: Sequence[str]) -> list
     """
     target = f"{_FOLDER}/{mark(sha256)}.tar"
     labels = f"--label {PINNED} --label {LABEL}={mark(sha256)}"
-    run = f"{ctr} images import {labels} {target} >/dev/null && rm {target} || {{ rm -f {target}; false; }}"
+    run = f"{ctr} {IMPORT} {labels} {target} >/dev/null && rm {target} || {{ rm -f {target}; false; }}"
     return [
         Upload(path=target, source=path, sha256=sha256, mode=0o600),
         # containerd does the work, so the step shows no progress.

@@ -17,7 +17,7 @@ from typing import Any
 
 from sloth.model.facts import Facts
 from sloth.model.secret import Secret
-from sloth.model.step import NO_ENV, Do, Put, Step
+from sloth.model.step import FLUSH, NO_ENV, Do, Put, Step
 
 FOLDER = "/var/lib/sloth/stamps"
 _STAT = "stat -c '%n %s %Y %a %U:%G'"
@@ -107,7 +107,7 @@ def _plain(value: Any) -> Any:
 
 
 def with_stamp(name: str, steps: Sequence[Step], paths: Sequence[str]) -> list[Step]:
-    """Wrap the steps so that they first remove the old stamp and then write a new one.
+    """Wrap the steps so that they first remove the old stamp and write a new one when their changes are on disk.
 
     Raises ValueError for unsupported paths.
     """
@@ -117,6 +117,6 @@ def with_stamp(name: str, steps: Sequence[Step], paths: Sequence[str]) -> list[S
     stamp = f"{FOLDER}/{name}"
     stat = f" && {_STAT} {' '.join(map(quote, paths))}" if paths else ""
     begin = Do(title=f"begin {name}", run=f"rm -f {stamp}", unless=f"[ ! -e {stamp} ]")
-    write = f"{{ echo {digest(steps)}{stat}; }} >{FOLDER}/.{name} && mv -fT {FOLDER}/.{name} {stamp}"
+    write = f"{{ echo {digest(steps)}{stat}; }} >{FOLDER}/.{name} && {FLUSH} && mv -fT {FOLDER}/.{name} {stamp}"
     end = Do(title=f"stamp {name}", run=f"mkdir -p -m 0700 {FOLDER} && {write}")
     return [begin, *steps, end]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
 from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass, replace
@@ -10,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.errors import StateError
-from sloth.files.durable import explain_write_errors
+from sloth.files.durable import explain_write_errors, replace_file
 from sloth.files.folders import private
 from sloth.files.paths import cluster_dir
 from sloth.model.kept_image import KeptImage
@@ -48,7 +49,10 @@ class KeptImages:
         for image in images:
             with explain_write_errors(self._folder):
                 if not (target := self._archive(image)).is_file():
-                    shutil.copyfile(image.path, private(self._folder) / "incoming").replace(target)
+                    incoming = shutil.copyfile(image.path, private(self._folder) / "incoming")
+                    with incoming.open("rb") as stream:
+                        os.fsync(stream.fileno())
+                    incoming.replace(target)
             self._write([*_without(self.read(), image.name, image.nodes), image])
 
     def remove(self, name: str, nodes: Collection[str]) -> None:
@@ -61,9 +65,7 @@ class KeptImages:
 
     def _write(self, images: Sequence[KeptImage]) -> None:
         with explain_write_errors(self._folder):
-            fresh = self._folder / "index.new"
-            fresh.write_text(json.dumps([asdict(replace(image, path="")) for image in images]), encoding="utf-8")
-            fresh.replace(self._folder / "index.json")
+            replace_file(self._folder / "index.json", json.dumps([asdict(replace(each, path="")) for each in images]).encode())
             for unused in set(self._folder.glob("*.tar")) - {self._archive(image) for image in images}:
                 unused.unlink()
 

@@ -43,7 +43,7 @@ def receiver(step: Upload) -> str:
         f"umask 022; mkdir -p -- {folder} || exit; umask 077; t={path}.part-$$; trap 'rm -f -- \"$t\"' EXIT HUP TERM PIPE; "
         f'cat >"$t" || exit; got=$(sha256sum <"$t") || exit; [ "${{got%% *}}" = {step.sha256} ] || '
         f'{{ echo "what arrived has the digest ${{got%% *}}, not {step.sha256}" >&2; exit {_DIGEST_WRONG}; }}; '
-        f'chmod {step.mode:o} -- "$t" && mv -fT -- "$t" {path}'
+        f'chmod {step.mode:o} -- "$t" && sync -- "$t" && mv -fT -- "$t" {path} && sync -- {folder}'
     )
 
 

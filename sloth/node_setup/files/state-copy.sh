@@ -111,7 +111,7 @@ receive() {
   [ ! -e "$inventory" ] || grep -qx "made $folder" "$inventory" || echo "made $folder" >>"$inventory"
   new=$folder/.new.$$
   mkdir -p "$folder" && cat >"$new" && echo "$sum  $new" | sha256sum -c --status && sync "$new" && mv -fT "$new" "$folder/$1" &&
-    return
+    sync "$folder" && return
   rm -f "$new"
   echo unstored=yes
   return 1

@@ -325,7 +325,7 @@ HANDLERS = [
     (r"uname -s -r -m.*cat toy-probe.*", _inspect),
     (rf"\[ ! -e {STAMPS}/(\S+) \]", lambda host, match: 1 if host.has(f"{STAMPS}/{match[1]}") else 0),
     (
-        rf"mkdir -p -m 0700 {STAMPS} && \{{ echo (?P<digest>\w+)(?P<stat> && stat .*)?; \}} >{STAMPS}/\.(?P<name>\w+) && mv .*",
+        rf"mkdir -p -m 0700 {STAMPS} && \{{ echo (?P<digest>\w+)(?P<stat> && stat .*)?; \}} >{STAMPS}/\.(?P<name>\w+) && .*",
         _stamp,
     ),
     (r"! (\{ )?for tool in .*", _yes),

@@ -149,7 +149,7 @@ def test_an_image_is_fetched_imported_and_remembered(node, mirror, tool):
     assert run(step, node).returncode == 0
     assert run(step, node) is None
     calls = (node / "ctr-calls").read_text()
-    assert "-n k8s.io images import --label io.cri-containerd.pinned=pinned" in calls
+    assert "-n k8s.io images import --local --sync-fs --label io.cri-containerd.pinned=pinned" in calls
     assert sorted(os.listdir(node / "artifacts")) == ["tool.image"]
     (node / "images").write_text("")  # containerd has lost it
     assert run(step, node).returncode == 0

@@ -22,5 +22,5 @@ def test_an_archive_is_copied_and_imported_on_a_running_node(plugin):
     [upload] = [step for step in steps if isinstance(step, Upload)]
     assert (upload.path, upload.source) == (path, "/mirror/hello/v1/hello.tar")
     [step] = [step for step in steps if isinstance(step, Do) and step.title == "import x.org/hello:v1"]
-    assert step.run.endswith(f"images import {path}")
+    assert step.run.endswith(f"images import --local --sync-fs {path}")
     assert step.unless.startswith("! [ -S /run/k3s/containerd/containerd.sock ] || ")

@@ -178,9 +178,8 @@ def test_what_a_machine_needs_reaches_containerd_and_kube_proxy(plugin: Distribu
     runtime = tomllib.loads(files(plugin, of)[path])["plugins"]["io.containerd.cri.v1.runtime"]
     assert runtime == {"restrict_oom_score_adj": True, "tolerate_missing_hugetlb_controller": True}
     assert config(plugin, of)["kube-proxy-arg"] == ["conntrack-max-per-core=0", "proxy-mode=nftables"]
-    assert path not in files(plugin, cluster(plugin)) and config(plugin, cluster(plugin))["kube-proxy-arg"] == [
-        "proxy-mode=nftables"
-    ]
+    assert "cri.v1.runtime" not in files(plugin, cluster(plugin))[path]
+    assert config(plugin, cluster(plugin))["kube-proxy-arg"] == ["proxy-mode=nftables"]
 
 
 @both

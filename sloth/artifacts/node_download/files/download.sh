@@ -62,7 +62,7 @@ begin_file() {
 
 # finish_file PATH MODE
 finish_file() {
-  chmod "$2" -- "$part" && mv -fT -- "$part" "$1"
+  chmod "$2" -- "$part" && sync -- "$part" && mv -fT -- "$part" "$1"
 }
 
 # download_file PATH MODE SHA256 URL
