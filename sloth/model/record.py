@@ -160,7 +160,7 @@ class Record:
     host_values: Mapping[str, Secret] = field(default_factory=lambda: EMPTY)
     commit: str = ""  # the last one for which `sloth reconcile` changed something
     managed: Mapping[str, Any] | None = None  # sloth.managed.layout
-    loaded_images: tuple[str, ...] = ()  # names: no registry or backup has them
+    loaded_images: tuple[str, ...] = ()  # names, in the order of loading: no registry or backup has them
     imported_at: int = 0  # Unix seconds, while unchecked: sloth.cluster.imported
     is_fetched: bool = False  # this store got its first record from a node
     history: RunHistory = field(default_factory=RunHistory)
@@ -205,8 +205,8 @@ class Record:
         return replace(self, components={**kept, version: dict(components)})
 
     def with_loaded_images(self, names: Collection[str]) -> Record:
-        """Add these names."""
-        return replace(self, loaded_images=tuple(sorted({*self.loaded_images, *names})))
+        """Add these names, or move them to the end."""
+        return replace(self, loaded_images=(*(each for each in self.loaded_images if each not in names), *dict.fromkeys(names)))
 
     def without_loaded_image(self, name: str) -> Record:
         return replace(self, loaded_images=tuple(each for each in self.loaded_images if each != name))

@@ -77,7 +77,8 @@ def _change_pins(ctr: str, facts: Facts, cluster: Cluster, held: Collection[str]
     old = [image for image in images if image.ref in twins] + old
     # After a rollback, the node still has the image, so no import would pin it again.
     back = [image for image in images if RELEASED in image.labels and image.ref in wanted]
-    return [*(_label(ctr, "unpin", each.ref, RELEASED) for each in old), *(_label(ctr, "pin", each.ref, PINNED) for each in back)]
+    unpin = [label_step(ctr, "unpin", each.ref, RELEASED) for each in old]
+    return [*unpin, *(label_step(ctr, "pin", each.ref, PINNED) for each in back)]
 
 
 def _list_own_repositories(facts: Facts, cluster: Cluster, held: Collection[str]) -> set[str]:
@@ -90,7 +91,8 @@ def _list_own_repositories(facts: Facts, cluster: Cluster, held: Collection[str]
     return own - {repository for name, repository in known if name in held}
 
 
-def _label(ctr: str, verb: str, ref: str, label: str) -> Do:
+def label_step(ctr: str, verb: str, ref: str, label: str) -> Do:
+    """Return the step that labels an image if the node has it."""
     is_gone = f"! {ctr} images ls -q {quote(f'name=={ref}')} | grep -q ."
     return Do(title=f"{verb} {ref}", unless=is_gone, run=f"{ctr} images label {quote(ref)} {label} >/dev/null", hint="sloth up")
 

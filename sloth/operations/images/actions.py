@@ -23,6 +23,7 @@ from sloth.runtime.context import run_context
 from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.images.archive import archive, full_name
 from sloth.runtime.images.phases import List, Load, Remove
+from sloth.runtime.images.release import Release
 from sloth.runtime.kept_images import KeptImages
 from sloth.runtime.left_out import warn_of_left_out
 from sloth.runtime.silent_ending import name_silent
@@ -50,16 +51,25 @@ def load_images(options: Options, images: Sequence[str], nodes: Sequence[str]) -
     known_spec(options)  # what is wrong with it is said before a large image is saved
     with ExitStack() as stack:
         archives = [stack.enter_context(archive(image)) for image in dict.fromkeys(images)]
-        cluster = _run(
-            options,
-            _LOAD,
-            lambda tools: [Load(distribution=tools.distribution, archives=archives, nodes=nodes)],
-            lambda kept: kept.add([image for each in archives for image in each.to_keep(nodes)]),
-        )
-    names = list(dict.fromkeys(name for each in archives for name in each.names))
+        names = list(dict.fromkeys(name for each in archives for name in each.names))
+        released: list[str] = []
+
+        def phases(tools: Tools) -> list[Phase]:
+            load = Load(distribution=tools.distribution, archives=archives, nodes=nodes)
+            return [load, Release(tools=tools, loaded=names, released=released)]
+
+        def keep(kept: KeptImages) -> None:
+            kept.add([image for each in archives for image in each.to_keep(nodes)])
+            for name in released:
+                kept.remove(name, ())
+
+        cluster = _run(options, _LOAD, phases, keep)
     on = [name for name in nodes or (node.name for node in cluster.nodes) if cluster.answers(name)]
     data = {"cluster": cluster.spec.name, "images": names, "nodes": on}
     lines = [f"{', '.join(names)}: on {', '.join(on)}", "use it in an `app`, or in pods with imagePullPolicy: IfNotPresent"]
+    if released:
+        data["released"] = released
+        lines.append(f"released, because no pod or revision needs them: {', '.join(released)}")
     return _name_left_out(Outcome("ImagesLoaded", data=data, text="\n".join(lines)), cluster, nodes)
 
 

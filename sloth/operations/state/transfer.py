@@ -42,7 +42,8 @@ def gather_export(options: Options, record: Record, *, is_current: bool) -> Expo
     if is_current:
         stacks = read_engine_state(record.cluster, root, state_address(options, record.cluster))
         with suppress(StateError):  # images that an earlier release has loaded are not in the record
-            record = record.with_loaded_images([image.name for image in KeptImages(root, record.cluster).read()])
+            kept = [image.name for image in KeptImages(root, record.cluster).read()]
+            record = record.with_loaded_images(kept).with_loaded_images(record.loaded_images)
     needs = list_needs(record, found)
     if record.engine_key and not stacks and (record.managed or any(map(record.placements, record.providers))):
         needs += ("Pulumi's state, which was not found for this revision",)

@@ -38,7 +38,7 @@ class Load:
             self._refuse_others(archive, {node.name: cluster.architecture(node.name) for node in nodes})
         cluster, _ = yield from _on_each(cluster, self.title, {node.name: self._script() for node in nodes})
         images = [name for archive in self.archives for name in archive.names]
-        if not self.is_temporary and not set(images) <= set(cluster.record.loaded_images):
+        if not self.is_temporary and cluster.record.with_loaded_images(images) != cluster.record:
             cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: record.with_loaded_images(images))))
         return (yield from note_images(cluster, images, self.nodes, missed.LOAD))
 

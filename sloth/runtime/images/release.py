@@ -1,0 +1,91 @@
+"""Releases the loaded images that newer tags have replaced, so that deploys without a registry do not fill the disks."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
+
+from sloth.contracts.delivery import RELEASED
+from sloth.errors import ConnectError, CredentialsError, KubernetesError, ManyErrors
+from sloth.model.cluster import Cluster
+from sloth.model.phase import PhaseRun, Say, UpdateRecord
+from sloth.model.record import Record
+from sloth.model.step import once
+from sloth.node_setup.image_pins import strip_tag
+from sloth.phases.loaded_images import LABEL, OF_SERVICES
+from sloth.phases.server import api_order
+from sloth.phases.silence import ask_answering
+from sloth.phases.tools import Tools
+from sloth.phases.unpin_images import label_step
+from sloth.runtime.images.phases import ctr_of
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+NEWEST_TAGS = 3  # of each repository; they may not have been deployed yet
+_WORKLOADS = "pods replicasets deployments statefulsets daemonsets controllerrevisions replicationcontrollers jobs cronjobs"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Release:
+    """Unpin the replaced images that nothing names, and forget them. The kubelet deletes them when it needs the space."""
+
+    tools: Tools
+    loaded: Collection[str]  # by this command
+    released: list[str] = field(default_factory=list)
+    title: str = "Release old images"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        """Release nothing while a node is unreachable, or while it is unknown what the cluster needs."""
+        old = [name for name in _list_replaced(cluster.record.loaded_images) if name not in self.loaded]
+        if not old or cluster.silent:
+            return cluster
+        try:
+            texts = yield api_order("list used images", None, cluster, lambda client, _: list(self._read(client)), changes=False)
+        except (ConnectError, CredentialsError, KubernetesError, ManyErrors) as error:
+            yield Say(text=f"no older image is released: {error}", warning=True)
+            return cluster
+        unused = [name for name in old if not _is_named(name, [repr(cluster.spec.addons), *texts])]
+        if not unused:
+            return cluster
+        # Without its label, the image counts as not loaded, so that loading it again pins it.
+        steps = [label_step(ctr_of(self.tools.distribution), "unpin", name, f"{RELEASED} {LABEL}=") for name in unused]
+        cluster, _ = yield from ask_answering(cluster, self.title, {node.name: once(list(steps)) for node in cluster.nodes})
+        if cluster.silent:  # the next load tries again
+            return cluster
+
+        def forget(record: Record) -> Record:
+            return replace(record, loaded_images=tuple(name for name in record.loaded_images if name not in unused))
+
+        self.released.extend(unused)
+        return replace(cluster, record=(yield UpdateRecord(change=forget)))
+
+    def _read(self, client: Client) -> Iterator[str]:
+        """Yield the text of everything that can start a pod, now or after a rollback."""
+        from sloth.applications.journal import JOURNAL_LABEL
+        from sloth.kube.applying.history import FIRST_PARTS, public_objects
+        from sloth.kube.applying.plan import ApplySet
+
+        for kind in _WORKLOADS.split():
+            yield json.dumps([item.get("spec") or item.get("data") for item in client.list(kind, "*")])
+        yield json.dumps([item.get("data") for item in client.list("configmaps", "*", labels=JOURNAL_LABEL)])
+        firsts = [item["metadata"] for item in client.list("configmaps", "*", labels=FIRST_PARTS)]
+        for name, namespace in {(meta["name"].rpartition(".apply-")[0], meta["namespace"]) for meta in firsts}:
+            for revision in client.manifests.history(name, namespace):
+                yield json.dumps(public_objects(revision, ApplySet(name, namespace), self.tools.seal))
+
+
+def _list_replaced(names: Sequence[str]) -> list[str]:
+    """`names` are in the order of loading. A pod may name `latest` without its tag, and `sloth micro` removes its own images."""
+    tagged = [name for name in names if "@" not in name and not name.endswith(":latest") and not name.startswith(OF_SERVICES)]
+    repositories = list(map(strip_tag, tagged))
+    return [name for at, name in enumerate(tagged) if repositories[at + 1 :].count(repositories[at]) >= NEWEST_TAGS]
+
+
+def _is_named(image: str, texts: Sequence[str]) -> bool:
+    """Search for the shortest spelling anywhere, because an operator's pod may name an image in a variable."""
+    pattern = re.compile(rf"{re.escape(image.rpartition('/')[2])}(?![\w.-])")
+    return any(map(pattern.search, texts))
