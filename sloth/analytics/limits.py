@@ -20,20 +20,22 @@ _KUBELET = {
 
 
 def list_thresholds(kubelet: Mapping[str, Any], version: str) -> list[tuple[str, str]]:
-    """Signals with what must stay free. `version` is the kubelet's. One hard threshold in the settings ends all defaults."""
-    own, is_k3s = kubelet.get("evictionHard") or {}, "+k3s" in version or "+rke2" in version
-    defaults = K3S_EVICTION if is_k3s else _KUBELET if not own or kubelet.get("mergeDefaultEvictionSettings") else {}
+    """Signals with what must stay free. `version` is the kubelet's, which merges sloth's drop-in into its defaults."""
+    own, defaults = kubelet.get("evictionHard") or {}, K3S_EVICTION if "+k3s" in version or "+rke2" in version else _KUBELET
     return [(name, str(each)) for some in ({**defaults, **own}, kubelet.get("evictionSoft") or {}) for name, each in some.items()]
 
 
 def find_limit(key: str, node: NodeHistory, thresholds: list[tuple[str, str]]) -> float:
     """Of `memory`, `disk:MOUNT` or `inodes:MOUNT`."""
     (kind, _, mount), total = key.partition(":"), node.series[key].total
-    roles = [role for role, where in (("nodefs", node.nodefs), ("imagefs", node.imagefs)) if where == mount]
-    signals = (
-        ["memory.available"] if kind == "memory" else [f"{x}.{'available' if kind == 'disk' else 'inodesFree'}" for x in roles]
-    )
+    signals = ["memory.available"] if kind == "memory" else list_signals(kind, mount, node.nodefs, node.imagefs)
     return total - find_reserve(total, signals, thresholds)
+
+
+def list_signals(kind: str, mount: str, nodefs: str, imagefs: str) -> list[str]:
+    """List the signals by which the kubelet watches the `disk` or `inodes` of a mount."""
+    roles = [role for role, where in (("nodefs", nodefs), ("imagefs", imagefs)) if where == mount]
+    return [f"{role}.{'available' if kind == 'disk' else 'inodesFree'}" for role in roles]
 
 
 def find_reserve(total: float, signals: Collection[str], thresholds: list[tuple[str, str]]) -> float:

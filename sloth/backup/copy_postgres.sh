@@ -11,7 +11,7 @@ token=$2
 [ ! -e "$PGDATA/sloth-superuser" ] || PGUSER=$(cat "$PGDATA/sloth-superuser") # the pod may be older than its data
 export PGUSER PGOPTIONS='-c idle_session_timeout=0 -c search_path=pg_catalog' # in PostgreSQL 14, everybody may write to `public`
 copy=$volume/.sloth-backup-$token
-reserve=15 # percent of the disk; with less, the kubelet evicts pods
+reserve=15 # percent of the disk, or of 100 GiB if it is larger; with less, a kubelet may evict pods
 patience=1800 # seconds for the node to open the pipe
 
 measure_kib() { df -k --output="$1" "$volume" | tail -n 1 | tr -d ' '; }
@@ -40,7 +40,8 @@ delete_abandoned() {
 # The server keeps its log for the slot until the base backup has read it at its end. The slot ends with psql's session.
 # The pipe stays open until the file `complete` exists.
 offer() {
-  floor=$(($(measure_kib size) * reserve / 100))
+  floor=$(measure_kib size)
+  floor=$(((floor < 104857600 ? floor : 104857600) * reserve / 100))
   half=$(($(measure_kib avail) / 2))
   floor=$((floor < half ? floor : half))
   backup='pg_basebackup -D - --format=tar --wal-method=fetch --checkpoint=fast --no-manifest --no-password'

@@ -7,16 +7,19 @@ set -u
 umask 077
 export LC_ALL=C PATH=/usr/local/bin:/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin
 to=/var/lib/sloth/backup/stored
-eviction_percent=@PERCENT@ eviction_kib=@KIB@
+eviction_percent=@PERCENT@ eviction_kib=@KIB@ # of the spec
+default_percent=@DEFAULT@ large_kib=@LARGE@ # this share and the margins count only so much of a disk
 mkdir -p "$to" || exit 1
 
 # PERCENT: prints the KiB that can be written before the disk is so many percent from the kubelet's threshold.
 measure_margin() {
-  df -Pk "$to" | awk -v percent="$eviction_percent" -v kib="$eviction_kib" -v margin="$1" \
-    'NR == 2 { limit = $2 * percent / 100; printf "%.0f\n", $4 - (kib > limit ? kib : limit) - $2 * margin / 100 }'
+  df -Pk "$to" | awk -v percent="$eviction_percent" -v kib="$eviction_kib" -v margin="$1" -v least="$default_percent" -v large="$large_kib" '
+    function max(a, b) { return a > b ? a : b }
+    NR == 2 { one = ($2 < large ? $2 : large) / 100; printf "%.0f\n", $4 - max(max(kib, $2 * percent / 100), least * one) - margin * one }'
 }
+# PERCENT: the same, within the backups' share of the disk.
 measure_room() {
-  share=$(($(df -Pk "$to" | awk 'NR == 2 {print $2}') / 5 - $(du -sk "$to" | cut -f1))) margin=$(measure_margin 5)
+  share=$(($(df -Pk "$to" | awk 'NR == 2 {print $2}') / 5 - $(du -sk "$to" | cut -f1))) margin=$(measure_margin "$1")
   echo $((share < margin ? share : margin))
 }
 list_files() { find "$to" -name '*-????????T??????Z.*' -printf '%f %k\n'; }
@@ -48,8 +51,8 @@ case ${1-} in
 --prepare)
   largest=$(list_files | awk '{ sub(/[.].*/, "", $1); sum[$1] += $2; if (sum[$1] > most) most = sum[$1] } END { print most + 0 }')
   best=$(find_best) || exit 1
-  for name in $(list_others "$best"); do
-    [ "$(measure_room)" -ge $((largest + largest / 4 + $2)) ] || delete_backup "$name"
+  for name in $(list_others "$best"); do # old backups must not cause the warning of `sloth health`
+    [ "$(measure_room 10)" -ge $((largest + largest / 4 + $2)) ] || delete_backup "$name"
   done
   [ "$(measure_margin 5)" -ge "$2" ] || { echo 'backup: the disk is too full for a backup; set spec.backup.to' >&2; exit 1; }
   ;;
@@ -67,7 +70,7 @@ case ${1-} in
 --stream)
   trap 'rm -f "$part"' EXIT
   trap 'exit 1' HUP INT TERM
-  part=$to/$2.part limit=$(($(measure_room) * 1024))
+  part=$to/$2.part limit=$(($(measure_room 5) * 1024))
   head -c $((limit > 0 ? limit : 1)) >"$part" && sync "$part" || exit 1
   [ -s "$part" ] || exit 0
   [ "$(stat -c %s "$part")" -lt "$limit" ] || { echo "backup: no room for $2 on the control plane; set spec.backup.to" >&2; exit 1; }

@@ -74,7 +74,8 @@ begin_pause() {
 
 # A disk that has less than the reserve still lends a twentieth of its free space, which is enough for a small database.
 measure_room_kib() {
-  df -Pk "${SCRATCH%/*}" | awk -v reserve="$RESERVE" 'NR == 2 { room = $4 - $2 * reserve / 100; printf "%.0f\n", (room > $4 / 20 ? room : $4 / 20) }'
+  df -Pk "${SCRATCH%/*}" | awk -v reserve="$RESERVE" 'NR == 2 { room = $4 - ($2 < 104857600 ? $2 : 104857600) * reserve / 100
+    printf "%.0f\n", (room > $4 / 20 ? room : $4 / 20) }'
 }
 
 # FUNCTION NICENESS: runs that step of pack_volume.sh for each volume that is still being packed.

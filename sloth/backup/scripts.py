@@ -19,7 +19,7 @@ from shlex import quote, split
 
 from sloth.backup.names import MARK
 from sloth.backup.timer import OWN, SEND
-from sloth.model.host_needs import K3S_EVICTION, needs_of
+from sloth.model.host_needs import EVICTION_PERCENT, LARGE_DISK
 from sloth.model.secret import Secret
 from sloth.model.spec import BackupSpec, ClusterSpec
 from sloth.node_setup.state_copy import FOLDER as STATE_COPY
@@ -40,7 +40,6 @@ JOB = f"{RUN}/manual"  # the settings and the log of the last manual backup with
 CERTIFICATE = f"{OWN}/certificate.pem"
 SIGNING_KEY = f"{OWN}/sign.pem"
 REPLACED_IN_ETCD = "/sloth/replaced-backup-keys/"  # and a fingerprint
-_EVICTION_PERCENT = 15.0  # the kubelet's default for `imagefs.available`, which is higher than that for `nodefs.available`
 _PLACE = re.compile(r"@([A-Z0-9]+)@")
 
 
@@ -96,8 +95,7 @@ def send_to_control_plane(spec: ClusterSpec) -> str:
     """Script that keeps backups on a node's own disk, above the highest threshold at which a kubelet evicts pods."""
     from sloth.kube.workloads.quantity import quantity  # the package is slow to import
 
-    is_k3s = needs_of(spec.kubernetes.distribution).lacks_memory_eviction
-    percent, size = float(K3S_EVICTION["imagefs.available"].removesuffix("%")) if is_k3s else _EVICTION_PERCENT, 0.0
+    percent = size = 0.0
     for kubelet in (spec.kubernetes.kubelet, *(pool.kubelet for pool in spec.pools if pool.role == "control-plane")):
         for kind, signal in product(("evictionHard", "evictionSoft"), ("nodefs.available", "imagefs.available")):
             value = str((kubelet.get(kind) or {}).get(signal, "0%"))
@@ -105,7 +103,8 @@ def send_to_control_plane(spec: ClusterSpec) -> str:
                 size = max(size, float(quantity(value)))
             elif value != "100%":  # which turns the threshold off
                 percent = max(percent, float(value.removesuffix("%")))
-    return fill("on_control_plane.sh", PERCENT=f"{percent:g}", KIB=f"{size / 1024:.0f}")
+    defaults = {"DEFAULT": str(EVICTION_PERCENT), "LARGE": str(LARGE_DISK * 1024)}
+    return fill("on_control_plane.sh", PERCENT=f"{percent:g}", KIB=f"{size / 1024:.0f}", **defaults)
 
 
 def send_to_s3(url: str, *, proxy: bool = False) -> str:

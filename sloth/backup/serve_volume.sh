@@ -25,7 +25,7 @@ own=${0%/*}
 stages=/var/lib/sloth/backup/staged
 lists=/var/lib/sloth/backup/lists
 unit=sloth-backup-volumes.service
-reserve=20 # percent of a disk that stay free; the kubelet evicts pods below 15
+reserve=20 # percent of a disk that stay free, of at most 100 GiB; a kubelet evicts pods below 5 to 15
 max_companion_gib=50 # of a volume that is staged for the pause of another
 finish() { printf '%-512.512s' "sloth-end $*"; exit 0; }
 refuse() { finish 1 - "$1"; }
@@ -115,7 +115,7 @@ send() {
   finish "$status" "$digest" "$said" "$crc" "$reason"
 }
 
-measure_spare_kib() { df -Pk "$1" | awk -v reserve="$reserve" 'NR == 2 {printf "%.0f\n", $4 - $2 * reserve / 100}'; }
+measure_spare_kib() { df -Pk "$1" | awk -v reserve="$reserve" 'NR == 2 {printf "%.0f\n", $4 - ($2 < 104857600 ? $2 : 104857600) * reserve / 100}'; }
 
 stage() {
   home=$stages

@@ -15,18 +15,15 @@ from sloth.health.finding import UP, critical, healthy, unknown, warning
 from sloth.health.nodes import known_to_kubernetes
 from sloth.health.view import View
 from sloth.model.finding import Finding
-from sloth.model.host_needs import MIN_FREE_DISK, SPARE_DISK
+from sloth.model.host_needs import EVICTION_PERCENT, LARGE_DISK, MIN_FREE_DISK, SPARE_DISK
 from sloth.model.host_setup import is_unfinished
 
-# The kubelet evicts pods below 10 % of nodefs and deletes images below 15 % (kubernetes.io, "Node-pressure Eviction").
-DISK_WARNING = 15  # percent free
-DISK_CRITICAL = 5
-INODES_WARNING = 10  # the kubelet evicts below 5 % of inodes
-INODES_CRITICAL = 3
+_MARGINS = {"disk": 10, "inodes": 5}  # percent between the warning and the eviction
 CLOCK_WARNING = 5.0  # seconds; less cannot be told from a slow answer
 CLOCK_CRITICAL = 30.0
 # Prints `disk.MOUNT=SIZE FREE` (MiB) and `inodes.MOUNT=ALL FREE` for each file system that holds something of the cluster,
 # and for a separate /boot `boot_space=FREE KERNEL INITRAMFS` (KiB) with the largest of each.
+# `evictionHard.SIGNAL` and `evictionSoft.SIGNAL` come from the kubelet's file, because the spec may not have been applied yet.
 PROBE = r"""set -- / /var
 for path in /var/lib/*containerd /var/lib/etcd /var/lib/kubelet /var/lib/rancher /opt/local-path-provisioner \
   /var/lib/rancher/*/agent/containerd /var/lib/rancher/*/server/db/etcd /var/lib/rancher/*/storage \
@@ -38,12 +35,15 @@ df -Pk "$@" 2>/dev/null | {
   while read -r _ size _ free _ mount; do echo "disk.$mount=$((size / 1024)) $((free / 1024))"; done
 } | sort -u
 df -Pi "$@" 2>/dev/null | { read -r _; while read -r _ all _ free _ mount; do echo "inodes.$mount=$all $free"; done; } | sort -u
+cat /etc/sloth/kubelet.d/10-sloth.conf /var/lib/rancher/*/agent/etc/kubelet.conf.d/10-sloth.conf 2>/dev/null |
+  awk '{ gsub(/[:"\047]/, "") } /^[^ ]/ { field = $1 } /^ / && field ~ /^eviction(Hard|Soft)$/ { print field "." $1 "=" $2 }'
 if mountpoint -q /boot; then
   largest() { { echo 0; du -k "$@" 2>/dev/null; } | cut -f1 | sort -n | tail -n 1; }
   echo "boot_space=$(df -Pk /boot | awk 'NR == 2 {print $4}') $(largest /boot/vmlinu[xz]-*) $(largest /boot/initrd.img-*)"
 fi
 """
 EXAMPLE = {"disk./": "100000 90000", "inodes./": "100000 90000"}
+EXAMPLE |= {"evictionHard.nodefs.available": "5%", "evictionHard.imagefs.available": "5%"}
 
 
 def disks(view: View) -> Iterator[Finding]:
@@ -82,18 +82,26 @@ def _check_boot(view: View, name: str) -> Iterator[Finding]:
 
 
 def _shares(view: View, name: str, kind: str, word: str) -> Iterator[Finding]:
-    low, lowest = (DISK_WARNING, DISK_CRITICAL) if kind == "disk" else (INODES_WARNING, INODES_CRITICAL)
+    from sloth.analytics.limits import find_reserve, list_signals, list_thresholds  # `up` imports this module, but needs no limit
+
+    fact, unit = view.fact(name), 2**20 if kind == "disk" else 1
+    kubelet = {field: fact.below(f"{field}.") for field in ("evictionHard", "evictionSoft")}
+    thresholds = list_thresholds(kubelet, fact.get("kube.version") or view.version)
+    watched = [fact.get(f"fs.{role}").partition(" ")[2] or "/" for role in ("nodefs", "imagefs")]
     hint = f"sloth ssh {name} -- {'df -h' if kind == 'disk' else 'df -i'}"
-    for key, value in sorted(view.fact(name).values.items()):
+    for key, value in sorted(fact.values.items()):
         numbers = value.split()
         if not key.startswith(f"{kind}.") or len(numbers) != 2 or not all(map(str.isdigit, numbers)) or numbers[0] == "0":
             continue
-        percent = 100 * int(numbers[1]) // int(numbers[0])
-        text = f"{percent} % of the {word} of {key.removeprefix(f'{kind}.')} {'is' if word == 'space' else 'are'} free"
-        if percent < lowest:
-            yield critical("disk", name, text, hint, code=f"{kind}-full")
-        elif percent < low:
-            yield warning("disk", name, text, hint, code=f"{kind}-full")
+        (total, free), mount = map(int, numbers), key.removeprefix(f"{kind}.")
+        percent = (min(total, LARGE_DISK) if kind == "disk" else total) / 100
+        eviction = find_reserve(total * unit, list_signals(kind, mount, *watched), thresholds) / unit
+        lowest = eviction or EVICTION_PERCENT * percent
+        if free < lowest + _MARGINS[kind] * percent:
+            text = f"{100 * free // total} % of the {word} of {mount} {'is' if word == 'space' else 'are'} free"
+            if kind == "disk":
+                text += f" ({free / 1024:.1f} GiB)" + (f"; pods are evicted below {eviction / 1024:.1f} GiB" if eviction else "")
+            yield (critical if free <= lowest else warning)("disk", name, text, hint, code=f"{kind}-full")
 
 
 def clocks(view: View) -> Iterator[Finding]:

@@ -15,6 +15,9 @@ SUPPORTED_SYSTEMS = "Debian 12 or Ubuntu 22.04, or newer"
 MIN_FREE_DISK = 2048  # MiB for images, container layers and logs
 SPARE_DISK = 1024  # MiB that must be left after programs and images have arrived
 UNPACKED_RATIO = 2.5  # an estimate of a released image's size on the disk, for each byte that is downloaded
+# Shares of free space count at most this many MiB of a disk, so that a large disk is not full while tens of GiB are free.
+LARGE_DISK = 100 * 1024
+EVICTION_PERCENT = 5  # of that size
 # All of `evictionHard` in k3s, pkg/daemons/agent/agent.go; RKE2 runs the same code.
 K3S_EVICTION: Mapping[str, str] = {"nodefs.available": "5%", "imagefs.available": "5%"}
 

@@ -1,4 +1,4 @@
-"""The kubelet's defaults that let a node survive a greedy pod and a plain `reboot`."""
+"""The kubelet's defaults that let a node survive a greedy pod, a filling disk and a plain `reboot`."""
 
 from __future__ import annotations
 
@@ -6,7 +6,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth.model.cluster import Cluster
-from sloth.model.host_needs import K3S_EVICTION, needs_of
+from sloth.model.facts import Facts
+from sloth.model.host_needs import EVICTION_PERCENT, LARGE_DISK, needs_of
 from sloth.model.node import Node
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, Role
@@ -20,7 +21,9 @@ LOGIND_TEXT = "# Kubelet logind override\n[Login]\nInhibitDelayMaxSec=30\n"
 # MiB. In steps, because each kernel reports a slightly different size, and another reserve would restart the kubelet.
 _STEPS = (96, 192, 384, 512, 768, 1024, 1536)
 _WORKER = 384  # MiB
-_EVICTION = {**K3S_EVICTION, "memory.available": "100Mi"}  # the kubelet's own default for memory
+_EVICTION = {"memory.available": "100Mi"}  # the kubelet's own default
+# The kubelet's 85 and 80 would let unused images cause the warning of `sloth health`.
+_IMAGE_COLLECTION = {"imageGCHighThresholdPercent": 80, "imageGCLowThresholdPercent": 75}
 
 
 def has_reserve(node: Node, cluster: Cluster) -> bool:
@@ -46,6 +49,19 @@ def choose_reserve(spec: ClusterSpec, role: Role, memory: int, given: Mapping[st
 def choose_eviction(record: Record, given: Mapping[str, Any]) -> dict[str, Any]:
     """Return `evictionHard` for K3s and RKE2, unless the `given` settings have `reservedMemory`, whose sum includes it."""
     return {"evictionHard": _EVICTION} if record.evicts_for_memory and not given.get("reservedMemory") else {}
+
+
+def choose_disk_limits(facts: Facts, given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return when the kubelet deletes unused images, unless the `given` settings decide on it, and when it evicts pods."""
+    limits: dict[str, Any] = {} if _IMAGE_COLLECTION.keys() & given.keys() else dict(_IMAGE_COLLECTION)
+    for role in ("nodefs", "imagefs"):
+        signal, size = f"{role}.available", facts.get(f"fs.{role}").partition(" ")[0]
+        is_large = size.isdecimal() and int(size) > LARGE_DISK
+        least = f"{LARGE_DISK * EVICTION_PERCENT // 100}Mi" if is_large else f"{EVICTION_PERCENT}%"
+        limits.setdefault("evictionHard", {})[signal] = least
+        if is_large:  # K3s and RKE2 would evict until another 10 % are free
+            limits.setdefault("evictionMinimumReclaim", {})[signal] = "1Gi"
+    return limits
 
 
 def choose_shutdown(given: Mapping[str, Any]) -> Mapping[str, str]:

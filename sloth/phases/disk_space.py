@@ -20,13 +20,21 @@ _IMPORT_FOLDER = "/agent/images/"  # K3s and RKE2 keep their image archives in t
 
 
 def disk_question(cluster: Cluster) -> str:
-    """Return a shell script that prints the node's delivered images and, if containerd's directory exists, its free space."""
+    """Return a shell script that prints the node's delivered images and, if containerd's directory exists, its free space.
+
+    `fs.nodefs` and `fs.imagefs` are the MiB and the mount of the file systems that the kubelet and containerd use or will use.
+    """
     needs = needs_of(cluster.spec.kubernetes.distribution)
     folders = " ".join(dict.fromkeys([needs.image_folder_beside_docker, needs.image_folder]))
     return (
         f"echo delivered= {FOLDER}/*.image /var/lib/rancher/*{_IMPORT_FOLDER}*\n"
         f'for folder in {folders}; do [ -d "$folder" ] || continue\n'
         '  echo "image_disk=$(stat -f -c \'%a %S\' "$folder" 2>/dev/null)"; break\n'
+        "done\n"
+        'for pair in nodefs=/var/lib/kubelet "imagefs=$folder"; do\n'
+        '  folder=${pair#*=}; until [ -d "$folder/" ]; do folder=${folder%/*}; done\n'
+        '  df -Pk "$folder/" 2>/dev/null |\n'
+        '    { read -r _ && read -r _ size _ _ _ mount && echo "fs.${pair%%=*}=$((size / 1024)) $mount"; }\n'
         "done\n"
     )
 

@@ -48,7 +48,7 @@ begin() {
   reload
 }
 
-# The log may take a quarter of the claim's size, and half of the room above the 15 % at which the kubelet evicts pods.
+# The log may take a quarter of the claim's size, and half of the room above 15 % or 15 GiB, where a kubelet may evict pods.
 # On a disk that is fuller, it gets a tenth of the room, up to 128 MiB.
 has_room() {
   df -Pk "$log" | {
@@ -56,7 +56,7 @@ has_room() {
     used=$(du -sk "$log" 2>/dev/null | cut -f1)
     room=$((free + used))
     [ "$used" -le "$(cat "$log/limit")" ] || exit 1
-    [ "$used" -le $(((room - size * 15 / 100) / 2)) ] || [ "$used" -le $((room < 1310720 ? room / 10 : 131072)) ]
+    [ "$used" -le $(((room - (size < 104857600 ? size : 104857600) * 15 / 100) / 2)) ] || [ "$used" -le $((room < 1310720 ? room / 10 : 131072)) ]
   }
 }
 

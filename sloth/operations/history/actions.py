@@ -8,11 +8,12 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth import registry
-from sloth.analytics.history import SPAN, History, parse_histories
+from sloth.analytics.history import SPAN, History, NodeHistory, parse_histories
 from sloth.analytics.samples import Samples, Selection
 from sloth.errors import SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
+from sloth.model.facts import Facts
 from sloth.model.options import Options
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, Result, run_step
@@ -56,8 +57,16 @@ def read_history(options: Options, seconds: int = SPAN) -> Kept:
     unread = {lease.name: "its machine is not running" for lease in cluster.record.leases if lease.name not in phase.answers}
     unread |= {name: x.summary if isinstance(x, SlothError) else str(x) for name, x in phase.answers.items() if name not in texts}
     pools = {pool.name for pool in cluster.spec.pools}
+    history = parse_histories(texts, time.time())
+    cluster = replace(cluster, facts={name: _describe_disks(node) for name, node in history.nodes.items()})
     kubelets = {node.name: kubelet_settings(node, cluster, {}) for node in cluster.nodes if node.lease.pool in pools}
-    return Kept(parse_histories(texts, time.time()), unread, kubelets)
+    return Kept(history, unread, kubelets)
+
+
+def _describe_disks(node: NodeHistory) -> Facts:
+    """Return the sizes on which the kubelet's thresholds depend, as the inspection would report them."""
+    disks = {"fs.nodefs": node.series.get(f"disk:{node.nodefs}"), "fs.imagefs": node.series.get(f"disk:{node.imagefs}")}
+    return Facts(values={key: f"{disk.total / 2**20:.0f}" for key, disk in disks.items() if disk})
 
 
 def read_samples(options: Options, selection: Selection) -> Samples | None:

@@ -118,6 +118,7 @@ def _answer(machine: Machine, now: float, record: DemoRecord) -> dict[str, str]:
         "memory": str(machine.memory_gib * 1024),
         "disk_free": str(free),
         "disk./": f"{DISK} {free}",
+        **{f"evictionHard.{role}.available": "5%" for role in ("nodefs", "imagefs")},
         "kube.state": "joined",
         "kube.version": record.running,
         "mesh.public_key": machine.name,

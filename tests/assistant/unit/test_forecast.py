@@ -112,9 +112,8 @@ def test_growth_in_steps_is_growth():
         ({}, "v1.36.0", "inodes:/", 950),
         ({}, "v1.36.0", "disk:/data", 1000),
         ({}, "v1.36.0+k3s1", "disk:/", 950),
-        ({"evictionHard": {"nodefs.available": "30"}}, "v1.36.0", "disk:/", 970),
-        ({"evictionHard": {"memory.available": "1"}}, "v1.36.0", "disk:/", 1000),
-        ({"evictionHard": {"memory.available": "1"}, "mergeDefaultEvictionSettings": True}, "v1.36.0", "disk:/", 850),
+        ({"evictionHard": {"nodefs.available": "30", "imagefs.available": "20"}}, "v1.36.0", "disk:/", 970),
+        ({"evictionHard": {"memory.available": "1"}}, "v1.36.0", "disk:/", 850),
         ({"evictionSoft": {"nodefs.available": "20%"}}, "v1.36.0", "disk:/", 800),
     ],
 )

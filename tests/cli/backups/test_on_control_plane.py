@@ -126,7 +126,7 @@ def test_backups_stay_within_a_fifth_of_the_disk_and_a_volume_that_does_not_fit_
 
 
 def test_no_backup_is_made_on_a_nearly_full_disk(shop, stored):
-    set_disk(shop, DISK // 5)
+    set_disk(shop, DISK // 10)
     done = shop.fire_timer()
     assert not done.ok and "too full" in done.err and list_stored(stored) == []
 
@@ -141,7 +141,7 @@ def test_backups_are_deleted_oldest_first_before_the_kubelet_would_evict(shop, s
         return list_stored(stored)
 
     used = int(shop.shell("cp-1", f"du -sk {STORED} | cut -f1").out)
-    limit = DISK * 18 // 100
+    limit = DISK * 8 // 100
     assert watch(limit + used) == names
     assert watch(limit + used - 1) == names[1:]
     assert watch(limit) == names[-1:]  # too small to matter
@@ -176,7 +176,7 @@ def test_the_last_backup_stays_on_a_full_disk_only_if_deleting_it_would_not_help
     store(stored, 1, 10)
     last = store(stored, 2, kib)
     shop.add_program("sleep", "exit 1")
-    set_disk(shop, 1_600, total=10_000)
+    set_disk(shop, 600, total=10_000)
     assert shop.shell("cp-1", f"sh {OWN}/room --watch").ok
     assert list_stored(stored) == [last] * stays
 
@@ -188,5 +188,12 @@ def test_limits_follow_the_eviction_thresholds_of_the_spec(world):
         "evictionSoft": {"nodefs.available": "2Gi"},
     }
     script = send_to_control_plane(replace(spec, kubernetes=replace(spec.kubernetes, kubelet=kubelet)))
-    assert "eviction_percent=30 eviction_kib=2097152\n" in script
-    assert "eviction_percent=5 " in send_to_control_plane(replace(spec, kubernetes=replace(spec.kubernetes, distribution="k3s")))
+    assert "eviction_percent=30 eviction_kib=2097152 " in script
+
+
+@pytest.mark.parametrize(("free", "fits", "stays"), [(16, True, True), (14, True, False), (9, False, False)])
+def test_large_disk_has_room_down_to_10_gib_and_old_backups_cause_no_warning(shop, stored, free, fits, stays):
+    names = [store(stored, 1, 1), store(stored, 2, 1)]
+    set_disk(shop, free << 20, total=2000 << 20)
+    assert shop.shell("cp-1", f"sh {OWN}/room --prepare 100").ok == fits
+    assert list_stored(stored) == names[not stays :]

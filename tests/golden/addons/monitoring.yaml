@@ -1125,7 +1125,7 @@ spec:
       labels:
         app: prometheus
       annotations:
-        sloth.dev/config: 63baa25c99123415
+        sloth.dev/config: e7dd37fe7a5b0a6f
     spec:
       serviceAccountName: prometheus
       enableServiceLinks: false
@@ -1252,7 +1252,7 @@ data:
             annotations: {summary: "{{ $labels.node }} is not Ready", next: "sloth health"}
           - alert: NodeDiskFillsUp
             expr: |
-              node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.1
+              (node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.15 and node_filesystem_avail_bytes < 15 * 2^30)
               or (
                 node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.3
                 and predict_linear(node_filesystem_avail_bytes[6h], 24 * 3600) < 0

@@ -270,8 +270,9 @@ def test_the_question_reads_only_and_asks_workers_for_less():
         ({"disk_free": "1900"}, [("warning", "only 1900 MiB free on /var")]),
         ({"disk_free": "1000"}, [("critical", "only 1000 MiB free on /var")]),
         ({"disk_free": None}, [("unknown", "cannot read the free space of /var")]),
-        ({"disk./": "100000 14000"}, [("warning", "14 % of the space of / is free")]),
-        ({"disk./": "100000 4000"}, [("critical", "4 % of the space of / is free")]),
+        ({"disk./": "102400 14336"}, [("warning", "14 % of the space of / is free (14.0 GiB); pods are evicted below 5.0 GiB")]),
+        ({"disk./var/lib/etcd": "102400 4096"}, [("critical", "4 % of the space of /var/lib/etcd is free (4.0 GiB)")]),
+        ({"inodes./": "1000 40"}, [("critical", "4 % of the inodes of / are free")]),
         ({"inodes./": "1000 90"}, [("warning", "9 % of the inodes of / are free")]),
         ({"inodes./": "0 0"}, []),
     ],
@@ -279,6 +280,33 @@ def test_the_question_reads_only_and_asks_workers_for_less():
 def test_disks(values, found):
     view = told(healthy_view(), "work-1", values=values)
     assert [(severity, summary) for severity, _, summary in problems(view, "disk")] == found
+
+
+SMALL = {"evictionHard.nodefs.available": "5%", "evictionHard.imagefs.available": "5%"}
+LARGE = dict.fromkeys(SMALL, "5120Mi")
+IMAGE_DISK = {"fs.nodefs": "1 /", "fs.imagefs": "1 /images"}
+
+
+@pytest.mark.parametrize(
+    ("facts", "mount", "size", "warning", "critical"),
+    [
+        (SMALL, "/", 40, 6, 2),
+        (LARGE, "/", 2000, 15, 5),
+        ({}, "/", 200, 40, 30),  # a kubelet that still has its own defaults
+        ({"kube.version": "v1.36.3+k3s1"}, "/", 200, 20, 10),
+        (LARGE | {"evictionSoft.nodefs.available": "20%"}, "/", 200, 50, 40),
+        (IMAGE_DISK, "/", 100, 20, 10),
+        (IMAGE_DISK, "/images", 100, 25, 15),
+        (IMAGE_DISK, "/volumes", 2000, 15, 5),
+    ],
+)
+def test_disk_findings_follow_the_kubelets_thresholds(facts, mount, size, warning, critical):
+    def judge(free):
+        view = told(healthy_view(), "work-1", values={**dict.fromkeys(SMALL), **facts, f"disk.{mount}": f"{size * 1024} {free}"})
+        return [severity for severity, _, _ in problems(view, "disk")]
+
+    levels = (warning * 1024 + 1, warning * 1024 - 1, critical * 1024 + 1, critical * 1024 - 1)
+    assert list(map(judge, levels)) == [[], ["warning"], ["warning"], ["critical"]]
 
 
 def test_the_share_that_is_free_says_nothing_where_the_kubelet_evicts_nothing():

@@ -14,7 +14,8 @@ SEVERITIES = st.sampled_from(Severity)
 VIEW = healthy_view()
 # (node, key) of everything that was said; a few may be missing without anything being unknown.
 SAID = [(name, key) for name, fact in VIEW.facts.items() for key in fact.values]
-NOT_MISSED = ("kube.etcd", "kube.version", "unit.", "disk./", "inodes./")  # what says the same again, or says only what is wrong
+# What says the same again, says only what is wrong, or has a default.
+NOT_MISSED = ("kube.etcd", "kube.version", "unit.", "disk./", "inodes./", "evictionHard.")
 SPOKEN_BY_ALL = ("kube.nodes", "vitals.")  # any control-plane node's word is enough
 
 

@@ -7,6 +7,7 @@ import pytest
 import yaml
 
 from sloth import registry
+from sloth.health import hosts
 from sloth.health.risks import SHUTDOWN_PROBE, check_shutdown
 from sloth.kube.workloads.verdict import read_state
 from sloth.model.cloud import Catalogue, Size
@@ -14,9 +15,10 @@ from sloth.model.facts import Facts
 from sloth.model.node import Profile
 from sloth.model.secret import Secret
 from sloth.model.step import Put
-from sloth.node_setup.nodes import kubelet_settings
+from sloth.node_setup.nodes import kubelet_file, kubelet_settings
 from sloth.node_setup.reserve import LOGIND_FILE, SHUTDOWN, advise_reserve
 from sloth.operations.autoscaler.template import template
+from sloth.phases.disk_space import disk_question
 from sloth.phases.health_probe import view_of
 from sloth.phases.inventory import prepare_notes
 from sloth.phases.leases import Leases
@@ -30,7 +32,9 @@ COVERS = (
     "sloth/health/risks.py",
 )
 
-EVICTION = {"memory.available": "100Mi", "nodefs.available": "5%", "imagefs.available": "5%"}
+DISKS = {"nodefs.available": "5%", "imagefs.available": "5%"}
+EVICTION = {"memory.available": "100Mi", **DISKS}
+COLLECTION = {"imageGCHighThresholdPercent": 80, "imageGCLowThresholdPercent": 75}
 
 
 def make(memory=3900, *, new=True, profile=None, **fields):
@@ -51,12 +55,15 @@ def read_file(made, name):
 def test_only_new_clusters_on_real_machines_get_the_defaults(name, server):
     for node, memory in (("control-1", server), ("work-1", "384Mi")):
         before = read_file(make(new=False, distribution=name), node)
-        assert not before.keys() & {"systemReserved", "evictionHard", *SHUTDOWN}
+        assert not before.keys() & {"systemReserved", *SHUTDOWN}
         eviction = {} if name == "kubeadm" else {"evictionHard": EVICTION}
         assert read_file(make(distribution=name), node) == before | SHUTDOWN | eviction | {
             "systemReserved": {"cpu": "100m", "memory": memory}
         }
-        assert read_file(make(profile=Profile(shared_kernel=True), distribution=name), node) == before
+        assert (
+            read_file(make(profile=Profile(shared_kernel=True), distribution=name), node) | COLLECTION | {"evictionHard": DISKS}
+            == before
+        )
 
 
 @pytest.mark.parametrize("memory", [450, 950, 1900, 2900, 64000])
@@ -92,7 +99,7 @@ def test_cluster_with_only_the_earlier_reserve_keeps_it(name, reserve):
     made = make(distribution=name)
     record = replace(made.record.with_node("control-1", joined=True), evicts_for_memory=False)
     found = read_file(Driver(record).follow(Leases(None, None).run(replace(made, record=record))), "control-1")
-    assert (found["systemReserved"]["memory"], found.get("evictionHard")) == (reserve, None)
+    assert (found["systemReserved"]["memory"], found.get("evictionHard")) == (reserve, DISKS)
 
 
 @pytest.mark.parametrize(
@@ -100,11 +107,41 @@ def test_cluster_with_only_the_earlier_reserve_keeps_it(name, reserve):
     [
         ({"evictionHard": {"memory.available": "0%"}}, EVICTION | {"memory.available": "0%"}),
         ({"evictionHard": {"nodefs.available": "20%"}}, EVICTION | {"nodefs.available": "20%"}),
-        ({"reservedMemory": [{"numaNode": 0}]}, None),
+        ({"reservedMemory": [{"numaNode": 0}]}, DISKS),
     ],
 )
 def test_users_thresholds_win(given, thresholds):
     assert read_file(make(distribution="k3s", kubelet=given), "work-1").get("evictionHard") == thresholds
+
+
+@pytest.mark.parametrize("name", ["kubeadm", "k3s", "rke2"])
+@pytest.mark.parametrize("new", [True, False])
+def test_each_large_disk_keeps_5_gib_free(name, new):
+    made = make(new=new, distribution=name)
+    facts = Facts(values={"fs.nodefs": "40000 /", "fs.imagefs": "2000000 /var/lib/containerd"})
+    found = read_file(replace(made, facts={"work-1": facts}), "work-1")
+    assert found["evictionHard"].items() >= {"nodefs.available": "5%", "imagefs.available": "5120Mi"}.items()
+    assert found["evictionMinimumReclaim"] == {"imagefs.available": "1Gi"}
+
+
+def test_one_threshold_of_image_collection_replaces_both():
+    found = read_file(make(kubelet={"imageGCLowThresholdPercent": 82}), "work-1")
+    assert "imageGCHighThresholdPercent" not in found  # the kubelet does not start if it is the lower one
+
+
+def test_containers_get_no_disk_limits():
+    assert not read_file(make(profile=Profile(shared_kernel=True)), "work-1").keys() & {"evictionHard", *COLLECTION}
+
+
+def test_node_reports_its_disks_and_the_thresholds_in_its_kubelets_file(tmp_path):
+    made = make(kubelet={"evictionSoft": {"nodefs.available": "2000000"}, "evictionSoftGracePeriod": {"nodefs.available": "1m"}})
+    (tmp_path / "10-sloth.conf").write_text(kubelet_file(kubelet_settings(made.node("work-1"), made, {})))
+    script = disk_question(made) + hosts.PROBE.replace("/etc/sloth/kubelet.d", str(tmp_path))
+    facts = Facts.parse(subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout)
+    assert (facts.below("evictionHard."), facts.below("evictionSoft.")) == (DISKS, {"nodefs.available": "2000000"})
+    for role in ("nodefs", "imagefs"):
+        size, mount = facts.get(f"fs.{role}").split(" ", 1)
+        assert facts.get(f"disk.{mount}").split()[0] == size
 
 
 def test_advice_gives_an_older_cluster_the_same_and_then_ends():

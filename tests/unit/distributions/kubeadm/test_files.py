@@ -122,7 +122,7 @@ def test_kubelet_settings_by_precedence() -> None:
     of = cluster(1, 1, profile, spec=spec)
     server, worker = (yaml.safe_load(files(of, index)["/etc/sloth/kubelet.d/10-sloth.conf"]) for index in (0, 1))
     assert (server["maxPods"], worker["maxPods"]) == (2, 50) and server["podPidsLimit"] == 5
-    assert server["evictionHard"] == {"memory.available": "1Mi", "nodefs.available": "5%"}
+    assert server["evictionHard"] == {"memory.available": "1Mi", "nodefs.available": "5%", "imagefs.available": "5%"}
 
 
 def test_a_node_registers_with_its_machines_id() -> None:
