@@ -12,6 +12,12 @@ from tests.e2e.cluster import eventually
 from tests.ordinary.network import run
 
 MOUNT = "/var/lib/containerd"
+# The container has a volume at that place, which sloth would take for the disk.
+_AWAIT_DISK = f"""mkdir -p /etc/systemd/system/containerd.service.d
+cat >/etc/systemd/system/containerd.service.d/image-disk.conf <<END
+[Service]
+ExecStartPre=/bin/sh -c 'until test -d {MOUNT}/lost+found; do sleep 1; done'
+END"""
 
 
 class ImageDisk:
@@ -36,6 +42,7 @@ class ImageDisk:
     def cut_power(self) -> None:
         """Start the host again with only what had reached the disk."""
         copy = self._file.with_suffix(".copy")
+        self._inside(_AWAIT_DISK)
         run("docker", "pause", self._container)
         run("cp", "--sparse=always", self._file, copy)
         run("docker", "kill", self._container)
@@ -44,7 +51,7 @@ class ImageDisk:
         copy.replace(self._file)
         run("docker", "start", self._container)
         eventually(lambda: self._inside("systemctl is-active -q basic.target"), 120, every=1)
-        self._attach()  # sloth-disks keeps containerd waiting until then
+        self._attach()
 
     def detach(self) -> None:
         """Free the loop device as soon as the host no longer uses it."""
