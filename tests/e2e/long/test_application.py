@@ -4,9 +4,7 @@ import json
 
 import pytest
 
-from tests import tools
 from tests.e2e.cluster import eventually
-from tests.e2e.long.addons.images import Image
 from tests.ordinary.miniflux import NEW, OLD, PASSWORD, REPOSITORY, Visitor, write_image
 from tests.ordinary.site import site_lab
 
@@ -134,7 +132,7 @@ def test_a_broken_image_fails_up_while_the_old_one_serves(site, visitor, tag):
     with visitor.require_no_failure():
         said = fail_to_deploy(site, describe_entry(tag))
         wait_until_old_pods_are_gone(site)
-    assert evidence in said and f"news runs as before, in version {NEW}" in said
+    assert evidence in said and (f"news runs as before, in version {NEW}" if script else "no pod was changed") in said
     assert PASSWORD not in said and password not in said
     assert list_containers(site) == before
     deploy(site, describe_entry())
@@ -199,22 +197,3 @@ def test_a_second_entry_has_a_volume_a_worker_and_a_job(site):
     assert "second writer" not in deploy(site, describe_entry() + SECOND_ENTRY)
     eventually(check_page, 300, every=2)
     assert list_containers(site) == before
-
-
-def test_an_image_without_a_shell_keeps_its_declared_directory(site, tmp_path):
-    def check_page(text):
-        assert site.neighbour.get("http://bare.example.test", site.authority) == text
-
-    (tmp_path / "index.html").write_text("shipped")
-    files = {"/httpd": next(tools.debian("busybox-static").rglob("bin/busybox")), "/data/index.html": tmp_path / "index.html"}
-    image = Image(files, "65534", command=["/httpd", "-f", "-p", "8000", "-h", "/data"], volumes=["/data"])
-    site.lab.import_image(image.write("sloth.test/bare:1", tmp_path))
-    site.point_name("bare.example.test", site.lab.members[0])
-    entry = "- {name: bare, use: app, values: {image: sloth.test/bare:1, port: 8000, domain: bare.example.test}}\n"
-    assert "keeps /data" in deploy(site, describe_entry() + SECOND_ENTRY + entry)
-    eventually(lambda: check_page("shipped"), 120, every=2)
-    site.lab.inside(
-        site.lab.members[0], "printf written >/opt/local-path-provisioner/*_bare-data/.folders/.image%data/index.html"
-    )
-    site.laptop.type("sloth app restart bare")
-    eventually(lambda: check_page("written"), 120, every=2)

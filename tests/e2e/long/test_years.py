@@ -8,6 +8,7 @@ import pytest
 import yaml
 from cryptography import x509
 
+from tests import tools
 from tests.e2e.cluster import eventually
 from tests.e2e.long.addons.images import Image
 from tests.ordinary.site import site_lab
@@ -96,6 +97,24 @@ def test_every_certificate_on_the_nodes_outlasts_three_years(site):
         assert all("/kubelet-client-" in file for file in short), short
         assert "rotateCertificates: true" in site.lab.inside(host, "cat /var/lib/kubelet/config.yaml")
     assert read_expiry(site) < datetime.now(UTC) + timedelta(days=366)
+
+
+def test_image_without_a_shell_keeps_its_declared_directory(site, tmp_path):
+    def check_page(text):
+        assert site.neighbour.get("http://bare.example.test", site.authority) == text
+
+    (tmp_path / "index.html").write_text("shipped")
+    files = {"/httpd": next(tools.debian("busybox-static").rglob("bin/busybox")), "/data/index.html": tmp_path / "index.html"}
+    image = Image(files, "65534", command=["/httpd", "-f", "-p", "8000", "-h", "/data"], volumes=["/data"])
+    site.lab.import_image(image.write("sloth.test/bare:1", tmp_path))
+    site.point_name("bare.example.test", "worker")
+    entry = "- {name: bare, use: app, values: {image: sloth.test/bare:1, port: 8000, domain: bare.example.test}}\n"
+    write_spec(site, ENTRY + entry)
+    assert "keeps /data" in site.laptop.type("sloth up --yes")
+    eventually(lambda: check_page("shipped"), 120, every=2)
+    site.lab.inside("worker", "printf written >/opt/local-path-provisioner/*_bare-data/.folders/.image%data/index.html")
+    site.laptop.type("sloth app restart bare")
+    eventually(lambda: check_page("written"), 120, every=2)
 
 
 def test_commands_work_after_the_kubeconfig_in_the_state_has_expired(site):
