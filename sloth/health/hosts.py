@@ -82,7 +82,7 @@ def _check_boot(view: View, name: str) -> Iterator[Finding]:
 
 
 def _shares(view: View, name: str, kind: str, word: str) -> Iterator[Finding]:
-    from sloth.analytics.limits import find_reserve, list_signals, list_thresholds  # `up` imports this module, but needs no limit
+    from sloth.analytics.limits import find_reserve, list_signals, list_thresholds  # it imports sloth.kube, which is slow
 
     fact, unit = view.fact(name), 2**20 if kind == "disk" else 1
     kubelet = {field: fact.below(f"{field}.") for field in ("evictionHard", "evictionSoft")}
