@@ -43,22 +43,22 @@ def refusal(shop, *words):
     return done.answer["errors"][0]["code"]
 
 
-def write_site(shop):
+def write_site(shop, addons):
     text = SPEC.replace("OPTIONS", "count: 1").replace("access: {", "access: {ports: [80, 443], ")
-    shop.write(text + "  addons: [traefik]\n")
+    shop.write(f"{text}  addons: [{addons}]\n")
 
 
 @pytest.mark.parametrize("is_applied", [True, False])
 def test_a_site_keeps_its_address_by_default_until_down(shop, is_applied):
-    write(shop, "count: 1")
+    write_site(shop, "")
     shop.run("up")
     address, calls = find_server(shop, "work-1")["ipv4Address"], shop.calls()
-    write_site(shop)
+    write_site(shop, "traefik")
     assert f"work-1 keeps {address}" in shop.run("plan", code=None).stdout
     if is_applied:
         shop.run("up")
         assert (list_kept(shop), shop.calls()) == ({"work-1": address}, calls)
-        write(shop, "count: 1")
+        write_site(shop, "")
         shop.run("up")
         assert list_kept(shop) == {"work-1": address}
     assert (f"address {address}" in shop.run("down", "--yes").text) == is_applied
