@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from typing import Any
 
@@ -51,9 +52,17 @@ def choose_eviction(record: Record, given: Mapping[str, Any]) -> dict[str, Any]:
     return {"evictionHard": _EVICTION} if record.evicts_for_memory and not given.get("reservedMemory") else {}
 
 
+def _scale_collection(facts: Facts) -> dict[str, int]:
+    """On a large disk, keep as much space free as on one of LARGE_DISK. The kubelet takes only whole percentages."""
+    size = facts.get("fs.imagefs").partition(" ")[0]
+    share = LARGE_DISK / max(LARGE_DISK, int(size)) if size.isdecimal() else 1
+    high, low = (100 - math.ceil((100 - percent) * share) for percent in _IMAGE_COLLECTION.values())
+    return dict(zip(_IMAGE_COLLECTION, (high, min(low, high - 1)), strict=True))
+
+
 def choose_disk_limits(facts: Facts, given: Mapping[str, Any]) -> dict[str, Any]:
     """Return when the kubelet deletes unused images, unless the `given` settings decide on it, and when it evicts pods."""
-    limits: dict[str, Any] = {} if _IMAGE_COLLECTION.keys() & given.keys() else dict(_IMAGE_COLLECTION)
+    limits: dict[str, Any] = {} if _IMAGE_COLLECTION.keys() & given.keys() else _scale_collection(facts)
     for role in ("nodefs", "imagefs"):
         signal, size = f"{role}.available", facts.get(f"fs.{role}").partition(" ")[0]
         is_large = size.isdecimal() and int(size) > LARGE_DISK

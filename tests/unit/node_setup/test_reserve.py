@@ -122,6 +122,7 @@ def test_each_large_disk_keeps_5_gib_free(name, new):
     found = read_file(replace(made, facts={"work-1": facts}), "work-1")
     assert found["evictionHard"].items() >= {"nodefs.available": "5%", "imagefs.available": "5120Mi"}.items()
     assert found["evictionMinimumReclaim"] == {"imagefs.available": "1Gi"}
+    assert [found[field] for field in COLLECTION] == [98, 97]
 
 
 def test_one_threshold_of_image_collection_replaces_both():
