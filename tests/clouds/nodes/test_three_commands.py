@@ -26,6 +26,7 @@ GATEWAY_CLASSES = {
 def new_shop(any_shop):
     any_shop.reset(count=0)
     text = any_shop.run("init shop --provider hcloud", HCLOUD_TOKEN="").stdout
+    text = re.sub(r"- name: (hcloud-|traefik).*", r"\g<0>\n      wait: false", text)  # nothing starts their pods
     any_shop.bed.write(
         re.sub(r'version: ".*?"', f"version: {VERSION}", text)
     )  # for a minor, sloth would ask for its newest patch
