@@ -36,8 +36,9 @@ class Placement:
 
 USUAL = Placement(unit="containerd", programs="/usr/local/bin", config="/etc/containerd/config.toml")
 BESIDE = Placement(unit="sloth-containerd", programs="/usr/local/lib/sloth/containerd", config="/etc/sloth/containerd.toml")
-# Shell text for the socket of either, for scripts that do not know their node.
+# Shell text for the socket and the unit of either, for scripts that do not know their node.
 SOCKET = f"$([ -e {BESIDE.config} ] && echo {BESIDE.socket} || echo {USUAL.socket})"
+UNIT = f"$([ -e {BESIDE.config} ] && echo {BESIDE.unit} || echo {USUAL.unit})"
 
 
 def placement_of(node: Node, cluster: Cluster) -> Placement:

@@ -63,7 +63,7 @@ from . import (
 )
 from .kubelet import restart_kubelet
 from .layout import ADMIN, ENCRYPTION
-from .placement import BESIDE, USUAL, placement_of
+from .placement import UNIT, placement_of
 from .text import text
 
 
@@ -160,7 +160,7 @@ class Kubeadm(Distribution):
         return "ctr --namespace k8s.io"
 
     def containerd_log(self) -> str:
-        return f"journalctl --unit {USUAL.unit} --unit {BESIDE.unit} --lines 2000 --output cat"
+        return f"journalctl --unit {UNIT} --lines 2000 --output cat"
 
     def containerd_root(self, node: Node, cluster: Cluster) -> str:
         return placement_of(node, cluster).root
@@ -186,7 +186,7 @@ class Kubeadm(Distribution):
     def install_kubelet(self, node: Node, certificate: str) -> list[Step]:
         return serving.install(node, certificate)
 
-    def kubelet_login_key(self) -> Ask:
+    def kubelet_login_key(self) -> Step:
         return kubelet_login.public_key()
 
     def sign_kubelet_login(self, node: Node, key: str) -> Step:

@@ -21,7 +21,7 @@ from sloth.api import (
 from .hardening import removal
 from .layout import ATTEMPT, ENCRYPTION, ETCD_PKI, KUBELET_PKI, MEMBER, OWN_API_ANSWERS, PATCHES, WHY
 from .leaving import ETCD
-from .placement import BESIDE, SOCKET, USUAL, placement_of
+from .placement import SOCKET, UNIT, USUAL, placement_of
 from .text import text
 
 _MANIFESTS = "/etc/kubernetes/manifests"
@@ -41,7 +41,7 @@ def node_state(node: Node, cluster: Cluster) -> NodeState:
     """Describe what makes the node a member. The owner's manifests and keys are no part of it."""
     stop = text(
         "stop-all.sh",
-        RUNTIME=f"$([ -e {BESIDE.config} ] && echo {BESIDE.unit} || echo {USUAL.unit})",
+        RUNTIME=UNIT,
         SOCKET=SOCKET,
         MOUNTS=mount_functions(),
         FORGET_ADDRESSES=forget_pod_addresses(),

@@ -57,8 +57,8 @@ class SignsKubelets(Protocol):
 class RenewsKubeletLogins(Protocol):
     """A kubelet renews its own client certificate, but needs sloth once that certificate has expired."""
 
-    def kubelet_login_key(self) -> Ask:
-        """On any member: prints the public key of its kubelet's client certificate."""
+    def kubelet_login_key(self) -> Step:
+        """On any member: prints the public key for its kubelet's next client certificate."""
 
     def sign_kubelet_login(self, node: Node, key: str) -> Step:
         """On a control-plane node: prints a client certificate for that key, with the name of `node`."""

@@ -16,7 +16,7 @@ from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Order, PhaseRun
-from sloth.model.step import Ask, Script, Step, once, run_step, run_steps
+from sloth.model.step import Script, Step, once, run_step, run_steps
 
 SIGNED = "kube.serving"  # fact: the kubelet's certificate is of this cluster's authority, and good for another month
 
@@ -43,7 +43,7 @@ def sign_kubelets(distribution: Distribution, nodes: Sequence[Node], cluster: Cl
 def _sign(
     nodes: Sequence[Node],
     cluster: Cluster,
-    ask: Ask,
+    ask: Step,
     sign: Callable[[Node, str], Step],
     install: Callable[[Node, str], list[Step]],
 ) -> Generator[Order, Any, bool]:
@@ -63,7 +63,7 @@ def _sign(
     return True
 
 
-def _read(ask: Ask) -> Script[str]:
+def _read(ask: Step) -> Script[str]:
     return (yield from run_step(ask)).out
 
 

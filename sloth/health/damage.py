@@ -29,11 +29,13 @@ _SIGNS = re.compile(
     r"|(?<=bootstrap failed\",\"error\":\")(?:proto: [^\"]*|unexpected EOF)"
     r"|(?<=discovery failed\",\"error\":\")(?:proto: [^\"]*|unexpected EOF)",
 )
+# K3s has one log for all its parts, in which the kubelet quotes what applications have printed.
+_KUBERNETES = re.compile(r"\b[IWE]\d{4} \d\d:\d\d:\d\d\.\d+ +\d+ \w+\.go:\d+\]")
 
 
 def damage(words: str) -> str:
     """The newest sign of damaged data in these lines, as the program wrote it; "" if there is none."""
     # Some builds of Go's protobuf write a no-break space after "proto:" (protobuf-go, internal/errors/errors.go).
     lines = words.replace("\N{NO-BREAK SPACE}", " ").splitlines()
-    found = [match[0] for line in lines if (match := _SIGNS.search(line))]
+    found = [match[0] for line in lines if not _KUBERNETES.search(line) and (match := _SIGNS.search(line))]
     return found[-1] if found else ""

@@ -8,12 +8,13 @@ from shlex import quote
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import ResetsContainerd
-from sloth.health.containerd import REPAIR_MARKER
+from sloth.health.containerd import REPAIR_MARKER, ask_for_damage, find_sign
 from sloth.model.cluster import Cluster
+from sloth.model.facts import Facts
 from sloth.model.kept_image import KeptImage
 from sloth.model.missed import LOAD
 from sloth.model.phase import Each, Phase, PhaseRun, Say
-from sloth.model.step import Do, once
+from sloth.model.step import Ask, Do, once, run_step
 from sloth.node_setup.sweep import sweep_network
 from sloth.phases.loaded_images import catch_up_images
 
@@ -44,7 +45,10 @@ class ResetContainerd:
             sweep_network(),
             Do(title="move containerd's data aside", run=f"(cd {quote(root)} && {move})", hint="sloth recover"),
         ]
-        yield Each(title=self.title, scripts={self.name: once(steps)})
+        look = Ask(title="read containerd's log", run=ask_for_damage(self.distribution))
+        seen = yield Each(title=self.title, scripts={self.name: run_step(look)})
+        if find_sign(Facts.parse(seen[self.name].out)):  # otherwise an earlier run has got past these steps
+            yield Each(title=self.title, scripts={self.name: once(steps)})
         cluster = yield from self.prepare.run(cluster)
         kept = self.kept()
         own = [image.name for image in kept if image.is_for(self.name, cluster.architecture(self.name))]

@@ -35,7 +35,7 @@ Repair = Literal["by-hand", "containerd", "services", "certificates", "member", 
 ORDER: Mapping[Repair, int] = {cure: number for number, cure in enumerate(get_args(Repair))}
 # They make all nodes and the mesh as the record says: by an outdated one, they cut off new nodes and let former ones in.
 APPLYING_RECORD = ("member", "up", "replace")
-KUBELET_EXPIRED = "its Kubernetes credentials have expired"
+KUBELET_EXPIRED = "its Kubernetes credentials have expired or are lost"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -239,7 +239,10 @@ def _expired_on(case: Snapshot, name: str) -> list[Problem]:
         why = "CAs expired, so all their certificates are invalid"
         return found("authority-expired", signers, why, "by-hand", "sloth certs check")
     leaves = [each.name for each in gone if each.name not in kubelets]
-    own = [each.name for each in gone if each.name in kubelets]
+    fact = case.view.fact(name)
+    is_failing = fact.get("kube.state") == "joined" and not {"active", "inactive"}.issuperset(fact.below("unit.").values())
+    lost = [each for each in mine if is_failing and each.expires is None and not each.optional and case.renews_kubelets]
+    own = [each.name for each in (*gone, *lost) if each.name in kubelets]
     cure: Repair = "certificates" if case.renews_kubelets else "replace"
     command = "sloth recover" if case.renews_kubelets else f"sloth up --replace {name}"
     return [

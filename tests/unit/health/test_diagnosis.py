@@ -102,6 +102,13 @@ def test_a_kubelet_that_cannot_log_in_any_more_is_replaced_only_if_its_certifica
     assert found(case(view, renews_kubelets=False)) == [("certificate-expired", "work-1", "replace")]
 
 
+@pytest.mark.parametrize("text", ["missing", ""])
+@pytest.mark.parametrize("unit", ["activating", "active"])
+def test_lost_kubelet_certificate_is_replaced_if_the_kubelet_fails(text, unit):
+    view = told(healthy_view(), "work-1", values={"cert./pki/kubelet.pem": text, "unit.kubelet": unit})
+    assert any(each.locks_out_kubelet for each in diagnose(case(view))) == (unit == "activating")
+
+
 BAD_START = 'starting containerd level=warning msg="failed to load plugin" error="invalid database" '
 GOOD_START = "starting containerd containerd successfully booted "
 
@@ -111,6 +118,8 @@ GOOD_START = "starting containerd containerd successfully booted "
     [
         ({"containerd.log": GOOD_START + BAD_START}, "containerd"),
         ({"containerd.log": BAD_START + "starting containerd"}, "containerd"),
+        ({"containerd.log": GOOD_START + 'error="failed to open database file: invalid database"'}, "containerd"),
+        ({"containerd.log": "starting containerd failed to recover state: failed to reserve sandbox name"}, "containerd"),
         ({"containerd.unfinished": "yes"}, "containerd"),
         ({"containerd.log": BAD_START + GOOD_START}, "services"),
         ({"containerd.log": 'starting containerd level=fatal error="no space left on device"'}, "services"),
@@ -168,6 +177,7 @@ def test_without_a_majority_of_others_nobody_leaves_and_a_member_with_its_data_i
     [
         {WORDS: '{"error":"no space left on device"}'},  # it can go on with what it has
         {WORDS: None},
+        {WORDS: 'E0109 21:00:00.123456     812 prober.go:104] "Probe failed" output="invalid database name"'},
         {"unit.kubelet": "inactive"},  # an old log: its service is started first
     ],
 )
