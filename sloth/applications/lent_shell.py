@@ -12,7 +12,7 @@ _NAME, _FOLDER = "lend-shell", "/sloth-shell"
 SCRIPT = """\
 cd "$1"
 busybox mkdir -p bin lib
-busybox cp "$(command -v busybox)" bin/
+busybox cp -L /proc/self/exe bin/busybox
 for name in sh cp mv rm mkdir; do busybox ln -sf busybox "bin/$name"; done
 [ ! -d /lib ] || busybox cp -R /lib/. lib/
 """
