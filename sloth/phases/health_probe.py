@@ -19,6 +19,7 @@ from sloth.certificates.abilities import Certificates
 from sloth.certificates.file import CertificateFile
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd, HasKubectl
+from sloth.contracts.node_services import HasNodeBalancer
 from sloth.errors import SlothError
 from sloth.health import addons, autoscaling, certificates, containerd, nodes, pods, system, volumes
 from sloth.health.balancers import ask_for_balancers, ask_for_events, expects_balancers
@@ -53,6 +54,7 @@ from sloth.model.missed import as_recorded, is_shut_out
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, Result, Script, run_steps
+from sloth.node_setup.admin import ask_ready_anonymously
 from sloth.node_setup.nodes import kubelet_settings
 from sloth.phases.inspect import parse, question
 from sloth.phases.unfinished import find_waiting_copies
@@ -146,9 +148,7 @@ class HealthProbe:
             lives = f"etcdctl endpoint status -w simple {access.flags(node.mesh_address, seconds=3)} >/dev/null 2>&1"
             found[WORDS] = _ask("read why etcd is not running", f"{lives} || {{ {access.last_words}; }}")
         if self.api and self.lister in ("", node.name) and node.is_control_plane and isinstance(self.distribution, HasKubectl):
-            kubectl = self.distribution.kubectl()
-            if self.impatient:
-                kubectl = f"{kubectl} get --raw /version >/dev/null 2>&1 && {kubectl}"
+            kubectl = self._guard(self.distribution.kubectl())
             found[NODES] = _ask("list nodes", f"{kubectl} get nodes {_EVERY % nodes.COLUMNS}")
             found[PODS] = _ask("list system pods", f"{kubectl} get pods -n {pods.NAMESPACE} {_EVERY % pods.COLUMNS}")
             found[SYSTEM] = _ask("list system workloads", system.ask_for_workloads(kubectl))
@@ -164,6 +164,16 @@ class HealthProbe:
                 found[BALANCERS] = _ask("list load balancers", ask_for_balancers(kubectl))
                 found[BALANCER_EVENTS] = _ask("list events of Services", ask_for_events(kubectl))
         return found
+
+    def _guard(self, kubectl: str) -> str:
+        """Skip a list if no API server runs, because kubectl would retry for most of a minute."""
+        if self.impatient:
+            kubectl = f"{kubectl} get --raw /version >/dev/null 2>&1 && {kubectl}"
+        if not isinstance(self.distribution, HasNodeBalancer):
+            return kubectl
+        # curl exits with 7 without a load balancer, and with 35 if that balancer has no server.
+        knock = ask_ready_anonymously(self.distribution.balancer_port())
+        return f"{{ {knock} --noproxy '*' -o /dev/null; case $? in 7 | 35) false ;; esac; }} && {kubectl}"
 
 
 def _ask(title: str, run: str) -> Ask:

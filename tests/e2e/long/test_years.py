@@ -138,8 +138,8 @@ def test_up_renews_the_one_year_certificates_of_an_older_cluster(site):
 
 def test_kubelets_that_have_missed_their_renewal_log_in_again(site):
     authority = site.lab.inside("server", "cat /etc/kubernetes/pki/ca.crt /etc/kubernetes/pki/ca.key")
-    for number, host in enumerate(HOSTS, 1):
-        site.lab.inside(host, EXPIRE_KUBELET.format(node=f"h{number}"), authority)
+    for host, node in zip(HOSTS, ("control-h1", "work-h2"), strict=True):
+        site.lab.inside(host, EXPIRE_KUBELET.format(node=node), authority)
         site.lab.inside(host, "systemctl restart kubelet")
     site.lab.inside("server", "pkill -KILL -x kube-apiserver; pkill -KILL -x etcd")  # as after a boot: nothing starts them
     await_advice(site, "sloth recover")
