@@ -26,10 +26,15 @@ _STAND_INS = {
 }
 
 
-def fill_mirror(folder: Path, versions: list[str], addons: tuple[str, ...] = ("metallb", "cert-manager", "traefik")) -> None:
-    """Add the addons and these versions of Kubernetes. Skips the test if this machine cannot have the addons' files."""
+def fill_mirror(
+    folder: Path,
+    versions: list[str],
+    addons: tuple[str, ...] = ("metallb", "cert-manager", "traefik"),
+    releases: int = 1,
+) -> None:
+    """Add the addons' newest releases and these versions of Kubernetes. Skips the test if an addon's files cannot be had."""
     mirror, store = Mirror(folder), Store(cache_dir())
-    needs = [need for found in map(addon, addons) for need in found.needs(found.releases[0])]
+    needs = [need for found in map(addon, addons) for each in found.releases[:releases] for need in found.needs(each)]
     mirror.publish(release_files.fetch(map(_choose_file, needs)))
     builder = GoBuilder(store, _SOURCES, lambda _event: None)
     for wanted in (*map(registry.distribution("kubeadm").needs, versions), needs):

@@ -71,11 +71,11 @@ class Site:
 
 
 @contextmanager
-def site_lab(hosts: Sequence[str]) -> Iterator[Site]:
-    """Create the lab with hosts of these names, and delete it afterwards."""
+def site_lab(hosts: Sequence[str], releases: int = 1) -> Iterator[Site]:
+    """Create the lab with hosts of these names, and delete it afterwards. An earlier sloth needs two `releases` of each addon."""
     # The image of Traefik is not upstream's, so it must not get into this machine's mirror.
     with tempfile.TemporaryDirectory(prefix="site-", dir=cache_dir()) as folder:
         artifacts = shutil.copytree(mirror(), Path(folder) / "mirror", copy_function=os.link)
-        fill_mirror(artifacts, [], _ADDONS)
+        fill_mirror(artifacts, [], _ADDONS, releases)
         with ordinary_lab([*hosts, "neighbour"], artifacts) as lab:
             yield Site(lab, hosts)

@@ -40,7 +40,7 @@ def back_up(lab):
 def serve_released_site(bed, commit, release, **fields):
     """Yield a server that an earlier release has created with the older Kubernetes. `fields` are added to the spec."""
     bed.sloth("mirror", "create", "--version", OLD)
-    with serve_site() as made:
+    with serve_site(releases=2) as made:
         write_spec(made, OLD, **fields)
         with made.laptop.line.lift_download_limit():
             made.laptop.type(f"sloth mirror create --version {OLD} && rm -f sloth.lock")

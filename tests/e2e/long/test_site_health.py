@@ -114,8 +114,11 @@ class Server:
 
 
 @contextmanager
-def serve_site():
-    with site_lab(["server"]) as site, ThreadingHTTPServer((urlsplit(site.lab.hosts.url).hostname, 0), Webhook) as webhook:
+def serve_site(releases=1):
+    with (
+        site_lab(["server"], releases) as site,
+        ThreadingHTTPServer((urlsplit(site.lab.hosts.url).hostname, 0), Webhook) as webhook,
+    ):
         laptop = site.laptop
         site.offer_image(write_image(laptop.programs, NEW))
         site.offer_image(write_image(laptop.programs, "only-500", ONLY_500))
