@@ -75,21 +75,21 @@ def ask(name, **more):
 def test_forecast_shows_a_range_a_chart_and_its_mend(world, sloth):
     remember(world, "work-2", lambda day: f"disk:/={(49.5 + day) * GIB}/{100 * GIB}")
     text = sloth("forecast", "--no-plans").stdout
-    assert "* the disk of work-2 is full in 34 to 37 days" in text
-    assert "at 85.0 GiB the kubelet evicts pods" in text and "█░" in text
-    assert "fix: Replace work-2 by a machine with an empty disk" in text
+    assert "* the disk of work-2 is full in 44 to 47 days" in text
+    assert "at 95.0 GiB the kubelet evicts pods" in text and "█░" in text
+    assert "another node frees nothing" in text and "Replace" not in text
     assert "No history yet on cp-1, work-1" in text
 
 
 def test_a_narrow_terminal_gets_the_forecasts_as_headings(world, sloth, monkeypatch):
     remember(world, "work-2", lambda day: f"disk:/={(49.5 + day) * GIB}/{100 * GIB}")
     monkeypatch.setenv("COLUMNS", "60")
-    assert "\nfull in 34 to 37 days:\n  work-2" in sloth("forecast", "--no-plans").stdout
+    assert "\nfull in 44 to 47 days:\n  work-2" in sloth("forecast", "--no-plans").stdout
 
 
 def test_each_limit_has_a_mend_that_helps(world, api):
     remember(world, "cp-1", lambda day: f"etcd={(1.9 + day / 100) * GIB}")
-    remember(world, "work-1", lambda day: f"disk:/={(65 + day) * GIB}/{100 * GIB} disk:/data={(70 + day) * GIB}/{100 * GIB}")
+    remember(world, "work-1", lambda day: f"disk:/={(75 + day) * GIB}/{100 * GIB} disk:/data={(70 + day) * GIB}/{100 * GIB}")
     remember(
         world,
         "work-2",
@@ -107,7 +107,7 @@ def test_each_limit_has_a_mend_that_helps(world, api):
 def test_a_runaway_is_urgent_and_replaces_no_machine(world, sloth):
     remember(world, "work-2", lambda day: f"disk:/={(75 + 24 * max(day, -0.2)) * GIB}/{100 * GIB}")
     text = sloth("forecast").stdout
-    assert "! the disk of work-2 is full in about 10 hours" in text and "an hour; at 85.0 GiB" in text
+    assert "! the disk of work-2 is full in about 20 hours" in text and "an hour; at 95.0 GiB" in text
     assert "fix:" not in text and "du -xhd2 /" in text
 
 

@@ -7,7 +7,6 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from sloth.analytics.capacity import remove_node
 from sloth.analytics.forecast import HORIZON, find_daily_peaks, predict_full
 from sloth.analytics.history import DAY, Series
 from sloth.analytics.limits import ETCD_QUOTA, ETCD_QUOTA_FLAG, MOST_ETCD_QUOTA, find_etcd_quota, find_limit, list_thresholds
@@ -15,7 +14,7 @@ from sloth.analytics.snapshot import Snapshot, read_amounts
 from sloth.assistant.insights.claims import expand_claim, find_series
 from sloth.assistant.insights.evidence import Evidence, Past, Recorded
 from sloth.assistant.insights.findings import Chart, Outlook, Report, Unit
-from sloth.assistant.insights.mends import can_replace, grow_pool, replace_node, roll
+from sloth.assistant.insights.mends import grow_pool, roll
 from sloth.assistant.insights.text import format_amount, format_when, name_series
 from sloth.kube import EVERYWHERE
 from sloth.kube.resource import key_of
@@ -162,8 +161,6 @@ def _add_finding(report: Report, outlook: Outlook, past: Past, recorded: Recorde
         elif forecast.hours is not None:
             mend, price = None, ""
             lines.append("find what writes so much: it would fill another machine, too")
-        elif can_replace(recorded, snapshot, node) and remove_node(snapshot, node):
-            mend, price = replace_node(node, "by a machine with an empty disk"), ""
         elif mend:
             lines.append("another node frees nothing on this disk, but takes the pods that are evicted from it")
     report.add(
