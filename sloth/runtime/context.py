@@ -383,11 +383,10 @@ def run_context(
     from sloth.ssh.session import SshTransport
     from sloth.ssh.shared_logins import sharing_logins
 
-    spec = loaded.spec
+    spec, rehearse = loaded.spec, rehearse or options.dry_run is not None
     if command.on_managed:
         refuse_managed(spec, command.on_managed)
     state = state_of(options, spec.name)
-    rehearse = rehearse or options.dry_run is not None
     lock = lock and not rehearse
     with sharing_logins(), ExitStack() as stack:
         attributes: dict[str, str | bool] = {"k8s.cluster.name": spec.name, "sloth.dry_run": rehearse}

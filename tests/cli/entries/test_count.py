@@ -21,6 +21,7 @@ NOT_HERE = {
         "it takes PostgreSQL",
         "cli/backups/test_dumps.py::test_dump_that_is_cut_off_or_partial_changes_nothing",
     ),
+    "audit/no-api-log": ("toy nodes have no API server", "cli/test_api_log.py::test_cluster_without_a_log_gets_the_remedy"),
     "autoscaler/waiting": (
         "only the autoscaler's server meets it",
         "bad_day/test_goal.py::test_autoscaler_waits_after_a_run_with_targets_has_narrowed_access",

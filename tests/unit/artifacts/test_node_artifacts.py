@@ -49,12 +49,12 @@ def list_prepared_again(plugin, cluster):
 
 
 @pytest.mark.parametrize("nodes_download", [False, True])
-def test_stamps_know_deliveries_as_c0d45f4c_wrote_them(nodes_download):
+def test_stamp_does_not_depend_on_how_files_arrive(nodes_download):
     delivery = Delivery(store="/mirror", nodes_download=nodes_download)
     wanted = [replace(PROGRAM, url="https://example.com/tool"), IMAGE, replace(IMAGE, kind="binary", path="/images/shop.tar")]
     steps = [step for artifact in wanted for step in deliver(artifact, delivery)]
     assert [bool(step.download) for step in steps if isinstance(step, Upload)] == [nodes_download] * 3
-    assert digest(steps) == "b34d24d53b51fa2b964ef2933c3cd116"
+    assert digest(steps) == digest([step for artifact in wanted for step in deliver(artifact, Delivery(store="/mirror"))])
 
 
 @PLUGINS

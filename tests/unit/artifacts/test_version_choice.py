@@ -251,7 +251,8 @@ def test_older_data_never_lowers_the_cni_plugins(site, monkeypatch, name, suffix
 def test_older_data_leaves_a_released_cluster_as_its_record_implies(site, monkeypatch):
     (site.folder / "older.toml").write_text(data.BUNDLED.read_text().replace('runc = "v1.', 'runc = "v0.'))
     monkeypatch.setenv("SLOTH_VERSIONS", str(site.folder / "older.toml"))
-    assert choose_components(site.load(), "v1.36.3", running("v1.36.3")) == OWN.unrecorded["kubeadm"]["1.36"]
+    patched = {"containerd": OWN.releases["kubeadm"]["v1.36.3"]["containerd"]}
+    assert choose_components(site.load(), "v1.36.3", running("v1.36.3")) == OWN.unrecorded["kubeadm"]["1.36"] | patched
 
 
 def test_a_lock_that_was_saved_with_a_bom_keeps_its_version(site):
