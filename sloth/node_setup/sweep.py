@@ -33,6 +33,7 @@ def sweep_network() -> Do:
     commands = [
         "systemctl stop sloth-pod-network 2>/dev/null",
         "/usr/local/lib/sloth/pod-network down 2>/dev/null",  # a unit that had crashed leaves its rules
+        "rm -f /run/sloth/rules.*",  # the next watcher would put back the host ports of pods that have ended
         render_filter_removal(),  # an interrupted `up` may have replaced the script that knew it
         "! is_our_bridge || ip link delete cni0 2>/dev/null",
         HOSTING.text("forget-dns-cache.sh").strip(),
