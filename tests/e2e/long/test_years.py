@@ -11,6 +11,8 @@ from cryptography import x509
 from tests import tools
 from tests.e2e.cluster import eventually
 from tests.e2e.long.addons.images import Image
+from tests.e2e.long.image_disk import image_disk
+from tests.e2e.test_existing_hosts import DRIVER
 from tests.ordinary.site import site_lab
 
 pytestmark = pytest.mark.timeout(3600)  # the first run builds the programs
@@ -42,20 +44,33 @@ rm /run/ca.pem /run/key.pem"""
 YEAR_AGO = """"$(uv tool dir)/sloth-kubernetes/bin/python" -c 'import datetime, runpy, sloth.certificates.admin_login as login
 login.LIFETIME = datetime.timedelta(0)
 runpy.run_module("sloth", run_name="__main__")' """
+# The lab's hosts share this machine's disk, so they usually evict nothing. Here they get sloth's own thresholds.
+WITH_EVICTION = """\
+kubelet = {key: value for key, value in profile.kubelet.items() if not key.startswith(("evictionHard", "imageGC"))}
+profile = dataclasses.replace(profile, kubelet=kubelet | {"evictionPressureTransitionPeriod": "10s"})
+original = type"""
 
 
 @pytest.fixture(scope="module")
 def site():
-    with site_lab(HOSTS) as made:
-        image = Image(packages=["busybox-static"], links={"/usr/bin/sh": "busybox"}, command=["sh"])
-        archive = image.write("sloth.test/notes:1", made.laptop.programs)
-        archive.chmod(0o644)
+    with site_lab(HOSTS) as made, image_disk(made.lab.containers["worker"], 200) as made.disk:
+        (made.laptop.programs / "driver.py").write_text(DRIVER.replace("original = type", WITH_EVICTION))
         made.point_name(DOMAIN, "worker")
         write_spec(made, "")
-        made.laptop.type(f"sloth up --yes && sloth images load /lab/{archive.name}")
+        made.laptop.type("sloth up --yes")
+        load_image(made, "1")
         write_spec(made, ENTRY)
         made.laptop.type("sloth up --yes && sloth app exec notes -- sh -c 'printf only-copy >/data/index.html'")
         yield made
+
+
+def load_image(site, tag):
+    """Each tag has its own copy of the program, in a layer of its own."""
+    busybox = next(tools.debian("busybox-static").rglob("bin/busybox"))
+    image = Image({f"/v{tag}/busybox": busybox}, links={"/bin/busybox": f"/v{tag}/busybox", "/bin/sh": "busybox"}, command=["sh"])
+    archive = image.write(f"sloth.test/notes:{tag}", site.laptop.programs)
+    archive.chmod(0o644)
+    site.laptop.type(f"sloth images load /lab/{archive.name}")
 
 
 def write_spec(site, entries):
@@ -157,6 +172,32 @@ def test_damaged_containerd_gets_its_images_back(site, host):
     require_site(site)
     eventually(lambda: site.laptop.type("sloth recover --dry-run"), 300, every=5)
     assert site.lab.inside(host, "pgrep -cf '^busybox httpd|^etcd '") == "1", "the old process must have ended"
+
+
+def test_loaded_image_survives_a_power_cut(site):
+    load_image(site, "2")
+    site.disk.cut_power()
+    require_site(site)
+    site.laptop.type("sloth app deploy notes sloth.test/notes:2 --yes")
+    require_site(site)
+
+
+def test_filling_disk_is_reported_before_pods_are_evicted(site):
+    def find_disk_finding(percent):
+        site.disk.leave_free(percent)
+        return "".join(re.findall(r"(?m)^.*of the space of /var/lib/containerd.*", site.laptop.type("sloth status", code=None)))
+
+    def check_eviction():
+        assert "Pending" in site.lab.kubectl("get", "pods", "--namespace=notes")
+
+    assert not find_disk_finding(14)  # 28 GiB
+    assert "warning" in find_disk_finding(7)
+    assert "warning" in find_disk_finding(3)
+    require_site(site)
+    assert "critical" in find_disk_finding(2)
+    eventually(check_eviction, 180, every=3)
+    site.disk.empty()
+    require_site(site)
 
 
 def test_damaged_etcd_on_the_only_server_leads_to_the_restore(site):
