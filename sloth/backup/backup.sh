@@ -108,7 +108,8 @@ rm -rf "$work" "$spool"/.*.part && mkdir "$work" || exit 1
 [ -z "$send" ] || [ ! -d "$run/uploads" ] || sh "$own/send" --tidy "$work" >&2 9>&-
 
 is_booting() { [ "$(cut -d. -f1 /proc/uptime)" -lt "${BOOT_SECONDS:-0}" ]; }
-until status=$(etcd endpoint status -w fields 2>"$work/said"); do
+# etcdctl waits for a dead member as long as for a snapshot, which would hold up the restore that follows.
+until status=$(etcd --command-timeout=$((30 * ${SLOTH_TIMEOUT_FACTOR:-1}))s endpoint status -w fields 2>"$work/said"); do
   is_booting || die "etcd on this node does not answer: $(tail -n 3 "$work/said")"
   sleep 5
 done
