@@ -42,7 +42,7 @@ ln -sf "$PWD/kubelet-client-old.pem" kubelet-client-current.pem
 rm /run/ca.pem /run/key.pem"""
 # Runs a command that stores the administrator's certificate, as it was run more than a year ago.
 YEAR_AGO = """"$(uv tool dir)/sloth-kubernetes/bin/python" -c 'import datetime, runpy, sloth.certificates.admin_login as login
-login.LIFETIME = datetime.timedelta(0)
+login.LIFETIME = datetime.timedelta(seconds=30)
 runpy.run_module("sloth", run_name="__main__")' """
 # The lab's hosts share this machine's disk, so they usually evict nothing. Here they get sloth's own thresholds.
 WITH_EVICTION = """\
@@ -136,7 +136,7 @@ def test_image_without_a_shell_keeps_its_declared_directory(site, tmp_path):
 
 
 def test_commands_work_after_the_kubeconfig_in_the_state_has_expired(site):
-    site.laptop.type(f"{YEAR_AGO} state refresh")
+    site.laptop.type(f"{YEAR_AGO} state refresh && sleep 30")
     assert "notes-" in site.laptop.type("sloth kube get pods -n notes")
     assert read_expiry(site) > datetime.now(UTC) + timedelta(days=360)
     assert read_expiry(site) != read_expiry(site), "the state still has the expired certificate"
@@ -188,7 +188,9 @@ def test_loaded_image_survives_a_power_cut(site):
 def test_filling_disk_is_reported_before_pods_are_evicted(site):
     def find_disk_finding(percent):
         site.disk.leave_free(percent)
-        return "".join(re.findall(r"(?m)^.*of the space of /var/lib/containerd.*", site.laptop.type("sloth status", code=None)))
+        return "".join(
+            re.findall(r"(?m)^.*work-h2.*of the space of /var/lib/containerd", site.laptop.type("sloth status", code=None))
+        )
 
     def check_eviction():
         assert "Pending" in site.lab.kubectl("get", "pods", "--namespace=notes")
