@@ -22,10 +22,15 @@ def with_expiry(kubeconfig: Secret, end: datetime) -> Secret:
     return Secret(f"{_EXPIRY}{end:%Y-%m-%d}\n{kubeconfig.reveal()}")
 
 
+def read_expiry(kubeconfig: Secret) -> str:
+    """Return the day in the comment of `with_expiry`, or "" if there is no such comment."""
+    line = kubeconfig.reveal().partition("\n")[0]
+    return line.removeprefix(_EXPIRY) if line.startswith(_EXPIRY) else ""
+
+
 def expires_within(kubeconfig: Secret, days: int) -> bool:
     """Tell whether the comment of `with_expiry` names one of the next days, or an earlier one."""
-    line = kubeconfig.reveal().partition("\n")[0]
-    return line.startswith(_EXPIRY) and line.removeprefix(_EXPIRY) <= f"{datetime.now(UTC) + timedelta(days=days):%Y-%m-%d}"
+    return "" < read_expiry(kubeconfig) <= f"{datetime.now(UTC) + timedelta(days=days):%Y-%m-%d}"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from sloth.backup.revocations import list_due_rotations, with_due_rotations
 from sloth.certificates.pod_tokens import require_token_key_rotation
 from sloth.certificates.renew import require_renewal
+from sloth.contracts.api import read_expiry
 from sloth.errors import UsageError
 from sloth.health.certificates import certificates, listing
 from sloth.health.outcome import outcome_of
@@ -69,6 +70,8 @@ def check_certificates(options: Options) -> Outcome:
         "certificates": listing(view),
         "findings": [finding.as_dict() for finding in report.findings],
     }
+    if expiry := read_expiry(cluster.record.kubeconfig) if cluster.record.kubeconfig else "":
+        data["kubeconfig_expires"] = expiry
     return outcome_of("Certificates", data, report, lambda chosen: certs(data, chosen))
 
 

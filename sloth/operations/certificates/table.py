@@ -29,5 +29,7 @@ def show_certs(data: dict[str, Any], console: Console) -> None:
             row["node"], row["name"], Text(row["left"], style=style), row["expires"], "authority" if row["authority"] else "leaf"
         )
     print_table(console, table)
+    if expiry := data.get("kubeconfig_expires"):
+        console.print(f"the administrator's kubeconfig expires on {expiry}; `sloth kubeconfig` then gives a new one")
     overall(data, console)
     hints(unhealthy(data), console)

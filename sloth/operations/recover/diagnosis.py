@@ -240,7 +240,7 @@ def _expired_on(case: Snapshot, name: str) -> list[Problem]:
         return found("authority-expired", signers, why, "by-hand", "sloth certs check")
     leaves = [each.name for each in gone if each.name not in kubelets]
     fact = case.view.fact(name)
-    is_failing = fact.get("kube.state") == "joined" and not {"active", "inactive"}.issuperset(fact.below("unit.").values())
+    is_failing = fact.get("kube.state") == "joined" and list_stopped_units(fact)
     lost = [each for each in mine if is_failing and each.expires is None and not each.optional and case.renews_kubelets]
     own = [each.name for each in (*gone, *lost) if each.name in kubelets]
     cure: Repair = "certificates" if case.renews_kubelets else "replace"

@@ -114,6 +114,7 @@ def test_every_certificate_on_the_nodes_outlasts_three_years(site):
         assert len(files) >= (15 if host == "server" else 3)
         assert all("/kubelet-client-" in file for file in short), short
         assert "rotateCertificates: true" in site.lab.inside(host, "cat /var/lib/kubelet/config.yaml")
+    assert f"kubeconfig expires on {read_expiry(site):%Y-%m-%d}" in site.laptop.type("sloth certs check")
     assert read_expiry(site) < datetime.now(UTC) + timedelta(days=366)
 
 
