@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
@@ -66,7 +66,7 @@ class ReadKubeconfig:
 
     distribution: Distribution
     title: str = "Kubeconfig"
-    saves: bool = True  # False for a run without the lock
+    report: Callable[[Secret], None] | None = None  # gets it in place of the state, for a run without the lock
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Read the kubeconfig again. If the state has no kubeconfig yet, do nothing and leave the first read to `up`."""
@@ -74,9 +74,11 @@ class ReadKubeconfig:
         endpoint = read_endpoint(kept.reveal()) if kept else ""
         if server is None or not endpoint:
             return cluster
-        change = partial(replace, kubeconfig=(yield from _issue(self.distribution, server, cluster, endpoint)))
-        record = (yield UpdateRecord(change=change)) if self.saves else change(cluster.record)
-        return replace(cluster, record=record, endpoint=endpoint)
+        text = yield from _issue(self.distribution, server, cluster, endpoint)
+        if self.report:
+            self.report(text)
+            return cluster
+        return replace(cluster, record=(yield UpdateRecord(change=partial(replace, kubeconfig=text))), endpoint=endpoint)
 
 
 def _issue(distribution: Distribution, server: Node, cluster: Cluster, endpoint: str) -> Generator[Order, Any, Secret]:

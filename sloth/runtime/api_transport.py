@@ -124,8 +124,9 @@ def renew_if_expired(kubeconfig: Secret, open_run: Callable[..., AbstractContext
     from sloth.phases.server import FindServer
     from sloth.phases.survey import Survey
 
+    found = [kubeconfig]
     with open_run(LOOKUP, lock=False, quiet=True) as context:
         tools = context.tools
         phases = [Survey(), Connect(tools.login_for, rotate=False), FindServer(tools.distribution)]
-        context.run([*phases, ReadKubeconfig(tools.distribution, saves=False)], context.cluster(as_recorded=True))
-        return context.record.kubeconfig or kubeconfig
+        context.run([*phases, ReadKubeconfig(tools.distribution, report=found.append)], context.cluster(as_recorded=True))
+    return found[-1]
