@@ -26,13 +26,13 @@ def turn(leaving, *staying, after=()):
 
 
 class World(Player):
-    """work-1 has claims with these KiB. Disks have 1000 KiB, of which the kubelet wants 150 free."""
+    """work-1 has claims with these KiB. Disks have 1000 KiB, of which the kubelet wants 50 free."""
 
     def __init__(self, **sizes):
         super().__init__({})
         self.sizes, self.pods = sizes, []
         self.results = {}  # by a part of the command
-        self.free = dict.fromkeys(MEMBERS, 650)
+        self.free = dict.fromkeys(MEMBERS, 550)
         self.nodes = {name: {"metadata": {"name": name}, "spec": {}} for name in MEMBERS}
         self.nodes["cp-1"]["spec"]["taints"] = [{"key": "reserved", "effect": "NoSchedule"}]
         self.volumes = {
@@ -90,7 +90,7 @@ OBSTACLES = {
     "work-2: pod db selects other nodes": lambda world: world.add_pod("a", nodeSelector={HOSTNAME: "work-1"}),
     "work-2: it is cordoned": lambda world: world.nodes["work-2"]["spec"].update(unschedulable=True),
     "work-2: its disk could not be checked": lambda world: world.free.pop("work-2"),
-    "work-2: it has": lambda world: world.free.update({"work-2": 649}),
+    "work-2: it has": lambda world: world.free.update({"work-2": 549}),
 }
 
 
@@ -120,7 +120,7 @@ def test_claims_that_pods_tie_together_share_a_node_or_none_moves():
     world.add_pod("a", "b")
     world.add_pod("b", "c", nodeSelector={HOSTNAME: "work-3"})
     assert world.plan() == [(name, "work-3") for name in "abc"]
-    world.free["work-3"] = 449
+    world.free["work-3"] = 349
     assert world.plan() == []
 
 
