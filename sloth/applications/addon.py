@@ -48,6 +48,7 @@ from sloth.applications.postgres import create_password, find_server, lacks_pass
 from sloth.applications.read_ahead import read_entry_ahead, read_plan_ahead
 from sloth.applications.revisions import Revisions
 from sloth.applications.service_wait import with_wait
+from sloth.applications.spread import keeps_pods, leaves_dead_node, without_tolerations
 from sloth.applications.stages import Stages
 from sloth.applications.switch import Switch, Version, find_migration
 from sloth.catalogue.apply_set import retry_until_admitted
@@ -87,13 +88,13 @@ class TemplateAddon(ExternalAddon):
         self._server_digest = read_image_digest(self._server, live_server) if self._server else ""
         self._isolation = isolation = Isolation(wanted, self._objects, self._deployed, [self._live_web, live_server], client)
         self._warnings += isolation.list_notes()
-        self._objects = isolation.adapt_templates(self._objects, self._live_web)
+        written = replace(self._app, image=self._spec.written_image or self._app.image)
+        self._objects = self._adapt_templates(self._objects, written)
         self._templates = without_restarts(self._objects, live_server)
         self._wait = isolation.wait
         self._level = LevelChange(self._namespace) if isolation.is_postponed else plan_level(self._spec, self._templates, client)
         if self._level.obstacle:
             self._warnings.append(f"the namespace {self._namespace} does not enforce the level baseline: {self._level.obstacle}")
-        written = replace(self._app, image=self._spec.written_image or self._app.image)
         self._configuration = self._build_configuration(written)
         if (image := self._choose_image(written.image)) != self._app.image:
             self._app, self._version = replace(self._app, image=image), name_image_version(image)
@@ -142,6 +143,14 @@ class TemplateAddon(ExternalAddon):
         folders = [*list_folders(entry.values), *declared]
         layout = read_layout(self._claim, self._live_web, folders) if folders else {}
         return render_entry(entry, self._secrets.variables, self._secrets.files, layout, declared)
+
+    def _adapt_templates(self, objects: Sequence[Object], written: Application) -> list[Object]:
+        """Postpone the new defaults that would replace running pods, until an edit of the entry replaces the pods anyway."""
+        if self._live_web and not leaves_dead_node(self._live_web):
+            plain = self._isolation.adapt_templates(without_tolerations(objects), self._live_web)
+            if keeps_pods(written, plain, read_configuration(self._deployed)):
+                return plain
+        return self._isolation.adapt_templates(objects, self._live_web)
 
     def _keep_image_folders(self, build: Build, say: Say) -> None:
         """Add the VOLUMEs of this build to the PVC, if the application can have one."""

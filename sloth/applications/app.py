@@ -196,6 +196,7 @@ class _App:
             opensVolume=values["hasVolume"] and not values["user"],
             preparesVolume=bool(values["fill"] or (values["hasVolume"] and not values["user"])),
             restartPolicy=restart,
+            isMovable=restart == "Always" and not values["hasVolume"],
             dropsRaw=self._entry.is_isolated,
             context=self._render_context() or "",
             **{"command": [], "args": []} | {"args" if values["entrypoint"] is None else "command": list(map(escape, words))},

@@ -26,6 +26,10 @@ _CIPHER_SUITES = [
 ]
 _PLUGINS = "enable-admission-plugins"
 _ADMISSION_FLAG = "admission-control-config-file"
+# A dead node is noticed after 20 seconds. Kubernetes waits 50, because a kubelet needs up to 45 to notice a dead API server.
+# Here the balancer on each node closes such a connection within a few seconds.
+_GRACE_PERIOD = {"node-monitor-grace-period": "20s"}
+KUBELET_LEASE = {"nodeLeaseDurationSeconds": 16}  # renewed after a quarter of this time, so five times in the grace period
 
 HARDENING_OPTIONS: Mapping[str, Mapping[str, Any]] = {
     "safeDefaults": {
@@ -67,8 +71,9 @@ def hardening_problems(spec: ClusterSpec) -> list[SlothError]:
 def component_flags(part: str, cluster: Cluster) -> dict[str, str]:
     """Flags of `apiServer`, `controllerManager`, `scheduler` or `etcd`: those of the level, and over them the user's."""
     theirs = cluster.spec.kubernetes.args.get(part, {})
-    if part == "controllerManager" and is_cis(cluster):
-        return {"terminated-pod-gc-threshold": "1000", **theirs}  # 1.3.1
+    if part == "controllerManager":
+        collection = {"terminated-pod-gc-threshold": "1000"} if is_cis(cluster) else {}  # 1.3.1
+        return {**_choose_grace_period(cluster.spec), **collection, **theirs}
     if part != "apiServer":
         return dict(theirs)
     if _PLUGINS in theirs or is_cis(cluster):
@@ -83,6 +88,12 @@ def component_flags(part: str, cluster: Cluster) -> dict[str, str]:
         "service-account-extend-token-expiration": "false",  # 1.2.30
     }
     return {**AUDIT_FLAGS, **ours, **theirs}
+
+
+def _choose_grace_period(spec: ClusterSpec) -> Mapping[str, str]:
+    """Return the controller manager's flag, unless the spec gives a kubelet a lease that may be too long for the flag."""
+    kubelets = (spec.kubernetes.kubelet, *(pool.kubelet for pool in spec.pools))
+    return {} if any(KUBELET_LEASE.keys() & settings.keys() for settings in kubelets) else _GRACE_PERIOD
 
 
 def _admission_plugins(theirs: Mapping[str, str], cluster: Cluster) -> str:

@@ -9,7 +9,7 @@ from typing import Any
 from sloth.files.yaml_text import yaml_text
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.node_setup.hardening import hardened_kubelet
+from sloth.node_setup.hardening import KUBELET_LEASE, hardened_kubelet
 from sloth.node_setup.reserve import choose_disk_limits, choose_eviction, choose_reserve, choose_shutdown, has_reserve
 from sloth.node_setup.text import merged
 
@@ -24,7 +24,8 @@ def kubelet_settings(node: Node, cluster: Cluster, ours: Mapping[str, Any]) -> d
     of_pool = next((pool.kubelet for pool in cluster.spec.pools if pool.name == node.lease.pool), {})
     # The kubelet registers its node with it. Later it could be given once, but never changed.
     known = {"providerID": node.machine.provider_id} if node.machine.provider_id else {}
-    given = merged(ours, hardened_kubelet(cluster), node.machine.profile.kubelet, cluster.spec.kubernetes.kubelet, of_pool, known)
+    defaults = merged(KUBELET_LEASE, ours, hardened_kubelet(cluster))
+    given = merged(defaults, node.machine.profile.kubelet, cluster.spec.kubernetes.kubelet, of_pool, known)
     if not node.machine.profile.shared_kernel:  # a container shares its disk
         given = merged(choose_disk_limits(cluster.fact(node.name), given), given)
     if not has_reserve(node, cluster):

@@ -1,5 +1,6 @@
 """What each level puts on the nodes of all three distributions."""
 
+import re
 import subprocess
 from dataclasses import replace
 
@@ -48,6 +49,20 @@ def test_audit_log_comes_with_the_safe_defaults_and_leaves_with_the_host(plugin)
     assert not [flag for flag in api_flags(plugin, old) if flag.startswith("audit")]
     assert api_flags(plugin, new)["audit-policy-file"] in files(plugin, new)
     assert [AUDIT_FOLDER in plugin.host_paths(each.nodes[0], each) for each in (old, new)] == [False, True]
+
+
+def read_texts(plugin, made):
+    return "".join(str(step.content) for step in files(plugin, made).values())
+
+
+@ALL
+def test_short_grace_period_is_set_only_together_with_a_short_lease(plugin):
+    default = read_texts(plugin, at(plugin, ""))
+    assert re.search(r"node-monitor-grace-period\W+(value: )?20s", default) and "nodeLeaseDurationSeconds: 16" in default
+    own_lease = read_texts(plugin, at(plugin, "", kubelet={"nodeLeaseDurationSeconds": 120}))
+    assert "node-monitor-grace-period" not in own_lease and "nodeLeaseDurationSeconds: 120" in own_lease
+    own_flag = read_texts(plugin, at(plugin, "", args={"controllerManager": {"node-monitor-grace-period": "90s"}}))
+    assert re.search(r"node-monitor-grace-period\W+(value: )?90s", own_flag)
 
 
 @ALL

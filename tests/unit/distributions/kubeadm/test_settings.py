@@ -77,7 +77,7 @@ def stale(cluster_, folder):
 BASE = of()
 CHANGES = {
     "apiServer": of(apiServer={"audit-log-maxage": "30"}),
-    "controllerManager": of(controllerManager={"node-monitor-grace-period": "20s"}),
+    "controllerManager": of(controllerManager={"node-monitor-grace-period": "40s"}),
     "scheduler": of(scheduler={"profiling": "true"}),
     "etcd": of(etcd={"quota-backend-bytes": "4294967296"}),
 }
