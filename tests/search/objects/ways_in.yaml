@@ -71,6 +71,8 @@
     applications/switch, cli/app/one_off, cli/app/pods, fleet/plans/applications]
 - reason: They write only the Pod Security level of an application's namespace, and the admission policy for the owners of domains.
   modules: [applications/addon, applications/namespace_level, applications/owners]
+- reason: It only restarts Deployments. See tests/kube/addons/test_database_clients.py.
+  modules: [applications/database_clients]
 - reason: It changes only a condition in the status of a site's failed Certificate.
   modules: [applications/issuance]
 - reason: It replaces a service project's signing key after a restore. See tests/micro/real/test_restored_keys.py.
