@@ -320,6 +320,7 @@ SUITES = (
     on_api("request-path", "long", 8, ("tests/request_path",), builds=1,
            covers="addons/traefik templates/cloud/forward.sh sloth/phases/nat.py sloth/catalogue/ingress.py"),
     Suite("mesh/chaos", "long", 2, modules("mesh", "chaos"), covers="templates/mesh"),
+    Suite("mesh/resets", "long", 4, modules("mesh", "resets"), covers="templates/mesh/reset-connections"),
     Suite("mesh/homes", "long", 3, modules("mesh", "homes"), covers="sloth/mesh/ways.py sloth/ssh/relays.py"),
     Suite("mesh/pod-dns", "long", 1, modules("mesh", "pod_dns"),
           covers="sloth/node_setup/pod_dns.py sloth/node_setup/files/pod-dns.pl"),

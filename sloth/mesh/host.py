@@ -50,11 +50,9 @@ def host_paths(layout: Layout) -> tuple[str, ...]:
 
 def _build_watcher(prefers_private: bool) -> str:
     """Return the watcher's text. Only hosts with a private address get the part for it, so that no other node changes."""
-    watcher = _text("sloth-mesh-watch")
-    if not prefers_private:
-        return watcher
-    functions, _, start = watcher.rstrip("\n").rpartition("\n")
-    return f"{functions}\n{_text('prefer-private')}\n{start}\n"
+    functions, _, start = _text("sloth-mesh-watch").rstrip("\n").rpartition("\n")
+    parts = ["reset-connections", "prefer-private"] if prefers_private else ["reset-connections"]
+    return "\n".join([functions, *map(_text, parts), start, ""])
 
 
 def setup(settings: str, layout: Layout, *, prefers_private: bool = False) -> list[Step]:
