@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from sloth.backup.selection import DATABASE_LABEL, LABEL, is_selected, list_required
+from sloth.model.copies import COPY_OF, INSTANCE_OF
 from sloth.model.spec import BackupVolumesSpec
 from sloth.model.volume import Volume, read_volume, source_of
 
@@ -84,12 +85,20 @@ def ask_for_volumes(kubectl: str, *, with_claims: bool = True) -> str:
 def parse_claims(rows: list[list[str]]) -> list[Claim]:
     """Read the lasting claims from the tab-separated rows that `ask_for_volumes` prints."""
     temporary = {row[0] for row in rows if len(row) == 3 and is_temporary(_read_claim_row(row))}
-    labels = {row[0]: _read_claim_row(row)["labels"].get(LABEL) for row in rows if len(row) == 3}
+    all_labels = read_claim_labels(rows)
+    # A database with `replicas` is backed up once, under the claim of its StatefulSet.
+    temporary |= {claim for claim, own in all_labels.items() if COPY_OF in own and INSTANCE_OF in own}
+    labels = {claim: own.get(LABEL) for claim, own in all_labels.items()}
     claims = [claim for claim in map(read_claim, read_items(rows)) if claim and claim.volume.claim not in temporary]
     labelled = [(claim, labels.get(claim.volume.claim)) for claim in claims]
     return [
         replace(claim, is_labelled=label is not None, is_database=(LABEL, label) == DATABASE_LABEL) for claim, label in labelled
     ]
+
+
+def read_claim_labels(rows: list[list[str]]) -> dict[str, dict[str, str]]:
+    """Map each PVC in the rows that `ask_for_volumes` prints to its labels."""
+    return {row[0]: _read_claim_row(row)["labels"] for row in rows if len(row) == 3}
 
 
 def _read_claim_row(row: list[str]) -> dict[str, Any]:

@@ -13,6 +13,7 @@ from sloth.cluster.claims.after_loss import mark_kept_folders, restore_noted_cla
 from sloth.cluster.volume_loss import find_loss
 from sloth.errors import SlothError
 from sloth.model.cluster import Cluster
+from sloth.model.copies import may_have_copies
 from sloth.model.event import Event
 from sloth.model.options import Outcome
 from sloth.model.record import Record
@@ -38,6 +39,11 @@ def settle_volumes(context: RunContext, before: Record, runs: Sequence[Cluster])
     after = restore_lost(context, [volume for volume in lost if volume.name not in kept])
     if kept:
         mark_kept_folders(context)
+    begun = {volume.copy_of for run in runs for volume in run.rebuilt_volumes}
+    if (begun or may_have_copies(context.record.addons)) and before.founded and not context.rehearsal:
+        from sloth.cluster.claims.rebuild import settle_copies  # most clusters have no copies
+
+        after = replace(after, errors=[*after.errors, *settle_copies(context, begun)])
     return after
 
 
@@ -98,7 +104,7 @@ class Aftermath:
         return reset_command(view.volume for view in self.without_data if not self._may_have_copy(view))
 
     def _may_have_copy(self, view: VolumeView) -> bool:
-        return bool(view.waiting or view.can_be_restored or view.volume.name in self.in_doubt)
+        return bool(view.waiting or view.can_be_restored or view.volume.redundancy or view.volume.name in self.in_doubt)
 
 
 def restore_lost(context: RunContext, lost: Sequence[Volume]) -> Aftermath:

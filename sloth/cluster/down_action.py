@@ -109,7 +109,7 @@ def _take_down(
         backups = describe_remaining(options, spec, context.record, forget=forget_backups)
         existing = any(pool.hosts for pool in spec.pools) or bool(context.record.invitations)
         names = [lease.name for lease in context.record.leases]
-        loss = with_waiting_copies(find_loss(context, names if going or existing else []), context.record)
+        loss = with_waiting_copies(find_loss(context, names if going or existing else [], rebuilds=False), context.record)
         of_volumes = _describe_volumes(loss, context.record)
         if not force and (going or existing):
             _guard_crossplane(context, answers=not (loss.error or made.trouble))

@@ -106,6 +106,7 @@ def _continue_from(start: Cluster, last: Cluster, record: Record) -> Cluster:
         kept_volumes=last.kept_volumes,
         lost_volumes=last.lost_volumes,
         moved_volumes=last.moved_volumes,
+        rebuilt_volumes=last.rebuilt_volumes,
     )
 
 

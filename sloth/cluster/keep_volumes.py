@@ -63,7 +63,7 @@ def plan_copies(context: RunContext, names: Collection[str], going: Collection[s
     kept = [volume for volume in kept if volume not in measured.missing]
     lost = [volume for volume in loss.volumes if volume not in kept]
     _warn_of_little_room(context, measured.sizes)
-    loss = Loss(lost, kept=kept, place=_place(context).address if kept else "")
+    loss = Loss(lost, kept=kept, place=_place(context).address if kept else "", rebuilt=loss.rebuilt)
     return with_pool_volumes(loss, context.record, going)
 
 

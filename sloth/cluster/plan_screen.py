@@ -13,6 +13,7 @@ from sloth.model.kept_address import KEPT_ADDRESS
 from sloth.model.managed import POOL
 from sloth.model.plan import SERVER, MachineChange
 from sloth.model.up_plan import MESH_TEST, PlannedStep, UpPlan
+from sloth.model.volume import REBUILT
 from sloth.model.words import name_all, name_some, pluralize
 
 BOOKKEEPING = re.compile(r"(begin|stamp) \S+|settled")  # steps that only write completion markers
@@ -218,6 +219,8 @@ def _list_volumes(plan: UpPlan) -> Iterator[Line]:
         yield Line("create", kept.node, f"{kept.title} gets its data from the volume backup")
     for volume in plan.moved_volumes:
         yield Line("change", volume.nodes[0], f"{volume.title} moves to another node with its data")
+    for volume in plan.rebuilt_volumes:
+        yield Line("change", volume.nodes[0], f"{volume.title} {REBUILT}")
 
 
 def _list_settings(plan: UpPlan) -> Iterator[Line]:

@@ -21,7 +21,7 @@ from sloth.model.options import Options
 from sloth.model.outage import Outages
 from sloth.model.plan import SERVER, MachineChange
 from sloth.model.up_plan import Counts, ManagedPlan, NodeChange, PlannedStep, RestoredVolume, UpPlan
-from sloth.model.volume import Volume
+from sloth.model.volume import REBUILT, Volume
 from sloth.model.words import name_some, pluralize
 from sloth.phases.volume_guard import describe_return
 from sloth.terminal.console import print_table, stdout
@@ -154,7 +154,12 @@ def sections(data: UpPlan, *, full: bool = False) -> dict[str, list[Row]]:
     found = {
         "Cloud" if data.managed else "Machines": list(_machines(data.machines)),
         "Drift that stays": [_drift(change) for change in data.drift],
-        "Volumes": [*map(_volume, data.volumes), *map(_kept_volume, data.kept_volumes), *map(_moved_volume, data.moved_volumes)],
+        "Volumes": [
+            *map(_volume, data.volumes),
+            *map(_kept_volume, data.kept_volumes),
+            *map(_moved_volume, data.moved_volumes),
+            *(Row("change", volume.title, volume.nodes[0], REBUILT) for volume in data.rebuilt_volumes),
+        ],
         "Mesh": [*_peers(data), *_steps(mine["Mesh"], full)],
         "Hosts": list(_steps(mine["Hosts"], full)),
         "Kubernetes": [*_objects(data.objects), *_steps(mine["Kubernetes"], full)],

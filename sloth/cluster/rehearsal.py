@@ -175,7 +175,8 @@ def _rehearse_turns(context: RunContext, request: Request) -> tuple[Cluster, Clu
     afterwards = find_loss(context, [name for name in change.going if name not in first.going], disks=True)
     afterwards = with_moves(context, afterwards, [turn.plan for turn in change.turns])
     moving = [*(move.volume for move in after.moved_volumes), *afterwards.moving]
-    plan = replace(plan, volumes=[*after.lost_volumes, *strays, *afterwards.volumes, *find_loss(context, recreated).of_machines])
+    vanished = find_loss(context, recreated)
+    plan = replace(plan, volumes=[*after.lost_volumes, *strays, *afterwards.volumes, *vanished.of_machines])
     copied = with_copies(context, Loss(volumes=plan.volumes)).copied
     plan = replace(plan, copies={view.volume.name: view.backup_details for view in copied})
     new = {*made, *(lease.name for lease in cluster.plan.leases if not cluster.record.node(lease.name).joined)}
@@ -183,7 +184,9 @@ def _rehearse_turns(context: RunContext, request: Request) -> tuple[Cluster, Clu
     plan = replace(plan, kept_volumes=[RestoredVolume(title=copy.title, node=copy.node) for copy in waiting])
     outages = with_move_notice(context, change.turns, find_plan_outages(context, plan, list_steps(context, change)))
     refuse_stranded_disks(outages)
-    return cluster, after, replace(plan, moved_volumes=moving, outage=shorten_outages(outages, Loss(plan.volumes, moving=moving)))
+    rebuilt = [*after.rebuilt_volumes, *afterwards.rebuilt, *vanished.rebuilt]
+    outages = shorten_outages(outages, Loss(plan.volumes, moving=moving, rebuilt=rebuilt))
+    return cluster, after, replace(plan, moved_volumes=moving, rebuilt_volumes=rebuilt, outage=outages)
 
 
 def _run_phases(

@@ -14,7 +14,7 @@ from sloth.model.addon_plan import AddonLosses
 from sloth.model.outage import NO_CONTROLLER, Downtime, Outages, describe_lost_volume
 from sloth.model.plan import Plan
 from sloth.model.record import Record
-from sloth.model.volume import Volume
+from sloth.model.volume import REBUILT, Volume
 from sloth.model.volume_view import NEEDS_KEY, Sources, VolumeView, describe_predecessor
 from sloth.model.words import format_moment
 from sloth.phases.looks import connect_phases, find_server_phases
@@ -43,6 +43,7 @@ class Loss:
     pool_volumes: Sequence[str] = ()  # pool volumes that are deleted with their nodes, regardless of their content
     moving: Sequence[Volume] = ()  # volumes that are migrated to other nodes
     obstacles: Sequence[str] = ()  # the reasons why `volumes` cannot be migrated
+    rebuilt: Sequence[Volume] = ()  # volumes whose data comes back from other copies
 
     @property
     def consenting_addons(self) -> AddonLosses:
@@ -69,6 +70,7 @@ class Loss:
             kept: self.kept,
             # A move must not read like a loss, because the user's consent to a line covers any loss with the same text.
             _MOVING: [f"{volume.title} from {volume.nodes[0]}" for volume in self.moving],
+            f"Each of these volumes {REBUILT}": [f"{volume.title} of {volume.nodes[0]}" for volume in self.rebuilt],
         }
         for title, volumes in parts.items():
             if volumes:
@@ -114,7 +116,7 @@ def include_leaving_hosts(context: RunContext, names: Collection[str]) -> None:
 
 def with_copies(context: RunContext, loss: Loss) -> Loss:
     """Return a copy of `loss` that records which of the affected PVCs can be restored from a backup."""
-    claims = [volume for volume in loss.volumes if volume.bound and volume.can_be_copied]
+    claims = [volume for volume in loss.volumes if volume.bound and volume.can_be_copied and not volume.redundancy]
     sources = Sources(machines=(), backups=find_backup_copies(context) if claims else ())
     return replace(loss, copied=[view for view in map(sources.view, claims) if view.backup])
 
@@ -124,6 +126,11 @@ def shorten_outages(outages: Outages, loss: Loss) -> Outages:
 
     If any PVC in a namespace is neither migrated nor restored, the outages in that namespace are left unchanged.
     """
+    rebuilt = {
+        (each.claim.partition("/")[0], describe_lost_volume(each.claim.partition("/")[2], each.nodes[0])) for each in loss.rebuilt
+    }
+    if rebuilt:
+        outages = replace(outages, workloads=[each for each in outages.workloads if (each.namespace, each.why) not in rebuilt])
     copied = {view.volume.name for view in loss.copied if not view.lacks_key}
     claims = [(volume.claim.partition("/")[0], volume.claim.partition("/")[2], volume) for volume in loss.volumes if volume.bound]
     in_doubt = {namespace for namespace, _, volume in claims if volume.name not in copied}
@@ -157,11 +164,13 @@ def find_loss(
     unjoined: bool = False,
     disks: bool = False,
     strays: bool = True,
+    rebuilds: bool = True,
 ) -> Loss:
     """Query the API for the volumes whose only data is on these nodes. An API failure is returned as part of the result.
 
     For nodes that have not joined, a failure counts only with `unjoined`, which exists because a new node receives its kept
     volumes before it joins. `disks` includes the volumes on pool disks, and `strays` searches the nodes for stray directories.
+    Without `rebuilds`, replicated volumes count like any other, because the caller does not have them rebuilt.
     """
     nodes = [context.record.node(name) for name in names]
     must_know = unjoined or any(node.joined for node in nodes)
@@ -180,7 +189,8 @@ def find_loss(
         raise
     except (SlothError, ManyErrors) as error:
         return Loss(error=unknown_volumes(names, flat([error])[0]), unknown=list(names)) if must_know else Loss()
-    return Loss(found)
+    rebuilt = [volume for volume in found if rebuilds and volume.is_rebuilt]
+    return Loss([volume for volume in found if volume not in rebuilt], rebuilt=rebuilt)
 
 
 def list_loss(context: RunContext, names: Collection[str], *, allowed: bool) -> Loss:

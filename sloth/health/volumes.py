@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from sloth.backup.claim_notes import list_exchanged
-from sloth.backup.coverage import END, Claim, parse_claims, read_items
+from sloth.backup.coverage import END, Claim, parse_claims, read_claim_labels, read_items
 from sloth.backup.volumes import read_disk
 from sloth.health.finding import critical, healthy, unknown, warning
 from sloth.health.nodes import known_to_kubernetes
 from sloth.health.view import FOLDERS, VOLUMES, View
+from sloth.model.copies import COPY_OF, INSTANCE_OF, SPOOL_OF
 from sloth.model.finding import Finding
 from sloth.model.secret_guesses import note_object_names
 from sloth.model.volume import Volume, is_local, read_volume
@@ -54,7 +56,23 @@ def view_volumes(view: View) -> list[VolumeView]:
         pool_mounts=find_pool_mounts(view.record),
     )
     listed = {**exchanged, **{volume.name: volume for volume in read(view) or ()}}
-    return [sources.view(volume) for volume in listed.values()]
+    views = [sources.view(volume) for volume in listed.values()]
+    labels = read_claim_labels(_split_answer(view) or [])
+    return [_with_other_copies(seen, views, labels) for seen in views]
+
+
+def _with_other_copies(seen: VolumeView, views: Sequence[VolumeView], labels: Mapping[str, Mapping[str, str]]) -> VolumeView:
+    """Mark a volume that needs no backup while other copies have their data. The probe cannot tell whether it is spare."""
+    own = labels.get(seen.volume.claim, {})
+    if COPY_OF not in own or not seen.volume.bound:
+        return seen
+    namespace = seen.volume.claim.partition("/")[0]
+    present = [each.volume.id for each in views if each is not seen and each.state in ("present", "unknown")]
+    near = [labels.get(claim, {}) for claim in present if claim.startswith(f"{namespace}/")]
+    others = sum(each.get(COPY_OF) == own[COPY_OF] and SPOOL_OF not in each for each in near)
+    if others < (1 if INSTANCE_OF in own or SPOOL_OF in own else 2):  # only a database can go on from one copy
+        return seen
+    return replace(seen, volume=replace(seen.volume, copy_of=f"{namespace}/{own[COPY_OF]}", redundancy="partial"))
 
 
 def volumes(view: View) -> Iterator[Finding]:

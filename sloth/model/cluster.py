@@ -60,6 +60,7 @@ class Cluster:
     lost_pods: frozenset[str] = frozenset()  # that nothing manages, and that drains may evict all the same
     lost_volumes: tuple[Volume, ...] = ()  # of the nodes that leave in this run
     moved_volumes: tuple[Move, ...] = ()  # that those nodes have handed over
+    rebuilt_volumes: tuple[Volume, ...] = ()  # of those nodes, whose data comes back from other copies
     # While an upgrade is half done: what each further version needs, and the version of each node that has not `version`
     deliveries: Mapping[str, Delivery] = field(default_factory=lambda: EMPTY)
     versions: Mapping[str, str] = field(default_factory=lambda: EMPTY)

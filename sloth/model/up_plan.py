@@ -156,6 +156,7 @@ class UpPlan:
     copies: Mapping[str, str] = field(default_factory=dict, compare=False)
     kept_volumes: Sequence[RestoredVolume] = ()
     moved_volumes: Sequence[Volume] = ()  # those that leaving nodes hand over
+    rebuilt_volumes: Sequence[Volume] = ()  # those whose data comes back from other copies
     outage: Outages = field(default_factory=Outages)
     addons: Sequence[AddonPlan] = ()
     secrets: Sequence[StoredSecret] = ()

@@ -6,8 +6,8 @@ import hashlib
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from copy import deepcopy
-from dataclasses import dataclass, replace
-from typing import Any
+from dataclasses import dataclass, field, replace
+from typing import Any, Literal
 
 from sloth.model.node_selection import admits_node
 from sloth.model.words import format_size
@@ -33,6 +33,11 @@ _IN_TREE = {
     "cinder": ("cinder.csi.openstack.org", "volumeID"),
     "gcePersistentDisk": ("pd.csi.storage.gke.io", "pdName"),
 }
+_BINDING = ("pv.kubernetes.io/", "volume.kubernetes.io/", "volume.beta.kubernetes.io/storage-provisioner")  # annotations
+REBUILT = "is rebuilt from the other copies"
+# spare: the other copies have every acknowledged write. serving: it is Ready, and a drain waits for the missing copies.
+# partial: another copy is Ready, but may lack writes.
+Redundancy = Literal["", "spare", "serving", "partial"]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -56,6 +61,13 @@ class Volume:
     continues: bool = False  # a restore has given it the data of another volume
     loss_accepted: str = ""  # see LOSS_ACCEPTED
     undone: str = ""  # see UNDONE
+    copy_of: str = field(default="", compare=False)  # the name of its group in `sloth.model.copies`
+    redundancy: Redundancy = field(default="", compare=False)
+
+    @property
+    def is_rebuilt(self) -> bool:
+        """Whether the removal of its node loses nothing, and the volume is neither migrated nor restored."""
+        return self.redundancy in ("spare", "serving")
 
     def has_undone(self, backup: str) -> bool:
         """Whether that backup has data that a restore has gone back from. Names of backups sort by time."""
@@ -286,9 +298,9 @@ def locate_folder(node: str, path: str) -> dict[str, Any]:
 def relocate(item: Mapping[str, Any], node: str, path: str) -> dict[str, Any]:
     """Return a PersistentVolume like this one for that folder, without which no pod starts."""
     meta = {key: deepcopy(value) for key, value in item["metadata"].items() if key in ("name", "labels", "annotations")}
-    for field, key in (("annotations", _PROVISIONER_NODE), ("labels", HOSTNAME)):
-        if key in meta.get(field, {}):
-            meta[field][key] = node
+    for part, key in (("annotations", _PROVISIONER_NODE), ("labels", HOSTNAME)):
+        if key in meta.get(part, {}):
+            meta[part][key] = node
     spec = deepcopy(dict(item["spec"]))
     if "hostPath" in spec:  # it stays one: the kubelet applies a pod's `fsGroup` only to `local` volumes
         spec["hostPath"] = {"path": path, "type": "Directory"}
@@ -330,13 +342,21 @@ def fits_node(spec: Mapping[str, Any], name: str, labels: Mapping[str, str]) -> 
 
 def requirements(spec: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
     """All requirements of its node affinity, on labels and on fields."""
-    return (each for term in _terms(spec) for field in ("matchExpressions", "matchFields") for each in term.get(field, ()))
+    return (each for term in _terms(spec) for part in ("matchExpressions", "matchFields") for each in term.get(part, ()))
 
 
 def claims_of(pod: Mapping[str, Any]) -> set[str]:
     """The claims that a pod names, as `namespace/name`."""
     sources = (volume.get("persistentVolumeClaim") for volume in pod["spec"].get("volumes", ()))
     return {f"{pod['metadata']['namespace']}/{source['claimName']}" for source in sources if source}
+
+
+def unbind(claim: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a PVC's manifest without its binding to a volume and without its data source, so that it can be created again."""
+    meta = {key: value for key, value in claim["metadata"].items() if key in ("name", "namespace", "labels", "ownerReferences")}
+    notes = {key: value for key, value in claim["metadata"].get("annotations", {}).items() if not key.startswith(_BINDING)}
+    spec = {key: value for key, value in claim["spec"].items() if key not in ("volumeName", "dataSource", "dataSourceRef")}
+    return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {**meta, "annotations": notes}, "spec": spec}
 
 
 def reset_command(volumes: Iterable[Volume]) -> str:

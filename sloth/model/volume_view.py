@@ -68,7 +68,7 @@ class VolumeView:
     @property
     def backup_with_missed_data(self) -> str:
         """The newest backup with data that the claim has lost although it has a folder, unless that is accepted; else ""."""
-        if not self.volume.bound or self.state in ("lost", "waiting"):
+        if not self.volume.bound or self.volume.redundancy or self.state in ("lost", "waiting"):
             return ""
         backup = self.backup_with_files if self.state == "empty" else self.backup_of_former
         return backup if backup > self.volume.loss_accepted else ""
@@ -95,7 +95,8 @@ class VolumeView:
     @property
     def details(self) -> str:
         """The evidence and the backup, for people."""
-        return "; ".join(filter(None, (self.evidence, self.backup_details)))
+        copy = f"{self.volume.copy_of} has other copies" if self.volume.redundancy in ("spare", "partial") else ""
+        return "; ".join(filter(None, (self.evidence, copy, self.backup_details)))
 
     @property
     def backup_details(self) -> str:
@@ -198,6 +199,8 @@ def advise(without_data: Iterable[VolumeView]) -> str:
     views = list(without_data)
     if waiting := [view.waiting for view in views if view.waiting]:
         return waiting[0].hint
+    if any(view.volume.redundancy for view in views):
+        return "sloth recover"
     older = {
         view.volume.id: view.backup_with_missed_data for view in views if view.backup_with_missed_data not in ("", view.backup)
     }

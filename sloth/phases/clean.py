@@ -198,7 +198,7 @@ def _find_volume_folders(name: str, cluster: Cluster) -> list[str]:
     """List the node's volume directories that can be deleted, because their data was copied or its loss was announced."""
     copied = [kept.copy.as_volume() for kept in kept_volumes(cluster.record) if kept.copy.volume in cluster.kept_volumes]
     copied += [note.as_volume() for note in list_move_notes(cluster.record)]
-    return select_own_folders(name, [*cluster.lost_volumes, *copied])
+    return select_own_folders(name, [*cluster.lost_volumes, *cluster.rebuilt_volumes, *copied])
 
 
 def select_own_folders(name: str, volumes: Sequence[Volume]) -> list[str]:

@@ -159,12 +159,16 @@ def empty(nodes: Mapping[str, Rules], why: str, then: str, client: Client, say: 
 
 
 def _wait_for_storage(nodes: Mapping[str, Rules], then: str, client: Client, say: Callable[[str], None]) -> None:
-    """Wait for Longhorn to rebuild its replicas. Dead nodes are skipped, because they have no replica to rebuild from."""
+    """Wait until replicated volumes have all their copies. Dead nodes are skipped, because they have no copy to lose."""
+    from sloth.phases.copies import wait_before_drain
+
     living = {name: how.seconds for name, how in nodes.items() if not how.dead}
     if not living:
         return
     try:
         wait_for_replicas(living, max(living.values()), client, say)
+        forced = {budget for how in nodes.values() for budget in how.budgets}
+        wait_before_drain(living, max(living.values()), forced, client, say)
     except KubernetesError as error:
         if then:
             error.hint = f"{error.hint}; then {then}"

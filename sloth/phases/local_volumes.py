@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from sloth.catalogue.longhorn.state import find_holders, read_handle, read_replicas
 from sloth.model.cloud import Found
 from sloth.model.cluster import Cluster
+from sloth.model.copies import COPY_OF
 from sloth.model.ownership import is_retained
 from sloth.model.phase import Api, PhaseRun
 from sloth.model.volume import Volume, claims_of, fits_node, is_local, read_volume, source_of
@@ -38,10 +39,12 @@ class ListVolumes:
         return cluster
 
 
-def list_volumes(client: Client, recorded: Collection[str], *, disposable: bool = False) -> list[Volume]:
+def list_volumes(
+    client: Client, recorded: Collection[str], *, disposable: bool = False, away: Collection[str] = ()
+) -> list[Volume]:
     """List all local volumes, which takes only one request if there are none. Raises ApiError.
 
-    The nodes in `recorded` are considered even if they have no Node object.
+    The nodes in `recorded` are considered even if they have no Node object. Copies on nodes that are `away` are not Ready.
     """
     items = [item for item in client.each("persistentvolumes") if is_on_nodes(item)]
     if not items:
@@ -49,7 +52,8 @@ def list_volumes(client: Client, recorded: Collection[str], *, disposable: bool 
     nodes: dict[str, Mapping[str, str]] = {name: {} for name in recorded}
     nodes |= {node["metadata"]["name"]: node["metadata"].get("labels", {}) for node in client.each("nodes")}
     replicas = read_replicas(client) if any(map(read_handle, items)) else {}
-    ephemeral = set(_ephemeral_claims(client))
+    claims = list(client.each("persistentvolumeclaims", "*"))
+    ephemeral = set(_ephemeral_claims(claims))
     found: list[Volume] = []
     for item in items:
         volume = read_volume(item, disposable=True)
@@ -69,6 +73,11 @@ def list_volumes(client: Client, recorded: Collection[str], *, disposable: bool 
             found += [replace(volume, nodes=(node,)) for node in users]
         elif holders or volume.nodes:  # without `holders`, the volume's nodes are gone
             found.append(replace(volume, nodes=holders or volume.nodes))
+    if any(COPY_OF in (claim["metadata"].get("labels") or ()) for claim in claims):
+        from sloth.phases.copies import read_groups, with_redundancy  # most clusters have no copies
+
+        groups = read_groups(client, claims, away)
+        found = [with_redundancy(volume, groups) for volume in found]
     return sorted(found, key=lambda volume: (volume.nodes, volume.id))
 
 
@@ -87,9 +96,9 @@ def is_on_nodes(item: Mapping[str, Any]) -> bool:
     return is_local(item["spec"]) or bool(read_handle(item))
 
 
-def _ephemeral_claims(client: Client) -> Iterator[str]:
+def _ephemeral_claims(claims: Sequence[Mapping[str, Any]]) -> Iterator[str]:
     """Yield the PVCs that are deleted with their pod, like an emptyDir (kubernetes.io, "Ephemeral Volumes")."""
-    for claim in client.each("persistentvolumeclaims", "*"):
+    for claim in claims:
         meta = claim["metadata"]
         if any(owner["kind"] == "Pod" and owner.get("controller") for owner in meta.get("ownerReferences", ())):
             yield f"{meta['namespace']}/{meta['name']}"

@@ -16,6 +16,7 @@ from sloth.model.node import HELD, Lease, Login, Node
 from sloth.model.phase import DeleteMachines, Each, Order, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
+from sloth.model.volume import Volume
 from sloth.model.words import name_some
 from sloth.phases.clean import clean_left
 from sloth.phases.drain import drain_if_alive, with_kubeconfig
@@ -80,6 +81,7 @@ class RemoveNodes:
                 yield from clean_left(self.distribution, self.login_for, lease, cluster)
             if server:
                 yield from leave_longhorn(self.distribution, server, lease.name, cluster)
+                yield from self._drop_copies(server, lease.name, cluster)
             record = yield UpdateRecord(change=partial(_forget, lease.name))
             cluster = replace(_without(cluster, [lease.name]), record=record, changed=cluster.changed | {lease.name})
         yield from name_deleted_devices(cluster, leases)
@@ -104,7 +106,7 @@ class RemoveNodes:
         is_alive = yield from drain_if_alive(self.distribution, api_server, lease.name, cluster, in_turn=True, work=work)
         if moves:
             cluster = yield from hand_over(moves, plan.sources[lease.name], self.transfers, cluster)
-        if is_alive:
+        if is_alive or _list_rebuilt(lease.name, cluster):
             cluster = yield from guard_new_volumes(self.distribution, api_server, lease.name, cluster)
         cluster = _without(cluster, [lease.name])
         if self.release:
@@ -122,6 +124,10 @@ class RemoveNodes:
         from sloth.phases.claims.receivers import describe_departure, plan_moves
 
         volumes = yield from find_endangered(self.distribution, server, names, cluster)
+        rebuilt = [volume for volume in volumes if volume.is_rebuilt]
+        earlier = [volume for volume in cluster.rebuilt_volumes if volume not in volumes]
+        cluster = replace(cluster, rebuilt_volumes=(*earlier, *rebuilt))
+        volumes = [volume for volume in volumes if not volume.is_rebuilt]
         plan = yield from plan_moves(volumes, [describe_departure(names, cluster)], self.login_for, cluster)
         try:
             return (yield from accept_loss(plan.list_left(volumes), cluster, list(plan.obstacles.values()))), plan
@@ -132,9 +138,20 @@ class RemoveNodes:
                 yield UpdateRecord(change=partial(_unmark, cluster.spec, names))
             raise
 
+    def _drop_copies(self, server: Node, name: str, cluster: Cluster) -> Generator[Order, Any, None]:
+        """Delete the PVCs of a node that has left, so that their controllers build new copies on other nodes."""
+        if volumes := _list_rebuilt(name, cluster):
+            from sloth.phases.copies import drop_copies  # slow to import
+
+            yield from self._order(f"delete the copies of {name}", partial(drop_copies, volumes), server, cluster)
+
     def _order(self, title: str, work: Callable[..., bool], server: Node, cluster: Cluster) -> Generator[Order, Any, None]:
         order = api_order(title, server, cluster, work, awaits=True)
         yield (yield from with_kubeconfig(order, self.distribution, cluster))
+
+
+def _list_rebuilt(name: str, cluster: Cluster) -> list[Volume]:
+    return [volume for volume in cluster.rebuilt_volumes if name in volume.nodes]
 
 
 def _without(cluster: Cluster, names: Collection[str]) -> Cluster:

@@ -8,6 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sloth.model.cluster import Cluster
+from sloth.model.copies import may_have_copies
 from sloth.model.event import Activity
 from sloth.model.limits import stretched
 from sloth.model.node import HELD, Node
@@ -107,6 +108,15 @@ def find_idle_budgets(names: Collection[str], server: Node, cluster: Cluster) ->
     work = partial(_list_idle_budgets, names)
     idle: set[str] = yield api_order("find the pods that fit nowhere else", server, cluster, work, changes=False)
     return idle
+
+
+def find_missing_copies(server: Node, cluster: Cluster) -> Generator[Order, Any, tuple[str, ...]]:
+    """Describe each group of replicated volumes that lacks a copy. Raises SlothError."""
+    if not may_have_copies(cluster.record.addons):
+        return ()
+    from sloth.phases.copies import list_incomplete  # slow to import
+
+    return tuple(map(str, (yield api_order("count the copies of volumes", server, cluster, list_incomplete, changes=False))))
 
 
 def _list_idle_budgets(names: Collection[str], client: Client, _say: Say) -> set[str]:

@@ -78,8 +78,12 @@ def guard_new_volumes(distribution: Distribution, server: Node, name: str, clust
     """Stop the run if the node received a volume between the guard's check and the cordon. The next run migrates it."""
     known = {volume.name for volume in (*cluster.lost_volumes, *(move.volume for move in cluster.moved_volumes))}
     volumes = yield from find_endangered(distribution, server, [name], cluster)
+    rebuilt = {volume.name for volume in cluster.rebuilt_volumes}
+    known |= {volume.name for volume in volumes if volume.name in rebuilt and volume.is_rebuilt}
     if new := [volume for volume in volumes if volume.name not in known and not volume.gone]:
         summary = f"{name} has got {pluralize(len(new), 'volume')} since the check; it is drained, and keeps its data"
+        if rebuilt.issuperset(volume.name for volume in new):
+            summary = f"other copies of the data on {name} have failed since the check; it is drained, and keeps its data"
         raise KubernetesError("volumes/would-be-lost", summary, detail="\n".join(map(str, new)), where=name, hint="sloth up")
     return cluster
 
@@ -137,6 +141,7 @@ def find_volumes(
     # disk is reported too.
     moving = cluster.record.only_server if disks and cluster.record.only_server in names else ""
     work = partial(_list, [lease.name for lease in cluster.record.leases], going, of_pools, moving=moving, patient=patient)
+    work = partial(work, away={*cluster.silent, *cluster.stopped})
     order = Api(title="list volumes", node=server.name, servers=(server, *others), work=work, changes=False)
     listed: list[Volume] = yield (yield from with_kubeconfig(order, distribution, cluster))
     by_host_path = [volume for volume in listed if volume.is_stray]
@@ -177,6 +182,7 @@ def _list(
     *,
     moving: str,
     patient: bool,
+    away: Collection[str],
 ) -> list[Volume]:
     from sloth.kube.retry import Policy
 
@@ -188,7 +194,7 @@ def _list(
     by_host_path = list_used_by_pods(client, of_pools)
     if moving:
         by_host_path += list_host_path_data(client, moving, by_host_path)
-    return [*list_volumes(client, recorded, disposable=True), *list_on_disks(client, disks), *by_host_path]
+    return [*list_volumes(client, recorded, disposable=True, away=away), *list_on_disks(client, disks), *by_host_path]
 
 
 def _without_machine(names: Collection[str], cluster: Cluster) -> Generator[Order, Any, set[str]]:

@@ -151,5 +151,5 @@ def test_up_loads_no_more_modules():
     text = "import sys, sloth.cli.main, sloth.cluster.up_action\nprint(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", text], cwd=ROOT, capture_output=True, text=True, timeout=60, check=True)
     loaded = set(done.stdout.split())
-    assert sum(name.startswith("sloth.") for name in loaded) <= 665
+    assert sum(name.startswith("sloth.") for name in loaded) <= 666
     assert not loaded & {"asyncio", "sloth.cluster.rehearsal", "sloth.cluster.managed", "sloth.phases.health_probe"}

@@ -71,11 +71,26 @@ def _review_volumes(context: RunContext, change: Change, consent: Consent) -> Lo
     may_be_unknown = consent.allows_data_loss or (change.request.is_repair and not change.request.replace)
     loss = plan_copies(context, change.kept, change.going, keep=bool(change.kept), lose=may_be_unknown)
     if not change.request.is_scaling:
+        _require_copies(change, loss)
         return with_moves(context, loss, [turn.plan for turn in change.turns])
     if loss.error:  # unlike other repairs, scaling cannot bring the API back
         raise loss.error
+    loss = replace(loss, volumes=[*loss.volumes, *loss.rebuilt], rebuilt=())  # the autoscaler rebuilds nothing
     refuse_all(loss)  # refuse before the prompt reads the backups, which the autoscaler may not be able to access
     return loss
+
+
+def _require_copies(change: Change, loss: Loss) -> None:
+    """Refuse to begin a removal whose drain would wait for a missing copy that the removal itself does not replace."""
+    request = change.request
+    if change.before.goal or not (request.replace or request.remove):
+        return
+    replaced = {volume.copy_of for volume in loss.rebuilt if volume.redundancy == "spare" and volume.claim != volume.copy_of}
+    if needed := [volume for volume in loss.rebuilt if volume.redundancy == "serving" and volume.copy_of not in replaced]:
+        from sloth.phases.copies import refuse_drain  # slow to import
+
+        shortages = {volume.copy_of: f"{volume.copy_of} lacks a copy" for volume in needed}
+        raise refuse_drain(sorted({volume.nodes[0] for volume in needed}), shortages)
 
 
 def _review_outages(context: RunContext, change: Change, consent: Consent) -> Outages | None:

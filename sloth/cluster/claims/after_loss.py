@@ -60,7 +60,7 @@ def _restore(context: RunContext) -> tuple[list[ClaimResult], list[SlothError]]:
     wanted, undecided = {}, set()
     for view in view_volumes(context, copies.list_good()).views:
         volume = view.volume
-        if volume.name not in noted or not volume.bound:
+        if volume.name not in noted or not volume.bound or volume.redundancy:  # other copies are newer than any backup
             continue
         # A host that was removed and has not rejoined counts as lost, even if it is reachable.
         has_left = not context.record.node(volume.nodes[0]).joined

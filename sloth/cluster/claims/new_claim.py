@@ -20,7 +20,7 @@ from sloth.kube import Client
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Api, Each, Order, PhaseRun
 from sloth.model.step import run_step
-from sloth.model.volume import CONTINUES, FILLED_FROM, PROVISIONED_BY, relocate
+from sloth.model.volume import CONTINUES, FILLED_FROM, PROVISIONED_BY, relocate, unbind
 from sloth.phases.claims.marks import mark_folder
 from sloth.phases.server import api_servers
 
@@ -29,7 +29,6 @@ _LABEL = r"[a-z0-9](?:[-a-z0-9]*[a-z0-9])?"
 _CLAIM = re.compile(rf"{_LABEL}/(?=.{{1,253}}$){_LABEL}(?:\.{_LABEL})*")
 _PROVISIONER = "sloth.dev/volumes"  # makes backups and `--keep-volumes` include the volume
 INHERITED = ("accessModes", "resources", "storageClassName")
-_BINDING = ("pv.kubernetes.io/", "volume.kubernetes.io/", "volume.beta.kubernetes.io/storage-provisioner")  # annotations
 
 
 def require_claim_name(claim: str) -> None:
@@ -60,14 +59,6 @@ def refuse_taken_name(claim: str) -> None:
 def name_volume(claim: str, source: str) -> str:
     """Derive a stable PersistentVolume name from the PVC's name and the source of its data."""
     return f"pvc-{uuid.uuid5(uuid.NAMESPACE_URL, f'{claim} {source}')}"
-
-
-def unbind(claim: Object) -> dict[str, Any]:
-    """Return a PVC's manifest without its binding to a volume and without its data source, so that it can be created again."""
-    meta = {key: value for key, value in claim["metadata"].items() if key in ("name", "namespace", "labels", "ownerReferences")}
-    notes = {key: value for key, value in claim["metadata"].get("annotations", {}).items() if not key.startswith(_BINDING)}
-    spec = {key: value for key, value in claim["spec"].items() if key not in ("volumeName", "dataSource", "dataSourceRef")}
-    return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {**meta, "annotations": notes}, "spec": spec}
 
 
 @dataclass(frozen=True, kw_only=True)

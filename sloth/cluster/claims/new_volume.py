@@ -13,11 +13,11 @@ from typing import Any
 
 from sloth.backup.coverage import SCRATCH
 from sloth.cluster.claims.mounting import name_token
-from sloth.cluster.claims.new_claim import INHERITED, find_claim, read_class, refuse_taken_name, require_namespace, unbind
+from sloth.cluster.claims.new_claim import INHERITED, find_claim, read_class, refuse_taken_name, require_namespace
 from sloth.cluster.claims.request import Object, Wanted
 from sloth.errors import KubernetesError
 from sloth.kube import Client
-from sloth.model.volume import Volume, VolumeCopy
+from sloth.model.volume import Volume, VolumeCopy, unbind
 from sloth.phases.claim_pods import delete_claim, ignoring, refuse_unmanaged
 
 _HANDOVER = "sloth.dev/handover"  # annotates a filled volume until it is bound, so that an interrupted run can resume

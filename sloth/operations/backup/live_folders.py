@@ -34,7 +34,7 @@ def find_live_claims(context: RunContext, manifest: Manifest | None) -> Loss:
     """Ask where the claims are before a restore: they may have moved since the backup."""
     if manifest is None or not any(known.joined for known in context.record.nodes.values()):
         return Loss()
-    found = find_loss(context, [lease.name for lease in context.record.leases], strays=False)
+    found = find_loss(context, [lease.name for lease in context.record.leases], strays=False, rebuilds=False)
     return replace(found, volumes=[each for each in found.volumes if each.bound and each.can_be_copied and not each.gone])
 
 

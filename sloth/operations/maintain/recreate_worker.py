@@ -83,7 +83,7 @@ def _has_other_goal(record: Record) -> bool:
 
 
 def _refuse_data(context: RunContext, lost: Lease) -> None:
-    loss = with_pool_volumes(find_loss(context, [lost.name], disks=True), context.record, [lost.name])
+    loss = with_pool_volumes(find_loss(context, [lost.name], disks=True, rebuilds=False), context.record, [lost.name])
     if loss.error:
         raise loss.error
     if volumes := [*(volume.title for volume in loss.volumes), *loss.pool_volumes]:

@@ -41,8 +41,10 @@ from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.round_state import find_own_job
 from sloth.model.spec import ClusterSpec
+from sloth.model.volume import REBUILT
 from sloth.model.words import pluralize
 from sloth.operations.recover import flow as recover
+from sloth.operations.recover.copies import LostCopies
 from sloth.operations.recover.diagnosis import APPLYING_RECORD, Problem
 from sloth.operations.recover.flow import diagnosis
 from sloth.operations.recover.move import with_unfinished_move
@@ -67,6 +69,8 @@ def recover_cluster(
     with _open(options, _RECOVER if dry_run else repair, lock=not dry_run) as context:
         found = _diagnosis(context, to_replace)
         found += _list_unfinished(context, found, to_replace)
+        copies = LostCopies.find(context, found, may_promote=lose_volumes)
+        found += copies.problems
         plan = [problem for problem in found if _doable(problem, to_replace)]
         if not found:  # an interrupted run may have left claims without their copies
             return _describe_success(context, found, Aftermath() if dry_run else restore_lost(context, []))
@@ -78,8 +82,10 @@ def recover_cluster(
         repairs = f"{_listed(context, found)}\n{len(plan)} of {len(found)} problems can be repaired now."
         change = _plan(context, plan, repairs)
         require_consent(context, change, Review(loss=loss), Consent(yes=yes, allows_data_loss=lose_volumes))
+        copies.repair(context)
         result = _cure(context, plan, to_replace, lose_volumes=lose_volumes)
         left = [each for each in _diagnosis(context) if each.kind != "api-down"]  # after a repair it may still be starting
+        left += LostCopies.find(context, left, may_promote=False).problems
         if left:
             raise _by_hand(context, left)
         return _describe_success(context, found, result or restore_lost(context, []))
@@ -308,6 +314,7 @@ _WORDS = {  # by a problem's kind, or else by its cure
     "member": "remove the member, move its data aside, and rejoin with a copy of the others' data",
     "up": "restore it as `sloth up` does",
     "replace": "delete its machine and volumes, and recreate it (name it with --replace)",
+    "copies": "go on with the other copies, and rebuild the lost ones from them",
     "by-hand": "needs your decision",
 }
 
@@ -340,6 +347,7 @@ def _describe_silent(context: RunContext, names: Sequence[str]) -> list[str]:
         lines += [
             f"{lease.name} has {volume.title}: {copies.get(volume.name, 'no backup contains its data')}" for volume in volumes
         ]
+        lines += [f"{lease.name} has {volume.title}, which {REBUILT}" for volume in loss.rebuilt if lease.name in volume.nodes]
         lines.append(f"if {lease.name} is gone for good: {advise_replacement(lease, has_volumes=bool(volumes))}")
     if loss.copied:
         command = shlex.join(["sloth", "volumes", "restore", *(view.volume.id for view in loss.copied)])
@@ -376,7 +384,9 @@ def _describe_problems(context: RunContext, found: Sequence[Problem], loss: Loss
     data |= {"refusal": {"code": refusal.code, "summary": refusal.summary, "detail": refusal.detail}} if refusal else {}
     refused = f"the real run is refused ({refusal.code}): {refusal.summary}\n" if refusal else ""
     step = refusal.hint if refusal and refusal.code == "state/outdated-import" else "sloth recover"
-    step = next((each.command for each in found if each.may_be_healthy and each.cure == "by-hand"), step)
+    step = next(
+        (each.command for each in found if each.cure == "by-hand" and (each.may_be_healthy or each.kind == "copy-lost")), step
+    )
     # Without the replacements, which are listed already, and may be impossible.
     change = _plan(context, [replace(each, cure="up") if each.cure == "replace" else each for each in found])
     listed = "".join(f"{part}\n" for part in (_listed(context, found), describe_removals(context, change)) if part)

@@ -27,11 +27,12 @@ Kind = Literal[
     "half-replaced",
     "quorum-lost", "service-stopped", "certificate-expired", "machine-stopped", "machine-lost", "half-joined", "address-changed",
     "node-silent", "authority-expired", "member-damaged", "member-missing", "mesh-cut", "api-down", "node-deleted",
-    "containerd-damaged",
+    "containerd-damaged", "copy-lost",
 ]  # fmt: skip
 # containerd: give it empty data; services: start them; certificates: renew them; member: take the node out, and have it join
-# without its data; up: the phases of `up`, for the nodes of the record; replace: recreate the node
-Repair = Literal["by-hand", "containerd", "services", "certificates", "member", "up", "replace"]
+# without its data; up: the phases of `up`, for the nodes of the record; replace: recreate the node; copies: delete lost
+# copies of replicated volumes
+Repair = Literal["by-hand", "containerd", "services", "certificates", "member", "up", "replace", "copies"]
 ORDER: Mapping[Repair, int] = {cure: number for number, cure in enumerate(get_args(Repair))}
 # They make all nodes and the mesh as the record says: by an outdated one, they cut off new nodes and let former ones in.
 APPLYING_RECORD = ("member", "up", "replace")

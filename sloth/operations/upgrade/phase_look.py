@@ -23,10 +23,11 @@ from sloth.operations.upgrade.look import Inspection, parse, question
 from sloth.phases.prepare import STAMP, with_notes
 from sloth.phases.server import working_server
 from sloth.phases.stamp import digest
-from sloth.phases.vacate import find_idle_budgets
+from sloth.phases.vacate import find_idle_budgets, find_missing_copies
 
 ANSWER = "upgrade.look"  # fact of the control-plane node that was asked
 IDLE_BUDGETS = "upgrade.idle-budgets"  # another one
+MISSING_COPIES = "upgrade.missing-copies"
 
 
 @dataclass(frozen=True)
@@ -45,6 +46,7 @@ class InspectCluster:
         versions = {MEMBER_FACT + name: version for name, version in members.items()}
         idle = yield from find_idle_budgets(read(answers[server.name], server.name).exhausted, server, cluster)
         found = {ANSWER: answers[server.name], IDLE_BUDGETS: " ".join(idle)}
+        found[MISSING_COPIES] = "\n".join((yield from find_missing_copies(server, cluster)))
         answered = Facts(values={**fact.values, **versions, **found}, asked_at=fact.asked_at)
         return replace(cluster, facts={**cluster.facts, server.name: answered})
 
@@ -91,7 +93,10 @@ def read_inspection(cluster: Cluster) -> Inspection:
     for node in cluster.control_plane:
         text = cluster.fact(node.name).get(ANSWER)
         if text:
-            return replace(read(text, node.name), idle_budgets=frozenset(cluster.fact(node.name).get(IDLE_BUDGETS).split()))
+            idle, missing = (cluster.fact(node.name).get(key) for key in (IDLE_BUDGETS, MISSING_COPIES))
+            return replace(
+                read(text, node.name), idle_budgets=frozenset(idle.split()), missing_copies=tuple(missing.splitlines())
+            )
     raise KubernetesError("upgrade/no-answer", "no response from Kubernetes", hint="sloth status")
 
 

@@ -7,10 +7,9 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from sloth.cluster.claims.new_claim import unbind
 from sloth.errors import UsageError
 from sloth.kube import Client
-from sloth.model.volume import Volume, read_volume
+from sloth.model.volume import Volume, read_volume, unbind
 from sloth.phases.claim_pods import delete_claim, find_bound_claim, ignoring, refuse_unmanaged
 from sloth.phases.local_volumes import is_on_nodes
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 
 from sloth.model.cluster import Cluster
+from sloth.model.copies import may_have_copies
 from sloth.model.finding import Finding
 from sloth.model.words import name_some
 from sloth.phases.rolling.batches import Pool, most
@@ -37,6 +38,8 @@ def check_nodes(
         if name not in silent and address and not seen.servers.get(address):
             hint = f"sloth ssh {name} -- journalctl -u {unit} -n 50"
             found.append(warns("nodes", f"the API server of {name} is unreachable", hint))
+    if not any(node.drained for node in seen.nodes.values()):  # the copy on a drained node returns only if the operation goes on
+        found += [blocks("volumes", text, "sloth status") for text in seen.missing_copies]
     strangers = [name for name in seen.nodes if name not in names]
     return found + [
         warns("nodes", f"{name} is not managed by sloth and keeps its version", f"kubectl describe node {name}")
@@ -82,8 +85,8 @@ def pools(cluster: Cluster, view: Overview) -> Mapping[str, Pool]:
     """Map each worker to its pool, including the pool's limit and the nodes that are unavailable for other reasons."""
     found: dict[str, Pool] = {}
     # Longhorn releases a node only while a schedulable node has a replica, so a batch that contains all replicas of a volume
-    # would never finish.
-    alone = any(budget.of_longhorn for budget in view.budgets)
+    # would never finish. A database or an object store can spare only one of its copies.
+    alone = any(budget.of_longhorn for budget in view.budgets) or may_have_copies(cluster.record.addons)
     for pool in cluster.spec.pools:
         mine = [lease.name for lease in cluster.record.leases if lease.pool == pool.name and lease.role == "worker"]
         away = tuple(name for name in mine if (node := view.nodes.get(name)) and node.away)

@@ -110,6 +110,7 @@ class Overview:
     budgets: tuple[Budget, ...] = ()
     workloads: tuple[Workload, ...] = ()  # outside kube-system
     idle_budgets: frozenset[str] = frozenset()  # budgets whose pods fit nowhere else and are not evicted
+    missing_copies: tuple[str, ...] = ()  # a sentence for each group of replicated volumes that lacks a copy
 
     @property
     def exhausted(self) -> list[str]:

@@ -64,7 +64,7 @@ class Storage:
             meta = item["metadata"]
             notes = json.dumps(meta["annotations"]) if meta.get("annotations") else ""
             rows.append((meta["name"], "", phase_of(item), json.dumps(item["spec"]), notes, meta["creationTimestamp"]))
-        for meta in (item["metadata"] for item in self.client.list("pvc", "*", labels="sloth.dev/backup")):
+        for meta in (item["metadata"] for item in self.client.list("pvc", "*") if item["metadata"].get("labels")):
             rows.append((f"{meta['namespace']}/{meta['name']}", "", json.dumps(meta["labels"])))
         return "\n".join([*map("\t".join, rows), "end"])
 

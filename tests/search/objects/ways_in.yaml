@@ -61,7 +61,7 @@
   modules: [cluster/release, fleet/plans/nodes, managed/nodes, operations/autoscaler/phase_keep, operations/volumes/reset,
     operations/nodes/phase_cordon, operations/nodes/update/kured, cluster/claims/new_claim, cluster/claims/phase,
     cluster/claims/mounted, cluster/claims/new_volume, catalogue/longhorn/leaving, phases/claim_pods, phases/drain, phases/volume_exchange,
-    cluster/claims/databases, operations/volumes/database_copy, phases/vacate,
+    cluster/claims/databases, operations/volumes/database_copy, phases/vacate, phases/copies,
     cluster/change/address_node, operations/autoscaler/phase_annotate]
 - reason: It deletes only an application's own Job, by its uid. See tests/kube/addons/test_app.py.
   modules: [applications/migration]

@@ -69,6 +69,8 @@ def answered(host, request, world):
         return _list("Ingress", [])
     if (request.method, request.path) == ("GET", "/api/v1/namespaces/sloth-credentials/serviceaccounts"):
         return _list("ServiceAccount", [])
+    if (request.method, request.path) == ("GET", "/api/v1/persistentvolumeclaims"):
+        return _list("PersistentVolumeClaim", [])
     raise AssertionError(f"unexpected: {request.method} {request.target}")
 
 

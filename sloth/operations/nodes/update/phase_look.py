@@ -16,7 +16,7 @@ from sloth.phases.reboot import LoginFor, log_in_again, start_if_off
 from sloth.phases.rolling.checks import silent
 from sloth.phases.rolling.overview import Overview, query_overview
 from sloth.phases.server import kubectl_of, server_of
-from sloth.phases.vacate import find_idle_budgets
+from sloth.phases.vacate import find_idle_budgets, find_missing_copies
 
 DOWNLOADS = 16  # nodes that use the package mirror at once
 
@@ -77,7 +77,8 @@ class FindUpdates:
         query = query_overview(kubectl_of(self.distribution), [node.mesh_address for node in cluster.control_plane], self.note)
         answers = yield Each(title="read nodes and workloads", scripts={server.name: query})
         idle = yield from find_idle_budgets(answers[server.name].exhausted, server, cluster)
-        self.overview = replace(answers[server.name], idle_budgets=frozenset(idle))
+        missing = yield from find_missing_copies(server, cluster)
+        self.overview = replace(answers[server.name], idle_budgets=frozenset(idle), missing_copies=missing)
         return cluster
 
 

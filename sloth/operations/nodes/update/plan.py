@@ -87,7 +87,8 @@ def _check_nodes(cluster: Cluster, found: FindUpdates, needed: set[str]) -> list
     begun = cluster.record.update.begun if cluster.record.update else ()
     waiting = [name for name in silent_workers(cluster) if name not in begun]  # one that did not come back halts the update
     unit = found.distribution.kubelet_unit("control-plane")
-    findings = check_nodes(replace(found.overview, nodes=nodes), recorded, silent(cluster), unit, waiting)
+    missing = found.overview.missing_copies if any(updates.has_work for updates in found.updates.values()) else ()
+    findings = check_nodes(replace(found.overview, nodes=nodes, missing_copies=missing), recorded, silent(cluster), unit, waiting)
     for name, updates in found.updates.items():
         if updates.error:
             findings.append(blocks("packages", f"{name}: {updates.error}", f"sloth ssh {name} -- apt-get --simulate upgrade"))

@@ -1,0 +1,123 @@
+"""Has the lost copies of databases and object stores rebuilt from their other copies, at the end of `up` and `recover`."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, flat
+from sloth.model.cluster import Cluster
+from sloth.model.copies import Group
+from sloth.model.limits import stretched
+from sloth.model.phase import PhaseRun, Say
+from sloth.model.volume import Volume
+from sloth.phases.copies import drop_copies, promote_survivor, read_groups, wait_for_rebuild
+from sloth.phases.looks import connect_phases
+from sloth.phases.server import api_order
+from sloth.phases.volume_views import ViewVolumes
+
+if TYPE_CHECKING:
+    from sloth.runtime.context import RunContext
+
+_REBUILD_SECONDS = 600.0
+
+
+@dataclass(frozen=True)
+class Damage:
+    """The volumes of one group whose data is gone, although another copy is Ready."""
+
+    group: Group
+    lost: Sequence[Volume]
+
+    @property
+    def survivor(self) -> str:
+        """The copy that can become the primary only with the user's consent, or ""."""
+        lost = [volume.claim for volume in self.lost if volume.claim != self.group.spool]
+        return self.group.find_survivor(lost) if self.group.primary else ""
+
+    def __str__(self) -> str:
+        if self.survivor:
+            return f"{self.group.name} has lost all copies but {self.survivor}, which may lack the last acknowledged writes"
+        return f"{self.group.name} has lost {', '.join(volume.title for volume in self.lost)}"
+
+
+@dataclass
+class _FindDamage:
+    found: list[Damage] = field(default_factory=list)
+    title: str = "Find lost copies"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        groups: list[Group] = yield api_order(
+            "read the copies", None, cluster, lambda client, _: read_groups(client), changes=False
+        )
+        if not groups:
+            return cluster
+        listing = ViewVolumes()
+        yield from listing.run(cluster)
+        # A kubelet creates a missing `hostPath` again, without its data.
+        in_use = {claim for group in groups for claim in group.in_use}
+        gone = [x.volume for x in listing.views if x.state == "lost" or (x.state == "empty" and x.volume.claim not in in_use)]
+        for group in groups:
+            lost = [volume for volume in gone if volume.copy_of == group.name]
+            if not Damage(group, lost).survivor:
+                lost = [volume for volume in lost if volume.redundancy == "spare"]
+            if lost:
+                self.found.append(Damage(group, lost))
+        return cluster
+
+
+@dataclass(frozen=True)
+class _Rebuild:
+    damages: Sequence[Damage]
+    begun: Collection[str]
+    title: str = "Rebuild copies"
+
+    def run(self, cluster: Cluster) -> PhaseRun:
+        for damage in self.damages:
+            name = damage.group.name
+            if damage.survivor:
+                yield Say(text=f"{damage}, and becomes the primary", warning=True)
+                promote = partial(promote_survivor, name, damage.lost)
+                yield api_order(f"promote {damage.survivor}", None, cluster, promote, awaits=True)
+            yield api_order(f"delete the lost copies of {name}", None, cluster, partial(drop_copies, damage.lost), awaits=True)
+        names = {*self.begun, *(damage.group.name for damage in self.damages)}
+        wait = partial(wait_for_rebuild, names, stretched(_REBUILD_SECONDS))
+        for group in (yield api_order("wait for the copies", None, cluster, wait, changes=False)):
+            yield Say(text=f"{group}; each copy needs a Ready node of its own, and is rebuilt without sloth", warning=True)
+        return cluster
+
+
+def find_damage(context: RunContext) -> list[Damage]:
+    """List the groups that sloth can repair. If the cluster cannot tell, warn and return none. Raises Interrupted."""
+    search = _FindDamage()
+    try:
+        context.attempt([*connect_phases(context.tools), search], context.cluster(as_recorded=True))
+    except Interrupted:
+        raise
+    except (SlothError, ManyErrors) as error:
+        context.warn(f"cannot tell whether replicated volumes have lost copies: {flat([error])[0].summary}")
+    return search.found
+
+
+def rebuild_copies(context: RunContext, damages: Sequence[Damage], begun: Collection[str] = ()) -> None:
+    """Repair these groups, including any promotion, and wait for them and for the groups in `begun`. Raises SlothError."""
+    context.run([*connect_phases(context.tools), _Rebuild(damages, begun)], context.cluster(as_recorded=True))
+
+
+def settle_copies(context: RunContext, begun: Collection[str]) -> list[SlothError]:
+    """Make the repairs that need no consent. Errors are returned, so that the run can finish. Raises Interrupted."""
+    damages = find_damage(context)
+    errors: list[SlothError] = [
+        KubernetesError("recover/needs-decision", str(damage), hint="sloth recover") for damage in damages if damage.survivor
+    ]
+    safe = [damage for damage in damages if not damage.survivor]
+    try:
+        if safe or begun:
+            rebuild_copies(context, safe, begun)
+    except Interrupted:
+        raise
+    except (SlothError, ManyErrors) as error:
+        errors += flat([error])
+    return errors

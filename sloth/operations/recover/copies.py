@@ -1,0 +1,46 @@
+"""The part of `sloth recover` that repairs replicated volumes. Only this command promotes a copy that may lack writes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from sloth.cluster.claims.rebuild import Damage, find_damage, rebuild_copies
+from sloth.model.copies import may_have_copies
+from sloth.operations.recover.diagnosis import Problem
+from sloth.runtime.context import RunContext
+
+
+@dataclass(frozen=True)
+class LostCopies:
+    """The groups that have lost copies. `may_promote` is the user's consent to go on with a single survivor."""
+
+    damages: Sequence[Damage]
+    may_promote: bool
+
+    @classmethod
+    def find(cls, context: RunContext, others: Sequence[Problem], *, may_promote: bool) -> LostCopies:
+        """Look for lost copies, unless the `others` show that the API is down."""
+        has_api = not any(problem.kind == "quorum-lost" for problem in others)
+        return cls(find_damage(context) if has_api and may_have_copies(context.record.addons) else (), may_promote)
+
+    @property
+    def problems(self) -> list[Problem]:
+        return [
+            Problem(
+                kind="copy-lost",
+                node="",
+                cause=str(damage),
+                cure="copies" if self._is_allowed(damage) else "by-hand",
+                command="sloth recover --allow-data-loss" if damage.survivor else "sloth recover",
+            )
+            for damage in self.damages
+        ]
+
+    def repair(self, context: RunContext) -> None:
+        """Make the repairs that are allowed. Raises SlothError."""
+        if allowed := list(filter(self._is_allowed, self.damages)):
+            rebuild_copies(context, allowed)
+
+    def _is_allowed(self, damage: Damage) -> bool:
+        return self.may_promote or not damage.survivor

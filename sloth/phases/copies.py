@@ -1,0 +1,189 @@
+"""Reads the groups of `sloth.model.copies`, waits for their copies, and deletes the PVCs that their controllers rebuild."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from sloth.errors import KubernetesError
+from sloth.kube import Client
+from sloth.kube.kstatus import conditions
+from sloth.kube.resource import Resource, key_of
+from sloth.kube.threads import sleep
+from sloth.kube.wire import Object
+from sloth.kube.workloads.verdict import is_node_ready
+from sloth.model.copies import COPY_OF, INSTANCE_OF, MIN_COPIES, SPOOL_OF, Group
+from sloth.model.event import Activity
+from sloth.model.limits import stretched
+from sloth.model.volume import Volume, claims_of, unbind
+from sloth.model.words import name_some
+from sloth.phases.claim_pods import delete_claim, find_bound_claim, ignoring, list_pods
+
+Say = Callable[[str], None]
+_DATABASES = Resource("postgresql.cnpg.io", "v1", "clusters", "Cluster", namespaced=True)
+_SUPERSEDED = "sloth.dev/superseded"  # annotation of a Cluster whose data has gone back to a single server
+_PAUSE = 2.0  # seconds
+_FAILOVER_SECONDS = 180.0
+_START_SECONDS = 600.0  # for which a new PVC may wait for its pod's image
+
+
+def read_groups(client: Client, claims: Iterable[Object] | None = None, away: Collection[str] = ()) -> list[Group]:
+    """Read the groups of these PVCs, or of all. Nodes that are `away` do not count as Ready. Raises ApiError."""
+    members: dict[tuple[str, str], list[Object]] = {}
+    for claim in client.each("persistentvolumeclaims", "*", labels=COPY_OF) if claims is None else claims:
+        if name := _read_labels(claim).get(COPY_OF):
+            members.setdefault((claim["metadata"]["namespace"], name), []).append(claim)
+    if not members:
+        return []
+    nodes = {node["metadata"]["name"] for node in client.each("nodes") if is_node_ready(node)}.difference(away)
+    groups = [_read_group(client, namespace, name, own, nodes) for (namespace, name), own in members.items()]
+    return [group for group in groups if group.wanted >= MIN_COPIES]
+
+
+def _read_group(client: Client, namespace: str, name: str, claims: Sequence[Object], nodes: Collection[str]) -> Group:
+    spool = next((key_of(claim) for claim in claims if SPOOL_OF in _read_labels(claim)), "")
+    copies = [key_of(claim) for claim in claims if key_of(claim) != spool]
+    lasting = {key_of(claim) for claim in claims if not claim["metadata"].get("deletionTimestamp")}.intersection(copies)
+    all_pods = client.list("pods", namespace, labels=f"{COPY_OF}={name}")
+    pods = [pod for pod in all_pods if _is_ready(pod, nodes)]
+    ready = {claim: pod["spec"]["nodeName"] for pod in pods for claim in claims_of(pod) & lasting}
+    started = {claim for pod in all_pods if pod.get("status", {}).get("phase") == "Running" for claim in claims_of(pod)}
+    in_use = {key_of(claim) for claim in claims if _is_new(claim)} - started | {claim for pod in pods for claim in claims_of(pod)}
+    group = Group(name=f"{namespace}/{name}", wanted=0, copies=copies, ready=ready, in_use=in_use, spool=spool)
+    if not spool and not any(INSTANCE_OF in _read_labels(claim) for claim in claims):
+        owners = [each["spec"] for each in client.each("statefulsets", namespace)]
+        return replace(group, wanted=sum(x["replicas"] for x in owners if _read_labels(x["template"]).get(COPY_OF) == name))
+    (database,) = client.look_up([(_DATABASES, namespace, name)])
+    if database is None or _SUPERSEDED in (database["metadata"].get("annotations") or {}):
+        return group
+    status = database.get("status") or {}
+    primary, target = (f"{namespace}/{status.get(key, '')}" for key in ("currentPrimary", "targetPrimary"))
+    # Until the operator has a primary, the only data is in the StatefulSet's volume.
+    wanted = database["spec"]["instances"] if status.get("currentPrimary") else 0
+    return replace(group, wanted=wanted, primary=primary, next_primary=target)
+
+
+def _read_labels(item: Object) -> Mapping[str, str]:
+    return item.get("metadata", {}).get("labels") or {}
+
+
+def _is_new(claim: Object) -> bool:
+    return (datetime.now(UTC) - datetime.fromisoformat(claim["metadata"]["creationTimestamp"])).total_seconds() < _START_SECONDS
+
+
+def _is_ready(pod: Object, nodes: Collection[str]) -> bool:
+    is_running = pod["spec"].get("nodeName") in nodes and not pod["metadata"].get("deletionTimestamp")
+    return is_running and conditions(pod).get("Ready", {}).get("status") == "True"
+
+
+def with_redundancy(volume: Volume, groups: Iterable[Group]) -> Volume:
+    """Return the volume with its group's verdict, or unchanged if it is in no group."""
+    for group in groups:
+        if volume.bound and volume.claim in (*group.copies, group.spool):
+            return replace(volume, copy_of=group.name, redundancy=group.judge(volume.claim, volume.nodes))
+    return volume
+
+
+def _await_groups(client: Client, is_pending: Callable[[Group], bool], seconds: float, say: Say) -> list[Group]:
+    """Wait until no group is pending, and return those that still are at the timeout."""
+    spent, told = 0.0, ""
+    while (pending := list(filter(is_pending, read_groups(client)))) and spent < seconds:
+        if (text := f"waiting up to {seconds:g} s: {name_some(list(map(str, pending)))}") != told:
+            say(Activity(text))
+            told = text
+        sleep(_PAUSE)
+        spent += _PAUSE
+    return pending
+
+
+def wait_before_drain(names: Collection[str], seconds: float, forced: Collection[str], client: Client, say: Say) -> None:
+    """Wait until every group that has a Ready copy on these nodes can do without it. Raises KubernetesError, ApiError.
+
+    A group is skipped if the disruption budget of the same name is `forced`.
+    """
+
+    def is_needed(group: Group) -> bool:
+        leaving = sum(node in names for node in group.ready.values())
+        return group.name not in forced and leaving > (1 if group.is_complete else 0)
+
+    if pending := _await_groups(client, is_needed, seconds, say):
+        raise refuse_drain(names, {group.name: str(group) for group in pending})
+
+
+def refuse_drain(names: Collection[str], shortages: Mapping[str, str]) -> KubernetesError:
+    """Build the error for nodes whose copies are needed. `shortages` describes each group."""
+    namespace, _, name = next(iter(shortages)).partition("/")
+    return KubernetesError(
+        "volumes/rebuilding",
+        f"{name_some(list(shortages))} cannot spare the copies on {name_some(list(names))}, so the drain has not begun",
+        detail="\n".join(shortages.values()),
+        hint=f"sloth kube get pods --namespace {namespace} --selector {COPY_OF}={name} --output wide",
+    )
+
+
+def list_incomplete(client: Client, _say: object = None) -> list[Group]:
+    """List the groups that lack a copy. Raises ApiError."""
+    return [group for group in read_groups(client) if not group.is_complete]
+
+
+def wait_for_rebuild(names: Collection[str], seconds: float, client: Client, say: Say) -> list[Group]:
+    """Wait for those of these groups that have enough nodes for their copies. Return all incomplete groups. Raises ApiError."""
+    nodes = sum(is_node_ready(node) and not node["spec"].get("unschedulable") for node in client.each("nodes"))
+    _await_groups(client, lambda group: group.name in names and not group.is_complete and group.wanted <= nodes, seconds, say)
+    return list_incomplete(client)
+
+
+def drop_copies(volumes: Sequence[Volume], client: Client, say: Say) -> bool:
+    """Delete those of these volumes that are spare, with their PVCs and pods. Their disks must be gone. Raises SlothError."""
+    dropped = [volume for volume in volumes if _drop_copy(volume, client, say)]
+    return bool(dropped)
+
+
+def _drop_copy(volume: Volume, client: Client, say: Say) -> bool:
+    # The operator gives a new server the lowest free name, which must not be the name of the primary.
+    def is_primary(group: Group) -> bool:
+        return volume.claim in (group.primary, group.next_primary) and group.judge(volume.claim, volume.nodes) == "spare"
+
+    if _await_groups(client, is_primary, stretched(_FAILOVER_SECONDS), say):
+        say(f"Warning: {volume.title} stays until another copy is the primary; afterwards: sloth recover")
+        return False
+    claim = find_bound_claim(client, volume)
+    if claim is None or with_redundancy(replace(volume, redundancy=""), read_groups(client)).redundancy != "spare":
+        return False
+    _delete_copy(volume, dict(claim), client)
+    return True
+
+
+def _delete_copy(volume: Volume, claim: Object, client: Client) -> None:
+    delete_claim(client, volume, claim["metadata"], volume.nodes)
+    if SPOOL_OF in _read_labels(claim):  # no controller creates this PVC
+        with ignoring(409):
+            client.create(unbind(claim))
+    else:  # a pod that was created in the meantime would wait for the deleted PVC for ever
+        pending = [pod["metadata"] for pod in list_pods(client, volume) if not pod["spec"].get("nodeName")]
+        for meta in pending:
+            with ignoring(404, 409):
+                client.delete("pods", meta["name"], meta["namespace"], uid=meta["uid"])
+    with ignoring(404):
+        client.delete("persistentvolumes", volume.name)
+
+
+def promote_survivor(name: str, lost: Sequence[Volume], client: Client, say: Say) -> bool:
+    """Make the last copy of a database its primary, as `kubectl cnpg promote` does. Raises KubernetesError, ApiError."""
+    namespace, _, database = name.partition("/")
+    claims = [volume.claim for volume in lost if find_bound_claim(client, volume)]
+    survivor = next((group.find_survivor(claims) for group in read_groups(client) if group.name == name), "")
+    if not survivor:
+        return False
+    status = {
+        "targetPrimary": survivor.partition("/")[2],
+        "targetPrimaryTimestamp": datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ"),
+        "phase": "Failing over",  # in a switchover, the server would wait for the last WAL of the former primary
+        "phaseReason": "sloth recover --allow-data-loss",
+    }
+    client.patch(_DATABASES, database, {"status": status}, namespace, subresource="status")
+    if _await_groups(client, lambda group: group.name == name and group.primary != survivor, stretched(_FAILOVER_SECONDS), say):
+        hint = f"sloth kube logs {status['targetPrimary']} --namespace {namespace}"
+        raise KubernetesError("volumes/rebuilding", f"{survivor} has not become the primary of {name}", hint=hint)
+    return True

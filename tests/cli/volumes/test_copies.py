@@ -1,0 +1,271 @@
+"""Replicated volumes in drains, removals and `recover`. The tests act for the operator, which does not run."""
+
+import shutil
+from dataclasses import replace
+
+import pytest
+
+from sloth.errors import KubernetesError
+from sloth.kube import threads
+from sloth.model.copies import COPY_OF
+from sloth.phases.copies import wait_before_drain
+from sloth.phases.local_volumes import list_volumes
+from sloth.phases.rolling.checks import check_nodes
+from sloth.phases.rolling.overview import NodeSeen, Overview
+from tests.copies import DATABASES, Copies
+
+COVERS = (
+    "sloth/model/copies.py",
+    "sloth/phases/copies.py",
+    "sloth/cluster/claims/rebuild.py",
+    "sloth/operations/recover/copies.py",
+    "sloth/phases/remove_nodes.py",
+    "sloth/phases/volume_guard.py",
+    "sloth/health/volumes.py",
+)
+
+NODES = ("work-1", "work-2", "cp-1")
+
+
+@pytest.fixture
+def copies(world, storage, monkeypatch):
+    """The primary is on work-1, and the spool on work-2."""
+    made = Copies(storage.client, storage.folder)
+    made.add_database(NODES, "work-2")
+    for name in NODES:
+        made.set_ready("nodes", name, True)
+    world.state.save(replace(world.state.load(), addons={"cloudnative-pg": "v1.31.0"}))
+    world.host("cp-1").on(r"toy kubectl get deployments,daemonsets,statefulsets -A -l sloth.dev/addon .*", lambda *_: "")
+    monkeypatch.setattr("sloth.phases.addons.Addons.run", lambda _, cluster: _skip(cluster))
+    monkeypatch.setattr("sloth.cluster.claims.rebuild._REBUILD_SECONDS", 2.0)
+    monkeypatch.setattr("sloth.phases.copies._FAILOVER_SECONDS", 4.0)
+    return made
+
+
+def _skip(cluster):
+    return cluster
+    yield
+
+
+def judge(copies):
+    return {volume.claim.removeprefix("default/"): volume.redundancy for volume in list_volumes(copies.client, NODES)}
+
+
+def fail(copies, *pods):
+    for pod in pods:
+        copies.set_ready("pods", pod, False)
+
+
+def lose_disk(copies, *claims):
+    for claim in claims:
+        shutil.rmtree(copies.folder / claim)
+        fail(copies, "db-0" if claim == "db" else claim)
+
+
+def act_as_operator(copies, monkeypatch, action):
+    monkeypatch.setattr(threads.time, "sleep", lambda _seconds: action())
+
+
+def codes(document):
+    return [error["code"] for error in document["errors"]]
+
+
+@pytest.mark.parametrize(
+    ("failed", "target", "verdicts"),
+    [
+        ([], "db-1", "spare spare spare spare"),
+        (["db-2"], "db-1", "serving spare serving spare"),
+        (["db-1"], "pending", "spare serving serving spare"),
+        (["db-2", "db-3"], "db-1", "serving spare spare spare"),
+        (["db-2", "db-3"], "db-2", "serving partial partial spare"),
+        (["db-1", "db-2"], "db-1", "partial partial serving spare"),
+        (["db-1", "db-3"], "db-1", "partial serving partial -"),
+        (["db-1", "db-2", "db-3"], "db-1", "- - - -"),
+    ],
+)
+def test_a_copy_is_spare_if_the_others_have_every_write(copies, failed, target, verdicts):
+    fail(copies, *failed)
+    copies.set_primary("db-1", target)
+    found = judge(copies)
+    assert " ".join(found[name] or "-" for name in ("db-1", "db-2", "db-3", "db")) == verdicts
+
+
+def test_a_ready_pod_on_a_node_that_is_not_ready_is_no_copy(copies):
+    fail(copies, "db-1")
+    copies.set_ready("nodes", "work-2", False)
+    assert judge(copies)["db-1"] == "partial"
+
+
+@pytest.mark.parametrize("state", ["no primary yet", "superseded", "deleted"])
+def test_the_spool_has_the_data_unless_the_operator_has_it(copies, state):
+    if state == "deleted":
+        copies.client.delete(DATABASES, "db")
+    elif state == "superseded":
+        copies.client.patch(DATABASES, "db", {"metadata": {"annotations": {"sloth.dev/superseded": "true"}}}, how="merge")
+    else:
+        copies.set_primary("", "db-1")
+    assert set(judge(copies).values()) == {""}
+
+
+def test_a_stateful_set_needs_two_other_copies(copies):
+    copies.add_store(NODES)
+    fail(copies, "store-0")
+    assert judge(copies)["data-store-0"] == "spare"
+    fail(copies, "store-1")
+    assert judge(copies)["data-store-0"] == "partial"
+
+
+@pytest.mark.parametrize(
+    "command", ["nodes replace work-2", "nodes remove work-2", "up --replace work-2", "recover --replace work-2"]
+)
+def test_a_replica_and_the_spool_are_rebuilt_without_a_flag(world, copies, sloth, command):
+    if command.startswith("recover"):
+        world.refused.add("work-2")
+        fail(copies, "db-2", "db-0")
+        assert "--allow-data-loss" not in sloth("recover", "--yes").output
+        world._tick = lambda what: "delete" in what and world.refused.clear()
+    done = sloth(*command.split(), "--yes")
+    assert done.exit_code == 0, done.output
+    text = " ".join(done.output.split())
+    assert "is rebuilt from the other copies: PVC default/db of work-2 PVC default/db-2 of work-2" in text
+    assert "default/db has 2 of 3 copies ready" in text and "be lost" not in text
+    assert copies.list_claims() == {"db": None, "db-1": "pv-db-1", "db-3": "pv-db-3"}
+    spool = copies.client.get("pvc", "db")["metadata"]
+    assert spool["labels"][COPY_OF] == "db" and not spool.get("annotations")
+    assert [item["metadata"]["name"] for item in copies.client.list("pv")] == ["pv-db-1", "pv-db-3"]
+
+
+def test_the_plan_loses_nothing(world, copies, envelope, sloth):
+    world.write(workers=1)
+    _, document = envelope("plan")
+    assert [each["claim"] for each in document["data"]["rebuilt_volumes"]] == ["default/db", "default/db-2"]
+    text = sloth("plan").stdout
+    assert "PVC default/db-2 is rebuilt from the other copies" in text and "--allow-data-loss" not in text
+    assert len(copies.list_claims()) == 4
+
+
+def test_a_rolling_replacement_waits_for_each_new_copy_and_for_the_new_primary(world, copies, envelope, monkeypatch):
+    seen = []
+
+    def operate():
+        claims = copies.list_claims()
+        seen.append(sorted(name for name in claims if name != "db"))
+        if not copies.client.list("pods", labels="cnpg.io/instanceName=db-1") and "db-1" in claims:
+            copies.set_primary("db-3")
+        for name, node in (("db-1", "work-1"), ("db-2", "work-2")):
+            if name not in claims:
+                copies.client.uncordon(node)
+                copies.add_instance(name, node)
+
+    act_as_operator(copies, monkeypatch, operate)
+    code, document = envelope("nodes", "replace", "work-1", "work-2", "--yes")
+    assert code == 0, document
+    assert list(dict.fromkeys(map(tuple, seen))) == [("db-1", "db-2", "db-3"), ("db-2", "db-3"), ("db-1", "db-3")]
+
+
+def test_the_pvc_of_a_primary_stays_until_the_failover(copies, sloth):
+    done = sloth("nodes", "remove", "work-1", "--yes")
+    assert "stays until another copy is the primary" in done.output and "db-1" in copies.list_claims()
+    copies.client.delete("nodes", "work-1")
+    copies.set_primary("db-2")
+    assert sloth("recover", "--yes").exit_code == 0
+    assert "db-1" not in copies.list_claims()
+
+
+def test_a_removal_does_not_begin_while_another_copy_is_missing(world, copies, envelope):
+    fail(copies, "db-3")
+    before = world.state.load().leases, world.machines.survey()
+    _, document = envelope("nodes", "replace", "work-2", "--yes", "--allow-data-loss")
+    assert codes(document) == ["volumes/rebuilding"]
+    assert (world.state.load().leases, world.machines.survey()) == before and world.state.load().goal is None
+
+
+def test_a_copy_that_fails_during_the_drain_stops_the_removal(world, copies, envelope, monkeypatch):
+    from sloth.phases import drain
+
+    drained = drain._drained
+    monkeypatch.setattr(drain, "_drained", lambda *arguments: (drained(*arguments), fail(copies, "db-1")))
+    machines = world.machines.survey()
+    _, document = envelope("nodes", "remove", "work-2", "--yes")
+    assert codes(document) == ["volumes/would-be-lost"]
+    assert world.machines.survey() == machines and copies.list_claims()["db-2"]
+    copies.set_ready("pods", "db-1", True)
+
+
+def test_a_dead_primary_needs_the_flag_if_only_one_replica_is_ready(world, copies, envelope):
+    world.refused.add("work-1")
+    fail(copies, "db-1", "db-2")
+    _, document = envelope("recover", "--replace", "work-1", "--yes")
+    assert codes(document) == ["volumes/would-be-lost"]
+
+
+def test_down_lists_the_copies_as_lost(copies, sloth):
+    assert "PVC default/db-2" in sloth("down", "--dry-run").output
+
+
+def test_a_drain_waits_for_the_other_copies(copies, monkeypatch):
+    wait_before_drain(["work-1"], 0, (), copies.client, pytest.fail)
+    with pytest.raises(KubernetesError, match="cannot spare the copies on work-1"):
+        wait_before_drain(["work-1", "work-2"], 0, (), copies.client, print)
+    fail(copies, "db-2")
+    wait_before_drain(["work-2"], 0, (), copies.client, pytest.fail)  # as when an operation is resumed
+    wait_before_drain(["work-1"], 0, ["default/db"], copies.client, pytest.fail)
+    act_as_operator(copies, monkeypatch, lambda: copies.set_ready("pods", "db-2", True))
+    said = []
+    wait_before_drain(["work-1"], 60, (), copies.client, said.append)
+    assert said == ["waiting up to 60 s: default/db has 2 of 3 copies ready"]
+
+
+@pytest.mark.parametrize("verb", ["drain", "reboot"])
+def test_a_drain_is_refused_before_the_cordon(copies, envelope, verb):
+    fail(copies, "db-2")
+    _, document = envelope("nodes", verb, "work-1", "--timeout", "4")
+    assert codes(document) == ["volumes/rebuilding"]
+    assert not copies.client.get("nodes", "work-1")["spec"].get("unschedulable")
+
+
+@pytest.mark.parametrize("is_resumed", [False, True])
+def test_a_rolling_operation_does_not_begin_while_a_copy_is_missing(is_resumed):
+    node = NodeSeen(name="a", version="v1", ready=True, cordoned=is_resumed, drained=is_resumed)
+    seen = Overview(nodes={"a": node}, missing_copies=("shop/db has 2 of 3 copies ready",))
+    assert [each.code for each in check_nodes(seen, {"a": ""}, [], "kubelet")] == ([] if is_resumed else ["volumes"])
+
+
+def test_a_surviving_primary_needs_no_consent(copies, sloth):
+    lose_disk(copies, "db-2", "db-3", "db")
+    for command in ("volumes list", "health"):
+        text = sloth(*command.split()).output
+        assert "sloth recover" in text and "volumes restore" not in text and "volumes reset" not in text, text
+    assert sloth("recover", "--yes").exit_code == 0
+    assert copies.list_claims() == {"db": None, "db-1": "pv-db-1"}
+
+
+def test_a_surviving_replica_is_promoted_only_with_consent(copies, envelope, monkeypatch):
+    lose_disk(copies, "db-1", "db-2")
+    (copies.folder / "db-1").mkdir()  # as the kubelet of a new host with the same name does
+    before = copies.list_claims(), copies.read_status()
+    for command, hint in (("up", "recover"), ("recover --yes", "recover --allow-data-loss")):
+        _, document = envelope(*command.split())
+        assert codes(document) == ["recover/needs-decision"] and document["errors"][0]["hint"].startswith(f"sloth {hint}")
+    assert envelope("recover", "--dry-run", "--allow-data-loss")[0] == 3
+    assert (copies.list_claims(), copies.read_status()) == before
+
+    assert codes(envelope("recover", "--yes", "--allow-data-loss")[1]) == ["volumes/rebuilding"]  # the server does not follow
+    assert (copies.read_status()["phase"], copies.list_claims()) == ("Failing over", before[0])
+    act_as_operator(copies, monkeypatch, lambda: copies.set_primary(copies.read_status()["targetPrimary"]))
+    code, document = envelope("recover", "--yes", "--allow-data-loss")
+    assert code == 0, document
+    assert (copies.read_status()["currentPrimary"], copies.list_claims()) == ("db-3", {"db": "pv-db", "db-3": "pv-db-3"})
+
+
+def test_nothing_is_promoted_while_another_disk_may_have_newer_writes(copies, sloth):
+    lose_disk(copies, "db-1")
+    fail(copies, "db-2")
+    sloth("recover", "--yes", "--allow-data-loss")
+    assert copies.read_status()["targetPrimary"] == "db-1" and len(copies.list_claims()) == 4
+
+
+def test_a_new_copy_that_is_still_empty_is_not_lost(copies, sloth):
+    (copies.folder / "db-2/data").unlink()
+    copies.client.patch("pods", "db-2", {"status": {"phase": "Pending", "conditions": []}}, subresource="status")
+    assert "no problems found" in sloth("recover", "--yes").stdout
