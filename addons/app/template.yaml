@@ -100,16 +100,19 @@ values:
     env: &env
       type: object
       examples: [{LOG_LEVEL: info}]
-      description: "Variables. `{database: KEY}` is the database's `url`, `host`, `port`, `name`, `user` or `password`; `from` names another database."
+      description: "Variables. `{database: KEY}` is the database's `url`, `host`, `port`, `name`, `user` or `password`; `from` names another database. `{bucket: KEY}` is the bucket's `name`, `endpoint`, `region`, `accessKey` or `secretKey`."
       propertyNames: {pattern: "^[A-Za-z_][-.A-Za-z0-9_]*$", x-rule: the name of a variable}
       additionalProperties:
         type: [string, integer, boolean, object]
         additionalProperties: false
-        required: [database]
+        minProperties: 1
+        dependentRequired: {from: [database]}
+        dependentSchemas: {bucket: {maxProperties: 1}}
         properties:
+          bucket: {enum: [name, endpoint, region, accessKey, secretKey]}
           database: {enum: [url, host, port, name, user, password]}
           from: {type: string, pattern: *name}
-        x-rule: "a text, or `{database: KEY}`; references to secrets belong in the entry's `secrets`"
+        x-rule: "a text, `{database: KEY}` or `{bucket: KEY}`; references to secrets belong in the entry's `secrets`"
       default: {}
     envFile:
       type: string
@@ -127,6 +130,19 @@ values:
       type: [string, object]
       examples: [postgres]
       description: "`postgres` or a map with its values, for a database of its own; or the name of an entry that uses `postgres`."
+      default: ""
+    bucket:
+      type: [string, object]
+      examples: [garage]
+      description: "S3 bucket for uploads: `garage` for one on three of the cluster's nodes, or a map with the `name`, `endpoint` and `region` of your own."
+      pattern: ^garage$
+      additionalProperties: false
+      required: [name]
+      properties:
+        name: {type: string, pattern: "^[a-z0-9][-._a-z0-9]{1,61}[a-z0-9]$", x-rule: the name of a bucket}
+        endpoint: {type: string, pattern: "^https?://[-.:/\\w]+$", x-rule: "a URL such as `https://s3.example.com`, without a login"}
+        region: {type: string, pattern: "^[-\\w]+$", x-rule: a region such as `eu-central-1`}
+      x-rule: "`garage`, or a map with `name`"
       default: ""
     volume:
       type: [string, array, object]

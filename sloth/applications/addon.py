@@ -9,11 +9,13 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.app import PART_OF, render_entry
 from sloth.applications.application import Application, has_own_database
+from sloth.applications.bucket import uses_garage
 from sloth.applications.build import IMAGE_PLACEHOLDER, Build, name_pull, with_build, with_image
 from sloth.applications.changed_texts import list_changed_texts
 from sloth.applications.database_image import read_image_digest, with_image_digest
 from sloth.applications.domain import await_certificate, get_path, refuse_taken_domains
 from sloth.applications.folders import list_folders, read_layout
+from sloth.applications.garage import GarageBucket, list_bucket_notes, render_egress
 from sloth.applications.image_folders import (
     can_provision,
     discards_files,
@@ -83,6 +85,7 @@ class TemplateAddon(ExternalAddon):
         read_entry_ahead(self._app, client)
         super().__init__(wanted, client, earlier)
         self._database = self._app.database if has_own_database(self._spec) else ""
+        self._bucket = GarageBucket(self._spec, client) if uses_garage(self._spec) else None
         self._server = find_server(self._objects)
         live_server = self._live_server = look_up([self._server], client)[0] if self._server else None
         self._server_digest = read_image_digest(self._server, live_server) if self._server else ""
@@ -142,7 +145,8 @@ class TemplateAddon(ExternalAddon):
         entry = self._spec.with_image(IMAGE_PLACEHOLDER) if self._app.image else self._spec
         folders = [*list_folders(entry.values), *declared]
         layout = read_layout(self._claim, self._live_web, folders) if folders else {}
-        return render_entry(entry, self._secrets.variables, self._secrets.files, layout, declared)
+        objects = render_entry(entry, self._secrets.variables, self._secrets.files, layout, declared)
+        return [*objects, *render_egress(entry, self._client)]
 
     def _adapt_templates(self, objects: Sequence[Object], written: Application) -> list[Object]:
         """Postpone the new defaults that would replace running pods, until an edit of the entry replaces the pods anyway."""
@@ -288,6 +292,7 @@ class TemplateAddon(ExternalAddon):
             replace(change, fields=tuple(map(_hide_configuration, change.fields))) for change in super()._describe(proposal)
         ]
         changes += self._level.describe()
+        changes += self._bucket.describe() if self._bucket else []
         if self._journal.unfinished:
             changes.append(
                 ObjectChange(action="change", kind="ConfigMap", namespace=self._namespace, name=name_journal(self._name))
@@ -306,6 +311,7 @@ class TemplateAddon(ExternalAddon):
         created = {change.entry.name for change in claims if change.action == "create"}
         losses = [*super()._list_losses(proposal), *list_changed_texts(self._spec, proposal)]
         losses += self._isolation.list_losses()
+        losses += list_bucket_notes(self._spec, self._live_web)
         for left in (change.entry for change in claims if change.action == "keep" and change.entry.name in created):
             text = f"{_CLAIM} {left.name} starts empty in {self._namespace}: its data stays in {left.namespace}"
             losses.append(AddonLoss(kind=_CLAIM, namespace=left.namespace, name=left.name, text=text, needs="lose-volumes"))
@@ -322,6 +328,8 @@ class TemplateAddon(ExternalAddon):
         consent.require(self._name, comparison.plan.losses)
         self._prepare_namespaces()
         self._level.apply(self._client)
+        if self._bucket:
+            self._bucket.provide(say)
         if self._lacks_password():
             create_password(self._database, self._namespace, self._client, {PART_OF: self._name})
         if not self._is_new_version(comparison.proposal):

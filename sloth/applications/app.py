@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from sloth.applications.application import get_database_values, has_own_database, list_workers, name_database
+from sloth.applications.bucket import refer_to_bucket
 from sloth.applications.domain import choose_host, get_path, list_domains, list_redirects, render_domain
 from sloth.applications.folders import (
     DISCARD,
@@ -221,7 +222,9 @@ class _App:
     def _list_variables(self, variables: Variables) -> list[Object]:
         listed = []
         for name, value in sorted(variables.written.items()):  # the record keeps no order
-            if isinstance(value, Mapping):
+            if isinstance(value, Mapping) and "bucket" in value:
+                listed.append(refer_to_bucket(name, self._entry, value["bucket"]))
+            elif isinstance(value, Mapping):
                 listed.append(refer_to_database(name, value.get("from", name_database(self._entry)), value["database"]))
             else:
                 listed.append({"name": name, "value": escape(variables.resolve_variable(name))})

@@ -8,6 +8,7 @@ from typing import Any
 
 from sloth.applications.app import list_ports, list_public_ports
 from sloth.applications.application import has_own_database, is_application, name_database
+from sloth.applications.bucket import GARAGE, uses_garage
 from sloth.applications.domain import (
     ACME,
     CERT_MANAGER,
@@ -26,7 +27,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
 
-CAPABILITIES = {TRAEFIK: INGRESS, CERT_MANAGER: "certificates"}
+CAPABILITIES = {TRAEFIK: INGRESS, CERT_MANAGER: "certificates", GARAGE: "buckets"}
 
 
 def is_site(entry: AddonSpec) -> bool:
@@ -43,6 +44,7 @@ def list_needed(entry: AddonSpec) -> list[str]:
     values = entry.values
     is_routed = (is_site(entry) and values.get("ingressClass", TRAEFIK) == TRAEFIK) or list_public_ports(values)
     needed = [TRAEFIK] if is_routed else []
+    needed += [GARAGE] if uses_garage(entry) else []
     return [*needed, CERT_MANAGER] if needs_issuer(entry) and values.get("issuer", ACME) in ISSUERS else needed
 
 

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any, TypeAlias
 
 from sloth.applications.application import DATABASE_URL, list_workers, name_database
+from sloth.applications.bucket import list_bucket_variables
 from sloth.applications.commands import split_line
 from sloth.errors import ConfigError
 from sloth.files.interpolation import MAX_VARIABLES_BYTES, TextError, interpolate, require_size
@@ -42,7 +43,7 @@ class Variables:
         self._has_database = bool(name_database(entry))
         if self._has_database:
             self.written[DATABASE_URL] = {"database": "url"}
-        self.written |= {**entry.values.get("env", {}), **own.get("env", {})}
+        self.written |= {**list_bucket_variables(entry), **entry.values.get("env", {}), **own.get("env", {})}
         self._secrets = {**dict.fromkeys(entry.secrets, _UNKNOWN), **(secrets or {})}
         self._may_have_any = secrets is None and bool(entry.env_file)
         self._resolved: dict[str, str] = {}

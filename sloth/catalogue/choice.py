@@ -186,6 +186,10 @@ class Chosen:
                 fetcher.offer_present(self.spec, present)
             reveal = partial(fetcher.secret, self.spec)
             found = live.objects(delivery, key=key, secrets=True, chart=chart, reveal=reveal)
+            if self.name == "garage":
+                from sloth.catalogue.garage import with_rpc_secret
+
+                return with_rpc_secret(found, key, client)
             if self.name != "velero":
                 return found
             from sloth.catalogue.velero import with_password
@@ -205,7 +209,7 @@ class Chosen:
             version=version,
             probes=[*map(self.addon.probe, self.addon.ready)],
             key="" if customized else key,
-            confidential=self.name == UI
+            confidential=self.name in (UI, "garage")
             or any(map(self.spec.values.get, self.addon.secrets()))
             or has_written_secrets(self.spec),
         )

@@ -167,7 +167,8 @@ class Addon:
     def _image(self, image: Mapping[str, Any], release: Release) -> Need:
         version, built = release.version, release.built_as or release.version
         if release.listed_as and "version" not in image:  # the recipe would build the listed patch under this one's name
-            image = {key: value for key, value in image.items() if key not in ("source", "sourceVersion")}
+            recipe = ("source", "sourceVersion", *(("conda", "packages") if "conda" in image else ()))
+            image = {key: value for key, value in image.items() if key not in recipe}
         return Need(
             name=image["name"],
             version=image.get("version", version),
@@ -179,6 +180,7 @@ class Addon:
             package=image.get("package", ""),
             tags=image.get("tags", ""),
             packages=tuple(image.get("packages", ())),
+            conda=(image["conda"]["package"], image["conda"]["sha256"]) if "conda" in image else (),
             architectures=tuple(image.get("architectures", ())),
             earlier=tuple(image.get("earlier", ())),
             ldflags=image.get("ldflags", "").replace("{version}", built),

@@ -44,6 +44,9 @@ class Need:
     tags: str = ""  # Go build tags, comma-separated
     ldflags: str = "-s -w"  # Go linker flags
     packages: tuple[str, ...] = ()  # image from source: Debian packages whose programs it needs beside its own
+    conda: tuple[
+        str, ...
+    ] = ()  # image from source: the amd64 package of conda-forge that has its program, and the program's SHA-256
     roles: tuple[str, ...] = ("control-plane", "worker")  # which nodes want it
     architectures: tuple[str, ...] = ()  # those that it exists for; empty = all
     earlier: tuple[str, ...] = ()  # versions that former releases of sloth had here: a lock that pins one keeps it

@@ -14,6 +14,7 @@ from sloth.artifacts import oci
 from sloth.artifacts.addon_file import fetch_file, file_recipe
 from sloth.artifacts.build_from_source import debian
 from sloth.artifacts.build_from_source.batch import Batch
+from sloth.artifacts.build_from_source.conda import fetch_program
 from sloth.artifacts.build_from_source.go_build import Build, is_test
 from sloth.artifacts.build_from_source.module_file import DEFAULT, list_inputs, list_module_files
 from sloth.artifacts.build_from_source.toolchain import Toolchain, find_toolchain
@@ -70,6 +71,7 @@ class GoBuilder:
             for need in needs
             if need.kind == "file"
         }
+        files |= {need: fetch_program(need, self._arch, self._store) for need in needs if need.conda}
         modules = {need.package: self._choose_module_file(need, toolchain) for need in programs} if toolchain else {}
         binaries = self._binaries(programs, modules, toolchain, why) if toolchain else {}
         return [
@@ -113,7 +115,7 @@ class GoBuilder:
             return file_recipe(need)
         files = [] if _without_program(need) else list_inputs(self._folder(need), module_file)
         platform = self._arch if need.system == "linux" else f"{need.system}-{self._arch}"
-        parts = [need.package, need.tags, need.ldflags, *need.packages, platform, need.kind, need.path]
+        parts = [need.package, need.tags, need.ldflags, *need.packages, *need.conda[1:], platform, need.kind, need.path]
         texts = [[path.name, hashlib.sha256(path.read_bytes()).hexdigest()] for path in files]
         return _key(_REVISION, parts, texts)
 

@@ -98,6 +98,13 @@ class MountedClaims:
                 yield Say(text=_STILL_STOPPED, warning=True)
             raise
 
+    def stop_workloads(self, claim: str) -> Work[None]:
+        """Stop the workloads of a PVC that the caller restores, until `start_workloads`. Raises SlothError."""
+        token = self._name_stop(claim)
+        self.stops.setdefault(token, False)
+        yield from self._mounter.stop_workloads(token, claim)
+        self.stops[token] = True
+
     def start_workloads(self, results: Sequence[ClaimResult]) -> Work[None]:
         """Start the stopped workloads again, unless a failure may have left their PVCs partly restored. Raises SlothError."""
         failed = {self._name_stop(result.claim) for result in results if result.error}

@@ -25,6 +25,7 @@ from sloth.cluster.claims.request import Action, ClaimResult, Object, Wanted
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, UsageError, flat
 from sloth.kube import Client
 from sloth.model.cluster import Cluster
+from sloth.model.copies import COPY_OF
 from sloth.model.node_selection import is_ready
 from sloth.model.phase import Each, Order, PhaseRun, UpdateRecord
 from sloth.model.record import Record
@@ -203,11 +204,21 @@ class _Restorer:
             yield self._order(f"check the pods of {volume.title}", partial(_check_pods, volume, waits), changes=False)
         if archive is None:
             return result
+        if wanted.overwrite and self._is_restored_with_other_copies(wanted.claim):
+            yield from self.mounted.stop_workloads(wanted.claim)  # a running copy would undo the restore of the others
         work = partial(_finish_in_place, volume, self.request.copies.annotate(choice, volume), waits)
         aside = yield from self._unpack(choice, archive, volume)
         yield from _mark_if_continuing(volume, choice)
         yield self._order(f"restart the pods of {volume.title}", work)
         return replace(result, aside=aside)
+
+    def _is_restored_with_other_copies(self, claim: str) -> bool:
+        def name_group(each: str) -> tuple[str, str | None]:
+            labels = self.objects.claims.get(each, {}).get("metadata", {}).get("labels") or {}
+            return each.partition("/")[0], labels.get(COPY_OF)
+
+        groups = [name_group(each.claim) for each in self.request.wanted]
+        return bool(name_group(claim)[1]) and groups.count(name_group(claim)) > 1
 
     def _move(self, wanted: Wanted, view: VolumeView, choice: Choice, archive: DecryptedCopy | None) -> Work[ClaimResult]:
         """Restore a volume on another node, because its own node is gone or unreachable.

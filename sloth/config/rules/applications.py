@@ -27,6 +27,7 @@ from sloth.applications.texts import list_text_errors
 from sloth.catalogue.bundled import is_provided, running_components
 from sloth.catalogue.folder import APP, POSTGRES, addon_of
 from sloth.config.problem import Finding
+from sloth.config.rules.app_bucket import check_bucket
 from sloth.config.rules.app_values import Problem, check_app_values
 from sloth.config.rules.context import RuleContext
 from sloth.errors import ConfigError
@@ -86,6 +87,8 @@ def check_applications(context: RuleContext) -> Iterator[Finding]:
         if is_site(entry):
             problems += [*_check_domains(entry, others), *_check_certificate(entry, others), *_check_ingress(entry, others)]
         problems += _check_isolation(entry, others)
+        used = [value["bucket"] for _, _, value in _list_variables(entry) if isinstance(value, Mapping) and "bucket" in value]
+        problems += check_bucket(entry, spec, used, others.installed)
         others.add(entry)
         path = ("spec", "addons", index, "values")
         for place, name, value in _list_variables(entry):
@@ -176,7 +179,7 @@ def _check_names(entry: AddonSpec) -> Iterator[Problem]:
 
 def _check_database(entry: AddonSpec, others: _Others) -> Iterator[Problem]:
     name, databases = name_database(entry), others.databases
-    if not name and any(isinstance(value, Mapping) and "from" not in value for _, _, value in _list_variables(entry)):
+    if not name and any(isinstance(value, Mapping) and set(value) == {"database"} for _, _, value in _list_variables(entry)):
         yield "env", "has variables from a database, but no `database`", "add `database: postgres` to its values"
     elif entry.values.get("database") == POSTGRES and POSTGRES in databases:
         yield (

@@ -1,0 +1,108 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: garage
+  namespace: garage
+data:
+  garage.toml: |
+    metadata_dir = "/data/meta"
+    data_dir = "/data/blocks"
+    db_engine = "lmdb"
+    replication_factor = 3
+    metadata_fsync = true
+    data_fsync = true
+    rpc_bind_addr = "0.0.0.0:3901"
+    rpc_timeout_msec = 15000
+    # Each ID is the Ed25519 public key whose seed is the SHA-256 of the pod's name.
+    bootstrap_peers = [
+      "69d9c22103d8252144339e0d4caa4e079b2aa498fa0b618a4d03b4e20a6c5146@garage-0.peers.garage.svc.${cluster.domain}:3901",
+      "e14f30e66cd827498346272add8877309890de701a5000856dd6d5d13386d787@garage-1.peers.garage.svc.${cluster.domain}:3901",
+      "d572288e3e1064bdec743ba5e451d25ec42d5106baaea2a9adea1a99a40296ea@garage-2.peers.garage.svc.${cluster.domain}:3901",
+    ]
+    [s3_api]
+    api_bind_addr = "0.0.0.0:3900"
+    s3_region = "us-east-1"
+    [admin]  # only for /health: without a token, the admin API refuses every request
+    api_bind_addr = "0.0.0.0:3903"
+  start.sh: |
+    # shellcheck shell=sh
+    # Starts Garage as the member $POD, and creates $TOOLS/joined when the member has caught up with the others.
+    set -eu
+    "$TOOLS/busybox" mkdir -p "$TOOLS/bin"
+    "$TOOLS/busybox" --install -s "$TOOLS/bin"
+    PATH=$TOOLS/bin
+    rm -f "$TOOLS/joined"
+    peers=$(grep -o '[0-9a-f]*@[^"]*' "$GARAGE_CONFIG_FILE")
+    id=$(echo "$peers" | sed -n "$((${POD##*-} + 1))s/@.*//p")
+
+    ask() { RUST_LOG=error timeout 60 "$GARAGE" "$@"; }
+    retry() { until "$@"; do sleep 1; done; }
+
+    # A pod with an empty volume has the same identity as its predecessor, and thus the same role in the layout.
+    # The identity grants nothing: only the RPC secret lets a process connect.
+    write_identity() {
+      mkdir -p "$DATA/meta"
+      echo "$id" | xxd -r -p >"$DATA/meta/node_key.pub"
+      echo "$(printf %s "$POD" | sha256sum | cut -c-64)$id" | xxd -r -p >"$DATA/meta/node_key"
+    }
+
+    read_layout_version() { ask "$@" json-api GetClusterLayout | sed -n 's/^  "version": \([0-9]*\).*/\1/p'; }
+
+    # A second first layout would split the cluster, so one pod creates it, and only if all three say that they have none.
+    create_layout() {
+      [ "${POD##*-}" = 0 ] || return
+      for peer in $peers; do [ "$(read_layout_version -h "$peer")" = 0 ] || return; done
+      for peer in $peers; do ask layout assign "${peer%@*}" --zone "$(echo "$peer" | cut -c-8)" --capacity 1T || return; done
+      ask layout apply --version 1
+    } >/dev/null
+
+    # Garage itself looks for its peers only once a minute.
+    has_quorum() {
+      for peer in $peers; do
+        [ "${peer%@*}" = "$id" ] || timeout 3 "$GARAGE" node connect "$peer" >/dev/null 2>&1 || :
+      done
+      health=$(ask json-api GetClusterHealth) || return
+      case $health in *'"healthy"'* | *'"degraded"'*) return 0 ;; *'"storageNodes": 0'*) create_layout ;; esac
+      return 1
+    }
+
+    list_running() { ask json-api GetClusterStatus | awk -F '"' '$2 == "id" { id = $4 } /"isUp": true/ { print id }'; }
+
+    # MEMBER PATTERN: succeeds if the member has no such worker that is busy.
+    is_idle() {
+      workers=$(ask -h "$(echo "$peers" | grep "^$1")" worker list) && ! echo "$workers" | grep -Eq "Busy.*($2)"
+    }
+
+    # Members push their rows to each other. Each pass starts again with the members that still run.
+    sync_tables() {
+      running=$(list_running) && [ "$(echo "$running" | wc -w)" -ge 2 ] || return
+      for member in $running; do ask -h "$(echo "$peers" | grep "^$member")" repair --yes tables >/dev/null || return; done
+      for member in $running; do
+        while sleep 1 && ! is_idle "$member" ' sync'; do list_running | grep -q "$member" || return; done
+      done
+    }
+
+    await_blocks() { while sleep 1 && ! is_idle "$id" 'Block (repair|resync)'; do :; done; }
+
+    # A block is given up only if all three members lack it, as after an aborted upload.
+    has_blocks() {
+      await_blocks && errors=$(ask block list-errors) || return
+      [ "$(echo "$errors" | wc -l)" -gt 1 ] || return 0
+      ask block retry-now --all >/dev/null && await_blocks && [ "$(list_running | wc -w)" = 3 ]
+    }
+
+    join() {
+      retry has_quorum
+      retry sync_tables
+      if [ ! -e "$DATA/filled" ]; then
+        retry ask repair --yes blocks
+        retry has_blocks
+        touch "$DATA/filled"
+      fi
+      touch "$TOOLS/joined"
+      echo "$POD has joined"
+    }
+
+    write_identity
+    join &
+    exec "$GARAGE" server
