@@ -6,7 +6,7 @@ import secrets
 import signal
 import subprocess
 import time
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 
 from sloth.catalogue.choice import Chosen, facts
 from sloth.catalogue.folder import addon
@@ -59,6 +59,14 @@ class Member:
     def signal(self, number):
         with suppress(ProcessLookupError):
             os.killpg(self.process.pid, number)
+
+    @contextmanager
+    def paused(self):
+        self.signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.signal(signal.SIGCONT)
 
     def kill(self):
         if self.process:

@@ -469,6 +469,7 @@ SUITES = (
     long("swap", 4, covers="sloth/phases/old_nodes.py sloth/phases/successors.py"),
     long("tailscale", 22, builds=8, covers="sloth/mesh/tailscale"),
     long("node_downloads", 6, covers="sloth/artifacts/node_download"),
+    long("garage", 15, covers="addons/garage sloth/applications/garage.py sloth/cluster/claims/phase.py"),
     long("invited_host", 4, covers="sloth/phases/invitations.py"),
     long("own_ssh", 6, builds=1, covers="providers/ssh"),
     long("update", 5, covers="sloth/operations/nodes/update"),

@@ -22,6 +22,7 @@ envoy-gateway: {use: envoy-gateway}
 external-dns: {refused: it needs a zone at a DNS service}
 external-secrets: {use: external-secrets}
 flux: {use: flux}
+garage: {refused: it needs three nodes without taints}
 gatekeeper: {use: gatekeeper}
 gcp-ccm: {use: address, provider: gcp, asks: [credentials]}
 gcp-csi: {use: volume, provider: gcp, asks: [credentials], storage_class: gcp-balanced, values: {default: false}}

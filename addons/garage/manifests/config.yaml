@@ -12,7 +12,9 @@ data:
     metadata_fsync = true
     data_fsync = true
     rpc_bind_addr = "0.0.0.0:3901"
+    # A read can wait for an unreachable member until that request times out, or until four pings have failed.
     rpc_timeout_msec = 15000
+    rpc_ping_timeout_msec = 3000
     # Each ID is the Ed25519 public key whose seed is the SHA-256 of the pod's name.
     bootstrap_peers = [
       "69d9c22103d8252144339e0d4caa4e079b2aa498fa0b618a4d03b4e20a6c5146@garage-0.peers.garage.svc.${cluster.domain}:3901",
