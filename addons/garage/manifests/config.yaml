@@ -12,9 +12,8 @@ data:
     metadata_fsync = true
     data_fsync = true
     rpc_bind_addr = "0.0.0.0:3901"
-    # A read can wait for an unreachable member until that request times out, or until four pings have failed.
-    rpc_timeout_msec = 15000
-    rpc_ping_timeout_msec = 3000
+    # Garage notices an unreachable member only after about 80 s. Until then, a request can wait this long for that member.
+    rpc_timeout_msec = 5000
     # Each ID is the Ed25519 public key whose seed is the SHA-256 of the pod's name.
     bootstrap_peers = [
       "69d9c22103d8252144339e0d4caa4e079b2aa498fa0b618a4d03b4e20a6c5146@garage-0.peers.garage.svc.${cluster.domain}:3901",
@@ -84,6 +83,20 @@ data:
       done
     }
 
+    count_rows() {
+      report=$(ask "$@" stats) && echo "$report" | awk '$1 ~ /^(object|version|block_ref)$/ { rows += $2 } END { print rows + 0 }'
+    }
+
+    # A push that times out is not repeated, so a new volume must prove that it has the rows of the other members.
+    has_rows() {
+      most=0
+      for member in $(list_running); do
+        rows=$(count_rows -h "$(echo "$peers" | grep "^$member")") || return
+        [ "$rows" -le "$most" ] || most=$rows
+      done
+      sync_tables && rows=$(count_rows) && [ "$rows" -ge "$most" ]
+    }
+
     await_blocks() { while sleep 1 && ! is_idle "$id" 'Block (repair|resync)'; do :; done; }
 
     # A block is given up only if all three members lack it, as after an aborted upload.
@@ -95,8 +108,10 @@ data:
 
     join() {
       retry has_quorum
-      retry sync_tables
-      if [ ! -e "$DATA/filled" ]; then
+      if [ -e "$DATA/filled" ]; then
+        retry sync_tables
+      else
+        retry has_rows
         retry ask repair --yes blocks
         retry has_blocks
         touch "$DATA/filled"

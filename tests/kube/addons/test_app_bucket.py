@@ -4,6 +4,7 @@ import base64
 import json
 import os
 import shutil
+import time
 from contextlib import ExitStack
 from types import SimpleNamespace
 
@@ -20,6 +21,7 @@ from sloth.catalogue.garage import with_rpc_secret
 from sloth.config.load import load
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.model.spec import AddonSpec
+from tests.e2e.cluster import eventually
 from tests.garage_cluster import create_members, render_garage, start_members
 
 COVERS = (
@@ -96,7 +98,7 @@ def test_own_bucket_needs_no_addon_and_one_node(read):
         ([app({"secrets": KEYS}, bucket=OWN | {"endpoint": "https://a:b@s3.example.com"})], [SERVERS], "without a login"),
         ([app({"secrets": KEYS}, bucket={"name": "uploads"}, env={"A": {"bucket": "endpoint"}})], [SERVERS], "not set"),
         ([app(env={"A": {"bucket": "name"}})], [SERVERS], "no `bucket`"),
-        ([app(bucket="garage", env={"A": {"bucket": "name", "database": "url"}})], [SERVERS], "{bucket: KEY}"),
+        ([app(bucket="garage", env={"A": {"bucket": "name", "database": "url"}})], [SERVERS], "at most 1"),
         ([app(bucket="garage", env={"A": {"from": "db"}})], [SERVERS], "database"),
         ([app(bucket="garage", env={"A": {}})], [SERVERS], "{bucket: KEY}"),
     ],
@@ -148,10 +150,10 @@ def test_foreign_secret_is_not_overwritten_and_no_secret_comes_without_garage(fa
 def test_package_with_other_content_or_architecture_is_refused(tmp_path):
     need = addon("garage").needs(addon("garage").releases[0])[0]
     http = SimpleNamespace(chunks=lambda _: [b"other"])
-    for arch, code in (("amd64", "artifacts/checksum"), ("arm64", "artifacts/no-recipe")):
+    for arch, code in (("amd64", "artifacts/wrong-content"), ("arm64", "artifacts/no-recipe")):
         with pytest.raises(SlothError) as refusal:
             fetch_program(need, arch, Store(tmp_path), http)
-        assert refusal.value.code.startswith(code)
+        assert refusal.value.code == code
 
 
 @pytest.fixture
@@ -229,7 +231,7 @@ def test_objects_are_private_and_outlive_each_disk(members, provide, tmp_path):
     assert members[1].request(late, "PUT", "late.late/a", b"a")[0] == 200
 
 
-@pytest.mark.kube
+@pytest.mark.kube  # slow
 @pytest.mark.timeout(900)
 def test_empty_member_alone_neither_joins_nor_starts_another_cluster(members):
     for member in members:
@@ -237,8 +239,8 @@ def test_empty_member_alone_neither_joins_nor_starts_another_cluster(members):
     first, second, _ = members
     shutil.rmtree(first.volume)
     first.start()
-    while "Error" not in first.log.read_text().rpartition("has joined")[2] and first.process.poll() is None:
-        first.run("status")
+    eventually(lambda: first.call("GetClusterLayout"))
+    time.sleep(5)  # several rounds of its script
     assert not first.has_joined and first.call("GetClusterLayout")["version"] == 0
     start_members(second)
     assert first.call("GetClusterLayout") == second.call("GetClusterLayout")
