@@ -5,9 +5,11 @@ from dataclasses import replace
 
 import pytest
 
+from sloth.backup.coverage import parse_claims
 from sloth.errors import KubernetesError
 from sloth.kube import threads
 from sloth.model.copies import COPY_OF
+from sloth.model.updates import Updates
 from sloth.phases.copies import wait_before_drain
 from sloth.phases.local_volumes import list_volumes
 from sloth.phases.rolling.checks import check_nodes
@@ -229,6 +231,20 @@ def test_a_rolling_operation_does_not_begin_while_a_copy_is_missing(is_resumed):
     node = NodeSeen(name="a", version="v1", ready=True, cordoned=is_resumed, drained=is_resumed)
     seen = Overview(nodes={"a": node}, missing_copies=("shop/db has 2 of 3 copies ready",))
     assert [each.code for each in check_nodes(seen, {"a": ""}, [], "kubelet")] == ([] if is_resumed else ["volumes"])
+
+
+def test_an_update_is_blocked_by_a_missing_copy(copies, sloth, monkeypatch):
+    monkeypatch.setattr(Updates, "has_work", True)
+    assert "copies ready" not in sloth("nodes", "update", "--dry-run").output
+    fail(copies, "db-2")
+    done = sloth("nodes", "update", "--yes")
+    assert done.exit_code and "default/db has 2 of 3 copies ready" in done.output
+    assert not any(node["spec"].get("unschedulable") for node in copies.client.list("nodes"))
+
+
+def test_backups_are_expected_only_of_the_spool(copies, storage):
+    rows = [line.split("\t") for line in storage.as_kubectl(None, None).splitlines()]
+    assert [claim.volume.claim for claim in parse_claims(rows)] == ["default/db"]
 
 
 def test_a_surviving_primary_needs_no_consent(copies, sloth):
