@@ -106,6 +106,10 @@ def create_members(folder, stack):
 def start_members(*members):
     for member in members:
         member.start()
+    await_members(*members)
+
+
+def await_members(*members):
     end = time.monotonic() + 180
     while not all(member.has_joined for member in members):
         assert time.monotonic() < end, [member.log.read_text()[-1500:] for member in members]

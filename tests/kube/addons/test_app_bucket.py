@@ -22,7 +22,7 @@ from sloth.config.load import load
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.model.spec import AddonSpec
 from tests.e2e.cluster import eventually
-from tests.garage_cluster import create_members, render_garage, start_members
+from tests.garage_cluster import await_members, create_members, render_garage, start_members
 
 COVERS = (
     "addons/garage",
@@ -243,4 +243,5 @@ def test_empty_member_alone_neither_joins_nor_starts_another_cluster(members):
     time.sleep(5)  # several rounds of its script
     assert not first.has_joined and first.call("GetClusterLayout")["version"] == 0
     start_members(second)
+    await_members(first)
     assert first.call("GetClusterLayout") == second.call("GetClusterLayout")
