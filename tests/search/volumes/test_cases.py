@@ -6,6 +6,8 @@ import shutil
 import pytest
 
 from sloth.backup.places import FolderPlace
+from sloth.cluster.claims.mounting import Mounter
+from sloth.model.copies import COPY_OF
 from sloth.runtime.spec import data_root
 from tests.search.volumes.machine import hint_in, kill_at
 from tests.search.volumes.shop import Shop
@@ -63,6 +65,26 @@ def test_new_claim_gets_the_backup_and_the_old_one_keeps_its_data(shop):
     shop.api.delete("pvc", "orders")
     shop.run("volumes restore default/orders --yes")
     assert shop.read("orders") == shop.files
+
+
+def test_copies_of_one_group_never_run_half_restored(shop, monkeypatch):
+    shop.provision("twin", "work-1")
+    names, seen = ("orders", "twin"), []
+    shop.write("twin")
+    for name in names:
+        shop.api.patch("pvc", name, {"metadata": {"labels": {COPY_OF: "store"}}})
+    shop.run("backup create --volumes")
+    later = {name: shop.write(name) for name in names}
+
+    def observe(action):
+        seen.append((action, [name for name in names if later[name] not in shop.read(name)]))
+        return iter(())
+
+    monkeypatch.setattr(Mounter, "stop_workloads", lambda *_: observe("stop"))
+    monkeypatch.setattr(Mounter, "start_workloads", lambda *_: observe("start"))
+    monkeypatch.setattr(Mounter, "close", lambda *_: iter(()))
+    assert shop.run("volumes restore default/orders default/twin --yes").exit_code == 0
+    assert seen == [("stop", []), ("stop", ["orders"]), ("start", ["orders", "twin"])]
 
 
 def test_one_file_comes_back_from_the_newest_sound_copy(shop):
