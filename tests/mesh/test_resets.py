@@ -126,7 +126,7 @@ def test_connections_to_a_dead_peer_fail_until_the_peer_returns(nodes):
 
 
 def test_node_that_is_cut_off_keeps_its_connections(nodes):
-    lab, a, b, _ = nodes
+    lab, a, _, _ = nodes
     connection = Connection(a.pod, POD_SERVICE)
     cut_off(lab, a)
     connection.write(patience=60)
@@ -136,7 +136,7 @@ def test_node_that_is_cut_off_keeps_its_connections(nodes):
 
 
 def test_peer_that_drops_icmp_is_not_taken_for_dead(nodes):
-    lab, a, b, _ = nodes
+    _, a, b, _ = nodes
     b("nft 'table ip quiet { chain out { type filter hook output priority 0; ip protocol icmp drop; }; }'")
     a(f"for _ in $(seq {LONGER_THAN_DETECTION * 2}); do echo | socat -u - UDP:{b.mesh}:9; sleep 0.5; done")
     b("nft delete table ip quiet")
